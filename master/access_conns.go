@@ -401,7 +401,7 @@ func (c *conn) refuseTasks(op *offer.Operation, denials []error) (rest []offer.T
 func (m *Master) runAccess(ctx context.Context) error {
 	var applied *access.Table
 	for {
-		_, changed := m.watchItems()
+		_, changed := m.items.Watch()
 		if table := m.storedPolicy().table; table != applied {
 			applied = table
 			m.mu.Lock()

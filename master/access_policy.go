@@ -12,12 +12,10 @@ import (
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
-
-// The policy is one registry item: its JSON, compressed with gzip.
-const policyKind, policyKey = "policy", "cluster"
 
 // A storedPolicy is the policy of one item table, compiled.
 type storedPolicy struct {
@@ -29,13 +27,13 @@ type storedPolicy struct {
 
 // storedPolicy returns the policy as this master has applied it.
 func (m *Master) storedPolicy() *storedPolicy {
-	if p := m.access.policy.Load(); p != nil && p.items == m.items() {
+	if p := m.access.policy.Load(); p != nil && p.items == m.items.Current() {
 		return p
 	}
 	m.access.parsing.Lock()
 	defer m.access.parsing.Unlock()
-	p := &storedPolicy{items: m.items(), table: m.access.defaults}
-	if item, ok := p.items.Get(policyKind, policyKey); ok {
+	p := &storedPolicy{items: m.items.Current(), table: m.access.defaults}
+	if item, ok := p.items.Get(items.PolicyKind, items.PolicyKey); ok {
 		p.version, p.stored = item.Version, item.Value
 		if old := m.access.policy.Load(); old != nil && bytes.Equal(old.stored, p.stored) {
 			p.table = old.table
@@ -93,7 +91,7 @@ func (m *Master) hasPolicy() bool { return m.storedPolicy().version != 0 }
 // defaultPolicyChanges stores access.Initial in a cluster that has no policy.
 func defaultPolicyChanges() []registry.ItemChange {
 	stored, _ := encodePolicy(access.Initial()) // it is valid
-	return []registry.ItemChange{{Kind: policyKind, Key: policyKey, Value: stored}}
+	return []registry.ItemChange{{Kind: items.PolicyKind, Key: items.PolicyKey, Value: stored}}
 }
 
 // Policy returns the cluster's access policy as far as this master knows, or nil if there is none.
@@ -125,12 +123,12 @@ func (m *Master) SetPolicy(ctx context.Context, p *access.Policy) error {
 }
 
 func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint64) error {
-	change := registry.ItemChange{Kind: policyKind, Key: policyKey, Version: registry.AnyVersion}
+	change := registry.ItemChange{Kind: items.PolicyKind, Key: items.PolicyKey, Version: registry.AnyVersion}
 	if version != nil {
 		change.Version = *version
 	}
 	if p == nil {
-		return m.changeItems(ctx, change)
+		return m.items.Change(ctx, change)
 	}
 	var err error
 	if change.Value, err = encodePolicy(p); err != nil {
@@ -169,7 +167,7 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 			return err
 		}
 	}
-	return m.changeItems(ctx, change)
+	return m.items.Change(ctx, change)
 }
 
 // needsDiskIOLevel reports whether a policy has anything that masters of level 8 cannot parse.

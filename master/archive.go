@@ -52,7 +52,7 @@ func (ep *epoch) leadArchive(ctx context.Context, files fileserver.Config) {
 		for {
 			wait := time.Hour
 			asOf := ep.running.cutoff(history.ArchiveAge).Add(history.ArchiveAge) // earlier than now after an absence
-			if m.items().OnHold() {
+			if m.items.Current().OnHold() {
 				asOf = time.Time{} // nothing is that old
 			}
 			if err := a.Tidy(ctx, asOf); err != nil && ctx.Err() == nil {

@@ -97,7 +97,7 @@ func (s *backupSchedule) request(ctx context.Context, reason string) (BackupInfo
 func (s *backupSchedule) run(ctx context.Context) {
 	defer close(s.ended)
 	for ctx.Err() == nil {
-		_, changed := s.writer.ep.m.watchItems()
+		_, changed := s.writer.ep.m.items.Watch()
 		reason, at := s.next(ctx)
 		timer := time.NewTimer(time.Until(at))
 		select {
@@ -131,7 +131,7 @@ func (s *backupSchedule) next(ctx context.Context) (reason string, at time.Time)
 		return backups.ReasonSchedule, s.notBefore
 	case !due.After(s.notBefore) || !due.After(time.Now()):
 		return backups.ReasonSchedule, due
-	case s.revoked || !sameKeys || state.last.Authority != caStateVersion(ep.m.items()):
+	case s.revoked || !sameKeys || state.last.Authority != caStateVersion(ep.m.items.Current()):
 		return backups.ReasonChange, s.notBefore
 	case state.failure != nil || state.last.FilesError != "":
 		return backups.ReasonRetry, s.notBefore

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -65,15 +66,15 @@ func (w *backupWriter) takeUpSeries(ctx context.Context) error {
 	m, reign := w.ep.m, w.ep.term.Reign()
 	var series backupSeries
 	var version uint64
-	if it, found := m.items().Get(backupSeriesKind, ""); found {
+	if it, found := m.items.Current().Get(backupSeriesKind, ""); found {
 		version = it.Version
 	}
-	if getItem(m.items(), backupSeriesKind, "", &series) == nil || !series.continuesIn(w.ep.cluster, reign) {
+	if items.Get(m.items.Current(), backupSeriesKind, "", &series) == nil || !series.continuesIn(w.ep.cluster, reign) {
 		series = backupSeries{Name: backups.NewName(time.Now()), Cluster: w.ep.cluster, Salt: []byte(rand.Text())}
 	}
 	if series.Reign != reign {
 		series.Reign = reign
-		if err := m.changeItems(ctx, putItem(backupSeriesKind, "", version, series)); err != nil {
+		if err := m.items.Change(ctx, items.Put(backupSeriesKind, "", version, series)); err != nil {
 			return fmt.Errorf("record the series of backups: %w", err)
 		}
 	}
@@ -162,9 +163,9 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (BackupI
 }
 
 // caStateVersion returns the version of the built-in CA's state, and zero without one.
-func caStateVersion(items *registry.Items) int64 {
+func caStateVersion(table *registry.Items) int64 {
 	var state struct{ Version int64 }
-	getItem(items, authorityKind, "", &state)
+	items.Get(table, items.AuthorityKind, "", &state)
 	return state.Version
 }
 
@@ -174,7 +175,7 @@ func (w *backupWriter) head(ctx context.Context, view *registry.View) (backups.H
 	if m.cfg.Files != nil {
 		head.FileStore = m.cfg.Files.String()
 	}
-	if it, found := view.Items().Get(authorityKind, ""); found && m.pki.identity.BuiltIn() {
+	if it, found := view.Items().Get(items.AuthorityKind, ""); found && m.pki.identity.BuiltIn() {
 		head.Authority = it.Value
 		head.Seal = m.pki.identity.Seal()
 	}
@@ -294,7 +295,7 @@ func (w *backupWriter) prune(ctx context.Context) error {
 	ctx, place, stop := backups.Supervise(ctx, w.cfg.Place)
 	defer stop()
 	deleted, err := backups.Prune(ctx, place, w.series.Name, backups.Retention{Keep: w.cfg.Keep, Days: w.cfg.KeepDays}, func() error {
-		if w.ep.m.items().OnHold() {
+		if w.ep.m.items.Current().OnHold() {
 			return errBackupsHeld
 		}
 		return w.confirm(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/api/metrics"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -180,7 +181,7 @@ func (s *backupService) status() masterhttp.BackupStatus {
 	}
 	last := schedule.snapshot().last
 	return masterhttp.BackupStatus{Configured: true, LastID: last.ID, LastTaken: last.Taken,
-		CAPending: caStateVersion(s.m.items()) != last.Authority}
+		CAPending: caStateVersion(s.m.items.Current()) != last.Authority}
 }
 
 func (s *backupService) source() masterhttp.BackupSource {
@@ -217,7 +218,7 @@ func (s *backupService) problems() []offer.Problem {
 func (s *backupService) leaderIdleSince() (since time.Time, idle bool) {
 	view := s.m.fsm.view()
 	var series backupSeries
-	getItem(view.Items(), backupSeriesKind, "", &series)
+	items.Get(view.Items(), backupSeriesKind, "", &series)
 	reign := view.Header().Reign
 	if _, hasLeader := s.m.Leader(); !hasLeader || series.Reign == reign {
 		return time.Time{}, false

@@ -37,10 +37,10 @@ func (m *Master) RestoreInPlace(t *testing.T) {
 // PutOnHold records a hold in the registry, without the core's knowledge.
 func (m *Master) PutOnHold(t *testing.T) (release func()) {
 	change := new(registry.Hold).Change()
-	require.NoError(t, m.changeItems(t.Context(), change))
+	require.NoError(t, m.items.Change(t.Context(), change))
 	return func() {
 		change.Value = nil
-		require.NoError(t, m.changeItems(t.Context(), change))
+		require.NoError(t, m.items.Change(t.Context(), change))
 	}
 }
 

@@ -12,15 +12,10 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
-)
-
-// The items of the built-in authority.
-const (
-	authorityKind = "ca"     // one item with an empty key, a ca.State
-	holderKind    = "holder" // by holder ID, each a ca.Holder
 )
 
 type pkiState struct {
@@ -41,7 +36,7 @@ func (m *Master) authority() (ca.State, uint64, error) {
 	if !m.pki.identity.BuiltIn() {
 		return state, 0, offer.Refuse(offer.ReasonUnsupported, "this cluster does not use the built-in CA; see meros init")
 	}
-	it := getItem(m.items(), authorityKind, "", &state)
+	it := items.Get(m.items.Current(), items.AuthorityKind, "", &state)
 	if own, _ := m.pki.identity.State(); it == nil || state.Version < own.Version {
 		return state, 0, offer.Refuse(offer.ReasonNotLeader, "the CA is not in this master's registry yet")
 	}
@@ -56,7 +51,7 @@ func (m *Master) changeAuthority(ctx context.Context, change func(ca.State) (ca.
 			state, err = change(state)
 		}
 		if err == nil {
-			err = m.changeItems(ctx, append(slices.Clip(with), putItem(authorityKind, "", version, state))...)
+			err = m.items.Change(ctx, append(slices.Clip(with), items.Put(items.AuthorityKind, "", version, state))...)
 		}
 		if err == nil {
 			m.adopt(state)
@@ -64,7 +59,7 @@ func (m *Master) changeAuthority(ctx context.Context, change func(ca.State) (ca.
 				ep.running.saveIfDue(ctx, ep)
 			}
 		}
-		if !conflicts(err) || attempt == 20 {
+		if !items.Conflicts(err) || attempt == 20 {
 			return err
 		}
 	}
@@ -94,7 +89,7 @@ func (m *Master) CAStatus() (pki.Status, error) {
 		status.Authorities, trusted[a.Fingerprint] = append(status.Authorities, a), true
 	}
 	now := time.Now()
-	for _, h := range decodedItems[ca.Holder](m.items(), holderKind) {
+	for _, h := range items.Decoded[ca.Holder](m.items.Current(), items.HolderKind) {
 		_, revoked := state.Revoked[h.ID]
 		usable := now.Before(h.LastExpiry()) || !revoked && m.graceCovers(h)
 		if usable && trusted[h.Issuer] {
@@ -168,7 +163,7 @@ func (m *Master) RevokeCertificate(ctx context.Context, id string) error {
 		return fail(err)
 	}
 	var h ca.Holder
-	if getItem(m.items(), holderKind, strings.ToLower(id), &h) == nil {
+	if items.Get(m.items.Current(), items.HolderKind, strings.ToLower(id), &h) == nil {
 		return fail(errUnlisted(id))
 	}
 	if slices.Contains(h.Groups, access.GroupMaster) && m.isMember(state, h) {
@@ -189,7 +184,7 @@ func (m *Master) RevokeCertificate(ctx context.Context, id string) error {
 // isMember reports whether h is the certificate of a present master, and not of an earlier one at
 // the same address.
 func (m *Master) isMember(state ca.State, h ca.Holder) bool {
-	for _, other := range decodedItems[ca.Holder](m.items(), holderKind) {
+	for _, other := range items.Decoded[ca.Holder](m.items.Current(), items.HolderKind) {
 		if other.Address == h.Address && slices.Contains(other.Groups, access.GroupMaster) && other.Expires.After(h.Expires) {
 			return false
 		}

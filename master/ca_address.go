@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/master/internal/items"
 )
 
 // recordOwnAddress updates the record of this master's certificate after its address has changed.
@@ -12,7 +13,7 @@ func (m *Master) recordOwnAddress(ctx context.Context) error {
 	leaf := m.pki.identity.Leaf()
 	subject := ca.SubjectOf(leaf)
 	var h ca.Holder
-	it := getItem(m.items(), holderKind, subject.ID, &h)
+	it := items.Get(m.items.Current(), items.HolderKind, subject.ID, &h)
 	if it == nil || h.Address == m.advertise {
 		return nil
 	}
@@ -20,5 +21,5 @@ func (m *Master) recordOwnAddress(ctx context.Context) error {
 	if leaf.NotAfter.After(h.Expires) {
 		h.Expires = leaf.NotAfter
 	}
-	return m.changeItems(ctx, putItem(holderKind, h.ID, it.Version, h))
+	return m.items.Change(ctx, items.Put(items.HolderKind, h.ID, it.Version, h))
 }

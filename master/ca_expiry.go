@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 )
 
 // Expired credentials are refused by the date. Their records age by running time too, so that they
@@ -40,34 +41,34 @@ func (m *Master) pruneExpired(ctx context.Context) error {
 	if err := m.pruneRevocations(ctx, ep.running); err != nil {
 		return err
 	}
-	return m.changeInBatches(ctx, expiredRecords(m.items(), ep.running))
+	return m.items.ChangeInBatches(ctx, expiredRecords(m.items.Current(), ep.running))
 }
 
 // expiredRecords returns the deletions of old tokens and holders.
-func expiredRecords(items *registry.Items, clock *leaderClock) (changes []registry.ItemChange) {
+func expiredRecords(table *registry.Items, clock *leaderClock) (changes []registry.ItemChange) {
 	cutoffFor := func(kind string) func(time.Duration) time.Time {
 		const crowded = registry.MaxItemsOfKind / 4
-		if len(slices.Collect(items.OfKind(kind))) > crowded {
+		if len(slices.Collect(table.OfKind(kind))) > crowded {
 			return func(time.Duration) time.Time { return time.Now() }
 		}
 		return clock.cutoff
 	}
-	tokenCutoff := cutoffFor(tokenKind)
-	for it, g := range decodedItems[ca.Grant](items, tokenKind) {
+	tokenCutoff := cutoffFor(items.TokenKind)
+	for it, g := range items.Decoded[ca.Grant](table, items.TokenKind) {
 		if g.Expires.Before(tokenCutoff(keepExpired(g))) {
-			changes = append(changes, deleteItem(it))
+			changes = append(changes, items.Delete(it))
 		}
 	}
-	holderCutoff := cutoffFor(holderKind)
-	for it, h := range decodedItems[ca.Holder](items, holderKind) {
+	holderCutoff := cutoffFor(items.HolderKind)
+	for it, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
 		mayBeValid := time.Since(h.LastExpiry()) < h.Lifetime // a master may have renewed locally meanwhile
 		if !mayBeValid && h.LastExpiry().Before(holderCutoff(max(h.Lifetime, renewalGrace))) {
-			changes = append(changes, deleteItem(it))
+			changes = append(changes, items.Delete(it))
 		}
 	}
-	for it, used := range decodedItems[slaveHolder](items, slaveHolderKind) {
-		if _, ok := items.Get(holderKind, used.Holder); !ok {
-			changes = append(changes, deleteItem(it))
+	for it, used := range items.Decoded[slaveHolder](table, slaveHolderKind) {
+		if _, ok := table.Get(items.HolderKind, used.Holder); !ok {
+			changes = append(changes, items.Delete(it))
 		}
 	}
 	return changes
@@ -89,7 +90,7 @@ func (m *Master) pruneRevocations(ctx context.Context, clock *leaderClock) error
 			break
 		}
 		var h ca.Holder
-		it := getItem(m.items(), holderKind, id, &h)
+		it := items.Get(m.items.Current(), items.HolderKind, id, &h)
 		lifetime := cmp.Or(h.Lifetime, unknownLifetime)
 		outlived := until.Add(-lifetime).Before(clock.cutoff(lifetime))
 		needsRoom := len(state.Revoked)-len(dropped) > ca.MaxRevoked-spareRevocations
@@ -99,10 +100,10 @@ func (m *Master) pruneRevocations(ctx context.Context, clock *leaderClock) error
 		dropped = append(dropped, id)
 		if it != nil {
 			h.Ended = true
-			ends = append(ends, putItem(holderKind, id, it.Version, h))
+			ends = append(ends, items.Put(items.HolderKind, id, it.Version, h))
 		}
 	}
-	if err := m.changeInBatches(ctx, ends); err != nil || len(dropped) == 0 {
+	if err := m.items.ChangeInBatches(ctx, ends); err != nil || len(dropped) == 0 {
 		return err
 	}
 	return m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {

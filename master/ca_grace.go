@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -56,7 +57,7 @@ func (m *Master) renewExpired(r *http.Request, in ca.Request) (answer ca.Respons
 	exchange := ca.Fingerprint(slices.Concat(leaf.RawTBSCertificate, csr.RawSubjectPublicKeyInfo))
 	_, revoked := state.Revoked[subject.ID]
 	var earlier ca.Holder
-	it := getItem(m.items(), holderKind, subject.ID, &earlier)
+	it := items.Get(m.items.Current(), items.HolderKind, subject.ID, &earlier)
 	switch {
 	case !subject.MayRenewExpired():
 		return refuse("it is not a slave's or a framework's")
@@ -73,7 +74,7 @@ func (m *Master) renewExpired(r *http.Request, in ca.Request) (answer ca.Respons
 	}
 	h.Succeed(earlier)
 	h.Exchange = exchange
-	if err := m.changeItems(r.Context(), putItem(holderKind, h.ID, it.Version, h)); err != nil {
+	if err := m.items.Change(r.Context(), items.Put(items.HolderKind, h.ID, it.Version, h)); err != nil {
 		return ca.Response{}, err
 	}
 	access.Log(r.Context(), "", access.Object{Name: certificateCredential + h.ID}, access.Allowed)

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -74,7 +75,7 @@ func (m *Master) admitHolder(r *http.Request, in ca.Request) (answer ca.Response
 	}
 	subject := ca.Subject{ID: ca.IDOf(csr.RawSubjectPublicKeyInfo), Principal: g.Principal, Groups: g.Groups, Hosts: in.Hosts, Lifetime: g.Lifetime, SSO: g.SSO}
 	var earlier ca.Holder
-	repeated := getItem(m.items(), holderKind, subject.ID, &earlier) != nil
+	repeated := items.Get(m.items.Current(), items.HolderKind, subject.ID, &earlier) != nil
 	_, revoked := state.Revoked[subject.ID]
 	switch {
 	case revoked || repeated && earlier.Token != it.Key:
@@ -90,7 +91,7 @@ func (m *Master) admitHolder(r *http.Request, in ca.Request) (answer ca.Response
 		return answer, h, err
 	}
 	h.Address, h.Token = in.Address, it.Key
-	err = m.changeItems(r.Context(), putItem(tokenKind, it.Key, it.Version, g), putItem(holderKind, h.ID, registry.AnyVersion, h))
+	err = m.items.Change(r.Context(), items.Put(items.TokenKind, it.Key, it.Version, g), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h))
 	if err != nil {
 		return ca.Response{}, h, err
 	}
@@ -191,13 +192,13 @@ func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) 
 		return ca.Response{}, err
 	}
 	var earlier ca.Holder
-	getItem(m.items(), holderKind, h.ID, &earlier)
+	items.Get(m.items.Current(), items.HolderKind, h.ID, &earlier)
 	if earlier.Ended {
 		return ca.Response{}, unauthenticated("the certificate's machine was removed")
 	}
 	h.Succeed(earlier)
 	// The commit also proves that this master still leads, and so knows of every revocation.
-	if err := m.changeItems(r.Context(), putItem(holderKind, h.ID, registry.AnyVersion, h)); err != nil {
+	if err := m.items.Change(r.Context(), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h)); err != nil {
 		return ca.Response{}, err
 	}
 	access.Log(r.Context(), "", access.Object{Name: certificateCredential + h.ID}, access.Allowed)
@@ -217,7 +218,7 @@ func (m *Master) awaitTrust(r *http.Request, after int64) (*ca.Trust, error) {
 		state, changed := m.pki.identity.State()
 		if state.Version > after {
 			var h ca.Holder
-			getItem(m.items(), holderKind, subject.ID, &h)
+			items.Get(m.items.Current(), items.HolderKind, subject.ID, &h)
 			return &ca.Trust{State: stateFor(subject, state), CallerAddress: h.Address}, nil
 		}
 		select {

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -110,10 +111,10 @@ func joinTokenCommand(h ca.Holder) string {
 }
 
 func slaveCertificateProblems(view *registry.View) (list []mastercore.Problem) {
-	for it, used := range decodedItems[slaveHolder](view.Items(), slaveHolderKind) {
+	for it, used := range items.Decoded[slaveHolder](view.Items(), slaveHolderKind) {
 		var h ca.Holder
 		record, known := view.Slave(offer.SlaveID(it.Key))
-		if !known || record.State == registry.SlaveGone || getItem(view.Items(), holderKind, used.Holder, &h) == nil {
+		if !known || record.State == registry.SlaveGone || items.Get(view.Items(), items.HolderKind, used.Holder, &h) == nil {
 			continue
 		}
 		if p := holderProblem(h); p.Code != "" {
@@ -126,9 +127,9 @@ func slaveCertificateProblems(view *registry.View) (list []mastercore.Problem) {
 
 // frameworkCertificateProblems judges the newest certificate of each principal at each address, since a
 // framework that joins again leaves its earlier one behind.
-func frameworkCertificateProblems(items *registry.Items, state ca.State) (list []mastercore.Problem) {
+func frameworkCertificateProblems(table *registry.Items, state ca.State) (list []mastercore.Problem) {
 	newest := map[string]ca.Holder{}
-	for _, h := range decodedItems[ca.Holder](items, holderKind) {
+	for _, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
 		name := strings.TrimSpace(h.Principal + " " + h.Address)
 		onlyFramework := slices.Contains(h.Groups, access.GroupFramework) && !slices.Contains(h.Groups, access.GroupSlave)
 		if onlyFramework && h.MayRenewExpired() && h.Expires.After(newest[name].Expires) {
@@ -138,7 +139,7 @@ func frameworkCertificateProblems(items *registry.Items, state ca.State) (list [
 	for name, h := range newest {
 		_, revoked := state.Revoked[h.ID]
 		if p := holderProblem(h); p.Code != "" && !revoked {
-			p.Kind, p.Subject = holderKind, h.ID
+			p.Kind, p.Subject = items.HolderKind, h.ID
 			p.Advice = "If it is no longer used, run meros ca revoke " + h.ID + ". " + p.Advice
 			list = append(list, mastercore.Problem{Problem: p, Name: name})
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -19,7 +20,7 @@ const maxUnlisted = 1024 // that wait to be recorded
 
 func (m *Master) noteIfUnlisted(chain []*x509.Certificate) {
 	id := chain[0].Subject.SerialNumber
-	if _, listed := m.items().Get(holderKind, id); listed || m.current.Load() == nil {
+	if _, listed := m.items.Current().Get(items.HolderKind, id); listed || m.current.Load() == nil {
 		return
 	}
 	m.pki.mu.Lock()
@@ -40,23 +41,23 @@ func (m *Master) recordUnlisted(ctx context.Context) error {
 	var changes []registry.ItemChange
 	for id, presented := range unlisted {
 		chains, err := m.pki.identity.VerifyClient(presented) // another server may have passed it on
-		if _, listed := m.items().Get(holderKind, id); listed || err != nil || len(chains[0]) < 2 {
+		if _, listed := m.items.Current().Get(items.HolderKind, id); listed || err != nil || len(chains[0]) < 2 {
 			continue
 		}
 		h := ca.Holder{Subject: ca.SubjectOf(presented[0]), Issuer: ca.Fingerprint(chains[0][1].RawSubjectPublicKeyInfo), Expires: presented[0].NotAfter}
 		if !h.IsTransient() {
 			m.log.Info("recording a certificate that the registry did not list", "certificate", id, "principal", h.Principal)
-			changes = append(changes, putItem(holderKind, id, 0, h))
+			changes = append(changes, items.Put(items.HolderKind, id, 0, h))
 		}
 	}
-	return m.changeInBatches(ctx, changes)
+	return m.items.ChangeInBatches(ctx, changes)
 }
 
 // RevokeUnlistedCertificate is RevokeCertificate for an ID that CAStatus may not list, because the
 // certificate was issued after the snapshot that the cluster was restored from.
 func (m *Master) RevokeUnlistedCertificate(ctx context.Context, id string) error {
 	id = strings.ToLower(id)
-	if _, listed := m.items().Get(holderKind, id); listed || !ca.IsID(id) {
+	if _, listed := m.items.Current().Get(items.HolderKind, id); listed || !ca.IsID(id) {
 		return m.RevokeCertificate(ctx, id)
 	}
 	h := ca.Holder{Subject: ca.Subject{ID: id}, Expires: time.Now().Add(ca.MaxLifetime)}

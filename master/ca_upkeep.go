@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -44,11 +45,11 @@ func (m *Master) runPKI(ctx context.Context) {
 	var adopted uint64
 	var pruned time.Time
 	for {
-		items, changed := m.watchItems()
-		if it, ok := items.Get(authorityKind, ""); ok && it.Version != adopted && m.pki.identity.BuiltIn() {
+		table, changed := m.items.Watch()
+		if it, ok := table.Get(items.AuthorityKind, ""); ok && it.Version != adopted && m.pki.identity.BuiltIn() {
 			var state ca.State
 			adopted = it.Version
-			if getItem(items, authorityKind, "", &state) != nil {
+			if items.Get(table, items.AuthorityKind, "", &state) != nil {
 				m.adopt(state)
 			}
 		}
@@ -88,32 +89,32 @@ func (m *Master) keepAuthority(ctx context.Context) error {
 // revocation.
 func (m *Master) storeAuthority(ctx context.Context) error {
 	own, _ := m.pki.identity.State()
-	if it, ok := m.items().Get(authorityKind, ""); ok && m.pki.stored == [2]uint64{it.Version, uint64(own.Version)} {
+	if it, ok := m.items.Current().Get(items.AuthorityKind, ""); ok && m.pki.stored == [2]uint64{it.Version, uint64(own.Version)} {
 		return nil // decoding it takes milliseconds with a long list of revoked certificates
 	}
 	var committed ca.State
 	var version uint64
-	if it := getItem(m.items(), authorityKind, "", &committed); it != nil {
+	if it := items.Get(m.items.Current(), items.AuthorityKind, "", &committed); it != nil {
 		version = it.Version
 	}
 	if committed.Version >= own.Version {
 		m.pki.stored = [2]uint64{version, uint64(own.Version)}
 		return nil
 	}
-	changes := []registry.ItemChange{putItem(authorityKind, "", version, own)}
+	changes := []registry.ItemChange{items.Put(items.AuthorityKind, "", version, own)}
 	if version == 0 && !m.hasPolicy() {
 		changes = append(changes, defaultPolicyChanges()...)
 	}
 	if seed := m.pki.identity.Seed(); seed != nil {
-		changes = append(changes, putItem(holderKind, seed.Founder.ID, registry.AnyVersion, seed.Founder))
+		changes = append(changes, items.Put(items.HolderKind, seed.Founder.ID, registry.AnyVersion, seed.Founder))
 		for _, h := range seed.Others {
-			changes = append(changes, putItem(holderKind, h.ID, registry.AnyVersion, h))
+			changes = append(changes, items.Put(items.HolderKind, h.ID, registry.AnyVersion, h))
 		}
 		for id, grant := range seed.Grants {
-			changes = append(changes, putItem(tokenKind, id, registry.AnyVersion, grant))
+			changes = append(changes, items.Put(items.TokenKind, id, registry.AnyVersion, grant))
 		}
 	}
-	if err := m.changeItems(ctx, changes...); err != nil {
+	if err := m.items.Change(ctx, changes...); err != nil {
 		return err
 	}
 	m.log.Info("stored the CA in the registry", "fingerprint", own.Issuer())
@@ -132,11 +133,11 @@ func (m *Master) followMembers(ctx context.Context) error {
 	}
 	isOwn := func(member election.Member) bool { return member.Address == m.advertise }
 	leaving := len(members) > 0 && !slices.ContainsFunc(members, isOwn) // this leader has removed itself
-	for removal := range m.items().OfKind(removalKind) {
+	for removal := range m.items.Current().OfKind(removalKind) {
 		if ids[removal.Key] || leaving { // its successor must find the record, and revoke it
 			continue
 		}
-		for _, h := range decodedItems[ca.Holder](m.items(), holderKind) {
+		for _, h := range items.Decoded[ca.Holder](m.items.Current(), items.HolderKind) {
 			if h.Address == string(removal.Value) && slices.Contains(h.Groups, access.GroupMaster) && !slices.Contains(addresses, h.Address) {
 				if err := m.revoke(ctx, h, "the master was removed"); err != nil {
 					return err
@@ -148,7 +149,7 @@ func (m *Master) followMembers(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := m.changeItems(ctx, deleteItem(removal)); err != nil {
+		if err := m.items.Change(ctx, items.Delete(removal)); err != nil {
 			return err
 		}
 	}
@@ -172,12 +173,12 @@ func (m *Master) removeAndRevoke(ctx context.Context, e election.Membership, id 
 		return e.Remove(ctx, id)
 	}
 	intent := registry.ItemChange{Kind: removalKind, Key: id, Version: registry.AnyVersion, Value: []byte(members[i].Address)}
-	if err := m.changeItems(ctx, intent); err != nil {
+	if err := m.items.Change(ctx, intent); err != nil {
 		return err
 	}
 	if err = e.Remove(ctx, id); err != nil && !errors.Is(err, election.ErrDeposed) {
 		intent.Value = nil
-		_ = m.changeItems(ctx, intent) // one that is left has no effect while the master is a member
+		_ = m.items.Change(ctx, intent) // one that is left has no effect while the master is a member
 	}
 	return err
 }
@@ -204,18 +205,18 @@ func (ep *epoch) noteSlaveHolder(n mastercore.Note) {
 
 func (m *Master) storeSlaveHolders(ctx context.Context) error {
 	m.pki.mu.Lock()
-	items := m.items()
+	table := m.items.Current()
 	maps.DeleteFunc(m.pki.slaves, func(slave offer.SlaveID, seen slaveHolder) bool {
 		var stored slaveHolder
-		getItem(items, slaveHolderKind, string(slave), &stored)
+		items.Get(table, slaveHolderKind, string(slave), &stored)
 		return seen.Holder == "" || seen.Holder == stored.Holder
 	})
 	var changes []registry.ItemChange
 	for slave, seen := range m.pki.slaves {
-		changes = append(changes, putItem(slaveHolderKind, string(slave), registry.AnyVersion, seen))
+		changes = append(changes, items.Put(slaveHolderKind, string(slave), registry.AnyVersion, seen))
 	}
 	m.pki.mu.Unlock()
-	return m.changeInBatches(ctx, changes)
+	return m.items.ChangeInBatches(ctx, changes)
 }
 
 // revokeGoneSlaves revokes the certificates of slaves that were marked gone. It spares a
@@ -239,14 +240,14 @@ func (m *Master) revokeGoneSlaves(ctx context.Context) error {
 	for _, it := range gone {
 		var h ca.Holder
 		var used slaveHolder
-		getItem(view.Items(), slaveHolderKind, it.Key, &used)
-		if getItem(view.Items(), holderKind, used.Holder, &h) != nil && !slices.Contains(h.Groups, access.GroupMaster) &&
+		items.Get(view.Items(), slaveHolderKind, it.Key, &used)
+		if items.Get(view.Items(), items.HolderKind, used.Holder, &h) != nil && !slices.Contains(h.Groups, access.GroupMaster) &&
 			!hasSuccessor(view, offer.SlaveID(it.Key), h.ID) {
 			if err := m.revokeSlave(ctx, h, offer.SlaveID(it.Key)); err != nil {
 				return err
 			}
 		}
-		if err := m.changeItems(ctx, deleteItem(it)); err != nil {
+		if err := m.items.Change(ctx, items.Delete(it)); err != nil {
 			return err
 		}
 	}
@@ -260,7 +261,7 @@ func (m *Master) revokeGoneSlaves(ctx context.Context) error {
 // marked gone. A later one does not count, or a restart would undo the removal.
 func hasSuccessor(view *registry.View, gone offer.SlaveID, holder string) bool {
 	record, known := view.Slave(gone)
-	for it, other := range decodedItems[slaveHolder](view.Items(), slaveHolderKind) {
+	for it, other := range items.Decoded[slaveHolder](view.Items(), slaveHolderKind) {
 		if other.Holder == holder && (!known || other.Since.Before(record.Since)) {
 			if slave, ok := view.Slave(offer.SlaveID(it.Key)); ok && slave.State == registry.SlaveAdmitted {
 				return true
@@ -268,13 +269,4 @@ func hasSuccessor(view *registry.View, gone offer.SlaveID, holder string) bool {
 		}
 	}
 	return false
-}
-
-func (m *Master) changeInBatches(ctx context.Context, changes []registry.ItemChange) error {
-	for batch := range slices.Chunk(changes, registry.MaxItemChanges) {
-		if err := m.changeItems(ctx, batch...); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/master/internal/items"
 )
 
 // The fixture is the registry of a leader that has begun to remove the master id-2 at m2:5050. A
@@ -23,11 +24,11 @@ func TestRemovalFixture(t *testing.T) {
 	require.NoError(t, err)
 	f := newFSM(nil)
 	require.NoError(t, f.Restore(bytes.NewReader(stored)))
-	items := f.items.Load().items
-	removal, ok := items.Get(removalKind, "id-2")
+	table := f.items.Current()
+	removal, ok := table.Get(removalKind, "id-2")
 	require.True(t, ok)
 	require.Equal(t, "m2:5050", string(removal.Value))
-	holder, ok := items.Get(holderKind, "00000000000000a2")
+	holder, ok := table.Get(items.HolderKind, "00000000000000a2")
 	require.True(t, ok)
 
 	synctest.Test(t, func(t *testing.T) {
@@ -48,12 +49,12 @@ func TestRemovalFixture(t *testing.T) {
 		synctest.Wait()
 
 		for _, it := range []*registry.Item{holder, removal} {
-			require.NoError(t, m.changeItems(ctx, registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value}))
+			require.NoError(t, m.items.Change(ctx, registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value}))
 		}
 		require.NoError(t, m.keepAuthority(ctx))
 		state, _ := id.State()
 		require.Contains(t, state.Revoked, holder.Key)
-		_, ok := m.items().Get(removalKind, "id-2")
+		_, ok := m.items.Current().Get(removalKind, "id-2")
 		require.False(t, ok)
 	})
 }

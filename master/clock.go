@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -51,21 +52,21 @@ type leaderClock struct {
 }
 
 // newLeaderClock continues from the items that the last leader has left.
-func newLeaderClock(m *Master, items *registry.Items, reign uint64, now time.Time) *leaderClock {
+func newLeaderClock(m *Master, table *registry.Items, reign uint64, now time.Time) *leaderClock {
 	c := &leaderClock{m: m, unsaved: true}
-	if it, ok := items.Get(mastercore.RunningTimeKind, ""); ok {
+	if it, ok := table.Get(mastercore.RunningTimeKind, ""); ok {
 		c.running = runclock.Load(it.Value)
 	}
 	c.running.Observe(now)
 	c.record = clockRecord{Time: now.UTC(), Reign: reign}
 	wasOff := !m.sawLeader.Swap(true)
 	var last clockRecord
-	if getItem(items, leaderClockKind, "", &last) == nil {
+	if items.Get(table, leaderClockKind, "", &last) == nil {
 		return c
 	}
 	gap := now.Sub(last.Time)
 	restored := reign-last.Reign >= registry.SkippedReigns
-	if !restored && last.Authority == authorityVersion(items) {
+	if !restored && last.Authority == authorityVersion(table) {
 		c.record.Absences = last.Absences
 		if wasOff || gap > longAbsence {
 			c.addAbsence(last.Time)
@@ -75,8 +76,8 @@ func newLeaderClock(m *Master, items *registry.Items, reign uint64, now time.Tim
 	return c
 }
 
-func authorityVersion(items *registry.Items) uint64 {
-	if it, ok := items.Get(authorityKind, ""); ok {
+func authorityVersion(table *registry.Items) uint64 {
+	if it, ok := table.Get(items.AuthorityKind, ""); ok {
 		return it.Version
 	}
 	return 0
@@ -169,7 +170,7 @@ func (c *leaderClock) dueChanges() []registry.ItemChange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.observe()
-	authority := authorityVersion(c.m.items())
+	authority := authorityVersion(c.m.items.Current())
 	if !c.unsaved && !c.running.SaveDue() && authority == c.record.Authority {
 		return nil
 	}
@@ -178,7 +179,7 @@ func (c *leaderClock) dueChanges() []registry.ItemChange {
 	c.running.Saved()
 	return []registry.ItemChange{
 		{Kind: mastercore.RunningTimeKind, Version: registry.AnyVersion, Value: c.running.Encode()},
-		putItem(leaderClockKind, "", registry.AnyVersion, c.record),
+		items.Put(leaderClockKind, "", registry.AnyVersion, c.record),
 	}
 }
 

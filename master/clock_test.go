@@ -28,6 +28,7 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -150,8 +151,8 @@ func TestClock_AWrongDateDeletesNothing(t *testing.T) {
 		m.ranFor(100 * oneDay)
 		state, _ := m.pki.identity.State()
 		require.Empty(t, state.Revoked)
-		for _, kind := range []string{tokenKind, holderKind} {
-			for it := range m.items().OfKind(kind) {
+		for _, kind := range []string{items.TokenKind, items.HolderKind} {
+			for it := range m.items.Current().OfKind(kind) {
 				t.Errorf("%s %s has not expired", kind, it.Value)
 			}
 		}
@@ -169,7 +170,7 @@ func TestClock_GraceAfterAnAbsence(t *testing.T) {
 		person, revoked = m.join("viewer"), m.join("slave")
 		require.NoError(t, m.RevokeCertificate(t.Context(), revoked.Leaf.Subject.SerialNumber))
 		require.NoError(t, m.commit(t.Context(), m.current.Load(), randomKey(), &registry.AdmitSlave{Slave: offer.Slave{Hostname: "h"}}))
-		require.NoError(t, m.changeItems(t.Context(), putItem(slaveHolderKind, "s-1", 0, slaveHolder{Holder: slave.Leaf.Subject.SerialNumber})))
+		require.NoError(t, m.items.Change(t.Context(), items.Put(slaveHolderKind, "s-1", 0, slaveHolder{Holder: slave.Leaf.Subject.SerialNumber})))
 		require.NotContains(t, m.listed(), "certificate-expiring slave")
 	})
 	leadOnDay(t, dir, 126, func(t *testing.T, m datedMaster) { require.Contains(t, m.listed(), "certificate-expiring slave") })
@@ -244,16 +245,16 @@ func TestClock_NoGrace(t *testing.T) {
 	for name, change := range map[string]func(m datedMaster, holder string) registry.ItemChange{
 		"OlderLeaderChangedTheCA": func(m datedMaster, _ string) registry.ItemChange {
 			state, _ := m.pki.identity.State()
-			return putItem(authorityKind, "", registry.AnyVersion, state.Next(time.Now()))
+			return items.Put(items.AuthorityKind, "", registry.AnyVersion, state.Next(time.Now()))
 		},
 		"Restored": func(m datedMaster, _ string) registry.ItemChange {
 			var record clockRecord
-			getItem(m.items(), leaderClockKind, "", &record)
+			items.Get(m.items.Current(), leaderClockKind, "", &record)
 			record.Reign -= registry.SkippedReigns // the next leader sees the same difference as after TakeUp
-			return putItem(leaderClockKind, "", registry.AnyVersion, record)
+			return items.Put(leaderClockKind, "", registry.AnyVersion, record)
 		},
 		"NoHolder": func(_ datedMaster, holder string) registry.ItemChange {
-			return registry.ItemChange{Kind: holderKind, Key: holder, Version: registry.AnyVersion}
+			return registry.ItemChange{Kind: items.HolderKind, Key: holder, Version: registry.AnyVersion}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -261,7 +262,7 @@ func TestClock_NoGrace(t *testing.T) {
 			var slave tls.Certificate
 			leadOnDay(t, dir, 0, func(t *testing.T, m datedMaster) {
 				slave = m.join("slave")
-				require.NoError(t, m.changeItems(t.Context(), change(m, slave.Leaf.Subject.SerialNumber)))
+				require.NoError(t, m.items.Change(t.Context(), change(m, slave.Leaf.Subject.SerialNumber)))
 			})
 			for range 2 { // nor under the next leader
 				leadOnDay(t, dir, 40, func(t *testing.T, m datedMaster) { require.Regexp(t, "^401.*cannot be renewed", m.renew(slave)) })

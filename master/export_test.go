@@ -54,4 +54,6 @@ func (m *Master) OfNextLevel(brought ...registry.OpKind) {
 func (m *Master) SlavesReached() int { return m.countSlaves() }
 
 // Registered counts the registry's slaves and items.
-func (m *Master) Registered() (slaves, items int) { return m.fsm.view().SlaveCount(), m.items().Len() }
+func (m *Master) Registered() (slaves, items int) {
+	return m.fsm.view().SlaveCount(), m.items.Current().Len()
+}

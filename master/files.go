@@ -14,14 +14,13 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
-	// filesKind is one item with an empty key: the file server's record.
-	filesKind = "files"
 	// packLevel is the feature level from which all masters read packs of small files.
 	packLevel = 9
 	// The defaults of Config.MaxFiles.
@@ -50,7 +49,7 @@ func (ep *epoch) leadFiles(ctx context.Context) {
 			return m.access.checker.Context(ctx, access.Principal{Name: tenant}, "", "")
 		},
 		Load: func() []byte {
-			if it, ok := m.items().Get(filesKind, ""); ok {
+			if it, ok := m.items.Current().Get(items.FilesKind, ""); ok {
 				return it.Value
 			}
 			return nil
@@ -59,7 +58,7 @@ func (ep *epoch) leadFiles(ctx context.Context) {
 			if ctx.Err() != nil { // or it would be written in a later epoch
 				return m.notLeading()
 			}
-			return m.changeItems(request, registry.ItemChange{Kind: filesKind, Version: registry.AnyVersion, Value: value})
+			return m.items.Change(request, registry.ItemChange{Kind: items.FilesKind, Version: registry.AnyVersion, Value: value})
 		}}
 	if cfg.Store == nil {
 		cfg.Store, cfg.Limit, cfg.Disk = filestore.Dir(m.cfg.LocalFiles), cmp.Or(m.cfg.MaxFiles, maxLocalFiles), m.cfg.LocalFiles

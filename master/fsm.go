@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"sync/atomic"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -23,12 +23,12 @@ type fsm struct {
 	applied  uint64           // index of the last entry that was applied here
 	maxLevel uint32           // the highest feature level that this program reads
 	values   keyvalue.Backing // nil keeps all in memory
-	items    atomic.Pointer[publishedItems]
+	items    items.Feed
 }
 
 func newFSM(values keyvalue.Backing) *fsm {
 	f := &fsm{state: registry.NewBacked(values), values: values, maxLevel: registry.NewestLevel}
-	f.publishItems()
+	f.items.Publish(f.state.Items())
 	return f
 }
 
@@ -68,7 +68,7 @@ func (f *fsm) Apply(index uint64, entry []byte) (any, error) {
 	f.mu.Lock()
 	results := f.state.Apply(e)
 	f.applied = index
-	f.publishItems()
+	f.items.Publish(f.state.Items())
 	level, unread := f.state.Level(), f.state.Err()
 	f.mu.Unlock()
 	if err := cmp.Or(unread, f.checkLevel(level)); err != nil {
@@ -101,7 +101,7 @@ func (f *fsm) Restore(r io.Reader) error {
 	f.mu.Lock()
 	replaced := f.state
 	f.state = state
-	f.publishItems()
+	f.items.Publish(f.state.Items())
 	f.mu.Unlock()
 	replaced.Release()
 	return nil

@@ -63,7 +63,7 @@ func (ep *epoch) answerHoldRequest() {
 
 // checkResumed refuses a change that cannot work on hold.
 func (m *Master) checkResumed() error {
-	if m.items().OnHold() {
+	if m.items.Current().OnHold() {
 		return offer.Refuse(offer.ReasonOnHold, mastercore.OnHoldAdvice)
 	}
 	return nil

@@ -13,17 +13,19 @@ import (
 
 // StoreHold puts the cluster on hold for the next leader, as a restore does.
 func (m *Master) StoreHold(ctx context.Context) error {
-	return m.changeItems(ctx, new(registry.Hold).Change())
+	return m.items.Change(ctx, new(registry.Hold).Change())
 }
 
 // TakeHoldOf begins a new epoch on hold, with the later slaves of a restored state.
 func (m *Master) TakeHoldOf(t *testing.T, restored election.Snapshot) {
 	require.NoError(t, m.StoreHold(t.Context()))
 	for it := range restored.(snapshot).view.Items().OfKind(laterSlaveKind) {
-		require.NoError(t, m.changeItems(t.Context(), registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value}))
+		require.NoError(t, m.items.Change(t.Context(), registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value}))
 	}
 	require.NoError(t, m.current.Load().term.Resign(t.Context()))
 }
 
 // CountItems counts the registry's items of a kind.
-func (m *Master) CountItems(kind string) int { return len(slices.Collect(m.items().OfKind(kind))) }
+func (m *Master) CountItems(kind string) int {
+	return len(slices.Collect(m.items.Current().OfKind(kind)))
+}

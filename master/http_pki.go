@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -83,8 +84,8 @@ func (m *Master) endOnRevocation(next http.Handler) http.Handler {
 func (m *Master) awaitRevocation(ctx context.Context, id string) {
 	for {
 		var g ca.Grant
-		items, changed := m.watchItems()
-		if getItem(items, tokenKind, id, &g) == nil || m.revoked(items, g.Parent) {
+		table, changed := m.items.Watch()
+		if items.Get(table, items.TokenKind, id, &g) == nil || m.revoked(table, g.Parent) {
 			return
 		}
 		select {

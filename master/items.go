@@ -9,41 +9,10 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// publishedItems is the item table, with a channel that is closed when a newer one replaces it.
-type publishedItems struct {
-	items    *registry.Items
-	replaced chan struct{}
-}
-
-// publishItems makes the state's item table visible to readers. The caller holds f.mu.
-func (f *fsm) publishItems() {
-	old, items := f.items.Load(), f.state.Items()
-	if old != nil && old.items == items {
-		return
-	}
-	f.items.Store(&publishedItems{items: items, replaced: make(chan struct{})})
-	if old != nil {
-		close(old.replaced)
-	}
-}
-
-// items returns the item table as this master has applied it, without taking a lock. A follower's
-// table may lag. It is empty until the log has been read, so it does not show that an item is
-// absent unless itemsLoaded reports true.
-func (m *Master) items() *registry.Items { return m.fsm.items.Load().items }
-
 // itemsLoaded reports whether this master has applied any of the cluster's log.
 func (m *Master) itemsLoaded() bool { return m.fsm.level() > 0 }
 
-// watchItems is items with a channel that is closed at the next change of any item.
-func (m *Master) watchItems() (*registry.Items, <-chan struct{}) {
-	p := m.fsm.items.Load()
-	return p.items, p.replaced
-}
-
-// changeItems commits all changes or none; items shows them when it returns nil. It refuses with
-// offer.ReasonNotLeader on a follower, ReasonConditionFailed if a version does not match, and
-// ReasonUnsupported until all masters are upgraded.
+// changeItems is items.Table.Change.
 func (m *Master) changeItems(ctx context.Context, changes ...registry.ItemChange) error {
 	ep := m.current.Load()
 	if ep == nil {

@@ -19,19 +19,19 @@ func TestItemsAreCommittedAndWatched(t *testing.T) {
 		m, err := New(Config{Election: election.Standalone(), Listen: "m:1", Network: memtransport.New()})
 		require.NoError(t, err)
 		change := registry.ItemChange{Kind: "example", Key: "k", Value: []byte("v")}
-		require.ErrorContains(t, m.changeItems(t.Context(), change), "lead")
+		require.ErrorContains(t, m.items.Change(t.Context(), change), "lead")
 		require.False(t, m.itemsLoaded())
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- m.Run(ctx) }()
 		synctest.Wait()
 
-		_, changed := m.watchItems()
-		require.NoError(t, m.changeItems(ctx, change))
+		_, changed := m.items.Watch()
+		require.NoError(t, m.items.Change(ctx, change))
 		<-changed
-		_, ok := m.items().Get("example", "k")
+		_, ok := m.items.Current().Get("example", "k")
 		require.True(t, ok)
-		require.ErrorContains(t, m.changeItems(ctx, change), "changed meanwhile")
+		require.ErrorContains(t, m.items.Change(ctx, change), "changed meanwhile")
 		cancel()
 		require.NoError(t, <-done)
 	})
@@ -43,7 +43,7 @@ func TestItemsFixture(t *testing.T) {
 	require.NoError(t, err)
 	f := newFSM(nil)
 	require.NoError(t, f.Restore(bytes.NewReader(stored)))
-	it, ok := f.items.Load().items.Get("example", "k")
+	it, ok := f.items.Current().Get("example", "k")
 	require.True(t, ok)
 	require.Equal(t, "v", string(it.Value))
 }

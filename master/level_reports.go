@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -58,7 +59,7 @@ func (r *levelReports) members() (list []election.Member) {
 	if !r.inUse() { // a restored log may have the items of other masters
 		return nil
 	}
-	for it, report := range decodedItems[reportedLevel](r.m.items(), levelKind) {
+	for it, report := range items.Decoded[reportedLevel](r.m.items.Current(), levelKind) {
 		list = append(list, election.Member{Peer: election.Peer{ID: it.Key, Address: it.Key}, Voter: true, Level: report.Level})
 	}
 	return list
@@ -135,9 +136,9 @@ func (r *levelReports) run(ctx context.Context) {
 	}
 	client := r.m.peerClient(0)
 	for {
-		items, changed := r.m.watchItems()
+		table, changed := r.m.items.Watch()
 		var stored reportedLevel
-		getItem(items, levelKind, r.m.advertise, &stored)
+		items.Get(table, levelKind, r.m.advertise, &stored)
 		if stored.Level != r.m.fsm.maxLevel && r.m.fsm.level() >= registry.ReportLevel {
 			changed = nil // the pause paces the attempts
 			if err := r.report(ctx, client); err != nil {
@@ -195,20 +196,20 @@ func (r *levelReports) record(ctx context.Context, report masterhttp.LevelReport
 	}
 	r.recording.Lock()
 	defer r.recording.Unlock()
-	if _, known := r.m.items().Get(levelKind, report.Address); !known && len(r.members()) >= maxReporters {
+	if _, known := r.m.items.Current().Get(levelKind, report.Address); !known && len(r.members()) >= maxReporters {
 		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("the log remembers %d masters, the most that is allowed; "+
 			"forget former ones with meros members --remove ADDRESS", maxReporters))
 	}
-	return r.m.changeItems(ctx, putItem(levelKind, report.Address, registry.AnyVersion, reportedLevel{report.Level}))
+	return r.m.items.Change(ctx, items.Put(levelKind, report.Address, registry.AnyVersion, reportedLevel{report.Level}))
 }
 
 // forget deletes a master's item. One that still runs reports again.
 func (r *levelReports) forget(ctx context.Context, address string) error {
-	it, known := r.m.items().Get(levelKind, address)
+	it, known := r.m.items.Current().Get(levelKind, address)
 	if !known {
 		return offer.Refuse(offer.ReasonUnknownID, "no follower has reported from this address; meros members lists those that have")
 	}
-	return r.m.changeItems(ctx, deleteItem(it))
+	return r.m.items.Change(ctx, items.Delete(it))
 }
 
 // ConfirmUpgraded states that no master is older than this one, under an elector without

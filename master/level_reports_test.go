@@ -69,7 +69,7 @@ func TestLevelReports_NewLogHasEveryFeature(t *testing.T) {
 
 	follower, _ := startOnLease(t, store, registry.NewestLevel)
 	awaitReporters(t, m, 2) // although the policy names no master
-	item, _ := m.items().Get("master-level", follower.advertise)
+	item, _ := m.items.Current().Get("master-level", follower.advertise)
 	require.JSONEq(t, `{"level":11}`, string(item.Value), "the stored format")
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/internal/host/memory"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -36,6 +37,7 @@ type Master struct {
 	cfg       Config
 	log       *slog.Logger
 	fsm       *fsm
+	items     items.Table
 	values    *storeValues
 	limits    *storeLimits
 	handler   http.Handler
@@ -89,6 +91,7 @@ func New(cfg Config) (*Master, error) {
 	budget := memory.Detect(cfg.MemoryBudget)
 	m.values = newStoreValues(cfg.ValueDir, budget)
 	m.fsm = newFSM(m.values.backing())
+	m.items = items.Table{Feed: &m.fsm.items, Change: m.changeItems}
 	m.limits = newStoreLimits(&cfg, budget, m.values.files, m.fsm.storeUse)
 	m.pki.identity = ca.Of(cfg.TLS)
 	m.replicas = newReplicaGate(m)

@@ -87,7 +87,7 @@ func (ep *epoch) leadPools(ctx context.Context) {
 }
 
 func (ep *epoch) drivePools(ctx context.Context) error {
-	cfg := poolcore.Config{Cluster: ep.cluster, Reign: ep.term.Reign(), Items: ep.m.items(), Allocation: ep.m.cfg.Allocation}
+	cfg := poolcore.Config{Cluster: ep.cluster, Reign: ep.term.Reign(), Items: ep.m.items.Current(), Allocation: ep.m.cfg.Allocation}
 	_, _ = rand.Read(cfg.Seed[:]) // never fails, see its documentation
 	core, err := poolcore.New(time.Now(), cfg)
 	if err != nil {
@@ -123,7 +123,7 @@ func (ep *epoch) drivePools(ctx context.Context) error {
 
 // survey shows the core the cluster as it is now.
 func (d *poolDriver) survey() error {
-	if d.ep.m.items().OnHold() { // without surveys the core lists, makes and deletes nothing
+	if d.ep.m.items.Current().OnHold() { // without surveys the core lists, makes and deletes nothing
 		d.surveyAt = time.Now().Add(poolcore.SurveyEvery)
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -60,7 +61,7 @@ func (m *Master) poolTokenChanges(tokens []poolcore.Token) (changes []registry.I
 		g := ca.Grant{Kind: ca.KindJoin, Principal: poolPrincipal + t.Pool, Groups: []string{access.GroupSlave}, Uses: 1, Lifetime: poolCertLifetime,
 			Expires: t.Expires.UTC().Round(0), Note: "machine " + t.Key}
 		id := m.poolToken(t.Key, &g).ID
-		change := putItem(tokenKind, id, registry.AnyVersion, g)
+		change := items.Put(items.TokenKind, id, registry.AnyVersion, g)
 		if t.Expires.IsZero() {
 			change.Value = nil
 		}
@@ -75,7 +76,7 @@ func (m *Master) revokeSlave(ctx context.Context, h ca.Holder, slave offer.Slave
 	if state, _ := m.pki.identity.State(); strings.HasPrefix(h.Principal, poolPrincipal) && h.Lifetime <= poolCertLifetime &&
 		len(state.Revoked) >= ca.MaxRevoked/2 {
 		h.Ended = true
-		return m.changeItems(ctx, putItem(holderKind, h.ID, registry.AnyVersion, h))
+		return m.items.Change(ctx, items.Put(items.HolderKind, h.ID, registry.AnyVersion, h))
 	}
 	return m.revoke(ctx, h, "slave "+string(slave)+" was marked gone")
 }

@@ -121,9 +121,9 @@ func TestPools_Fixture(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &stored))
 	withAuthority(t, func(t *testing.T, m *Master, _ recordingProvider) {
 		for _, it := range stored {
-			require.NoError(t, m.changeItems(t.Context(), registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value}))
+			require.NoError(t, m.items.Change(t.Context(), registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value}))
 		}
-		core, err := poolcore.New(time.Now(), poolcore.Config{Cluster: "c", Reign: 2, Items: m.items()})
+		core, err := poolcore.New(time.Now(), poolcore.Config{Cluster: "c", Reign: 2, Items: m.items.Current()})
 		require.NoError(t, err)
 		st := core.Statuses(time.Now())[0]
 		again, _ := json.Marshal(st.Pool)

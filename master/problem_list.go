@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -169,7 +170,7 @@ func visibleProblems(ctx context.Context, list []mastercore.Problem) []mastercor
 
 func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 	switch f := p.Framework; {
-	case f == nil && p.Kind == holderKind: // it names the principal of any tenant's framework
+	case f == nil && p.Kind == items.HolderKind: // it names the principal of any tenant's framework
 		return access.Can(ctx, access.ViewFramework, access.Object{})
 	case f == nil && p.Kind == fileserver.PrincipalKind:
 		return fileserver.TenantOf(ctx) == p.Subject || access.Can(ctx, access.ViewFramework, access.Object{})

@@ -11,25 +11,23 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
-// barredKind has an item for each address that the secret no longer admits. Its value is the date.
-const barredKind = "barred-replica"
-
 // isBarred reports whether an operator has removed or revoked the master at an address.
-func isBarred(items *registry.Items, members []election.Member, address string) bool {
+func isBarred(table *registry.Items, members []election.Member, address string) bool {
 	if slices.ContainsFunc(members, func(o election.Member) bool { return o.Address == address }) {
 		return false
 	}
-	_, barred := items.Get(barredKind, address)
-	return barred || isBeingRemoved(items, address)
+	_, barred := table.Get(items.BarredKind, address)
+	return barred || isBeingRemoved(table, address)
 }
 
 // isBeingRemoved reports whether followMembers has yet to finish the removal of an address.
-func isBeingRemoved(items *registry.Items, address string) bool {
-	for removal := range items.OfKind(removalKind) {
+func isBeingRemoved(table *registry.Items, address string) bool {
+	for removal := range table.OfKind(removalKind) {
 		if string(removal.Value) == address {
 			return true
 		}
@@ -42,7 +40,7 @@ func (g *replicaGate) bar(ctx context.Context, address string) error {
 	if g == nil || address == "" {
 		return nil
 	}
-	return g.m.changeItems(ctx, putItem(barredKind, address, registry.AnyVersion, time.Now().UTC()))
+	return g.m.items.Change(ctx, items.Put(items.BarredKind, address, registry.AnyVersion, time.Now().UTC()))
 }
 
 // expectedVoters returns the listed names that no operator has removed; none on a master without a secret.
@@ -50,7 +48,7 @@ func (g *replicaGate) expectedVoters(members []election.Member) []string {
 	if g == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(g.group.Names), func(name string) bool { return isBarred(g.m.items(), members, name) })
+	return slices.DeleteFunc(slices.Clone(g.group.Names), func(name string) bool { return isBarred(g.m.items.Current(), members, name) })
 }
 
 // A memberAdder carries out AddMember.
@@ -71,7 +69,7 @@ func (a memberAdder) add(ctx context.Context, p election.Peer) error {
 	}
 	if holder, ok := a.callerAt(ctx, p.Address); ok {
 		// A replica that was certified just before its removal must not undo that. A token may.
-		if isReplicaItself(ctx, p) && isBarred(a.m.items(), members, p.Address) {
+		if isReplicaItself(ctx, p) && isBarred(a.m.items.Current(), members, p.Address) {
 			return offer.Refuse(offer.ReasonForbidden, "the leader "+errBarred.Error())
 		}
 		return a.addCaller(ctx, p, holder, members)
@@ -102,7 +100,7 @@ func isReplicaItself(ctx context.Context, p election.Peer) bool {
 // and revokes them by that address.
 func (a memberAdder) move(ctx context.Context, from string, p election.Peer) error {
 	var holders []string
-	for _, h := range decodedItems[ca.Holder](a.m.items(), holderKind) {
+	for _, h := range items.Decoded[ca.Holder](a.m.items.Current(), items.HolderKind) {
 		if h.Address == from && slices.Contains(h.Groups, access.GroupMaster) {
 			holders = append(holders, h.ID)
 		}
@@ -123,12 +121,12 @@ func (a memberAdder) recordAddress(ctx context.Context, holders []string, addres
 	var changes []registry.ItemChange
 	for _, id := range holders {
 		var h ca.Holder
-		if it := getItem(a.m.items(), holderKind, id, &h); it != nil {
+		if it := items.Get(a.m.items.Current(), items.HolderKind, id, &h); it != nil {
 			h.Address = address
-			changes = append(changes, putItem(holderKind, id, it.Version, h))
+			changes = append(changes, items.Put(items.HolderKind, id, it.Version, h))
 		}
 	}
-	return a.m.changeInBatches(ctx, changes)
+	return a.m.items.ChangeInBatches(ctx, changes)
 }
 
 // callerAt returns the ID of the caller's certificate, if that was issued to a master at the address.
@@ -139,7 +137,7 @@ func (a memberAdder) callerAt(ctx context.Context, address string) (holder strin
 		return "", false
 	}
 	var h ca.Holder
-	getItem(a.m.items(), holderKind, id, &h)
+	items.Get(a.m.items.Current(), items.HolderKind, id, &h)
 	return id, h.Address == address || h.Address == "" // a restored registry may not know the address
 }
 
@@ -154,7 +152,7 @@ func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder stri
 		add = func(ctx context.Context, p election.Peer) error { return e.Replace(ctx, p, expected) }
 	}
 	var own ca.Holder
-	record := getItem(a.m.items(), holderKind, holder, &own)
+	record := items.Get(a.m.items.Current(), items.HolderKind, holder, &own)
 	if err := add(ctx, p); err != nil || record == nil || own.Address != p.Address {
 		return err
 	}
@@ -163,7 +161,7 @@ func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder stri
 		replacedReplica = ca.ReplicaSubject(members[i].Peer).ID
 	}
 	state, _ := a.m.pki.identity.State()
-	for it, h := range decodedItems[ca.Holder](a.m.items(), holderKind) {
+	for it, h := range items.Decoded[ca.Holder](a.m.items.Current(), items.HolderKind) {
 		_, revoked := state.Revoked[h.ID]
 		earlierHere := h.Address == p.Address && it.Version < record.Version && slices.Contains(h.Groups, access.GroupMaster)
 		predecessor := earlierHere || h.ID == replacedReplica
@@ -197,8 +195,8 @@ func (a memberAdder) readmit(ctx context.Context, address string) error {
 }
 
 func (a memberAdder) liftBar(ctx context.Context, address string) error {
-	if it, barred := a.m.items().Get(barredKind, address); barred {
-		return a.m.changeItems(ctx, deleteItem(it))
+	if it, barred := a.m.items.Current().Get(items.BarredKind, address); barred {
+		return a.m.items.Change(ctx, items.Delete(it))
 	}
 	return nil
 }

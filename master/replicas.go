@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/replica"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -119,7 +120,7 @@ func (g *replicaGate) admit(ctx context.Context, peer election.Peer, request []b
 	answer, holder, err := m.issue(state, subject, csr)
 	if err == nil && !recorded {
 		holder.Address = peer.Address
-		err = m.changeItems(ctx, putItem(holderKind, holder.ID, registry.AnyVersion, holder))
+		err = m.items.Change(ctx, items.Put(items.HolderKind, holder.ID, registry.AnyVersion, holder))
 	}
 	if err != nil {
 		return ca.Response{}, fmt.Errorf("failed to issue a certificate: %w", err)
@@ -146,7 +147,7 @@ func (g *replicaGate) checkNewcomer(peer election.Peer, members []election.Membe
 	if _, _, err := g.m.authority(); err != nil {
 		return errors.New("has not stored the CA yet")
 	}
-	if isBarred(g.m.items(), members, peer.Address) {
+	if isBarred(g.m.items.Current(), members, peer.Address) {
 		return fmt.Errorf("%w; to admit it again, run meros members --add %s", errBarred, peer.Address)
 	}
 	return nil

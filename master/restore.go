@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -67,7 +68,7 @@ type Restored struct {
 
 // copiedKinds are the items that a copy keeps. Others hold the original's keys and credentials, or name
 // its machines.
-var copiedKinds = []string{policyKind, filesKind, "time-limits", "expired-frameworks", mastercore.UsageKind, mastercore.RunningTimeKind}
+var copiedKinds = []string{items.PolicyKind, items.FilesKind, "time-limits", "expired-frameworks", mastercore.UsageKind, mastercore.RunningTimeKind}
 
 // Restore creates a cluster of one master, on hold, from a backup. Most programs call meros.Restore
 // or meros.Copy instead. Of cfg it uses ClusterName, Advertise, Backups, Files, LocalFiles,

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/internal/storage/backups"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -24,7 +25,7 @@ const formerMasterKind = "former-master"
 
 // credentialKinds are the items that a restore takes from the newest backup, so that it undoes no
 // revocation of a certificate, a token or a replica.
-var credentialKinds = []string{holderKind, tokenKind, barredKind}
+var credentialKinds = []string{items.HolderKind, items.TokenKind, items.BarredKind}
 
 // A savedAuthority is what one backup knows about credentials and slaves.
 type savedAuthority struct {
@@ -34,8 +35,8 @@ type savedAuthority struct {
 	slaves []laterSlave     // those that the restored backup lacks
 }
 
-func newSavedAuthority(b *backups.Backup, items []*registry.Item) (savedAuthority, error) {
-	a := savedAuthority{backup: b, items: items}
+func newSavedAuthority(b *backups.Backup, records []*registry.Item) (savedAuthority, error) {
+	a := savedAuthority{backup: b, items: records}
 	if len(b.Head.Authority) == 0 {
 		return a, nil
 	}
@@ -63,11 +64,11 @@ func (r *restoration) newestAuthority(ctx context.Context, saved *registry.Items
 		}
 		r.warn("cannot read the newer backup %s; repeat the revocations that only it had: %v", info.ID, err)
 	}
-	var items []*registry.Item
+	var records []*registry.Item
 	for _, kind := range credentialKinds {
-		items = slices.AppendSeq(items, saved.OfKind(kind))
+		records = slices.AppendSeq(records, saved.OfKind(kind))
 	}
-	return newSavedAuthority(r.backup, items)
+	return newSavedAuthority(r.backup, records)
 }
 
 // readAuthority streams a backup's registry, because a second one may not fit in memory.
@@ -81,7 +82,7 @@ func (r *restoration) readAuthority(ctx context.Context, info backups.Info) (sav
 		return savedAuthority{}, err
 	}
 	defer content.Close()
-	var items []*registry.Item
+	var records []*registry.Item
 	var slaves []laterSlave
 	restored := r.state.View()
 	for record, err := range wire.ReadSnapshot(bufio.NewReader(content)) {
@@ -91,14 +92,14 @@ func (r *restoration) readAuthority(ctx context.Context, info backups.Info) (sav
 		switch record := record.(type) {
 		case *registry.Item:
 			if slices.Contains(credentialKinds, record.Kind) {
-				items = append(items, record)
+				records = append(records, record)
 			}
 		case *registry.SlaveRecord:
 			if record.State != registry.SlaveGone && !knowsSlave(restored, record.Slave.ID) {
 				slaves = append(slaves, laterSlave{ID: record.Slave.ID, Hostname: record.Slave.Hostname})
 			}
 		case *registry.Trailer:
-			authority, err := newSavedAuthority(b, items)
+			authority, err := newSavedAuthority(b, records)
 			authority.slaves = slaves
 			return authority, err
 		}
@@ -110,7 +111,7 @@ func (r *restoration) readAuthority(ctx context.Context, info backups.Info) (sav
 func (a savedAuthority) masters() (holders []ca.Holder) {
 	for _, it := range a.items {
 		var h ca.Holder
-		if it.Kind == holderKind && json.Unmarshal(it.Value, &h) == nil && slices.Contains(h.Groups, access.GroupMaster) {
+		if it.Kind == items.HolderKind && json.Unmarshal(it.Value, &h) == nil && slices.Contains(h.Groups, access.GroupMaster) {
 			holders = append(holders, h)
 		}
 	}
@@ -139,9 +140,9 @@ func (r *restoration) certify(saved savedAuthority) (err error) {
 		return invalidRestore("certify the master at %s: %v", r.cfg.Advertise, err)
 	}
 	own := r.credentials.Holder
-	changes = append(changes, putItem(authorityKind, "", registry.AnyVersion, r.credentials.State), putItem(holderKind, own.ID, registry.AnyVersion, own))
-	_, hasPolicy := r.state.Items().Get(policyKind, policyKey)
-	if _, hadAuthority := r.state.Items().Get(authorityKind, ""); !hasPolicy && !hadAuthority {
+	changes = append(changes, items.Put(items.AuthorityKind, "", registry.AnyVersion, r.credentials.State), items.Put(items.HolderKind, own.ID, registry.AnyVersion, own))
+	_, hasPolicy := r.state.Items().Get(items.PolicyKind, items.PolicyKey)
+	if _, hadAuthority := r.state.Items().Get(items.AuthorityKind, ""); !hasPolicy && !hadAuthority {
 		changes = append(changes, defaultPolicyChanges()...)
 	}
 	return r.state.PutItems(changes...)
@@ -152,17 +153,17 @@ func (r *restoration) certify(saved savedAuthority) (err error) {
 func (r *restoration) credentialChanges(saved savedAuthority) (changes []registry.ItemChange) {
 	for _, kind := range credentialKinds {
 		for it := range r.state.Items().OfKind(kind) {
-			changes = append(changes, deleteItem(it))
+			changes = append(changes, items.Delete(it))
 		}
 	}
 	for _, it := range saved.items {
-		barsNewMaster := it.Kind == barredKind && it.Key == r.cfg.Advertise
+		barsNewMaster := it.Kind == items.BarredKind && it.Key == r.cfg.Advertise
 		if !barsNewMaster {
 			changes = append(changes, registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value})
 		}
 	}
 	for _, h := range saved.masters() {
-		changes = append(changes, putItem(formerMasterKind, h.ID, registry.AnyVersion, time.Now().UTC()))
+		changes = append(changes, items.Put(formerMasterKind, h.ID, registry.AnyVersion, time.Now().UTC()))
 	}
 	return changes
 }
@@ -192,25 +193,25 @@ func (r *restoration) subject(saved savedAuthority) ca.Subject {
 // revokeFormerMasters revokes the masters' certificates from before a restore, once the hold has
 // ended. Until then the restore can be given up, and the former masters started again.
 func (m *Master) revokeFormerMasters(ctx context.Context) error {
-	items := m.items()
+	table := m.items.Current()
 	// The restored master may have been started with the credentials that it had before.
-	if own, isFormer := items.Get(formerMasterKind, ca.SubjectOf(m.pki.identity.Leaf()).ID); isFormer {
-		return m.changeItems(ctx, deleteItem(own))
+	if own, isFormer := table.Get(formerMasterKind, ca.SubjectOf(m.pki.identity.Leaf()).ID); isFormer {
+		return m.items.Change(ctx, items.Delete(own))
 	}
-	if items.OnHold() {
+	if table.OnHold() {
 		return nil
 	}
-	for it := range items.OfKind(formerMasterKind) {
+	for it := range table.OfKind(formerMasterKind) {
 		state, _ := m.pki.identity.State()
 		_, revoked := state.Revoked[it.Key]
 		var h ca.Holder
-		listed := getItem(items, holderKind, it.Key, &h) != nil
-		if listed && !revoked && !hasRejoined(items, state, h) {
+		listed := items.Get(table, items.HolderKind, it.Key, &h) != nil
+		if listed && !revoked && !hasRejoined(table, state, h) {
 			if err := m.revoke(ctx, h, "the cluster was restored and has resumed"); err != nil {
 				return err
 			}
 		}
-		if err := m.changeItems(ctx, deleteItem(it)); err != nil {
+		if err := m.items.Change(ctx, items.Delete(it)); err != nil {
 			return err
 		}
 	}
@@ -218,9 +219,9 @@ func (m *Master) revokeFormerMasters(ctx context.Context) error {
 }
 
 // hasRejoined reports whether a former master is a member again with the certificate that it kept.
-func hasRejoined(items *registry.Items, state ca.State, former ca.Holder) bool {
-	for _, h := range decodedItems[ca.Holder](items, holderKind) {
-		_, isFormer := items.Get(formerMasterKind, h.ID)
+func hasRejoined(table *registry.Items, state ca.State, former ca.Holder) bool {
+	for _, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
+		_, isFormer := table.Get(formerMasterKind, h.ID)
 		_, revoked := state.Revoked[h.ID]
 		isSuccessor := h.Address == former.Address && slices.Contains(h.Groups, access.GroupMaster)
 		if isSuccessor && !isFormer && !revoked {

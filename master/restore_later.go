@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/hold"
 )
@@ -78,7 +79,7 @@ func laterSlaveChanges(newest savedAuthority) (changes []registry.ItemChange) {
 	}
 	for _, s := range newest.slaves {
 		s.HadVolumes = hadVolumes[s.ID]
-		changes = append(changes, putItem(laterSlaveKind, string(s.ID), registry.AnyVersion, s))
+		changes = append(changes, items.Put(laterSlaveKind, string(s.ID), registry.AnyVersion, s))
 	}
 	return changes
 }
@@ -87,7 +88,7 @@ func laterSlaveChanges(newest savedAuthority) (changes []registry.ItemChange) {
 // a long list is cut. Once one has returned, the core reports on it.
 func addLaterSlaves(report *hold.Report, view *registry.View) {
 	var absent []hold.Slave
-	for _, s := range decodedItems[laterSlave](view.Items(), laterSlaveKind) {
+	for _, s := range items.Decoded[laterSlave](view.Items(), laterSlaveKind) {
 		if !knowsSlave(view, s.ID) {
 			absent = append(absent, hold.Slave{ID: s.ID, Hostname: s.Hostname, HadVolumes: s.HadVolumes})
 		}
@@ -99,12 +100,12 @@ func addLaterSlaves(report *hold.Report, view *registry.View) {
 
 // forgetLaterSlaves deletes the items once the hold has ended.
 func (m *Master) forgetLaterSlaves(ctx context.Context) error {
-	items := m.items()
-	if items.OnHold() {
+	table := m.items.Current()
+	if table.OnHold() {
 		return nil
 	}
-	for it := range items.OfKind(laterSlaveKind) {
-		if err := m.changeItems(ctx, deleteItem(it)); err != nil {
+	for it := range table.OfKind(laterSlaveKind) {
+		if err := m.items.Change(ctx, items.Delete(it)); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -59,7 +60,7 @@ func TestLaterSlave_Fixture(t *testing.T) {
 // The first build with restores wrote this item. Its kind and key are all that a later build reads.
 func TestFormerMaster_Fixture(t *testing.T) {
 	stored := registry.ItemChange{Kind: "former-master", Key: "0123abcd", Value: []byte(`"2026-12-29T21:48:00.123456789Z"`)}
-	holder := putItem(holderKind, stored.Key, 0, ca.Holder{Subject: ca.Subject{ID: stored.Key, Groups: []string{access.GroupMaster}}})
+	holder := items.Put(items.HolderKind, stored.Key, 0, ca.Holder{Subject: ca.Subject{ID: stored.Key, Groups: []string{access.GroupMaster}}})
 	r := &restoration{state: registry.New()}
 	changes := r.credentialChanges(savedAuthority{items: []*registry.Item{{Kind: holder.Kind, Key: holder.Key, Value: holder.Value}}})
 	written := changes[len(changes)-1]

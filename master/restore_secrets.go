@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 )
 
 // carrySecrets makes the secrets among the saved items readable by the new master. It encrypts anew
@@ -21,7 +22,7 @@ func (r *restoration) carrySecrets(saved *registry.Items) error {
 	present := secretKeysOf(r.cfg.SecretKeys, seal, r.state.Items())
 	var changes []registry.ItemChange
 	var lost, moved int
-	for it, stored := range decodedItems[storedSecret](saved, secretKind) {
+	for it, stored := range items.Decoded[storedSecret](saved, secretKind) {
 		hasKey := func(k secretKey) bool { return k.id() == stored.KeyID }
 		if !r.target.Copy && slices.ContainsFunc(present, hasKey) {
 			continue
@@ -46,7 +47,7 @@ func (r *restoration) carrySecrets(saved *registry.Items) error {
 		}
 		stored.Key, stored.KeyID = key.place, key.id()
 		stored.Sealed = key.cipher().Seal(nil, nil, value, []byte(it.Key))
-		changes = append(changes, putItem(secretKind, it.Key, registry.AnyVersion, stored))
+		changes = append(changes, items.Put(secretKind, it.Key, registry.AnyVersion, stored))
 	}
 	if lost > 0 {
 		r.warn("%d stored secrets could not be read when the backup was made either; set them again", lost)

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -106,7 +107,7 @@ func readSavedState(r io.Reader, cluster string, reign uint64, values keyvalue.B
 
 // HasAuthority reports whether the cluster uses the built-in CA, which raft.Seed records.
 func (s snapshot) HasAuthority() bool {
-	_, found := s.view.Items().Get(authorityKind, "")
+	_, found := s.view.Items().Get(items.AuthorityKind, "")
 	return found
 }
 

@@ -51,17 +51,17 @@ func (m *Master) secretKeys() []secretKey {
 	if m.pki.identity.BuiltIn() {
 		seal = m.pki.identity.Seal()
 	}
-	return secretKeysOf(m.cfg.SecretKeys, seal, m.items())
+	return secretKeysOf(m.cfg.SecretKeys, seal, m.items.Current())
 }
 
-func secretKeysOf[Key ~[]byte](configured []Key, seal []byte, items *registry.Items) (keys []secretKey) {
+func secretKeysOf[Key ~[]byte](configured []Key, seal []byte, table *registry.Items) (keys []secretKey) {
 	for _, material := range configured {
 		keys = append(keys, secretKey{keyConfigured, material})
 	}
 	if len(seal) > 0 {
 		keys = append(keys, secretKey{keyInCredentials, seal})
 	}
-	if it, ok := items.Get(secretKeyKind, ""); ok {
+	if it, ok := table.Get(secretKeyKind, ""); ok {
 		keys = append(keys, secretKey{keyInRegistry, it.Value})
 	}
 	return keys
@@ -82,5 +82,5 @@ func (m *Master) writingKey(ctx context.Context) (secretKey, error) {
 		return keys[0], nil
 	}
 	key := secretKey{keyInRegistry, []byte(rand.Text() + rand.Text())}
-	return key, m.changeItems(ctx, registry.ItemChange{Kind: secretKeyKind, Value: key.material})
+	return key, m.items.Change(ctx, registry.ItemChange{Kind: secretKeyKind, Value: key.material})
 }

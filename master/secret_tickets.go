@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -32,7 +33,7 @@ func (m *Master) fetchSecret(q review.SecretRequest) (offer.Secret, error) {
 	text, _, _ := strings.Cut(q.Ticket, ".")
 	expires, _ := strconv.ParseInt(text, 10, 64)
 	var h secretHeader
-	keptApart := getItem(m.items(), secretKind, q.Name, &h) != nil && h.Key != keyInRegistry
+	keptApart := items.Get(m.items.Current(), secretKind, q.Name, &h) != nil && h.Key != keyInRegistry
 	valid := slices.ContainsFunc(m.secretKeys(), func(k secretKey) bool {
 		if k.place == keyInRegistry && keptApart { // whoever has a snapshot could sign with it
 			return false
@@ -109,7 +110,7 @@ func (s ticketIssuer) issue(t *offer.Task) error {
 		key, ok := s.keys[ref.Name]
 		if !ok {
 			var h secretHeader
-			if getItem(s.m.items(), secretKind, ref.Name, &h) == nil {
+			if items.Get(s.m.items.Current(), secretKind, ref.Name, &h) == nil {
 				return errors.New(errNoSecret(ref.Name).Message)
 			}
 			if key, ok = s.m.secretKeyByID(h.KeyID); !ok {

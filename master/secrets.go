@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -57,7 +58,7 @@ func (m *Master) SetSecret(ctx context.Context, name string, value offer.Secret)
 	defer m.pki.secrets.Unlock()
 	if limited {
 		used := len(value) + secretOverhead
-		for it, h := range decodedItems[secretHeader](m.items(), secretKind) {
+		for it, h := range items.Decoded[secretHeader](m.items.Current(), secretKind) {
 			if h.By == caller.Name && it.Key != name {
 				used += h.Bytes + secretOverhead
 			}
@@ -74,7 +75,7 @@ func (m *Master) SetSecret(ctx context.Context, name string, value offer.Secret)
 	}
 	stored := storedSecret{secretHeader{Bytes: len(value), Updated: time.Now().UTC().Truncate(time.Millisecond), By: caller.Name, Key: key.place, KeyID: key.id()},
 		key.cipher().Seal(nil, nil, value, []byte(name))}
-	if err := m.changeItems(ctx, putItem(secretKind, name, registry.AnyVersion, stored)); err != nil {
+	if err := m.items.Change(ctx, items.Put(secretKind, name, registry.AnyVersion, stored)); err != nil {
 		return fail(err)
 	}
 	return stored.info(name), nil
@@ -87,7 +88,7 @@ func (m *Master) Secrets() []offer.SecretInfo {
 		known[k.id()] = true
 	}
 	list := []offer.SecretInfo{}
-	for it, h := range decodedItems[secretHeader](m.items(), secretKind) {
+	for it, h := range items.Decoded[secretHeader](m.items.Current(), secretKind) {
 		info := h.info(it.Key)
 		info.Unreadable = !known[h.KeyID]
 		list = append(list, info)
@@ -98,8 +99,8 @@ func (m *Master) Secrets() []offer.SecretInfo {
 // DeleteSecret deletes a stored secret. Running tasks keep its value. Call it on the leader.
 func (m *Master) DeleteSecret(ctx context.Context, name string) error {
 	var err error = errNoSecret(name)
-	if _, ok := m.items().Get(secretKind, name); ok || m.current.Load() == nil {
-		err = m.changeItems(ctx, registry.ItemChange{Kind: secretKind, Key: name, Version: registry.AnyVersion})
+	if _, ok := m.items.Current().Get(secretKind, name); ok || m.current.Load() == nil {
+		err = m.items.Change(ctx, registry.ItemChange{Kind: secretKind, Key: name, Version: registry.AnyVersion})
 	}
 	if err != nil {
 		return fmt.Errorf("master: delete a secret: %w", err)
@@ -114,7 +115,7 @@ func errNoSecret(name string) *offer.Refusal {
 // openSecret decrypts a stored secret.
 func (m *Master) openSecret(name string) (offer.Secret, error) {
 	var stored storedSecret
-	if getItem(m.items(), secretKind, name, &stored) == nil {
+	if items.Get(m.items.Current(), secretKind, name, &stored) == nil {
 		return nil, errNoSecret(name)
 	}
 	key, ok := m.secretKeyByID(stored.KeyID)

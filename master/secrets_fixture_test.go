@@ -26,7 +26,7 @@ var writeSecretsFixture = flag.Bool("write-secrets-fixture", false, "write testd
 func TestSecrets_Fixture(t *testing.T) {
 	const file = "testdata/secrets-v1.json"
 	old, current := offer.Secret(bytes.Repeat([]byte("o"), 32)), offer.Secret(bytes.Repeat([]byte("n"), 32))
-	with := func(items []registry.ItemChange, keys []offer.Secret, do func(*testing.T, *Master)) {
+	with := func(table []registry.ItemChange, keys []offer.Secret, do func(*testing.T, *Master)) {
 		synctest.Test(t, func(t *testing.T) {
 			m, err := New(Config{Election: election.Standalone(), Listen: "m1:5050", Network: memtransport.New(), Insecure: true, SecretKeys: keys})
 			require.NoError(t, err)
@@ -39,31 +39,31 @@ func TestSecrets_Fixture(t *testing.T) {
 			}()
 			<-m.Ready()
 			synctest.Wait()
-			require.NoError(t, m.changeItems(ctx, items...))
+			require.NoError(t, m.items.Change(ctx, table...))
 			do(t, m)
 		})
 	}
-	var items []registry.ItemChange
+	var table []registry.ItemChange
 	if *writeSecretsFixture {
 		for name, keys := range map[string][]offer.Secret{"plain": nil, "team/keyed": {old}} {
 			with(nil, keys, func(t *testing.T, m *Master) {
 				_, err := m.SetSecret(t.Context(), name, offer.Secret("value of "+name))
 				require.NoError(t, err)
 				for _, kind := range []string{secretKind, secretKeyKind} {
-					for it := range m.items().OfKind(kind) {
-						items = append(items, registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value})
+					for it := range m.items.Current().OfKind(kind) {
+						table = append(table, registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value})
 					}
 				}
 			})
 		}
-		text, _ := json.MarshalIndent(items, "", " ")
+		text, _ := json.MarshalIndent(table, "", " ")
 		require.NoError(t, os.WriteFile(file, append(text, '\n'), 0o644))
 	}
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(text, &items))
+	require.NoError(t, json.Unmarshal(text, &table))
 
-	with(items, []offer.Secret{current, old}, func(t *testing.T, m *Master) {
+	with(table, []offer.Secret{current, old}, func(t *testing.T, m *Master) {
 		for _, name := range []string{"plain", "team/keyed"} {
 			value, err := m.openSecret(name)
 			require.NoError(t, err)
@@ -77,7 +77,7 @@ func TestSecrets_Fixture(t *testing.T) {
 			assert.Equal(t, want, err == nil, name)
 		}
 	})
-	with(items, []offer.Secret{current}, func(t *testing.T, m *Master) {
+	with(table, []offer.Secret{current}, func(t *testing.T, m *Master) {
 		_, err := m.openSecret("team/keyed")
 		assert.ErrorContains(t, err, `secret "team/keyed": the leading master does not have the key`)
 		list := m.Secrets()

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/signon"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -187,7 +188,7 @@ func (s *singleSignOn) issue(ctx context.Context, who access.Principal, certific
 			return pki.Token{}, err
 		}
 		held := 0
-		for _, h := range decodedItems[ca.Holder](m.items(), holderKind) {
+		for _, h := range items.Decoded[ca.Holder](m.items.Current(), items.HolderKind) {
 			if h.SSO && h.Principal == who.Name && now.Before(h.Expires) {
 				held++
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 )
 
-// The fixture has the values of two registry items, as putItem wrote them for a single sign-on. Without
+// The fixture has the values of two registry items, as items.Put wrote them for a single sign-on. Without
 // the flag, the certificate could be renewed for ever.
 func TestSSO_StoredTokenAndHolderOpen(t *testing.T) {
 	text, err := os.ReadFile("testdata/sso-v1.json")

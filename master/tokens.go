@@ -3,7 +3,6 @@ package master
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,14 +13,13 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
 const (
-	tokenKind = "token" // items by token ID, each a ca.Grant
-
 	maxTokens   = 10_000
 	maxSessions = 32 // sign-ins and sessions of one principal; a further one replaces the oldest
 	signInTTL   = time.Minute
@@ -38,37 +36,6 @@ var errUnknownToken = offer.Refuse(offer.ReasonUnauthenticated, "the token is un
 
 func unauthenticated(format string, args ...any) error {
 	return offer.Refuse(offer.ReasonUnauthenticated, fmt.Sprintf(format, args...))
-}
-
-// putItem returns the change that stores v, which is one of this package's own records.
-func putItem(kind, key string, version uint64, v any) registry.ItemChange {
-	value, _ := json.Marshal(v) // fails only for a year beyond 9999
-	return registry.ItemChange{Kind: kind, Key: key, Version: version, Value: value}
-}
-
-// deleteItem returns the change that deletes an item, unless it has changed since it was read.
-func deleteItem(it *registry.Item) registry.ItemChange {
-	return registry.ItemChange{Kind: it.Kind, Key: it.Key, Version: it.Version}
-}
-
-// getItem decodes an item into v. It returns nil if the item is absent or cannot be read.
-func getItem(items *registry.Items, kind, key string, v any) *registry.Item {
-	if it, ok := items.Get(kind, key); ok && json.Unmarshal(it.Value, v) == nil {
-		return it
-	}
-	return nil
-}
-
-// decodedItems yields the readable items of a kind.
-func decodedItems[T any](items *registry.Items, kind string) func(func(*registry.Item, T) bool) {
-	return func(yield func(*registry.Item, T) bool) {
-		for it := range items.OfKind(kind) {
-			var v T
-			if json.Unmarshal(it.Value, &v) == nil && !yield(it, v) {
-				return
-			}
-		}
-	}
 }
 
 func describeToken(id string, g ca.Grant) pki.Token {
@@ -97,7 +64,7 @@ func (m *Master) CreateToken(ctx context.Context, spec pki.TokenSpec) (pki.Token
 		token.Pin, token.Masters = state.Issuer(), state.Masters
 	}
 	count := 0
-	for _, other := range decodedItems[ca.Grant](m.items(), tokenKind) {
+	for _, other := range items.Decoded[ca.Grant](m.items.Current(), items.TokenKind) {
 		created := !other.SSO && (other.Kind == ca.KindBearer || other.Kind == ca.KindJoin)
 		if created && time.Now().Before(other.Expires) {
 			count++
@@ -106,7 +73,7 @@ func (m *Master) CreateToken(ctx context.Context, spec pki.TokenSpec) (pki.Token
 	if count >= maxTokens {
 		return fail(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("there are %d tokens, the most that is allowed", count)))
 	}
-	if err := m.changeItems(ctx, putItem(tokenKind, token.ID, 0, g)); err != nil {
+	if err := m.items.Change(ctx, items.Put(items.TokenKind, token.ID, 0, g)); err != nil {
 		return fail(err)
 	}
 	made := describeToken(token.ID, g)
@@ -121,7 +88,7 @@ func (m *Master) CreateToken(ctx context.Context, spec pki.TokenSpec) (pki.Token
 // Tokens lists the tokens that have not expired, by ID. A follower's list may lag.
 func (m *Master) Tokens() []pki.Token {
 	tokens, now := []pki.Token{}, time.Now()
-	for it, g := range decodedItems[ca.Grant](m.items(), tokenKind) {
+	for it, g := range items.Decoded[ca.Grant](m.items.Current(), items.TokenKind) {
 		if now.Before(g.Expires) {
 			tokens = append(tokens, describeToken(it.Key, g))
 		}
@@ -134,8 +101,8 @@ func (m *Master) Tokens() []pki.Token {
 func (m *Master) RevokeToken(ctx context.Context, id string) error {
 	id = strings.ToLower(id)
 	var err error
-	if _, ok := m.items().Get(tokenKind, id); ok || m.current.Load() == nil {
-		err = m.changeItems(ctx, registry.ItemChange{Kind: tokenKind, Key: id, Version: registry.AnyVersion})
+	if _, ok := m.items.Current().Get(items.TokenKind, id); ok || m.current.Load() == nil {
+		err = m.items.Change(ctx, registry.ItemChange{Kind: items.TokenKind, Key: id, Version: registry.AnyVersion})
 	} else {
 		err = offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("token %.16q: does not exist", id))
 	}
@@ -153,8 +120,8 @@ func (m *Master) findGrant(text string, kinds ...string) (*registry.Item, ca.Gra
 	if err != nil {
 		return nil, g, unauthenticated("%v", err)
 	}
-	items := m.items()
-	it := getItem(items, tokenKind, token.ID, &g)
+	table := m.items.Current()
+	it := items.Get(table, items.TokenKind, token.ID, &g)
 	switch {
 	case it == nil || !g.Matches(token):
 		return nil, g, errUnknownToken
@@ -162,16 +129,16 @@ func (m *Master) findGrant(text string, kinds ...string) (*registry.Item, ca.Gra
 		return nil, g, unauthenticated("the token expired at %s", g.Expires.Format(time.RFC3339))
 	case !slices.Contains(kinds, g.Kind):
 		return nil, g, unauthenticated("the token is a %s token (allowed here: %s)", g.Kind, kinds[0])
-	case m.revoked(items, g.Parent):
+	case m.revoked(table, g.Parent):
 		return nil, g, unauthenticated("the credential that signed in has been revoked")
 	}
 	return it, g, nil
 }
 
 // revoked reports whether an access.Principal's Credential is known to be revoked.
-func (m *Master) revoked(items *registry.Items, credential string) bool {
+func (m *Master) revoked(table *registry.Items, credential string) bool {
 	if id, ok := strings.CutPrefix(credential, tokenCredential); ok && ca.IsID(id) {
-		_, exists := items.Get(tokenKind, id)
+		_, exists := table.Get(items.TokenKind, id)
 		return !exists
 	}
 	if id, ok := strings.CutPrefix(credential, certificateCredential); ok && m.pki.identity.BuiltIn() {
@@ -219,7 +186,7 @@ func (m *Master) tokenPrincipal(r *http.Request) (access.Principal, error) {
 func (m *Master) awaitGrant(ctx context.Context, text string) (*registry.Item, ca.Grant, error) {
 	var timeout <-chan time.Time
 	for {
-		_, changed := m.watchItems()
+		_, changed := m.items.Watch()
 		it, g, err := m.findGrant(text, ca.KindBearer, ca.KindSession)
 		if err != error(errUnknownToken) || m.current.Load() != nil {
 			return it, g, err
@@ -246,7 +213,7 @@ func (m *Master) newSignIn(ctx context.Context, p access.Principal) (code string
 	g := ca.Grant{Kind: ca.KindSignIn, Principal: p.Name, Groups: p.Groups, Creator: p.Name, Parent: p.Credential,
 		Expires: now.Add(signInTTL).UTC(), Lifetime: sessionTTL}
 	var parent ca.Grant
-	if id, ok := strings.CutPrefix(p.Credential, tokenCredential); ok && getItem(m.items(), tokenKind, id, &parent) != nil {
+	if id, ok := strings.CutPrefix(p.Credential, tokenCredential); ok && items.Get(m.items.Current(), items.TokenKind, id, &parent) != nil {
 		g.Parent = cmp.Or(parent.Parent, g.Parent) // a session cannot outlast its origin by signing in again
 	}
 	if !p.Expires.IsZero() {
@@ -263,17 +230,17 @@ func (m *Master) newSignIn(ctx context.Context, p access.Principal) (code string
 // maxSessions.
 func (m *Master) storeSession(ctx context.Context, id string, g ca.Grant) error {
 	var own []*registry.Item
-	for it, other := range decodedItems[ca.Grant](m.items(), tokenKind) {
+	for it, other := range items.Decoded[ca.Grant](m.items.Current(), items.TokenKind) {
 		if other.Principal == g.Principal && (other.SSO || other.Kind == ca.KindSignIn || other.Kind == ca.KindSession) {
 			own = append(own, it)
 		}
 	}
 	slices.SortFunc(own, func(a, b *registry.Item) int { return cmp.Compare(b.Version, a.Version) })
-	changes := []registry.ItemChange{putItem(tokenKind, id, 0, g)}
+	changes := []registry.ItemChange{items.Put(items.TokenKind, id, 0, g)}
 	for _, it := range own[min(len(own), maxSessions-1):min(len(own), registry.MaxItemChanges)] {
-		changes = append(changes, registry.ItemChange{Kind: tokenKind, Key: it.Key, Version: registry.AnyVersion})
+		changes = append(changes, registry.ItemChange{Kind: items.TokenKind, Key: it.Key, Version: registry.AnyVersion})
 	}
-	return m.changeItems(ctx, changes...)
+	return m.items.Change(ctx, changes...)
 }
 
 // redeemSignIn exchanges a code for a bearer token, once. An invalid code is refused with
@@ -288,8 +255,8 @@ func (m *Master) redeemSignIn(ctx context.Context, code string) (token string, e
 	}
 	g.Kind, g.Expires, g.Lifetime = ca.KindSession, g.Expires.Add(g.Lifetime-signInTTL), 0
 	session := g.NewToken()
-	switch err := m.changeItems(ctx, deleteItem(it), putItem(tokenKind, session.ID, 0, g)); {
-	case conflicts(err):
+	switch err := m.items.Change(ctx, items.Delete(it), items.Put(items.TokenKind, session.ID, 0, g)); {
+	case items.Conflicts(err):
 		return "", expires, errUnknownToken
 	case err != nil:
 		return "", expires, err
@@ -300,13 +267,7 @@ func (m *Master) redeemSignIn(ctx context.Context, code string) (token string, e
 // endSignIn revokes a session by its token. It does nothing for any other token.
 func (m *Master) endSignIn(ctx context.Context, token string) error {
 	if it, _, err := m.findGrant(token, ca.KindSession); err == nil {
-		return m.changeItems(ctx, registry.ItemChange{Kind: tokenKind, Key: it.Key, Version: registry.AnyVersion})
+		return m.items.Change(ctx, registry.ItemChange{Kind: items.TokenKind, Key: it.Key, Version: registry.AnyVersion})
 	}
 	return nil
-}
-
-// conflicts reports whether changeItems lost a compare-and-swap.
-func conflicts(err error) bool {
-	refusal, ok := errors.AsType[*offer.Refusal](err)
-	return ok && refusal.Reason == offer.ReasonConditionFailed
 }

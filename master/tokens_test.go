@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
@@ -77,7 +78,7 @@ func TestSignInTokens(t *testing.T) {
 		}
 		require.Len(t, m.Tokens(), maxSessions+1)
 		time.Sleep(2 * pruneInterval)
-		require.Len(t, slices.Collect(m.items().OfKind(tokenKind)), 1, "expired tokens are deleted")
+		require.Len(t, slices.Collect(m.items.Current().OfKind(items.TokenKind)), 1, "expired tokens are deleted")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -20,12 +21,12 @@ const (
 )
 
 // unregisteredProblems lists the nodes that have joined, but that no other list knows.
-func unregisteredProblems(items *registry.Items, state ca.State, now time.Time) (list []mastercore.Problem) {
+func unregisteredProblems(table *registry.Items, state ca.State, now time.Time) (list []mastercore.Problem) {
 	registered := map[string]bool{}
-	for _, used := range decodedItems[slaveHolder](items, slaveHolderKind) {
+	for _, used := range items.Decoded[slaveHolder](table, slaveHolderKind) {
 		registered[used.Holder] = true
 	}
-	for _, h := range decodedItems[ca.Holder](items, holderKind) {
+	for _, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
 		if _, revoked := state.Revoked[h.ID]; revoked || registered[h.ID] {
 			continue
 		}
@@ -43,7 +44,7 @@ func unregisteredProblem(h ca.Holder, now time.Time) (p offer.Problem, listed bo
 	if !isSlave || !isDue || h.Ended {
 		return p, false
 	}
-	p = offer.Problem{Code: "slave-never-registered", Severity: offer.SeverityWarning, Kind: holderKind, Subject: h.ID, Since: issued,
+	p = offer.Problem{Code: "slave-never-registered", Severity: offer.SeverityWarning, Kind: items.HolderKind, Subject: h.ID, Since: issued,
 		Message: "has a slave's certificate, but has never registered",
 		Advice:  "Read its log, and check that it reaches the leader's address. If it is not used, run meros ca revoke " + h.ID}
 	if len(h.Groups) > 1 { // it may be a node that only runs frameworks
