@@ -58,7 +58,7 @@ func newBackupWriter(ep *epoch) *backupWriter {
 
 // confirm proves that this master still leads in this epoch, and has applied all that is committed.
 func (w *backupWriter) confirm(ctx context.Context) error {
-	return w.ep.m.commit(ctx, w.ep, randomKey(), &registry.Confirm{})
+	return w.ep.commit(ctx, &registry.Confirm{})
 }
 
 // takeUpSeries continues the series, or begins one. It fails until the registry has the built-in CA.

@@ -8,18 +8,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 func (m *Master) mustCommit(t *testing.T, op registry.Op) {
 	t.Helper()
-	require.NoError(t, m.commit(t.Context(), m.current.Load(), randomKey(), op))
+	require.NoError(t, m.current.Load().commit(t.Context(), op))
 }
 
 // PutInStore writes to a framework's store, as a new instance of it.
 func (m *Master) PutInStore(t *testing.T, id offer.FrameworkID, key string, value []byte) {
-	instance := offer.UUID(randomKey())
+	instance := offer.UUID(duty.RandomKey())
 	m.mustCommit(t, &registry.LeadFramework{ID: id, Instance: instance})
 	m.mustCommit(t, &registry.CommitStore{Framework: id, Instance: instance, Seq: 1, Last: true,
 		Commits: [][]keyvalue.Change{{{Key: key, Value: value}}}, Limit: math.MaxInt64, Total: math.MaxInt64})

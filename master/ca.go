@@ -56,7 +56,7 @@ func (m *Master) changeAuthority(ctx context.Context, change func(ca.State) (ca.
 		if err == nil {
 			m.adopt(state)
 			if ep := m.current.Load(); ep != nil { // or a shutdown now would forfeit the grace
-				ep.running.saveIfDue(ctx, ep)
+				ep.running.saveIfDue(ctx, ep.forDuties)
 			}
 		}
 		if !items.Conflicts(err) || attempt == 20 {

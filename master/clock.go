@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
@@ -142,8 +143,12 @@ func (c *leaderClock) inGrace(expires time.Time) bool {
 	return slices.ContainsFunc(c.record.Absences, func(a absence) bool { return !expires.Before(a.Began) })
 }
 
+func (c *leaderClock) lead(ctx context.Context, term *duty.Term) {
+	term.Go(func() { c.run(ctx, term) })
+}
+
 // run stores the record whenever that is due, until ctx ends with the epoch.
-func (c *leaderClock) run(ctx context.Context, ep *epoch) {
+func (c *leaderClock) run(ctx context.Context, term *duty.Term) {
 	tick := time.NewTicker(clockInterval)
 	defer tick.Stop()
 	for {
@@ -152,14 +157,14 @@ func (c *leaderClock) run(ctx context.Context, ep *epoch) {
 			return
 		case <-tick.C:
 		}
-		c.saveIfDue(ctx, ep)
+		c.saveIfDue(ctx, term)
 	}
 }
 
 // saveIfDue leaves a failure to the next call. Until all masters are upgraded, the log may take no items.
-func (c *leaderClock) saveIfDue(ctx context.Context, ep *epoch) {
+func (c *leaderClock) saveIfDue(ctx context.Context, term *duty.Term) {
 	changes := c.dueChanges()
-	if changes != nil && c.m.commit(ctx, ep, randomKey(), &registry.ChangeItems{Changes: changes}) != nil {
+	if changes != nil && term.Commit(ctx, &registry.ChangeItems{Changes: changes}) != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.unsaved = true

@@ -121,7 +121,7 @@ func (m datedMaster) ranFor(d time.Duration) {
 	c.running = runclock.Load(c.running.Encode())
 	c.running.Observe(time.Now().Add(-d))
 	c.mu.Unlock()
-	c.saveIfDue(m.t.Context(), ep)
+	c.saveIfDue(m.t.Context(), ep.forDuties)
 	require.NoError(m.t, m.pruneExpired(m.t.Context()))
 }
 
@@ -169,7 +169,7 @@ func TestClock_GraceAfterAnAbsence(t *testing.T) {
 		slave, framework, late = m.join("slave"), m.join("framework"), m.join("slave")
 		person, revoked = m.join("viewer"), m.join("slave")
 		require.NoError(t, m.RevokeCertificate(t.Context(), revoked.Leaf.Subject.SerialNumber))
-		require.NoError(t, m.commit(t.Context(), m.current.Load(), randomKey(), &registry.AdmitSlave{Slave: offer.Slave{Hostname: "h"}}))
+		require.NoError(t, m.current.Load().commit(t.Context(), &registry.AdmitSlave{Slave: offer.Slave{Hostname: "h"}}))
 		require.NoError(t, m.items.Change(t.Context(), items.Put(slaveHolderKind, "s-1", 0, slaveHolder{Holder: slave.Leaf.Subject.SerialNumber})))
 		require.NotContains(t, m.listed(), "certificate-expiring slave")
 	})

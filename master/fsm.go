@@ -3,7 +3,6 @@ package master
 import (
 	"bufio"
 	"cmp"
-	"crypto/rand"
 	"fmt"
 	"io"
 	"sync"
@@ -136,9 +135,3 @@ func (s snapshot) WriteTo(w io.Writer) (int64, error) {
 
 // Release implements election.Snapshot.
 func (snapshot) Release() {}
-
-// randomKey makes an idempotency key for a command that does not come from the core.
-func randomKey() (k registry.Key) {
-	_, _ = rand.Read(k[:]) // never fails, see its documentation
-	return k
-}

@@ -28,12 +28,12 @@ func (m *Master) changeItems(ctx context.Context, changes ...registry.ItemChange
 	// A new cluster's log begins at the oldest level, and its leader is about to raise it.
 	if m.fsm.level() < m.needs(registry.OpChangeItems) {
 		if level, _ := m.commonLevel(ctx); level > m.fsm.level() {
-			if err := m.commit(ctx, ep, randomKey(), &registry.SetLevel{Level: level}); err != nil {
+			if err := ep.commit(ctx, &registry.SetLevel{Level: level}); err != nil {
 				return err
 			}
 		}
 	}
-	return m.commit(ctx, ep, randomKey(), &registry.ChangeItems{Changes: changes})
+	return ep.commit(ctx, &registry.ChangeItems{Changes: changes})
 }
 
 // maxItemWrite leaves room in a log entry for the encoding of the changes.

@@ -43,7 +43,7 @@ func (m *Master) NewToken(ctx context.Context, life time.Duration) (token JoinTo
 	_, _ = rand.Read(token[:]) // never fails, see its documentation
 	now := m.clock()().UTC().Round(0)
 	expires = now.Add(life)
-	if err := m.commit(ctx, ep, randomKey(), &registry.AddToken{Hash: token.hash(), Expires: expires, At: now}); err != nil {
+	if err := ep.commit(ctx, &registry.AddToken{Hash: token.hash(), Expires: expires, At: now}); err != nil {
 		return token, expires, fmt.Errorf("master: make a token: %w", err)
 	}
 	return token, expires, nil
@@ -75,7 +75,7 @@ func (m *Master) JoinMember(ctx context.Context, p election.Peer, token JoinToke
 			return offer.Refuse(offer.ReasonDuplicateID, fmt.Sprintf("master %s at %s cannot join: %s at %s is a member; remove it first, or choose another id", p.ID, p.Address, o.ID, o.Address))
 		}
 	}
-	if err := m.commit(ctx, ep, registry.Key(attempt), &registry.UseToken{Hash: token.hash(), Member: p.ID, At: m.clock()().UTC().Round(0)}); err != nil {
+	if err := ep.commitOnce(ctx, registry.Key(attempt), &registry.UseToken{Hash: token.hash(), Member: p.ID, At: m.clock()().UTC().Round(0)}); err != nil {
 		return fmt.Errorf("master: %s joins: %w", p.ID, err)
 	}
 	return m.memberError("join", p.ID, e.AddNonVoter(ctx, p))

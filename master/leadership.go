@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/internal/host/runloop"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/hold"
 )
@@ -27,6 +28,7 @@ const viewAge = 50 * time.Millisecond
 type epoch struct {
 	m                *Master
 	term             election.Term
+	forDuties        *duty.Term
 	log              *slog.Logger
 	cluster          offer.ClusterID
 	core             stateMachine
@@ -109,6 +111,8 @@ func newEpoch(m *Master, term election.Term) *epoch {
 	clock := m.clock()
 	now := clock()
 	ep.since, ep.clock, ep.nextExplainAt = now, clock, now
+	ep.forDuties = &duty.Term{Reign: term.Reign(), Cluster: ep.cluster, Since: now, Log: ep.log,
+		Commit: ep.commit, View: ep.readView, Go: m.wg.Go}
 	ep.laggingMasters.Store(notYetKnown)
 	ep.core = m.newCore(now, term.Reign(), view)
 	ep.running = newLeaderClock(m, view.Items(), term.Reign(), time.Now())
@@ -147,7 +151,7 @@ func (ep *epoch) run(ctx context.Context) error {
 	}()
 	raised := make(chan struct{})
 	go func() { defer close(raised); ep.raiseLevels(ctx) }()
-	ep.m.wg.Go(func() { ep.running.run(ctx, ep) })
+	ep.running.lead(ctx, ep.forDuties)
 	ep.leadFiles(ctx)
 	ep.m.backups.lead(ctx)
 	ep.m.leadBatch(ctx)

@@ -55,7 +55,7 @@ func (ep *epoch) raiseLevels(ctx context.Context) {
 		if behind != "" && ep.laggingMasters.Swap(behind) != behind {
 			ep.log.Info("new features stay disabled until all masters are upgraded", "behind", behind)
 		}
-		if level > ep.m.fsm.level() && ep.m.commit(ctx, ep, randomKey(), &registry.SetLevel{Level: level}) == nil {
+		if level > ep.m.fsm.level() && ep.commit(ctx, &registry.SetLevel{Level: level}) == nil {
 			ep.log.Info("raised the log's feature level; masters of earlier versions can no longer rejoin", "level", level)
 			continue
 		}
@@ -117,7 +117,7 @@ func (m *Master) raiseLevel(ctx context.Context, needed uint32, what string) err
 	if level < needed {
 		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("%s needs feature level %d on all masters: %s", what, needed, behind))
 	}
-	return m.commit(ctx, ep, randomKey(), &registry.SetLevel{Level: level})
+	return ep.commit(ctx, &registry.SetLevel{Level: level})
 }
 
 // needsUpgrade reports whether an error of raiseLevel lasts until a master is upgraded, so that

@@ -225,7 +225,7 @@ func (m *Master) ConfirmUpgraded(ctx context.Context) error {
 		err = m.notLeading()
 	case m.fsm.level() < registry.ReportLevel: // later levels follow the reports
 		m.levels.confirmed.Store(new(time.Now()))
-		err = m.commit(ctx, ep, randomKey(), &registry.SetLevel{Level: registry.ReportLevel})
+		err = ep.commit(ctx, &registry.SetLevel{Level: registry.ReportLevel})
 	}
 	if err != nil {
 		return fmt.Errorf("master: confirm the upgrade: %w", err)

@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/internal/host/memory"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
@@ -255,9 +256,9 @@ func newClusterID(name string) offer.ClusterID {
 // ID takes effect only if the cluster has none.
 func (m *Master) openingEntry(then ...registry.Op) []byte {
 	open := &registry.Open{Cluster: newClusterID(m.cfg.ClusterName), Master: m.advertise, Level: registry.OldestLevel}
-	commands := []registry.Command{{Key: randomKey(), Op: open}}
+	commands := []registry.Command{{Key: duty.RandomKey(), Op: open}}
 	for _, op := range then {
-		commands = append(commands, registry.Command{Key: randomKey(), Op: op})
+		commands = append(commands, registry.Command{Key: duty.RandomKey(), Op: op})
 	}
 	entry, err := wire.AppendEntry(nil, registry.Entry{Commands: commands})
 	if err != nil {

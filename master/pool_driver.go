@@ -77,7 +77,7 @@ func (ep *epoch) leadPools(ctx context.Context) {
 		case <-time.After(5 * poolcore.SurveyEvery):
 		}
 		// A write that is still in flight is applied before this one.
-		for ctx.Err() == nil && ep.m.commit(ctx, ep, randomKey(), &registry.Confirm{}) != nil {
+		for ctx.Err() == nil && ep.commit(ctx, &registry.Confirm{}) != nil {
 			select {
 			case <-ctx.Done():
 			case <-time.After(poolcore.SurveyEvery):
@@ -211,7 +211,7 @@ func (d *poolDriver) save(s poolcore.Save) error {
 	flush := func() error {
 		changes := batch
 		batch, size = nil, 0
-		return d.ep.m.commit(d.ctx, d.ep, randomKey(), &registry.ChangeItems{Changes: changes})
+		return d.ep.commit(d.ctx, &registry.ChangeItems{Changes: changes})
 	}
 	for _, c := range slices.Concat(d.ep.m.poolTokenChanges(s.Tokens), s.Changes) {
 		n := len(c.Kind) + len(c.Key) + len(c.Value)

@@ -1,6 +1,7 @@
 package master
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -164,4 +166,38 @@ func (p *proposer) done(batch []mastercore.Propose, result any, err error) {
 		results = results[len(q.Commands):]
 	}
 	p.answer(events...)
+}
+
+// commit commits one command in this epoch, bypassing the core.
+func (ep *epoch) commit(ctx context.Context, op registry.Op) error {
+	return ep.commitOnce(ctx, duty.RandomKey(), op)
+}
+
+// commitOnce is commit with an idempotency key.
+func (ep *epoch) commitOnce(ctx context.Context, key registry.Key, op registry.Op) error {
+	entry, err := ep.encode(registry.Entry{Reign: ep.term.Reign(), Commands: []registry.Command{{Key: key, Op: op}}})
+	if err != nil {
+		return err
+	}
+	type answer struct {
+		results []registry.Result
+		err     error
+	}
+	done := make(chan answer, 1)
+	ep.term.Propose(entry, func(_ uint64, result any, err error) {
+		results, _ := result.([]registry.Result)
+		done <- answer{results, err}
+	})
+	select {
+	case a := <-done:
+		switch {
+		case a.err != nil || len(a.results) != 1:
+			return ep.m.notLeading()
+		case a.results[0].Err != nil:
+			return a.results[0].Err
+		}
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the outcome is unknown: %w", ctx.Err())
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -26,42 +27,13 @@ func (m *Master) Save(ctx context.Context, w io.Writer) error {
 		return fmt.Errorf("master: save the registry: %w", m.notLeading())
 	}
 	// Committing a no-op proves that this master still leads.
-	if err := m.commit(ctx, ep, randomKey(), &registry.Confirm{}); err != nil {
+	if err := ep.commit(ctx, &registry.Confirm{}); err != nil {
 		return fmt.Errorf("master: save the registry: %w", err)
 	}
 	view, index := m.fsm.viewWithIndex()
 	head := view.Header()
 	about := election.Saved{Cluster: m.cfg.ClusterName, ClusterID: string(head.Cluster), Reign: head.Reign, Index: index, Taken: m.clock()().UTC().Round(0)}
 	return election.WriteSaved(w, about, snapshot{view})
-}
-
-// commit commits one command in epoch ep, bypassing the core.
-func (m *Master) commit(ctx context.Context, ep *epoch, key registry.Key, op registry.Op) error {
-	entry, err := ep.encode(registry.Entry{Reign: ep.term.Reign(), Commands: []registry.Command{{Key: key, Op: op}}})
-	if err != nil {
-		return err
-	}
-	type answer struct {
-		results []registry.Result
-		err     error
-	}
-	done := make(chan answer, 1)
-	ep.term.Propose(entry, func(_ uint64, result any, err error) {
-		results, _ := result.([]registry.Result)
-		done <- answer{results, err}
-	})
-	select {
-	case a := <-done:
-		switch {
-		case a.err != nil || len(a.results) != 1:
-			return m.notLeading()
-		case a.results[0].Err != nil:
-			return a.results[0].Err
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("the outcome is unknown: %w", ctx.Err())
-	}
 }
 
 // TakeUp reads a snapshot that Save wrote, to restore a cluster from it. The cluster keeps its
@@ -129,12 +101,12 @@ func pauseBatch(state *registry.State, reign uint64) error {
 // changeSavedStore writes to a framework's store in a state that no log holds yet, as a new instance
 // of the framework and whatever room is left.
 func changeSavedStore(state *registry.State, id offer.FrameworkID, changes []keyvalue.Change) error {
-	instance := offer.UUID(randomKey())
+	instance := offer.UUID(duty.RandomKey())
 	write := &registry.CommitStore{Framework: id, Instance: instance, Seq: 1, Last: true,
 		Commits: [][]keyvalue.Change{changes}, Limit: math.MaxInt64, Total: math.MaxInt64}
 	for _, result := range state.Apply(registry.Entry{Reign: state.View().Header().Reign, Commands: []registry.Command{
-		{Key: randomKey(), Op: &registry.LeadFramework{ID: id, Instance: instance}},
-		{Key: randomKey(), Op: write},
+		{Key: duty.RandomKey(), Op: &registry.LeadFramework{ID: id, Instance: instance}},
+		{Key: duty.RandomKey(), Op: write},
 	}}) {
 		if result.Err != nil {
 			return result.Err

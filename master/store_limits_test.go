@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -81,7 +82,7 @@ func newColdFSM(t *testing.T) *coldFSM {
 }
 
 func (f *coldFSM) apply(op registry.Op) error {
-	entry, err := wire.AppendEntry(nil, registry.Entry{Reign: 1, Commands: []registry.Command{{Key: randomKey(), Op: op}}})
+	entry, err := wire.AppendEntry(nil, registry.Entry{Reign: 1, Commands: []registry.Command{{Key: duty.RandomKey(), Op: op}}})
 	require.NoError(f.t, err)
 	_, err = f.Apply(1, entry)
 	return err

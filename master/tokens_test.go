@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -90,7 +91,7 @@ func TestHasSuccessor(t *testing.T) {
 		entry := registry.Entry{}
 		for _, op := range []registry.Op{&registry.Open{Cluster: "c"}, &registry.AdmitSlave{}, &registry.AdmitSlave{}, &registry.MarkGone{ID: "s-1", At: goneAt},
 			&registry.ChangeItems{Changes: []registry.ItemChange{{Kind: slaveHolderKind, Key: "s-2", Value: []byte(`{"holder":"a","since":"2026-01-01T00:00:00Z"}`)}}}} {
-			entry.Commands = append(entry.Commands, registry.Command{Key: randomKey(), Op: op})
+			entry.Commands = append(entry.Commands, registry.Command{Key: duty.RandomKey(), Op: op})
 		}
 		for _, result := range state.Apply(entry) {
 			require.Nil(t, result.Err)

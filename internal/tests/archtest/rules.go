@@ -162,6 +162,7 @@ var rooms = []room{
 		"internal/auth/ca", "internal/api/httpguard", "internal/api/review", "internal/auth/replica", "internal/auth/signon", "internal/api/console/host", "internal/api/batchhost",
 		"internal/storage/integrity", "master/internal/..."}},
 	{path: "master/internal/items", ours: []string{"internal/core/registry", "offer/..."}},
+	{path: "master/internal/duty", ours: []string{"internal/core/mastercore", "internal/core/registry", "offer/..."}},
 	{path: "internal/api/batchhost"},
 	{path: "internal/api/marathonapi", ours: []string{"offer", "offer/resource"}},
 	{path: "internal/cli/apply", ours: []string{"internal/base/lazy", "offer", "offer/resource", "master/client", "framework/chronos", "framework/marathon/spec",
