@@ -398,7 +398,7 @@ func (c *conn) refuseTasks(op *offer.Operation, denials []error) (rest []offer.T
 }
 
 // runAccess applies each new policy to the connections that are already open.
-func (m *Master) runAccess(ctx context.Context) error {
+func (m *Master) runAccess(ctx context.Context) {
 	var applied *access.Table
 	for {
 		_, changed := m.items.Watch()
@@ -416,7 +416,7 @@ func (m *Master) runAccess(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil
+			return
 		}
 	}
 }

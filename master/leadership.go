@@ -151,11 +151,11 @@ func (ep *epoch) run(ctx context.Context) error {
 	}()
 	raised := make(chan struct{})
 	go func() { defer close(raised); ep.raiseLevels(ctx) }()
-	ep.running.lead(ctx, ep.forDuties)
-	ep.leadFiles(ctx)
-	ep.m.backups.lead(ctx)
-	ep.m.leadBatch(ctx)
-	ep.m.wg.Go(func() { ep.leadPools(ctx) })
+	for _, d := range ep.m.duties {
+		if d.lead != nil {
+			d.lead(ctx, ep)
+		}
+	}
 	err := ep.runLoop(ctx)
 	cancel()
 	<-stop

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
@@ -112,7 +113,7 @@ func (r *levelReports) awaitsReports(ep *epoch) bool {
 }
 
 // problems lists a log that stays below this master's level. Only the leader calls it.
-func (r *levelReports) problems() []offer.Problem {
+func (r *levelReports) problems() []mastercore.Problem {
 	ep, current := r.m.current.Load(), r.m.fsm.level()
 	if ep == nil || !r.inUse() || current >= r.m.fsm.maxLevel {
 		return nil
@@ -125,8 +126,9 @@ func (r *levelReports) problems() []offer.Problem {
 	if behind == unconfirmed {
 		advice = "The elector lists no masters. Upgrade all of them, also those that are off, and then run: meros members --confirm-upgraded"
 	}
-	return []offer.Problem{{Code: "feature-level-held", Severity: offer.SeverityWarning, Kind: "cluster", Since: ep.since, Advice: advice,
-		Message: fmt.Sprintf("has its log at feature level %d of %d, so newer features are refused", current, r.m.fsm.maxLevel)}}
+	held := offer.Problem{Code: "feature-level-held", Severity: offer.SeverityWarning, Kind: "cluster", Since: ep.since, Advice: advice,
+		Message: fmt.Sprintf("has its log at feature level %d of %d, so newer features are refused", current, r.m.fsm.maxLevel)}
+	return []mastercore.Problem{{Problem: held}}
 }
 
 // run keeps this master's item current until ctx ends.

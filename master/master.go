@@ -41,6 +41,7 @@ type Master struct {
 	items     items.Table
 	values    *storeValues
 	limits    *storeLimits
+	duties    []dutyHooks
 	handler   http.Handler
 	advertise string
 	made      time.Time
@@ -104,6 +105,7 @@ func New(cfg Config) (*Master, error) {
 		m.batch = cfg.Batch.Attach()
 	}
 	m.handler = m.console.mount(m, cfg.Console, m.newHandler())
+	m.duties = m.listDuties()
 	return m, nil
 }
 
@@ -174,16 +176,11 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { return m.serveHTTP(ctx, web) })
 	part(func() error { return mux.Run(ctx) })
 	part(func() error { m.announceLeaders(ctx, changed); return nil })
-	part(func() error { return m.runAccess(ctx) })
-	part(func() error { m.pollPeers(ctx); return nil })
-	part(func() error { m.watchPauses(ctx); return nil })
-	part(func() error { m.problems.dials.run(ctx, m); return nil })
-	part(func() error { m.runPKI(ctx); return nil })
-	part(func() error { m.replicas.run(ctx); return nil })
-	part(func() error { m.console.run(ctx); return nil })
-	part(func() error { m.watchLocalFiles(ctx); return nil })
-	part(func() error { m.watchReach(ctx); return nil })
-	part(func() error { m.levels.run(ctx); return nil })
+	for _, d := range m.duties {
+		if d.run != nil {
+			parts.Go(func() { d.run(ctx) })
+		}
+	}
 	m.log.Info("serving", "address", m.advertise)
 	close(m.ready)
 	<-ctx.Done()
@@ -291,10 +288,14 @@ func (m *Master) lead(ctx context.Context, term election.Term) error {
 	if !strings.HasPrefix(cluster, m.cfg.ClusterName+"-") || len(cluster) != len(m.cfg.ClusterName)+1+clusterDigits {
 		return fmt.Errorf("master: the data directory belongs to cluster %q, but Config.ClusterName is %q", cluster, m.cfg.ClusterName)
 	}
-	m.limits.beginEpoch()
 	ep := newEpoch(m, term)
 	m.log.Info("leading", "reign", term.Reign(), "cluster", cluster)
 	m.reportElection(term.Reign())
+	for _, d := range m.duties {
+		if d.begin != nil {
+			d.begin(ep.forDuties)
+		}
+	}
 	m.backups.prepare(ep)
 	m.current.Store(ep)
 	m.broadcastLeader()

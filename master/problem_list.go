@@ -72,19 +72,12 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 		}
 	}
 	if v != nil {
-		list = slices.Concat(list, m.withPoolProblems(v.Problems()), m.storeProblems(), m.problems.drops.problems(time.Now()))
-		list = append(list, m.throttlingProblems()...)
-		for _, p := range m.levels.problems() {
-			list = append(list, mastercore.Problem{Problem: p})
+		list = append(list, m.withPoolProblems(v.Problems())...)
+		for _, d := range m.duties {
+			if d.leaderProblems != nil {
+				list = d.leaderProblems(list)
+			}
 		}
-		list = append(list, skewProblems(m.peerReports())...)
-		list = append(list, m.problems.dials.problems()...)
-		if ep := m.current.Load(); ep != nil {
-			list = ep.refusals.withRefused(list, time.Now(), m.fsm.view())
-			list = append(list, ep.refusals.brokenRegistrations()...)
-		}
-		list = withoutFailedTransfers(list)
-		list = m.problems.certificates.withHolders(list, m.pki.identity, m.fsm.view())
 	} else {
 		list = append(list, mastercore.Problem{Problem: m.leaderProblem()})
 	}
@@ -96,6 +89,16 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 		return cmp.Or(slices.Index(order, a.Severity)-slices.Index(order, b.Severity), a.Since.Compare(b.Since))
 	})
 	return list
+}
+
+// withRefusals adds the nodes that this leader turns away, or that never finish registering.
+func (m *Master) withRefusals(list []mastercore.Problem) []mastercore.Problem {
+	ep := m.current.Load()
+	if ep == nil {
+		return list
+	}
+	list = ep.refusals.withRefused(list, time.Now(), m.fsm.view())
+	return append(list, ep.refusals.brokenRegistrations()...)
 }
 
 // completeProblem fills in what producers may leave out.

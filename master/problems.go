@@ -94,8 +94,11 @@ func (m *Master) electorProblems() []offer.Problem {
 
 // ownProblems returns what only this master knows. It must not wait for the disk or the network.
 func (m *Master) ownProblems() (list []offer.Problem) {
-	list = slices.Concat(m.reachProblems(), m.electorProblems(), m.fileProblems(), m.limits.problems(),
-		m.backups.problems(), m.replicas.problems(), m.problems.certificates.ownProblems())
+	for _, d := range m.duties {
+		if d.problems != nil {
+			list = append(list, d.problems()...)
+		}
+	}
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
 	m.problems.events = slices.DeleteFunc(m.problems.events, func(p offer.Problem) bool { return time.Since(p.Since) >= offer.ProblemEventTime })
