@@ -99,16 +99,16 @@ func (m *Master) capStore(ctx context.Context, p *peer, asked *message.CommitSto
 			return nil, errRetry
 		}
 		p.storeChecked, p.storeLimit = time.Now(), m.storeLeft(terms, p)
-		m.recordStoreCap(m.frameworkOf(p).ID, p.storeLimit)
+		m.limits.RecordCap(m.frameworkOf(p).ID, p.storeLimit)
 	}
-	return m.limits.get().apply(asked, p.storeLimit), nil
+	return m.limits.Current().Apply(asked, p.storeLimit), nil
 }
 
 // storeLeft returns message.CommitStore.Limit for a connection.
 func (m *Master) storeLeft(terms access.Terms, p *peer) int64 {
 	left := int64(terms.Cap().StoreMiB) << 20
 	if left == 0 && terms.Capped() {
-		left = m.limits.tenantShare()
+		left = m.limits.TenantShare()
 	}
 	if left == 0 || p.principal.Name == "" {
 		return left

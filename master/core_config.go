@@ -41,7 +41,7 @@ func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) state
 		FairShareHalfLife: m.cfg.FairShareHalfLife,
 		OfferTimeout:      m.cfg.OfferTimeout,
 		Heartbeat:         m.cfg.HeartbeatInterval,
-		MaxStoreBytes:     math.MaxInt64, // each commit brings its limits; see storeLimits
+		MaxStoreBytes:     math.MaxInt64, // each commit brings its limits; see stores.Limiter
 		MaxAllStoreBytes:  math.MaxInt64,
 	}))
 }

@@ -45,9 +45,9 @@ func (m *Master) listDuties() []dutyHooks {
 			problems: m.fileProblems,
 		},
 		{
-			begin:          func(*duty.Term) { m.limits.beginEpoch() },
-			problems:       m.limits.problems,
-			leaderProblems: adding(m.storeProblems),
+			begin:          func(*duty.Term) { m.limits.BeginEpoch() },
+			problems:       m.limits.Problems,
+			leaderProblems: adding(m.limits.NearlyFull),
 		},
 		{ // after the files, which a backup copies
 			lead:     func(ctx context.Context, _ *epoch) { m.backups.lead(ctx) },

@@ -25,6 +25,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -39,8 +40,8 @@ type Master struct {
 	log       *slog.Logger
 	fsm       *fsm
 	items     items.Table
-	values    *storeValues
-	limits    *storeLimits
+	values    *stores.Values
+	limits    *stores.Limiter
 	duties    []dutyHooks
 	handler   http.Handler
 	advertise string
@@ -91,10 +92,11 @@ func New(cfg Config) (*Master, error) {
 	m := &Master{cfg: cfg, log: cfg.Logger, made: time.Now(), needs: registry.Needs, ready: make(chan struct{}), conns: map[*conn]struct{}{},
 		decoders: make(chan struct{}, 2*runtime.GOMAXPROCS(0)), queues: newQueueBudget(), instruments: newInstruments()}
 	budget := memory.Detect(cfg.MemoryBudget)
-	m.values = newStoreValues(cfg.ValueDir, budget)
-	m.fsm = newFSM(m.values.backing())
+	m.values = stores.NewValues(cfg.ValueDir, budget)
+	m.fsm = newFSM(m.values.Backing())
 	m.items = items.Table{Feed: &m.fsm.items, Change: m.changeItems}
-	m.limits = newStoreLimits(&cfg, budget, m.values.files, m.fsm.storeUse)
+	m.limits = stores.NewLimiter(stores.Config{MaxStore: cfg.MaxStore, MaxStores: cfg.MaxStores, Elector: cfg.Election,
+		Budget: budget, Values: m.values, ValueDir: cfg.ValueDir, Use: m.fsm.storeUse, Registry: m.fsm.view})
 	m.pki.identity = ca.Of(cfg.TLS)
 	m.replicas = newReplicaGate(m)
 	m.backups.m = m
@@ -152,7 +154,7 @@ func (m *Master) Run(ctx context.Context) error {
 			return fmt.Errorf("master: Config.Advertise %q: must be the host:port by which others reach this master: it listens on every address, %s", "", m.advertise)
 		}
 	}
-	defer m.values.open()()
+	defer m.values.Open()()
 	outer := ctx
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(outer))
 	defer cancel(nil)
@@ -170,7 +172,7 @@ func (m *Master) Run(ctx context.Context) error {
 	masters = m.withoutTasks(masters)
 	defer masters.Close()
 	part(func() error { return m.elect(ctx, masters) })
-	part(func() error { return m.values.watch(ctx) })
+	part(func() error { return m.values.Watch(ctx) })
 	part(func() error { return m.serveTerms(ctx) })
 	part(func() error { return m.accept(ctx, nodes) })
 	part(func() error { return m.serveHTTP(ctx, web) })

@@ -21,7 +21,7 @@ func (m *Master) problemSource() masterhttp.ProblemSource {
 		List: m.listProblems,
 		Own: func(ctx context.Context) masterhttp.ProblemList {
 			leader, _ := m.leaderMessage()
-			return masterhttp.ProblemList{Leader: leader.Address, Time: time.Now(), Room: m.limits.room(),
+			return masterhttp.ProblemList{Leader: leader.Address, Time: time.Now(), Room: m.limits.Room(),
 				Problems: problemsJSON(visibleProblems(ctx, m.localProblems()))}
 		},
 		Counted: func(v *mastercore.View) []masterhttp.Problem {

@@ -69,7 +69,7 @@ func (m *Master) pollPeers(ctx context.Context) {
 		}
 		polls.Wait()
 		if len(members) > 0 {
-			m.limits.observe(roomsOf(reports))
+			m.limits.Observe(roomsOf(reports))
 		}
 		m.problems.mu.Lock()
 		m.problems.peers, last = reports, reports

@@ -19,8 +19,7 @@ type problemState struct {
 	leaderChanged time.Time
 	wins          []time.Time // of this master's recent elections
 
-	stores       storeWatch       // has its own lock
-	drops        dropWatch        // likewise
+	drops        dropWatch        // has its own lock
 	dials        dialWatch        // likewise
 	certificates certificateWatch // likewise
 }

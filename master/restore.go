@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -82,8 +83,8 @@ func Restore(ctx context.Context, cfg Config, opts RestoreOptions, target Restor
 	}
 	r := &restoration{cfg: cfg, opts: opts, target: target}
 	if cfg.ValueDir != "" {
-		r.values.files = scratchValues(filepath.Dir(filepath.Clean(cfg.ValueDir)), cfg.MemoryBudget)
-		defer r.values.files.Close()
+		r.values.Files = stores.ScratchValues(filepath.Dir(filepath.Clean(cfg.ValueDir)), cfg.MemoryBudget)
+		defer r.values.Files.Close()
 	}
 	for _, step := range []func(context.Context) error{r.check, r.chooseBackup, r.chooseFileStore, r.readState, r.verifyFiles, r.prepareState, r.write} {
 		if err := step(ctx); err != nil {
@@ -103,7 +104,7 @@ type restoration struct {
 	backup      *backups.Backup
 	files       filestore.Store // nil if the backup has no files
 	state       *registry.State
-	values      storeValues     // of state
+	values      stores.Values   // of state
 	credentials *ca.Recertified // nil without the built-in CA
 	result      Restored
 }
@@ -193,7 +194,7 @@ func (r *restoration) readState(ctx context.Context) error {
 		return err
 	}
 	defer content.Close()
-	if r.state, err = readSavedState(content, r.backup.ClusterID, r.backup.Reign, r.values.backing()); err != nil {
+	if r.state, err = readSavedState(content, r.backup.ClusterID, r.backup.Reign, r.values.Backing()); err != nil {
 		return fmt.Errorf("backup %s: read the registry: %w", r.backup.ID, err)
 	}
 	return nil

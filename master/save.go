@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -49,7 +50,7 @@ func TakeUp(saved *election.SavedFile) (election.Snapshot, error) { return takeU
 func TakeUpPaused(saved *election.SavedFile) (election.Snapshot, error) { return takeUp(saved, true) }
 
 func takeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
-	state, err := readSavedState(saved.State(), saved.ClusterID, saved.Reign, scratchValues(os.TempDir(), 0))
+	state, err := readSavedState(saved.State(), saved.ClusterID, saved.Reign, stores.ScratchValues(os.TempDir(), 0))
 	if err != nil {
 		return nil, fmt.Errorf("master: restore the registry: %w", err)
 	}

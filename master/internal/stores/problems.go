@@ -1,4 +1,4 @@
-package master
+package stores
 
 import (
 	"cmp"
@@ -22,8 +22,9 @@ type storeWatch struct {
 	since map[string]time.Time        // by subject
 }
 
-func (m *Master) recordStoreCap(id offer.FrameworkID, limit int64) {
-	w := &m.problems.stores
+// RecordCap notes the policy's limit on a store, or zero for none.
+func (l *Limiter) RecordCap(id offer.FrameworkID, limit int64) {
+	w := &l.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.caps[id] == limit {
@@ -33,16 +34,16 @@ func (m *Master) recordStoreCap(id offer.FrameworkID, limit int64) {
 		w.caps = map[offer.FrameworkID]int64{}
 	}
 	w.caps[id] = limit
-	v := m.fsm.view()
+	v := l.registry()
 	maps.DeleteFunc(w.caps, func(id offer.FrameworkID, _ int64) bool {
 		_, exists := v.Framework(id)
 		return !exists
 	})
 }
 
-// storeProblems lists the stores that are nearly full, and all stores together if they are.
-func (m *Master) storeProblems() (list []mastercore.Problem) {
-	w, v := &m.problems.stores, m.fsm.view()
+// NearlyFull lists the stores that are nearly full, and all stores together if they are.
+func (l *Limiter) NearlyFull() (list []mastercore.Problem) {
+	w, v := &l.watch, l.registry()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	since := map[string]time.Time{}
@@ -58,7 +59,7 @@ func (m *Master) storeProblems() (list []mastercore.Problem) {
 		p.Message = fmt.Sprintf("uses %.1f of the %.1f MiB that %s may take", float64(used)/(1<<20), float64(limit)/(1<<20), what)
 		since[p.Subject], list = p.Since, append(list, mastercore.Problem{Problem: p})
 	}
-	limits, all := m.limits.get(), int64(0)
+	limits, all := l.Current(), int64(0)
 	each := limits.each
 	for r := range v.Frameworks() {
 		id := r.Framework.ID

@@ -1,4 +1,4 @@
-package master
+package stores
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -29,14 +30,16 @@ const (
 	diskReserve = 128 << 20
 	// smallStore is the most that a store may have to take new work while memory is short.
 	smallStore = 16 << 20
+	// refuseNewWork is a limit, in bytes, that no submission fits.
+	refuseNewWork = 1
 )
 
 // A snapshotBounder is an elector that can carry large snapshots, up to a size.
 type snapshotBounder interface{ MaxSnapshot() int64 }
 
-// storeLimits decides how large the frameworks' stores may grow. The leader puts the result into
+// A Limiter decides how large the frameworks' stores may grow. The leader puts the result into
 // each commit, so all masters apply the same limits.
-type storeLimits struct {
+type Limiter struct {
 	each, all   int64 // Config.MaxStore and MaxStores
 	maxSnapshot int64 // zero if the default limits never rise
 	budget      memory.Budget
@@ -44,29 +47,44 @@ type storeLimits struct {
 	files       *valuefiles.Files // nil without a directory
 	use         func() registry.StoreUse
 	space       func(dir string) (free, total int64)
+	registry    func() *registry.View
+	watch       storeWatch
 
 	mu       sync.Mutex
 	peers    []masterhttp.Room
 	polled   bool              // peers has all other masters
 	granted  registry.StoreUse // the sizes when they were last within raised limits, or at the start
 	raised   bool              // they were when the limits were last computed
-	current  limits
+	current  Limits
 	computed time.Time
 }
 
-// limits are in bytes. NewWork is a further limit on each store, for commits that add new work.
-type limits struct{ each, all, newWork int64 }
+// Limits are in bytes. NewWork is a further limit on each store, for commits that add new work.
+type Limits struct{ each, all, newWork int64 }
 
-func newStoreLimits(cfg *Config, budget memory.Budget, files *valuefiles.Files, use func() registry.StoreUse) *storeLimits {
-	l := &storeLimits{each: cfg.MaxStore, all: cfg.MaxStores, budget: budget, dir: cfg.ValueDir, files: files, use: use, space: osfile.Space}
-	if e, is := cfg.Election.(snapshotBounder); is && files != nil && budget > 0 {
+// Config is what a Limiter needs of its master.
+type Config struct {
+	MaxStore, MaxStores int64 // zero for the defaults
+	Elector             election.Elector
+	Budget              memory.Budget
+	Values              *Values
+	ValueDir            string
+	Use                 func() registry.StoreUse
+	Registry            func() *registry.View
+}
+
+// NewLimiter returns a Limiter that has not heard from the other masters yet.
+func NewLimiter(cfg Config) *Limiter {
+	l := &Limiter{each: cfg.MaxStore, all: cfg.MaxStores, budget: cfg.Budget, dir: cfg.ValueDir, files: cfg.Values.Files,
+		use: cfg.Use, registry: cfg.Registry, space: osfile.Space}
+	if e, is := cfg.Elector.(snapshotBounder); is && l.files != nil && l.budget > 0 {
 		l.maxSnapshot = e.MaxSnapshot()
 	}
 	return l
 }
 
-// room returns what this master can hold.
-func (l *storeLimits) room() (room masterhttp.Room) {
+// Room returns what this master can hold.
+func (l *Limiter) Room() (room masterhttp.Room) {
 	use := l.use()
 	inMemory := use.Bytes
 	if l.files != nil {
@@ -82,21 +100,22 @@ func (l *storeLimits) room() (room masterhttp.Room) {
 	return room
 }
 
-// observe takes the latest reports of the other masters. Complete says that none is missing.
-func (l *storeLimits) observe(peers []masterhttp.Room, complete bool) {
+// Observe takes the latest reports of the other masters. Complete says that none is missing.
+func (l *Limiter) Observe(peers []masterhttp.Room, complete bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.peers, l.polled = peers, complete
 }
 
-// beginEpoch notes the sizes that earlier leaders have allowed.
-func (l *storeLimits) beginEpoch() {
+// BeginEpoch notes the sizes that earlier leaders have allowed.
+func (l *Limiter) BeginEpoch() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.granted, l.computed = l.use(), time.Time{}
 }
 
-func (l *storeLimits) get() limits {
+// Current returns the limits for the next commit.
+func (l *Limiter) Current() Limits {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.computed) >= limitsFor {
@@ -105,8 +124,8 @@ func (l *storeLimits) get() limits {
 	return l.current
 }
 
-func (l *storeLimits) smallestRoom() masterhttp.Room {
-	room := l.room()
+func (l *Limiter) smallestRoom() masterhttp.Room {
+	room := l.Room()
 	// Stores beyond the default limits show that all masters have reported before. A backlog must go on
 	// taking work after a restart that one master has not survived.
 	grown := l.granted.Largest > defaultEach || l.granted.Bytes > defaultAll
@@ -121,7 +140,7 @@ func (l *storeLimits) smallestRoom() masterhttp.Room {
 	return room
 }
 
-func (l *storeLimits) compute(room masterhttp.Room, use registry.StoreUse) limits {
+func (l *Limiter) compute(room masterhttp.Room, use registry.StoreUse) Limits {
 	var capacity int64
 	if !room.LowMemory && !room.LowDisk {
 		capacity = room.Capacity
@@ -133,16 +152,16 @@ func (l *storeLimits) compute(room masterhttp.Room, use registry.StoreUse) limit
 		l.granted = use
 	}
 	l.raised = raised
-	out := limits{each: cmp.Or(l.each, each)}
+	out := Limits{each: cmp.Or(l.each, each)}
 	out.all = cmp.Or(l.all, max(capacity, defaultAll, l.each))
 	out.newWork = earlyLimit(out.each)
 	switch {
 	case room.LowDisk:
-		out.newWork = 1
+		out.newWork = refuseNewWork
 	case room.LowMemory: // small stores are not the cause
 		out.newWork = min(out.newWork, smallStore, max(int64(l.budget)/32, 1))
 	case use.Bytes > earlyLimit(out.all):
-		out.newWork = 1
+		out.newWork = refuseNewWork
 	}
 	// Work that was accepted under higher limits keeps the room to end.
 	if l.each == 0 && l.maxSnapshot > 0 && l.granted.Largest > defaultEach {
@@ -154,11 +173,14 @@ func (l *storeLimits) compute(room masterhttp.Room, use registry.StoreUse) limit
 	return out
 }
 
+// Largest is the most that one store can hold.
+func (l Limits) Largest() int64 { return min(l.each, l.all) }
+
 // earlyLimit is the part of a limit that new work may fill.
 func earlyLimit(limit int64) int64 { return limit - limit/16 }
 
-// apply returns a commit with its limits. Own is that of the principal, or zero.
-func (l limits) apply(asked *message.CommitStore, own int64) *message.CommitStore {
+// Apply returns a commit with its limits. Own is that of the principal, or zero.
+func (l Limits) Apply(asked *message.CommitStore, own int64) *message.CommitStore {
 	out := *asked
 	out.Limit, out.Total = min(l.each, cmp.Or(own, math.MaxInt64)), l.all
 	if out.Admits {
@@ -170,9 +192,9 @@ func (l limits) apply(asked *message.CommitStore, own int64) *message.CommitStor
 	return &out
 }
 
-// problems says why this master has new work refused.
-func (l *storeLimits) problems() (list []offer.Problem) {
-	room := l.room()
+// Problems says why this master has new work refused.
+func (l *Limiter) Problems() (list []offer.Problem) {
+	room := l.Room()
 	if room.LowMemory {
 		list = append(list, offer.Problem{Code: "master-memory-low", Severity: offer.SeverityWarning, Kind: "master",
 			Message: fmt.Sprintf("is near its memory budget of %d MiB, so large stores refuse new work", l.budget>>20),
@@ -186,5 +208,5 @@ func (l *storeLimits) problems() (list []offer.Problem) {
 	return list
 }
 
-// tenantShare is what a tenant without a cap may keep in all its frameworks' stores.
-func (l *storeLimits) tenantShare() int64 { return max(cmp.Or(l.each, defaultEach), l.get().all/4) }
+// TenantShare is what a tenant without a cap may keep in all its frameworks' stores.
+func (l *Limiter) TenantShare() int64 { return max(cmp.Or(l.each, defaultEach), l.Current().all/4) }
