@@ -21,7 +21,6 @@ import (
 type pkiState struct {
 	identity *ca.Identity   // nil unless Config.TLS is from package pki
 	joining  sync.Mutex     // so that joins do not compete for a token's uses
-	secrets  sync.Mutex     // so that writers of secrets neither compete for a new key nor overrun a limit
 	swept    *registry.View // the last view that revokeGoneSlaves finished; runPKI only
 	stored   [2]uint64      // versions of the item and of the identity's state that agreed; likewise
 

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -281,8 +282,8 @@ func (c Config) Validate() error {
 		}
 	}
 	for i, key := range c.SecretKeys {
-		if len(key) < minSecretKey {
-			return bad(fmt.Sprintf("SecretKeys[%d]", i), key, fmt.Sprintf("must have at least %d bytes", minSecretKey))
+		if len(key) < secrets.MinKey {
+			return bad(fmt.Sprintf("SecretKeys[%d]", i), key, fmt.Sprintf("must have at least %d bytes", secrets.MinKey))
 		}
 	}
 	if err := cmp.Or(c.OIDC.validate(), c.Recorder.validate(), c.Backups.validate()); err != nil {

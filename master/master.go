@@ -25,6 +25,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 )
@@ -64,6 +65,7 @@ type Master struct {
 	reach       reachState
 	levels      levelReports
 	pki         pkiState
+	secrets     *secrets.Store
 	replicas    *replicaGate // nil without a secret
 	events      eventLog     // for GET /events
 	problems    problemState
@@ -98,6 +100,7 @@ func New(cfg Config) (*Master, error) {
 	m.limits = stores.NewLimiter(stores.Config{MaxStore: cfg.MaxStore, MaxStores: cfg.MaxStores, Elector: cfg.Election,
 		Budget: budget, Values: m.values, ValueDir: cfg.ValueDir, Use: m.fsm.storeUse, Registry: m.fsm.view})
 	m.pki.identity = ca.Of(cfg.TLS)
+	m.secrets = secrets.New(secrets.Env{Keys: cfg.SecretKeys, Identity: m.pki.identity, Items: m.items, Leads: m.leads})
 	m.replicas = newReplicaGate(m)
 	m.backups.m = m
 	m.levels.m, m.levels.grace = m, reportGrace
@@ -130,6 +133,8 @@ func (m *Master) Leading() (reign uint64, ok bool) {
 	}
 	return 0, false
 }
+
+func (m *Master) leads() bool { return m.current.Load() != nil }
 
 // Leader returns the leader, as far as this master knows.
 func (m *Master) Leader() (election.Peer, bool) { return m.cfg.Election.Leader() }

@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -41,7 +42,7 @@ func (m *Master) poolJoin(ctx context.Context) poolcore.Join {
 // poolToken derives a machine's token from its key and the masters' seal, so that any leader can repeat
 // a request, and the registry holds no secret.
 func (m *Master) poolToken(key string, g *ca.Grant) ca.Token {
-	return g.TokenFrom(secretKey{material: m.pki.identity.Seal()}.derive("pool machine " + key))
+	return g.TokenFrom(secrets.Derive(m.pki.identity.Seal(), "pool machine "+key))
 }
 
 func (m *Master) poolJoinToken(e poolcore.Create) string {

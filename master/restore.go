@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -258,6 +259,20 @@ func (r *restoration) prepareState(ctx context.Context) error {
 	})
 	r.result.ClusterID = r.state.View().ClusterID()
 	return err
+}
+
+// carrySecrets makes the secrets among the saved items readable by the new master.
+func (r *restoration) carrySecrets(saved *registry.Items) error {
+	if r.target.Copy && !r.opts.Secrets {
+		return nil
+	}
+	var seal []byte
+	if r.credentials != nil {
+		seal = r.credentials.Seal
+	}
+	former := secrets.KeysOf(r.backup.Head.SecretKeys, r.backup.Head.Seal, saved)
+	present := secrets.KeysOf(r.cfg.SecretKeys, seal, r.state.Items())
+	return r.state.PutItems(secrets.Carry(saved, former, present, r.target.Copy, r.warn)...)
 }
 
 // subscriberPrefix begins the keys with which Marathon's store names the URLs that get its events.

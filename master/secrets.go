@@ -1,139 +1,73 @@
 package master
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"time"
+	"slices"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
-	"github.com/meros-project/meros/internal/core/registry"
-	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
-
-const (
-	secretKind = "secret" // items by name, each a storedSecret
-
-	// A principal that may not write every secret has room for maxSecretBytesEach. Each secret
-	// counts secretOverhead more than its value.
-	maxSecretBytesEach = 2 << 20
-	secretOverhead     = 1 << 10
-)
-
-// A storedSecret is a stored format.
-type storedSecret struct {
-	secretHeader
-	// Sealed is the value in AES-256-GCM, with the name as additional data.
-	Sealed []byte `json:"sealed"`
-}
-
-type secretHeader struct {
-	Bytes   int       `json:"bytes"`
-	Updated time.Time `json:"updated"`
-	By      string    `json:"by,omitempty"`
-	Key     string    `json:"key"` // where it is kept
-	KeyID   string    `json:"key_id"`
-}
-
-func (h secretHeader) info(name string) offer.SecretInfo {
-	return offer.SecretInfo{Name: name, Bytes: h.Bytes, Updated: h.Updated, By: h.By, Key: h.Key}
-}
 
 // SetSecret creates or replaces a stored secret of 1 to offer.MaxSecret bytes. Running tasks keep
 // the value that they started with. Call it on the leader. A refusal is an *offer.Refusal.
 func (m *Master) SetSecret(ctx context.Context, name string, value offer.Secret) (offer.SecretInfo, error) {
-	fail := func(err error) (offer.SecretInfo, error) {
-		return offer.SecretInfo{}, fmt.Errorf("master: set a secret: %w", err)
-	}
-	if err := offer.ValidateSecretName(name); err != nil {
-		return fail(offer.Refuse(offer.ReasonInvalidField, err.Error()))
-	}
-	if len(value) == 0 || len(value) > offer.MaxSecret {
-		return fail(offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("secret %q: has %d bytes (allowed: 1 to %d)", name, len(value), offer.MaxSecret)))
-	}
-	caller, _ := access.PrincipalFrom(ctx)
-	limited := !access.Can(ctx, access.WriteSecret, access.Object{}) // before the lock, which starting tasks need
-	m.pki.secrets.Lock()
-	defer m.pki.secrets.Unlock()
-	if limited {
-		used := len(value) + secretOverhead
-		for it, h := range items.Decoded[secretHeader](m.items.Current(), secretKind) {
-			if h.By == caller.Name && it.Key != name {
-				used += h.Bytes + secretOverhead
-			}
-		}
-		if used > maxSecretBytesEach {
-			return fail(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf(
-				"secret %q: the secrets of %s would take %d bytes (allowed: %d, counting %d more for each); delete some",
-				name, caller, used, maxSecretBytesEach, secretOverhead)))
-		}
-	}
-	key, err := m.writingKey(ctx)
-	if err != nil {
-		return fail(err)
-	}
-	stored := storedSecret{secretHeader{Bytes: len(value), Updated: time.Now().UTC().Truncate(time.Millisecond), By: caller.Name, Key: key.place, KeyID: key.id()},
-		key.cipher().Seal(nil, nil, value, []byte(name))}
-	if err := m.items.Change(ctx, items.Put(secretKind, name, registry.AnyVersion, stored)); err != nil {
-		return fail(err)
-	}
-	return stored.info(name), nil
+	return m.secrets.Set(ctx, name, value)
 }
 
 // Secrets lists the stored secrets by name. No call returns a value. A follower's list may lag.
 func (m *Master) Secrets() []offer.SecretInfo {
-	known := map[string]bool{}
-	for _, k := range m.secretKeys() {
-		known[k.id()] = true
-	}
-	list := []offer.SecretInfo{}
-	for it, h := range items.Decoded[secretHeader](m.items.Current(), secretKind) {
-		info := h.info(it.Key)
-		info.Unreadable = !known[h.KeyID]
-		list = append(list, info)
-	}
-	return list
+	return m.secrets.List()
 }
 
 // DeleteSecret deletes a stored secret. Running tasks keep its value. Call it on the leader.
 func (m *Master) DeleteSecret(ctx context.Context, name string) error {
-	var err error = errNoSecret(name)
-	if _, ok := m.items.Current().Get(secretKind, name); ok || m.current.Load() == nil {
-		err = m.items.Change(ctx, registry.ItemChange{Kind: secretKind, Key: name, Version: registry.AnyVersion})
-	}
-	if err != nil {
-		return fmt.Errorf("master: delete a secret: %w", err)
-	}
-	return nil
-}
-
-func errNoSecret(name string) *offer.Refusal {
-	return offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("secret %.200q: does not exist", name))
-}
-
-// openSecret decrypts a stored secret.
-func (m *Master) openSecret(name string) (offer.Secret, error) {
-	var stored storedSecret
-	if items.Get(m.items.Current(), secretKind, name, &stored) == nil {
-		return nil, errNoSecret(name)
-	}
-	key, ok := m.secretKeyByID(stored.KeyID)
-	if !ok {
-		return nil, errNoKey(name)
-	}
-	value, err := key.cipher().Open(nil, nil, stored.Sealed, []byte(name))
-	if err != nil {
-		return nil, offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("secret %q: is damaged; set it again", name))
-	}
-	return value, nil
-}
-
-func errNoKey(name string) *offer.Refusal {
-	return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf(
-		"secret %q: the leading master does not have the key that it was encrypted with; restore the key, or set the secret again", name))
+	return m.secrets.Delete(ctx, name)
 }
 
 func (m *Master) secretSource() masterhttp.SecretSource {
-	return masterhttp.SecretSource{Set: m.SetSecret, List: m.Secrets, Delete: m.DeleteSecret, Fetch: m.fetchSecret}
+	return masterhttp.SecretSource{Set: m.SetSecret, List: m.Secrets, Delete: m.DeleteSecret, Fetch: m.secrets.Fetch}
+}
+
+// issueTickets gives tickets to the tasks of an accept that has passed the policy. It removes the
+// tasks that name a secret or a principal which cannot be used, and answers them with TASK_ERROR.
+func (m *Master) issueTickets(c *conn, asked *message.Accept) *message.Accept {
+	needsTickets := func(op offer.Operation) bool {
+		for i := range op.Tasks {
+			if len(op.Tasks[i].Secrets) > 0 || op.Tasks[i].Principal != (offer.PrincipalRef{}) {
+				return true
+			}
+		}
+		return false
+	}
+	if !slices.ContainsFunc(asked.Operations, needsTickets) {
+		return asked
+	}
+	framework := m.frameworkOf(c.peer).ID
+	issuer := m.secrets.NewIssuer(framework)
+	out := *asked
+	out.Operations = nil
+	for _, op := range asked.Operations {
+		op.Tasks = slices.Clone(op.Tasks)
+		failures := make([]error, len(op.Tasks))
+		for i := range op.Tasks {
+			// The policy has allowed the name, so the answer tells nothing about others' secrets.
+			err := issuer.Issue(&op.Tasks[i])
+			if err == nil {
+				err = taskPrincipals{m}.issueTicket(c.peer.principal, framework, &op.Tasks[i])
+			}
+			if err != nil {
+				failures[i] = offer.Refuse(offer.ReasonInvalidField, err.Error())
+			}
+		}
+		if cmp.Or(failures...) != nil {
+			op.Tasks = c.refuseTasks(&op, failures)
+			if len(op.Tasks) == 0 {
+				continue
+			}
+		}
+		out.Operations = append(out.Operations, op)
+	}
+	return &out
 }

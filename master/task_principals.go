@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/taskcred"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -26,8 +27,8 @@ import (
 type taskPrincipals struct{ m *Master }
 
 func (p taskPrincipals) sign(claim taskcred.Claim, launcher string) string {
-	key := secretKey{keyInCredentials, p.m.pki.identity.Seal()}
-	mac := hmac.New(sha256.New, key.derive("principals"))
+	key := secrets.Derive(p.m.pki.identity.Seal(), "principals")
+	mac := hmac.New(sha256.New, key)
 	fmt.Fprintf(mac, "%q %q %q %q %q", claim.Framework, claim.Task, claim.Slave, claim.Principal, launcher)
 	return fmt.Sprintf("%s.%x", launcher, mac.Sum(nil))
 }

@@ -166,6 +166,8 @@ var rooms = []room{
 	{path: "master/internal/stores", ours: []string{"election", "internal/api/masterhttp", "internal/base/osfile", "internal/core/mastercore",
 		"internal/core/message", "internal/core/registry", "internal/host/memory", "internal/storage/valuefiles",
 		"offer/..."}},
+	{path: "master/internal/secrets", ours: []string{"internal/api/review", "internal/auth/ca", "internal/core/registry", "master/internal/items",
+		"offer/..."}},
 	{path: "internal/api/batchhost"},
 	{path: "internal/api/marathonapi", ours: []string{"offer", "offer/resource"}},
 	{path: "internal/cli/apply", ours: []string{"internal/base/lazy", "offer", "offer/resource", "master/client", "framework/chronos", "framework/marathon/spec",

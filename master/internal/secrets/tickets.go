@@ -1,7 +1,6 @@
-package master
+package secrets
 
 import (
-	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/review"
-	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
@@ -28,13 +26,13 @@ func (k secretKey) ticket(framework offer.FrameworkID, task offer.TaskID, name s
 	return fmt.Sprintf("%d.%x", expires, mac.Sum(nil))
 }
 
-// fetchSecret answers a slave that is starting a task.
-func (m *Master) fetchSecret(q review.SecretRequest) (offer.Secret, error) {
+// Fetch answers a slave that is starting a task.
+func (s *Store) Fetch(q review.SecretRequest) (offer.Secret, error) {
 	text, _, _ := strings.Cut(q.Ticket, ".")
 	expires, _ := strconv.ParseInt(text, 10, 64)
 	var h secretHeader
-	keptApart := items.Get(m.items.Current(), secretKind, q.Name, &h) != nil && h.Key != keyInRegistry
-	valid := slices.ContainsFunc(m.secretKeys(), func(k secretKey) bool {
+	keptApart := items.Get(s.env.Items.Current(), secretKind, q.Name, &h) != nil && h.Key != keyInRegistry
+	valid := slices.ContainsFunc(s.secretKeys(), func(k secretKey) bool {
 		if k.place == keyInRegistry && keptApart { // whoever has a snapshot could sign with it
 			return false
 		}
@@ -47,60 +45,26 @@ func (m *Master) fetchSecret(q review.SecretRequest) (offer.Secret, error) {
 		return nil, offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("secret %q: the task did not start within %v of its launch", q.Name, ticketLife))
 	}
 	// Wait for a set in flight, so that a task launched after SecretInfo.Updated has the new value.
-	m.pki.secrets.Lock()
-	defer m.pki.secrets.Unlock()
-	return m.openSecret(q.Name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.openSecret(q.Name)
 }
 
-// issueTickets gives tickets to the tasks of an accept that has passed the policy. It removes the
-// tasks that name a secret or a principal which cannot be used, and answers them with TASK_ERROR.
-func (m *Master) issueTickets(c *conn, asked *message.Accept) *message.Accept {
-	needsTickets := func(op offer.Operation) bool {
-		for i := range op.Tasks {
-			if len(op.Tasks[i].Secrets) > 0 || op.Tasks[i].Principal != (offer.PrincipalRef{}) {
-				return true
-			}
-		}
-		return false
-	}
-	if !slices.ContainsFunc(asked.Operations, needsTickets) {
-		return asked
-	}
-	issuer := ticketIssuer{m: m, framework: m.frameworkOf(c.peer).ID, expires: time.Now().Add(ticketLife).Unix(), keys: map[string]secretKey{}}
-	out := *asked
-	out.Operations = nil
-	for _, op := range asked.Operations {
-		op.Tasks = slices.Clone(op.Tasks)
-		failures := make([]error, len(op.Tasks))
-		for i := range op.Tasks {
-			// The policy has allowed the name, so the answer tells nothing about others' secrets.
-			err := issuer.issue(&op.Tasks[i])
-			if err == nil {
-				err = taskPrincipals{m}.issueTicket(c.peer.principal, issuer.framework, &op.Tasks[i])
-			}
-			if err != nil {
-				failures[i] = offer.Refuse(offer.ReasonInvalidField, err.Error())
-			}
-		}
-		if cmp.Or(failures...) != nil {
-			op.Tasks = c.refuseTasks(&op, failures)
-			if len(op.Tasks) == 0 {
-				continue
-			}
-		}
-		out.Operations = append(out.Operations, op)
-	}
-	return &out
+// NewIssuer returns the Issuer for one accept of a framework.
+func (s *Store) NewIssuer(framework offer.FrameworkID) Issuer {
+	return Issuer{store: s, framework: framework, expires: time.Now().Add(ticketLife).Unix(), keys: map[string]secretKey{}}
 }
 
-type ticketIssuer struct {
-	m         *Master
+// An Issuer makes tickets.
+type Issuer struct {
+	store     *Store
 	framework offer.FrameworkID
 	expires   int64
 	keys      map[string]secretKey // by the secret's name
 }
 
-func (s ticketIssuer) issue(t *offer.Task) error {
+// Issue gives a task a ticket for each of its secrets.
+func (s Issuer) Issue(t *offer.Task) error {
 	if err := offer.ValidateSecrets(t); err != nil {
 		return err
 	}
@@ -110,10 +74,10 @@ func (s ticketIssuer) issue(t *offer.Task) error {
 		key, ok := s.keys[ref.Name]
 		if !ok {
 			var h secretHeader
-			if items.Get(s.m.items.Current(), secretKind, ref.Name, &h) == nil {
+			if items.Get(s.store.env.Items.Current(), secretKind, ref.Name, &h) == nil {
 				return errors.New(errNoSecret(ref.Name).Message)
 			}
-			if key, ok = s.m.secretKeyByID(h.KeyID); !ok {
+			if key, ok = s.store.secretKeyByID(h.KeyID); !ok {
 				return errors.New(errNoKey(ref.Name).Message)
 			}
 			s.keys[ref.Name] = key

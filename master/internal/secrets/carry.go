@@ -1,4 +1,4 @@
-package master
+package secrets
 
 import (
 	"crypto/rand"
@@ -8,23 +8,17 @@ import (
 	"github.com/meros-project/meros/master/internal/items"
 )
 
-// carrySecrets makes the secrets among the saved items readable by the new master. It encrypts anew
-// those whose key that master will not have, which for a copy is every one.
-func (r *restoration) carrySecrets(saved *registry.Items) error {
-	if r.target.Copy && !r.opts.Secrets {
-		return nil
-	}
-	var seal []byte
-	if r.credentials != nil {
-		seal = r.credentials.Seal
-	}
-	former := secretKeysOf(r.backup.Head.SecretKeys, r.backup.Head.Seal, saved)
-	present := secretKeysOf(r.cfg.SecretKeys, seal, r.state.Items())
+// A Keyring has the keys of one master. It writes with the first.
+type Keyring []secretKey
+
+// Carry returns the changes that make the saved secrets readable with the present keys. It encrypts
+// anew those whose key is not among them, and for a copy every one.
+func Carry(saved *registry.Items, former, present Keyring, isCopy bool, warn func(format string, args ...any)) []registry.ItemChange {
 	var changes []registry.ItemChange
 	var lost, moved int
 	for it, stored := range items.Decoded[storedSecret](saved, secretKind) {
 		hasKey := func(k secretKey) bool { return k.id() == stored.KeyID }
-		if !r.target.Copy && slices.ContainsFunc(present, hasKey) {
+		if !isCopy && slices.ContainsFunc(present, hasKey) {
 			continue
 		}
 		i := slices.IndexFunc(former, hasKey)
@@ -50,10 +44,10 @@ func (r *restoration) carrySecrets(saved *registry.Items) error {
 		changes = append(changes, items.Put(secretKind, it.Key, registry.AnyVersion, stored))
 	}
 	if lost > 0 {
-		r.warn("%d stored secrets could not be read when the backup was made either; set them again", lost)
+		warn("%d stored secrets could not be read when the backup was made either; set them again", lost)
 	}
 	if moved > 0 {
-		r.warn("%d stored secrets had a key from --secret-key-file, and now have a key in the %s", moved, present[0].place)
+		warn("%d stored secrets had a key from --secret-key-file, and now have a key in the %s", moved, present[0].place)
 	}
-	return r.state.PutItems(changes...)
+	return changes
 }

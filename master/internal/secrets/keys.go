@@ -1,4 +1,4 @@
-package master
+package secrets
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 // it.
 const secretKeyKind = "secret-key"
 
-// minSecretKey is the shortest entry of Config.SecretKeys, in bytes.
-const minSecretKey = 32
+// MinKey is the shortest entry of Config.SecretKeys, in bytes.
+const MinKey = 32
 
 // Where a key is kept, as offer.SecretInfo reports it.
 const (
@@ -32,8 +32,11 @@ type secretKey struct {
 	material []byte
 }
 
-func (k secretKey) derive(use string) []byte {
-	key, _ := hkdf.Key(sha256.New, k.material, nil, "meros secrets: "+use, 32) // fails only for a long output
+func (k secretKey) derive(use string) []byte { return Derive(k.material, use) }
+
+// Derive returns the key for one use of key material.
+func Derive(material []byte, use string) []byte {
+	key, _ := hkdf.Key(sha256.New, material, nil, "meros secrets: "+use, 32) // fails only for a long output
 	return key
 }
 
@@ -46,15 +49,16 @@ func (k secretKey) cipher() cipher.AEAD {
 }
 
 // secretKeys returns the keys that this master can read with. It writes with the first.
-func (m *Master) secretKeys() []secretKey {
+func (s *Store) secretKeys() []secretKey {
 	var seal []byte
-	if m.pki.identity.BuiltIn() {
-		seal = m.pki.identity.Seal()
+	if s.env.Identity.BuiltIn() {
+		seal = s.env.Identity.Seal()
 	}
-	return secretKeysOf(m.cfg.SecretKeys, seal, m.items.Current())
+	return KeysOf(s.env.Keys, seal, s.env.Items.Current())
 }
 
-func secretKeysOf[Key ~[]byte](configured []Key, seal []byte, table *registry.Items) (keys []secretKey) {
+// KeysOf returns the configured keys, the CA's seal and the registry's key, as far as they exist.
+func KeysOf[Key ~[]byte](configured []Key, seal []byte, table *registry.Items) (keys Keyring) {
 	for _, material := range configured {
 		keys = append(keys, secretKey{keyConfigured, material})
 	}
@@ -67,8 +71,8 @@ func secretKeysOf[Key ~[]byte](configured []Key, seal []byte, table *registry.It
 	return keys
 }
 
-func (m *Master) secretKeyByID(id string) (secretKey, bool) {
-	for _, k := range m.secretKeys() {
+func (s *Store) secretKeyByID(id string) (secretKey, bool) {
+	for _, k := range s.secretKeys() {
 		if k.id() == id {
 			return k, true
 		}
@@ -77,10 +81,10 @@ func (m *Master) secretKeyByID(id string) (secretKey, bool) {
 }
 
 // writingKey returns the key for new values. A master that has none stores one in the registry.
-func (m *Master) writingKey(ctx context.Context) (secretKey, error) {
-	if keys := m.secretKeys(); len(keys) > 0 {
+func (s *Store) writingKey(ctx context.Context) (secretKey, error) {
+	if keys := s.secretKeys(); len(keys) > 0 {
 		return keys[0], nil
 	}
 	key := secretKey{keyInRegistry, []byte(rand.Text() + rand.Text())}
-	return key, m.items.Change(ctx, registry.ItemChange{Kind: secretKeyKind, Value: key.material})
+	return key, s.env.Items.Change(ctx, registry.ItemChange{Kind: secretKeyKind, Value: key.material})
 }
