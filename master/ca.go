@@ -121,7 +121,7 @@ func (m *Master) RotateCA(ctx context.Context) error {
 // Config.Backups it first waits for a backup that has the new authority, and refuses if that fails;
 // with force it waits for at most 5 s. Call it on the leader.
 func (m *Master) RetireCA(ctx context.Context, force bool) error {
-	if err := m.backups.awaitRotation(ctx, force); err != nil {
+	if err := m.backups.AwaitRotation(ctx, force); err != nil {
 		return fmt.Errorf("master: retire the previous CA: %w", err)
 	}
 	err := m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {

@@ -50,8 +50,9 @@ func (m *Master) listDuties() []dutyHooks {
 			leaderProblems: adding(m.limits.NearlyFull),
 		},
 		{ // after the files, which a backup copies
-			lead:     func(ctx context.Context, _ *epoch) { m.backups.lead(ctx) },
-			problems: m.backups.problems,
+			begin:    m.backups.Begin,
+			lead:     func(ctx context.Context, _ *epoch) { m.backups.Lead(ctx) },
+			problems: m.backups.Problems,
 		},
 		{lead: func(ctx context.Context, _ *epoch) { m.leadBatch(ctx) }},
 		{lead: func(ctx context.Context, ep *epoch) { m.wg.Go(func() { ep.leadPools(ctx) }) }},

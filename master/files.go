@@ -38,6 +38,14 @@ type filesTerm struct {
 	ctx context.Context
 }
 
+// server returns nil unless this master leads.
+func (s *filesState) server() *fileserver.Server {
+	if term := s.leading.Load(); term != nil {
+		return term.Server
+	}
+	return nil
+}
+
 // leadFiles serves the file store until ctx ends with the epoch.
 func (ep *epoch) leadFiles(ctx context.Context) {
 	m := ep.m

@@ -1,7 +1,6 @@
 package master
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/snapshots"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -70,7 +70,7 @@ func (f *fsm) Apply(index uint64, entry []byte) (any, error) {
 	f.items.Publish(f.state.Items())
 	level, unread := f.state.Level(), f.state.Err()
 	f.mu.Unlock()
-	if err := cmp.Or(unread, f.checkLevel(level)); err != nil {
+	if err := cmp.Or(unread, snapshots.CheckLevel(level, f.maxLevel)); err != nil {
 		return nil, fmt.Errorf("registry entry %d: %w", index, err)
 	}
 	if len(e.Commands) > 0 {
@@ -89,11 +89,11 @@ func (f *fsm) Apply(index uint64, entry []byte) (any, error) {
 }
 
 // Snapshot implements election.StateMachine.
-func (f *fsm) Snapshot() (election.Snapshot, error) { return snapshot{f.view()}, nil }
+func (f *fsm) Snapshot() (election.Snapshot, error) { return snapshots.Of(f.view()), nil }
 
 // Restore implements election.StateMachine.
 func (f *fsm) Restore(r io.Reader) error {
-	state, err := f.readSnapshot(r)
+	state, err := snapshots.Read(r, f.maxLevel, f.values)
 	if err != nil {
 		return err
 	}
@@ -105,33 +105,3 @@ func (f *fsm) Restore(r io.Reader) error {
 	replaced.Release()
 	return nil
 }
-
-// readSnapshot decodes a registry. It checks the header's feature level first, because later
-// records may be of kinds that this program does not know.
-func (f *fsm) readSnapshot(r io.Reader) (*registry.State, error) {
-	return registry.ImportBacked(func(yield func(registry.Record, error) bool) {
-		for record, err := range wire.ReadSnapshot(bufio.NewReaderSize(r, 64<<10)) {
-			if head, ok := record.(*registry.Header); ok && err == nil {
-				err = f.checkLevel(head.Level)
-			}
-			if !yield(record, err) {
-				return
-			}
-		}
-	}, f.values)
-}
-
-type snapshot struct{ view *registry.View }
-
-// WriteTo streams the view; it needs the memory of one record.
-func (s snapshot) WriteTo(w io.Writer) (int64, error) {
-	b := bufio.NewWriterSize(w, 64<<10)
-	n, err := wire.WriteSnapshot(b, s.view.Export())
-	if err != nil {
-		return n, err
-	}
-	return n, b.Flush()
-}
-
-// Release implements election.Snapshot.
-func (snapshot) Release() {}

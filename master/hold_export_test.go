@@ -1,6 +1,7 @@
 package master
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/snapshots"
 )
 
 // StoreHold puts the cluster on hold for the next leader, as a restore does.
@@ -19,7 +21,12 @@ func (m *Master) StoreHold(ctx context.Context) error {
 // TakeHoldOf begins a new epoch on hold, with the later slaves of a restored state.
 func (m *Master) TakeHoldOf(t *testing.T, restored election.Snapshot) {
 	require.NoError(t, m.StoreHold(t.Context()))
-	for it := range restored.(snapshot).view.Items().OfKind(laterSlaveKind) {
+	var saved bytes.Buffer
+	_, err := restored.WriteTo(&saved)
+	require.NoError(t, err)
+	state, err := snapshots.Read(&saved, registry.NewestLevel, nil)
+	require.NoError(t, err)
+	for it := range state.Items().OfKind("later-slave") {
 		require.NoError(t, m.items.Change(t.Context(), registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value}))
 	}
 	require.NoError(t, m.current.Load().term.Resign(t.Context()))

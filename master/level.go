@@ -135,11 +135,3 @@ func (m *Master) needsUpgrade(ctx context.Context, err error, needed uint32) boo
 	members, _ := e.Members(ctx) // without them, the client tries again
 	return slices.ContainsFunc(members, func(o election.Member) bool { return o.Level != 0 && o.Level < needed })
 }
-
-// checkLevel returns an error if this program cannot read a log of that level.
-func (f *fsm) checkLevel(level uint32) error {
-	if level > f.maxLevel {
-		return fmt.Errorf("the masters' log is at level %d, and this program can read up to level %d: use a later version", level, f.maxLevel)
-	}
-	return nil
-}

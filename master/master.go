@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/internal/host/memory"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/master/internal/backupwriter"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/internal/secrets"
@@ -71,7 +72,7 @@ type Master struct {
 	problems    problemState
 	console     consoleState
 	files       filesState
-	backups     backupService
+	backups     *backupwriter.Service
 	pools       poolState
 	tunnels     *slaveTunnels
 	batch       batchhost.Server // nil without Config.Batch
@@ -102,7 +103,7 @@ func New(cfg Config) (*Master, error) {
 	m.pki.identity = ca.Of(cfg.TLS)
 	m.secrets = secrets.New(secrets.Env{Keys: cfg.SecretKeys, Identity: m.pki.identity, Items: m.items, Leads: m.leads})
 	m.replicas = newReplicaGate(m)
-	m.backups.m = m
+	m.backups = m.newBackups()
 	m.levels.m, m.levels.grace = m, reportGrace
 	m.initAccess()
 	m.tunnels = newSlaveTunnels(m)
@@ -133,6 +134,17 @@ func (m *Master) Leading() (reign uint64, ok bool) {
 	}
 	return 0, false
 }
+
+// term returns nil when this master does not lead.
+func (m *Master) term() *duty.Term {
+	if ep := m.current.Load(); ep != nil {
+		return ep.forDuties
+	}
+	return nil
+}
+
+// address is empty before Run.
+func (m *Master) address() string { return m.advertise }
 
 func (m *Master) leads() bool { return m.current.Load() != nil }
 
@@ -303,7 +315,6 @@ func (m *Master) lead(ctx context.Context, term election.Term) error {
 			d.begin(ep.forDuties)
 		}
 	}
-	m.backups.prepare(ep)
 	m.current.Store(ep)
 	m.broadcastLeader()
 	if f := m.cfg.Hooks.Elected; f != nil {

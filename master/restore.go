@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/internal/secrets"
+	"github.com/meros-project/meros/master/internal/snapshots"
 	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -341,10 +342,10 @@ func (r *restoration) write(ctx context.Context) error {
 		r.result.Credentials = r.opts.CredentialsDir
 	}
 	if r.target.Copy {
-		return r.target.Seed(ctx, r.backup.Index, snapshot{view})
+		return r.target.Seed(ctx, r.backup.Index, snapshots.Of(view))
 	}
 	r.writeRecord(ctx, view.Header())
-	err := r.target.Seed(ctx, r.backup.Index, snapshot{view})
+	err := r.target.Seed(ctx, r.backup.Index, snapshots.Of(view))
 	if err != nil { // or a restore that fails again and again would drive the counters up without end
 		_ = r.opts.From.Delete(ctx, placeRecordKey(view.Header()))
 	}

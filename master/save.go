@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/duty"
-	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/snapshots"
 	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -34,7 +34,7 @@ func (m *Master) Save(ctx context.Context, w io.Writer) error {
 	view, index := m.fsm.viewWithIndex()
 	head := view.Header()
 	about := election.Saved{Cluster: m.cfg.ClusterName, ClusterID: string(head.Cluster), Reign: head.Reign, Index: index, Taken: m.clock()().UTC().Round(0)}
-	return election.WriteSaved(w, about, snapshot{view})
+	return election.WriteSaved(w, about, snapshots.Of(view))
 }
 
 // TakeUp reads a snapshot that Save wrote, to restore a cluster from it. The cluster keeps its
@@ -62,13 +62,13 @@ func takeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
 	if err := state.Restore(registry.Restoration{Reign: registry.RestoredReign(saved.Reign, time.Now())}); err != nil {
 		return nil, fmt.Errorf("master: restore the registry: %w", err)
 	}
-	return snapshot{state.View()}, nil
+	return snapshots.Of(state.View()), nil
 }
 
 // readSavedState decodes the registry of a snapshot file or a backup, and compares it with the
 // cluster ID and the epoch that its header states.
 func readSavedState(r io.Reader, cluster string, reign uint64, values keyvalue.Backing) (*registry.State, error) {
-	state, err := newFSM(values).readSnapshot(r)
+	state, err := snapshots.Read(r, registry.NewestLevel, values)
 	if err != nil {
 		return nil, err
 	}
@@ -76,12 +76,6 @@ func readSavedState(r io.Reader, cluster string, reign uint64, values keyvalue.B
 		return nil, fmt.Errorf("it is of cluster %q in reign %d, but its header says %q in reign %d", head.Cluster, head.Reign, cluster, reign)
 	}
 	return state, nil
-}
-
-// HasAuthority reports whether the cluster uses the built-in CA, which raft.Seed records.
-func (s snapshot) HasAuthority() bool {
-	_, found := s.view.Items().Get(items.AuthorityKind, "")
-	return found
 }
 
 // pauseBatch writes the pause into the launcher's store.

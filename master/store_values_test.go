@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/duty"
+	"github.com/meros-project/meros/master/internal/snapshots"
 	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -61,7 +62,7 @@ func TestColdValues(t *testing.T) {
 		require.NoError(t, f.commit(keep))
 		require.NoError(t, other.commit(keyvalue.Change{Key: "replaced", Value: input}))
 		var saved bytes.Buffer
-		_, err := snapshot{f.view()}.WriteTo(&saved)
+		_, err := snapshots.Of(f.view()).WriteTo(&saved)
 		require.NoError(t, err)
 		require.NoError(t, other.Restore(&saved))
 		use, _ := other.values.Files.Use()
@@ -78,7 +79,7 @@ func TestColdValues(t *testing.T) {
 		"List":       func(f *coldFSM) error { return f.apply(&registry.ReadStore{Framework: "f-1", Instance: offer.UUID{1}}) },
 		"Scan":       func(f *coldFSM) error { return f.view().ScanStore("f-1", func(keyvalue.Entry) bool { return true }) },
 		"Snapshot": func(f *coldFSM) error {
-			_, err := snapshot{f.view()}.WriteTo(io.Discard)
+			_, err := snapshots.Of(f.view()).WriteTo(io.Discard)
 			return err
 		},
 		"Fetch": func(f *coldFSM) error {

@@ -109,7 +109,7 @@ func (m *Master) RevokeToken(ctx context.Context, id string) error {
 	if err != nil {
 		return fmt.Errorf("master: revoke a token: %w", err)
 	}
-	m.backups.noteRevokedToken()
+	m.backups.NoteRevokedToken()
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package master
+package backupwriter
 
 import (
 	"cmp"
@@ -16,7 +16,9 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
+	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/snapshots"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -41,58 +43,59 @@ func (s backupSeries) continuesIn(cluster offer.ClusterID, reign uint64) bool {
 
 // A backupWriter writes and deletes the backups of one epoch, one at a time.
 type backupWriter struct {
-	ep         *epoch
-	cfg        Backups
+	term       *duty.Term
+	env        Env
+	cfg        Settings
 	recipients backups.Recipients
 	series     backupSeries
 	// sharer is a backup of another cluster that the last listing had beside this one's, or nil.
-	sharer atomic.Pointer[BackupInfo]
+	sharer atomic.Pointer[backups.Info]
 	// scanLimit is the time for finding the pinned files; zero until a scan has needed more than its budget.
 	scanLimit time.Duration
 }
 
-func newBackupWriter(ep *epoch) *backupWriter {
-	recipients, _ := backups.ParseRecipients(ep.m.cfg.Backups.Keys) // Validate has checked them
-	return &backupWriter{ep: ep, cfg: ep.m.cfg.Backups.withDefaults(), recipients: recipients}
+func newBackupWriter(cfg Settings, env Env, term *duty.Term) *backupWriter {
+	recipients, _ := backups.ParseRecipients(cfg.Keys) // Validate has checked them
+	return &backupWriter{term: term, env: env, cfg: cfg, recipients: recipients}
 }
 
 // confirm proves that this master still leads in this epoch, and has applied all that is committed.
 func (w *backupWriter) confirm(ctx context.Context) error {
-	return w.ep.commit(ctx, &registry.Confirm{})
+	return w.term.Commit(ctx, &registry.Confirm{})
 }
 
 // takeUpSeries continues the series, or begins one. It fails until the registry has the built-in CA.
 func (w *backupWriter) takeUpSeries(ctx context.Context) error {
-	m, reign := w.ep.m, w.ep.term.Reign()
+	reign := w.term.Reign
 	var series backupSeries
 	var version uint64
-	if it, found := m.items.Current().Get(backupSeriesKind, ""); found {
+	if it, found := w.env.Items.Current().Get(backupSeriesKind, ""); found {
 		version = it.Version
 	}
-	if items.Get(m.items.Current(), backupSeriesKind, "", &series) == nil || !series.continuesIn(w.ep.cluster, reign) {
-		series = backupSeries{Name: backups.NewName(time.Now()), Cluster: w.ep.cluster, Salt: []byte(rand.Text())}
+	if items.Get(w.env.Items.Current(), backupSeriesKind, "", &series) == nil || !series.continuesIn(w.term.Cluster, reign) {
+		series = backupSeries{Name: backups.NewName(time.Now()), Cluster: w.term.Cluster, Salt: []byte(rand.Text())}
 	}
 	if series.Reign != reign {
 		series.Reign = reign
-		if err := m.items.Change(ctx, items.Put(backupSeriesKind, "", version, series)); err != nil {
+		if err := w.env.Items.Change(ctx, items.Put(backupSeriesKind, "", version, series)); err != nil {
 			return fmt.Errorf("record the series of backups: %w", err)
 		}
 	}
 	w.series = series
-	if !m.pki.identity.BuiltIn() {
+	if !w.env.Identity.BuiltIn() {
 		return nil
 	}
-	_, _, err := m.authority()
+	_, _, err := w.env.Authority()
 	return err
 }
 
 // readPlace returns the backups of this series. It refuses the place of another cluster.
-func (w *backupWriter) readPlace(ctx context.Context) ([]BackupInfo, error) {
+func (w *backupWriter) readPlace(ctx context.Context) ([]backups.Info, error) {
 	ctx, place, stop := backups.Supervise(ctx, w.cfg.Place)
 	defer stop()
 	listing, err := backups.List(ctx, place)
 	if err == nil {
-		err = listing.CheckOwner(string(w.ep.cluster))
+		err = listing.CheckOwner(string(w.term.Cluster))
 	}
 	if err == nil {
 		w.noteSharer(listing.Backups)
@@ -100,9 +103,9 @@ func (w *backupWriter) readPlace(ctx context.Context) ([]BackupInfo, error) {
 	return listing.InSeries(w.series.Name), withStall(ctx, err)
 }
 
-func (w *backupWriter) noteSharer(all []BackupInfo) {
-	var sharer *BackupInfo
-	if n := slices.IndexFunc(all, func(i BackupInfo) bool { return i.ClusterID != string(w.ep.cluster) }); n >= 0 {
+func (w *backupWriter) noteSharer(all []backups.Info) {
+	var sharer *backups.Info
+	if n := slices.IndexFunc(all, func(i backups.Info) bool { return i.ClusterID != string(w.term.Cluster) }); n >= 0 {
 		sharer = new(all[n])
 	}
 	w.sharer.Store(sharer)
@@ -116,14 +119,14 @@ func withStall(ctx context.Context, err error) error {
 	return err
 }
 
-func (w *backupWriter) write(ctx context.Context, reason string) (BackupInfo, error) {
+func (w *backupWriter) write(ctx context.Context, reason string) (backups.Info, error) {
 	existing, err := w.readPlace(ctx)
 	if err != nil {
-		return BackupInfo{}, err
+		return backups.Info{}, err
 	}
 	info, err := w.writeObjects(ctx, reason)
 	if err != nil {
-		return BackupInfo{}, fmt.Errorf("%s: %w", w.cfg.Place, err)
+		return backups.Info{}, fmt.Errorf("%s: %w", w.cfg.Place, err)
 	}
 	if len(existing) == 0 { // another cluster may have found the place empty too
 		_, _ = w.readPlace(ctx) // the next backup reports a failure
@@ -131,17 +134,17 @@ func (w *backupWriter) write(ctx context.Context, reason string) (BackupInfo, er
 	return info, nil
 }
 
-func (w *backupWriter) writeObjects(ctx context.Context, reason string) (BackupInfo, error) {
+func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups.Info, error) {
 	if err := w.confirm(ctx); err != nil {
-		return BackupInfo{}, err
+		return backups.Info{}, err
 	}
-	view, index := w.ep.m.fsm.viewWithIndex()
-	info := BackupInfo{Series: w.series.Name, Cluster: w.ep.m.cfg.ClusterName, ClusterID: string(w.ep.cluster),
+	view, index := w.env.Registry()
+	info := backups.Info{Series: w.series.Name, Cluster: w.env.ClusterName, ClusterID: string(w.term.Cluster),
 		Reign: view.Header().Reign, Index: index, Level: view.Header().Level, Taken: time.Now().UTC().Truncate(time.Millisecond),
 		Reason: reason, Authority: caStateVersion(view.Items()), FilesOmitted: w.cfg.OmitFiles}
 	head, err := w.head(ctx, view)
 	if err != nil {
-		return BackupInfo{}, err
+		return backups.Info{}, err
 	}
 	files := w.pinFiles(ctx, view)
 
@@ -149,7 +152,7 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (BackupI
 	defer stop()
 	out := backups.NewWriter(place, w.recipients, w.series.Salt, info)
 	// This is the view's last use, so the state that it holds can be freed while files are copied.
-	err = out.WriteState(ctx, snapshot{view})
+	err = out.WriteState(ctx, snapshots.Of(view))
 	if err == nil {
 		err = files.copyTo(ctx, out)
 	}
@@ -170,29 +173,25 @@ func caStateVersion(table *registry.Items) int64 {
 }
 
 func (w *backupWriter) head(ctx context.Context, view *registry.View) (backups.Head, error) {
-	m := w.ep.m
-	head := backups.Head{NextSlave: view.Header().NextSlave, NextFramework: view.Header().NextFramework, FileStore: m.cfg.LocalFiles}
-	if m.cfg.Files != nil {
-		head.FileStore = m.cfg.Files.String()
-	}
-	if it, found := view.Items().Get(items.AuthorityKind, ""); found && m.pki.identity.BuiltIn() {
+	head := backups.Head{NextSlave: view.Header().NextSlave, NextFramework: view.Header().NextFramework, FileStore: w.env.FileStore}
+	if it, found := view.Items().Get(items.AuthorityKind, ""); found && w.env.Identity.BuiltIn() {
 		head.Authority = it.Value
-		head.Seal = m.pki.identity.Seal()
+		head.Seal = w.env.Identity.Seal()
 	}
-	for _, key := range m.cfg.SecretKeys {
+	for _, key := range w.env.SecretKeys {
 		head.SecretKeys = append(head.SecretKeys, key)
 	}
-	if replicas := m.pki.identity.Replicas(); replicas != nil {
+	if replicas := w.env.Identity.Replicas(); replicas != nil {
 		head.Names = replicas.Names
 	}
-	members, err := m.Members(ctx)
+	members, err := w.env.Members(ctx)
 	if err != nil {
 		return head, fmt.Errorf("list the masters: %w", err)
 	}
 	for _, member := range members {
 		head.Masters = append(head.Masters, backups.Master{ID: member.ID, Address: member.Address})
 	}
-	head.Volumes, head.AbsentSlaves = volumesForBackup(w.ep.readView(ctx))
+	head.Volumes, head.AbsentSlaves = volumesForBackup(w.term.View(ctx))
 	return head, nil
 }
 
@@ -240,11 +239,11 @@ func (w *backupWriter) pinFiles(ctx context.Context, view *registry.View) pinned
 	if w.cfg.OmitFiles {
 		return pinnedFiles{}
 	}
-	term := w.ep.m.files.leading.Load()
-	if term == nil { // the epoch has ended
-		return pinnedFiles{err: w.ep.m.notLeading()}
+	server := w.env.Files()
+	if server == nil { // the epoch has ended
+		return pinnedFiles{err: w.env.NotLeading()}
 	}
-	files := pinnedFiles{server: term.Server, budget: max(w.cfg.Every/2, time.Minute)}
+	files := pinnedFiles{server: server, budget: max(w.cfg.Every/2, time.Minute)}
 	limit := max(files.budget, w.scanLimit)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -295,13 +294,13 @@ func (w *backupWriter) prune(ctx context.Context) error {
 	ctx, place, stop := backups.Supervise(ctx, w.cfg.Place)
 	defer stop()
 	deleted, err := backups.Prune(ctx, place, w.series.Name, backups.Retention{Keep: w.cfg.Keep, Days: w.cfg.KeepDays}, func() error {
-		if w.ep.m.items.Current().OnHold() {
+		if w.env.Items.Current().OnHold() {
 			return errBackupsHeld
 		}
 		return w.confirm(ctx)
 	})
 	for _, info := range deleted {
-		w.ep.log.Info("deleted an old backup", "backup", info.ID)
+		w.term.Log.Info("deleted an old backup", "backup", info.ID)
 	}
 	return withStall(ctx, err)
 }

@@ -1,4 +1,4 @@
-package master
+package backupwriter
 
 import (
 	"cmp"
@@ -45,9 +45,9 @@ type backupSchedule struct {
 }
 
 type backupState struct {
-	last       BackupInfo // zero if the series has none, or the place has not been read
-	failure    error      // of the last attempt
-	since      time.Time  // when attempts began to fail
+	last       backups.Info // zero if the series has none, or the place has not been read
+	failure    error        // of the last attempt
+	since      time.Time    // when attempts began to fail
 	pruneError error
 	pruneSince time.Time
 }
@@ -58,7 +58,7 @@ type backupRequest struct {
 }
 
 type backupAnswer struct {
-	info BackupInfo
+	info backups.Info
 	err  error
 }
 
@@ -79,7 +79,7 @@ func (s *backupSchedule) update(change func(*backupState)) {
 }
 
 // request waits for a backup that begins after the call. Requests that wait together share one.
-func (s *backupSchedule) request(ctx context.Context, reason string) (BackupInfo, error) {
+func (s *backupSchedule) request(ctx context.Context, reason string) (backups.Info, error) {
 	r := backupRequest{reason, make(chan backupAnswer, 1)}
 	for requests := s.requests; ; requests = nil {
 		select {
@@ -87,9 +87,9 @@ func (s *backupSchedule) request(ctx context.Context, reason string) (BackupInfo
 		case a := <-r.answer:
 			return a.info, a.err
 		case <-s.ended:
-			return BackupInfo{}, s.writer.ep.m.notLeading()
+			return backups.Info{}, s.writer.env.NotLeading()
 		case <-ctx.Done():
-			return BackupInfo{}, fmt.Errorf("it has not finished: %w", ctx.Err())
+			return backups.Info{}, fmt.Errorf("it has not finished: %w", ctx.Err())
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (s *backupSchedule) request(ctx context.Context, reason string) (BackupInfo
 func (s *backupSchedule) run(ctx context.Context) {
 	defer close(s.ended)
 	for ctx.Err() == nil {
-		_, changed := s.writer.ep.m.items.Watch()
+		_, changed := s.writer.env.Items.Watch()
 		reason, at := s.next(ctx)
 		timer := time.NewTimer(time.Until(at))
 		select {
@@ -120,8 +120,8 @@ func (s *backupSchedule) next(ctx context.Context) (reason string, at time.Time)
 	if !s.opened {
 		return "", s.notBefore
 	}
-	ep := s.writer.ep
-	if time.Since(ep.since) < backupSettling && ep.readView(ctx).Summary().Recovering > 0 {
+	term := s.writer.term
+	if time.Since(term.Since) < backupSettling && term.View(ctx).Summary().Recovering > 0 {
 		return "", time.Now().Add(time.Second / 4)
 	}
 	due := s.scheduled.Add(s.writer.cfg.Every)
@@ -131,7 +131,7 @@ func (s *backupSchedule) next(ctx context.Context) (reason string, at time.Time)
 		return backups.ReasonSchedule, s.notBefore
 	case !due.After(s.notBefore) || !due.After(time.Now()):
 		return backups.ReasonSchedule, due
-	case s.revoked || !sameKeys || state.last.Authority != caStateVersion(ep.m.items.Current()):
+	case s.revoked || !sameKeys || state.last.Authority != caStateVersion(s.writer.env.Items.Current()):
 		return backups.ReasonChange, s.notBefore
 	case state.failure != nil || state.last.FilesError != "":
 		return backups.ReasonRetry, s.notBefore
@@ -142,7 +142,7 @@ func (s *backupSchedule) next(ctx context.Context) (reason string, at time.Time)
 // attempt reads the place if that has not been done, and writes a backup if there is a reason.
 func (s *backupSchedule) attempt(ctx context.Context, reason string, waiting []backupRequest) {
 	began := time.Now()
-	var info BackupInfo
+	var info backups.Info
 	err := s.open(ctx)
 	if err == nil && reason == "" {
 		return
@@ -205,7 +205,7 @@ func (s *backupSchedule) open(ctx context.Context) error {
 func (s *backupSchedule) awaitRegistry(ctx context.Context) error {
 	for {
 		err := s.writer.takeUpSeries(ctx)
-		if err == nil || time.Since(s.writer.ep.since) > backupStartup {
+		if err == nil || time.Since(s.writer.term.Since) > backupStartup {
 			return err
 		}
 		select {
@@ -217,8 +217,8 @@ func (s *backupSchedule) awaitRegistry(ctx context.Context) error {
 }
 
 // record notes the outcome of an attempt, and sets the pause after it.
-func (s *backupSchedule) record(info BackupInfo, err error, began time.Time) {
-	log := s.writer.ep.log.With("place", s.writer.cfg.Place.String())
+func (s *backupSchedule) record(info backups.Info, err error, began time.Time) {
+	log := s.writer.term.Log.With("place", s.writer.cfg.Place.String())
 	took := time.Since(began)
 	pause := min(max(backupPauseFactor*took, minBackupPause), maxBackupPause)
 	switch {
@@ -258,7 +258,7 @@ func (s *backupSchedule) prune(ctx context.Context) {
 		err = nil
 	}
 	if err != nil {
-		s.writer.ep.log.Warn("failed to delete old backups", "err", err)
+		s.writer.term.Log.Warn("failed to delete old backups", "err", err)
 	}
 	s.update(func(state *backupState) {
 		if state.pruneError == nil {
@@ -280,7 +280,7 @@ func (s *backupSchedule) problems() (list []offer.Problem) {
 			Advice:  "Repair the place, or give the masters another with --backup. The leader keeps trying. To try at once, run: meros backup create"})
 	}
 	// One interval is the normal age, and the next backup needs time to finish.
-	lateAt := cmp.Or(state.last.Taken, s.writer.ep.since).Add(cfg.Every + max(cfg.Every, time.Minute))
+	lateAt := cmp.Or(state.last.Taken, s.writer.term.Since).Add(cfg.Every + max(cfg.Every, time.Minute))
 	if time.Now().After(lateAt) {
 		message := "has no backup in " + cfg.Place.String() + " that its leader knows of"
 		if state.last.ID != "" {
