@@ -63,7 +63,7 @@ func (m *Master) runPKI(ctx context.Context) {
 		if m.current.Load() == nil {
 			continue
 		}
-		err := errors.Join(m.keepAuthority(ctx), m.forgetLaterSlaves(ctx))
+		err := errors.Join(m.keepAuthority(ctx), m.afterRestore().ForgetLaterSlaves(ctx))
 		if err == nil && time.Since(pruned) > pruneInterval/2 {
 			pruned, err = time.Now(), m.pruneExpired(ctx)
 		}
@@ -81,7 +81,7 @@ func (m *Master) keepAuthority(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(m.recordOwnAddress(ctx), m.followMembers(ctx), m.recordUnlisted(ctx), m.storeSlaveHolders(ctx), m.revokeGoneSlaves(ctx),
-		m.revokeFormerMasters(ctx))
+		m.afterRestore().RevokeFormerMasters(ctx))
 }
 
 // storeAuthority commits this master's copy of the authority if the registry has none or an older

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/master/internal/restore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/hold"
 )
@@ -22,7 +23,7 @@ func (m *Master) Hold(ctx context.Context) (hold.Report, error) {
 		return hold.Report{}, fmt.Errorf("master: report the hold: %w", err)
 	}
 	if report.OnHold {
-		addLaterSlaves(&report, m.fsm.view())
+		restore.AddLaterSlaves(&report, m.fsm.view())
 	}
 	return report, nil
 }

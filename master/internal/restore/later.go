@@ -1,7 +1,6 @@
-package master
+package restore
 
 import (
-	"context"
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/registry"
@@ -84,9 +83,9 @@ func laterSlaveChanges(newest savedAuthority) (changes []registry.ItemChange) {
 	return changes
 }
 
-// addLaterSlaves puts those that have not returned first, because they may have the newest data and
+// AddLaterSlaves puts those that have not returned first, because they may have the newest data and
 // a long list is cut. Once one has returned, the core reports on it.
-func addLaterSlaves(report *hold.Report, view *registry.View) {
+func AddLaterSlaves(report *hold.Report, view *registry.View) {
 	var absent []hold.Slave
 	for _, s := range items.Decoded[laterSlave](view.Items(), laterSlaveKind) {
 		if !knowsSlave(view, s.ID) {
@@ -96,18 +95,4 @@ func addLaterSlaves(report *hold.Report, view *registry.View) {
 	report.MissingCount += len(absent)
 	missing := append(absent, report.Missing...)
 	report.Missing = missing[:min(len(missing), hold.MaxEntries)]
-}
-
-// forgetLaterSlaves deletes the items once the hold has ended.
-func (m *Master) forgetLaterSlaves(ctx context.Context) error {
-	table := m.items.Current()
-	if table.OnHold() {
-		return nil
-	}
-	for it := range table.OfKind(laterSlaveKind) {
-		if err := m.items.Change(ctx, items.Delete(it)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

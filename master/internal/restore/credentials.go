@@ -1,4 +1,4 @@
-package master
+package restore
 
 import (
 	"bufio"
@@ -143,7 +143,7 @@ func (r *restoration) certify(saved savedAuthority) (err error) {
 	changes = append(changes, items.Put(items.AuthorityKind, "", registry.AnyVersion, r.credentials.State), items.Put(items.HolderKind, own.ID, registry.AnyVersion, own))
 	_, hasPolicy := r.state.Items().Get(items.PolicyKind, items.PolicyKey)
 	if _, hadAuthority := r.state.Items().Get(items.AuthorityKind, ""); !hasPolicy && !hadAuthority {
-		changes = append(changes, defaultPolicyChanges()...)
+		changes = append(changes, r.cfg.InitialPolicy...)
 	}
 	return r.state.PutItems(changes...)
 }
@@ -188,45 +188,4 @@ func (r *restoration) subject(saved savedAuthority) ca.Subject {
 	host, _, _ := net.SplitHostPort(r.cfg.Advertise)
 	subject.Hosts = ca.Union([]string{host}, r.opts.Hosts)
 	return subject
-}
-
-// revokeFormerMasters revokes the masters' certificates from before a restore, once the hold has
-// ended. Until then the restore can be given up, and the former masters started again.
-func (m *Master) revokeFormerMasters(ctx context.Context) error {
-	table := m.items.Current()
-	// The restored master may have been started with the credentials that it had before.
-	if own, isFormer := table.Get(formerMasterKind, ca.SubjectOf(m.pki.identity.Leaf()).ID); isFormer {
-		return m.items.Change(ctx, items.Delete(own))
-	}
-	if table.OnHold() {
-		return nil
-	}
-	for it := range table.OfKind(formerMasterKind) {
-		state, _ := m.pki.identity.State()
-		_, revoked := state.Revoked[it.Key]
-		var h ca.Holder
-		listed := items.Get(table, items.HolderKind, it.Key, &h) != nil
-		if listed && !revoked && !hasRejoined(table, state, h) {
-			if err := m.revoke(ctx, h, "the cluster was restored and has resumed"); err != nil {
-				return err
-			}
-		}
-		if err := m.items.Change(ctx, items.Delete(it)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// hasRejoined reports whether a former master is a member again with the certificate that it kept.
-func hasRejoined(table *registry.Items, state ca.State, former ca.Holder) bool {
-	for _, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
-		_, isFormer := table.Get(formerMasterKind, h.ID)
-		_, revoked := state.Revoked[h.ID]
-		isSuccessor := h.Address == former.Address && slices.Contains(h.Groups, access.GroupMaster)
-		if isSuccessor && !isFormer && !revoked {
-			return false
-		}
-	}
-	return slices.Contains(state.Masters, former.Address)
 }
