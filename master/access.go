@@ -69,7 +69,7 @@ func (m *Master) authenticate(r *http.Request) (access.Principal, error) {
 			return p, err
 		}
 	}
-	if p, err := m.tokenPrincipal(r); err != nil || !p.Anonymous() {
+	if p, err := m.credentials.TokenPrincipal(r); err != nil || !p.Anonymous() {
 		return p, err
 	}
 	return peer, nil
@@ -77,9 +77,9 @@ func (m *Master) authenticate(r *http.Request) (access.Principal, error) {
 
 // peerOf identifies the sender of a request by its connection alone.
 func (m *Master) peerOf(r *http.Request) (access.Principal, error) {
-	if r.Context().Value(ownPortKey{}) != nil {
+	if onOwnPort(r) {
 		if m.verifiesClients() {
-			return m.certificatePrincipal(r)
+			return m.credentials.CertificatePrincipal(r)
 		}
 		return review.Local(m.access.callers.Of(r)), nil
 	}
@@ -88,7 +88,7 @@ func (m *Master) peerOf(r *http.Request) (access.Principal, error) {
 	case m.cfg.Authenticator != nil || m.cfg.Authorizer != nil || m.storedPolicy().table.Enforced():
 		return access.Principal{}, nil
 	case m.cfg.TLSDomain != "" && masterhttp.Route(r.URL.Path) == masterhttp.SchedulerPath:
-		return m.certificatePrincipal(r)
+		return m.credentials.CertificatePrincipal(r)
 	}
 	p := review.Local(m.access.callers.Of(r))
 	p.Name = access.FromCertificate(r.TLS, "").Name
@@ -136,7 +136,7 @@ func (a authorizer) LimitOf(p access.Principal) (access.Limit, bool) {
 
 // withAuthentication authenticates the callers of the API and of Config.Services.
 func (m *Master) withAuthentication(api http.Handler) http.Handler {
-	return m.access.checker.Handler(m.endOnRevocation(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return m.access.checker.Handler(m.credentials.EndOnRevocation(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !m.admitHTTPConn(w, r) {
 			return
 		}
@@ -280,7 +280,7 @@ func (m *Master) reviewed(asker *http.Request, q review.Question) (access.Princi
 		}
 		r.TLS.VerifiedChains = [][]*x509.Certificate{r.TLS.PeerCertificates}
 		var err error
-		if p, err = m.certificatePrincipal(r); err != nil {
+		if p, err = m.credentials.CertificatePrincipal(r); err != nil {
 			return p, err
 		}
 	}
@@ -292,7 +292,7 @@ func (m *Master) reviewed(asker *http.Request, q review.Question) (access.Princi
 			return p, err
 		}
 	}
-	if p, err := m.tokenPrincipal(r); err != nil || !p.Anonymous() {
+	if p, err := m.credentials.TokenPrincipal(r); err != nil || !p.Anonymous() {
 		return p, err
 	}
 	return p, nil

@@ -58,7 +58,7 @@ func (m *Master) peerOn(ctx context.Context, nc net.Conn) (*peer, error) {
 	p := &peer{from: r.RemoteAddr, metered: true}
 	var err error
 	if m.verifiesClients() {
-		if p.principal, err = m.certificatePrincipal(r); err != nil {
+		if p.principal, err = m.credentials.CertificatePrincipal(r); err != nil {
 			return p, err
 		}
 	}

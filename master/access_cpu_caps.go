@@ -26,7 +26,7 @@ func (c *cpuCaps) rolesOf(m *Master, p *peer) message.RoleSet {
 	}
 	replicas := ""
 	if m.replicas != nil {
-		replicas = m.pki.identity.Leaf().Subject.CommonName
+		replicas = m.identity.Leaf().Subject.CommonName
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -34,7 +34,7 @@ func (f *tenantFilter) rolesOf(p *peer) message.RoleSet {
 		return nil
 	}
 	// Instances of the program's own frameworks have the replicas' principal, also on workers.
-	replicas := f.m.pki.identity.Leaf().Subject.CommonName
+	replicas := f.m.identity.Leaf().Subject.CommonName
 	own := p.builtIn || p.principal.Name == replicas
 	if terms := termsIn(stored.table, p.principal); !own && terms.Capped() && !terms.IsService() {
 		return message.RoleSet{message.EveryRole}

@@ -88,9 +88,9 @@ func (m *Master) Backup(ctx context.Context) (BackupInfo, error) {
 
 func (m *Master) newBackups() *backupwriter.Service {
 	env := backupwriter.Env{ClusterName: m.cfg.ClusterName, FileStore: m.cfg.LocalFiles, SecretKeys: m.cfg.SecretKeys,
-		Identity: m.pki.identity, Items: m.items, Log: m.log,
+		Identity: m.identity, Items: m.items, Log: m.log,
 		Address: m.address, Term: m.term, NotLeading: m.notLeading, Leader: m.Leader, Members: m.Members,
-		Registry: m.fsm.viewWithIndex, Authority: m.authority, Files: m.files.server}
+		Registry: m.fsm.viewWithIndex, Authority: m.credentials.Authority, Files: m.files.server}
 	if m.cfg.Files != nil {
 		env.FileStore = m.cfg.Files.String()
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
@@ -21,9 +22,7 @@ const (
 	clockInterval = time.Second
 	// longAbsence is more time than passes between two records of a cluster that has a leader.
 	longAbsence = 2 * time.Hour
-	// renewalGrace is the running time after an absence in which expired certificates are renewed.
-	renewalGrace = 24 * time.Hour
-	maxAbsences  = 16
+	maxAbsences = 16
 )
 
 // A clockRecord is what a leader leaves to the next one, beside the running time. It is a stored format.
@@ -104,7 +103,7 @@ func (c *leaderClock) reportGap(gap time.Duration) {
 // addAbsence begins a grace. In a full list it replaces the newest, since the oldest covers the most.
 func (c *leaderClock) addAbsence(began time.Time) {
 	kept := c.record.Absences[:min(len(c.record.Absences), maxAbsences-1)]
-	c.record.Absences = append(kept, absence{began, c.running.Running + renewalGrace})
+	c.record.Absences = append(kept, absence{began, c.running.Running + credentials.RenewalGrace})
 }
 
 // observe reads the clock. The caller holds c.mu.
@@ -137,7 +136,7 @@ func (c *leaderClock) inGrace(expires time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.observe()
-	if c.running.RanAfter(expires) > renewalGrace { // the stored time came from a clock that was behind
+	if c.running.RanAfter(expires) > credentials.RenewalGrace { // the stored time came from a clock that was behind
 		return false
 	}
 	return slices.ContainsFunc(c.record.Absences, func(a absence) bool { return !expires.Before(a.Began) })

@@ -76,7 +76,7 @@ func (m datedMaster) join(group string) tls.Certificate {
 	require.NoError(m.t, err)
 	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 	require.NoError(m.t, err)
-	answer, _, err := m.admitHolder(httptest.NewRequest("POST", "https://m1:5050/", nil), ca.Request{Token: token.Token, CSR: csr})
+	answer, err := m.credentials.Join(httptest.NewRequest("POST", "https://m1:5050/", nil), ca.Request{Token: token.Token, CSR: csr})
 	require.NoError(m.t, err)
 	leaf, err := x509.ParseCertificate(answer.Chain[0])
 	require.NoError(m.t, err)
@@ -105,7 +105,7 @@ func (m datedMaster) renew(cert tls.Certificate) string {
 
 // listed returns the problems by their code and kind.
 func (m datedMaster) listed() map[string]offer.Problem {
-	time.Sleep(certificateInterval)
+	time.Sleep(2 * time.Second) // for which the problems of certificates are cached
 	all := map[string]offer.Problem{}
 	for _, p := range m.allProblems(m.current.Load().readView(m.t.Context())) {
 		all[p.Code+" "+p.Kind] = p.Problem
@@ -122,7 +122,7 @@ func (m datedMaster) ranFor(d time.Duration) {
 	c.running.Observe(time.Now().Add(-d))
 	c.mu.Unlock()
 	c.saveIfDue(m.t.Context(), ep.forDuties)
-	require.NoError(m.t, m.pruneExpired(m.t.Context()))
+	awaitPruning()
 }
 
 func TestClock_AWrongDateDeletesNothing(t *testing.T) {
@@ -135,21 +135,21 @@ func TestClock_AWrongDateDeletesNothing(t *testing.T) {
 		require.NoError(t, m.RevokeCertificate(t.Context(), revoked.Leaf.Subject.SerialNumber))
 	})
 	leadOnDay(t, dir, 400, func(t *testing.T, m datedMaster) {
-		_, _, err := m.findGrant(token.Token, ca.KindJoin)
+		_, err := m.credentials.Join(httptest.NewRequest("POST", "https://m1:5050/", nil), ca.Request{Token: token.Token, CSR: newCSR(t)})
 		require.ErrorContains(t, err, "the token expired")
 		require.NoError(t, m.RotateCA(t.Context()))
 		require.Contains(t, m.listed(), "clock-gap master")
 	})
 	leadOnDay(t, dir, 10, func(t *testing.T, m datedMaster) { require.Contains(t, m.listed(), "clock-behind master") })
 	leadOnDay(t, dir, 100, func(t *testing.T, m datedMaster) {
-		_, _, err := m.findGrant(token.Token, ca.KindJoin)
+		_, err := m.credentials.Join(httptest.NewRequest("POST", "https://m1:5050/", nil), ca.Request{Token: token.Token, CSR: newCSR(t)})
 		require.NoError(t, err)
 		require.Regexp(t, "^200", m.renew(slave))
 		require.Regexp(t, "^401.*revoked", m.renew(revoked))
 	})
 	leadOnDay(t, dir, 200, func(t *testing.T, m datedMaster) {
 		m.ranFor(100 * oneDay)
-		state, _ := m.pki.identity.State()
+		state, _ := m.identity.State()
 		require.Empty(t, state.Revoked)
 		for _, kind := range []string{items.TokenKind, items.HolderKind} {
 			for it := range m.items.Current().OfKind(kind) {
@@ -170,7 +170,7 @@ func TestClock_GraceAfterAnAbsence(t *testing.T) {
 		person, revoked = m.join("viewer"), m.join("slave")
 		require.NoError(t, m.RevokeCertificate(t.Context(), revoked.Leaf.Subject.SerialNumber))
 		require.NoError(t, m.current.Load().commit(t.Context(), &registry.AdmitSlave{Slave: offer.Slave{Hostname: "h"}}))
-		require.NoError(t, m.items.Change(t.Context(), items.Put(slaveHolderKind, "s-1", 0, slaveHolder{Holder: slave.Leaf.Subject.SerialNumber})))
+		m.credentials.NoteSlave("s-1", slave.Leaf.Subject.SerialNumber)
 		require.NotContains(t, m.listed(), "certificate-expiring slave")
 	})
 	leadOnDay(t, dir, 126, func(t *testing.T, m datedMaster) { require.Contains(t, m.listed(), "certificate-expiring slave") })
@@ -244,7 +244,7 @@ func TestClock_AnExpiringCAIsAProblem(t *testing.T) {
 func TestClock_NoGrace(t *testing.T) {
 	for name, change := range map[string]func(m datedMaster, holder string) registry.ItemChange{
 		"OlderLeaderChangedTheCA": func(m datedMaster, _ string) registry.ItemChange {
-			state, _ := m.pki.identity.State()
+			state, _ := m.identity.State()
 			return items.Put(items.AuthorityKind, "", registry.AnyVersion, state.Next(time.Now()))
 		},
 		"Restored": func(m datedMaster, _ string) registry.ItemChange {
@@ -305,17 +305,10 @@ func TestClock_Fixture(t *testing.T) {
 
 func TestClock_AFullRevocationListMakesRoom(t *testing.T) {
 	leadOnDay(t, t.TempDir(), 10, func(t *testing.T, m datedMaster) {
-		require.NoError(t, m.changeAuthority(t.Context(), func(state ca.State) (ca.State, error) {
-			state = state.Next(time.Now())
-			state.Revoked = map[string]int64{}
-			for i := range int64(ca.MaxRevoked) {
-				state.Revoked[fmt.Sprint(i)] = time.Now().Unix() - i
-			}
-			return state, nil
-		}))
-		require.NoError(t, m.pruneExpired(t.Context()))
-		state, _ := m.pki.identity.State()
-		require.Len(t, state.Revoked, ca.MaxRevoked-spareRevocations)
-		require.Contains(t, state.Revoked, "0", "the latest stay")
+		m.fillRevocations(t, ca.MaxRevoked, time.Now())
+		awaitPruning()
+		state, _ := m.identity.State()
+		require.Len(t, state.Revoked, ca.MaxRevoked-100)
+		require.Contains(t, state.Revoked, "0000000000000000", "the latest stay")
 	})
 }

@@ -78,7 +78,7 @@ func (m *Master) consoleSource() host.Source {
 			return m.operate(ctx, "kill task "+string(task), message.Operate{Verb: message.VerbKill, Framework: framework, Task: task})
 		},
 		Drain: m.Drain, Reactivate: m.Reactivate,
-		NewSignIn: m.newSignIn, RedeemSignIn: m.redeemSignIn, EndSignIn: m.endSignIn,
+		NewSignIn: m.credentials.NewSignIn, RedeemSignIn: m.credentials.RedeemSignIn, EndSignIn: m.credentials.EndSignIn,
 		OpenTunnel: m.tunnels.dialForConsole, TLSDomain: m.cfg.TLSDomain,
 		SSO: m.consoleSSO(), TLS: m.cfg.TLS, Version: m.cfg.Version,
 	}

@@ -70,12 +70,6 @@ func (m *Master) listDuties() []dutyHooks {
 		{leaderProblems: m.withRefusals},
 		{leaderProblems: withoutFailedTransfers},
 		{run: m.replicas.run, problems: m.replicas.problems},
-		{
-			run:      m.runPKI,
-			problems: m.problems.certificates.ownProblems,
-			leaderProblems: func(list []mastercore.Problem) []mastercore.Problem {
-				return m.problems.certificates.withHolders(list, m.pki.identity, m.fsm.view())
-			},
-		},
+		{run: m.credentials.Run, problems: m.credentials.OwnProblems, leaderProblems: m.credentials.WithHolders},
 	}
 }

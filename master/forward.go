@@ -23,6 +23,8 @@ const forwardedBy = "Meros-Forwarded-By"
 
 type ownPortKey struct{}
 
+func onOwnPort(r *http.Request) bool { return r.Context().Value(ownPortKey{}) != nil }
+
 // ownPort marks the requests that arrive on the master's own port.
 func ownPort(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +46,7 @@ func (m *Master) forward(w http.ResponseWriter, r *http.Request, leader string) 
 	case r.Header.Get(forwardedBy) != "":
 		unavailable(w, "the leader has just changed; try again")
 		return true
-	case r.Context().Value(ownPortKey{}) != nil && !console && r.Header.Get(httpclient.ForwardHeader) == "":
+	case onOwnPort(r) && !console && r.Header.Get(httpclient.ForwardHeader) == "":
 		return false
 	}
 	if isFilesRequest(r) { // the leader may be waiting for its store

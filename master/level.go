@@ -84,7 +84,7 @@ func (m *Master) commonLevel(ctx context.Context) (level uint32, behind string) 
 	whole := false // a list that an elector has not read yet is empty
 	for _, o := range members {
 		whole = whole || o.Leader
-		if o.Level == 0 && m.pki.identity.IsFounding(o.Peer) { // it may be lost, and replacing it needs the items
+		if o.Level == 0 && m.identity.IsFounding(o.Peer) { // it may be lost, and replacing it needs the items
 			o.Level = replicaLevel
 		}
 		switch {

@@ -24,6 +24,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/backupwriter"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/internal/secrets"
@@ -65,7 +66,8 @@ type Master struct {
 	access      accessState
 	reach       reachState
 	levels      levelReports
-	pki         pkiState
+	identity    *ca.Identity // nil unless Config.TLS is from package pki
+	credentials *credentials.Service
 	secrets     *secrets.Store
 	replicas    *replicaGate // nil without a secret
 	events      eventLog     // for GET /events
@@ -100,8 +102,9 @@ func New(cfg Config) (*Master, error) {
 	m.items = items.Table{Feed: &m.fsm.items, Change: m.changeItems}
 	m.limits = stores.NewLimiter(stores.Config{MaxStore: cfg.MaxStore, MaxStores: cfg.MaxStores, Elector: cfg.Election,
 		Budget: budget, Values: m.values, ValueDir: cfg.ValueDir, Use: m.fsm.storeUse, Registry: m.fsm.view})
-	m.pki.identity = ca.Of(cfg.TLS)
-	m.secrets = secrets.New(secrets.Env{Keys: cfg.SecretKeys, Identity: m.pki.identity, Items: m.items, Leads: m.leads})
+	m.identity = ca.Of(cfg.TLS)
+	m.credentials = m.newCredentials()
+	m.secrets = secrets.New(secrets.Env{Keys: cfg.SecretKeys, Identity: m.identity, Items: m.items, Leads: m.leads})
 	m.replicas = newReplicaGate(m)
 	m.backups = m.newBackups()
 	m.levels.m, m.levels.grace = m, reportGrace

@@ -152,7 +152,7 @@ func (m *Master) RemoveMember(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	return m.memberError("remove", id, m.removeAndRevoke(ctx, e, id))
+	return m.memberError("remove", id, m.credentials.RemoveAndRevoke(ctx, e, id))
 }
 
 // Transfer hands leadership to the voter with this ID, for example before the leader's host is

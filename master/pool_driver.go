@@ -172,7 +172,7 @@ func (d *poolDriver) perform(effects []poolcore.Effect) {
 				return poolcore.Listed{Pool: e.Scope.Pool, Machines: machines, Err: err}
 			})
 		case poolcore.Create:
-			e.Request.JoinToken = m.poolJoinToken(e)
+			e.Request.JoinToken = m.credentials.PoolJoinToken(e)
 			d.call(e.Provider, func(ctx context.Context, p pool.Provider) poolcore.Event {
 				machine, err := p.Create(ctx, e.Request)
 				return poolcore.Created{Pool: e.Request.Pool, Key: e.Request.Key, Machine: machine, Err: err}
@@ -213,7 +213,7 @@ func (d *poolDriver) save(s poolcore.Save) error {
 		batch, size = nil, 0
 		return d.ep.commit(d.ctx, &registry.ChangeItems{Changes: changes})
 	}
-	for _, c := range slices.Concat(d.ep.m.poolTokenChanges(s.Tokens), s.Changes) {
+	for _, c := range slices.Concat(d.ep.m.credentials.PoolTokenChanges(s.Tokens), s.Changes) {
 		n := len(c.Kind) + len(c.Key) + len(c.Value)
 		if len(batch) == registry.MaxItemChanges || size+n > maxItemWrite {
 			if err := flush(); err != nil {

@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"fmt"
 	"net/http/httptest"
 	"os"
 	"testing"
@@ -25,6 +24,8 @@ import (
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/master/internal/credentials"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -59,7 +60,7 @@ func withAuthority(t *testing.T, do func(*testing.T, *Master, recordingProvider)
 			require.NoError(t, <-done)
 		}()
 		synctest.Wait()
-		require.NoError(t, m.keepAuthority(ctx))
+		awaitUpkeep()
 		do(t, m, provider)
 	})
 }
@@ -76,36 +77,32 @@ func TestPools_TokenAdmitsOneSlave(t *testing.T) {
 	withAuthority(t, func(t *testing.T, m *Master, provider recordingProvider) {
 		require.NoError(t, m.SetPool(t.Context(), pool.Pool{Name: "p", Provider: "x", Min: 1, Max: 1, Types: []pool.Type{{Name: "a", Resources: "cpus:1;mem:64"}}}))
 		request, r := <-provider, httptest.NewRequest("POST", "https://m1:5050/", nil)
-		answer, h, err := m.admitHolder(r, ca.Request{Token: request.JoinToken, CSR: newCSR(t)})
+		answer, err := m.credentials.Join(r, ca.Request{Token: request.JoinToken, CSR: newCSR(t)})
 		require.NoError(t, err)
+		leaf, err := x509.ParseCertificate(answer.Chain[0])
+		require.NoError(t, err)
+		var h ca.Holder
+		items.Get(m.items.Current(), items.HolderKind, leaf.Subject.SerialNumber, &h)
 		assert.Equal(t, ca.Subject{ID: h.ID, Principal: "pool.p", Groups: []string{"slave"}, Lifetime: 24 * time.Hour}, h.Subject)
-		_, _, err = m.admitHolder(r, ca.Request{Token: request.JoinToken, CSR: newCSR(t)})
+		_, err = m.credentials.Join(r, ca.Request{Token: request.JoinToken, CSR: newCSR(t)})
 		require.ErrorContains(t, err, "used up")
 
 		// With half of the list revoked, the certificate is only kept from renewing.
-		require.NoError(t, m.changeAuthority(t.Context(), func(s ca.State) (ca.State, error) {
-			s = s.Next(time.Now())
-			s.Revoked = map[string]int64{}
-			for i := range ca.MaxRevoked/2 - 1 {
-				s.Revoked[fmt.Sprintf("%016x", i)] = time.Now().Add(time.Hour).Unix()
-			}
-			return s, nil
-		}))
+		m.fillRevocations(t, ca.MaxRevoked/2-1, time.Now().Add(time.Hour))
 		other := h
 		other.ID = "ffffffffffffffff"
-		require.NoError(t, m.revokeSlave(t.Context(), other, "s-1"))
-		leaf, err := x509.ParseCertificate(answer.Chain[0])
-		require.NoError(t, err)
-		chains, err := m.pki.identity.VerifyClient([]*x509.Certificate{leaf})
+		require.NoError(t, m.items.Change(t.Context(), items.Put(items.HolderKind, other.ID, 0, other)))
+		m.markGone(t, m.admit(t, other.ID))
+		chains, err := m.identity.VerifyClient([]*x509.Certificate{leaf})
 		require.NoError(t, err)
 		r.TLS = &tls.ConnectionState{PeerCertificates: chains[0], VerifiedChains: chains, HandshakeComplete: true}
-		r = r.WithContext(m.access.checker.Context(t.Context(), access.Principal{Name: h.Principal, Credential: certificateCredential + h.ID}, "", ""))
-		_, err = m.renewNode(r, ca.Request{CSR: newCSR(t)})
+		r = r.WithContext(m.access.checker.Context(t.Context(), access.Principal{Name: h.Principal, Credential: credentials.CertificatePrefix + h.ID}, "", ""))
+		_, err = m.credentials.Renew(r, ca.Request{CSR: newCSR(t)})
 		require.NoError(t, err)
-		require.NoError(t, m.revokeSlave(t.Context(), h, "s-2"))
-		_, err = m.renewNode(r, ca.Request{CSR: newCSR(t)})
+		m.markGone(t, m.admit(t, h.ID))
+		_, err = m.credentials.Renew(r, ca.Request{CSR: newCSR(t)})
 		require.ErrorContains(t, err, "machine was removed")
-		state, _ := m.pki.identity.State()
+		state, _ := m.identity.State()
 		assert.Len(t, state.Revoked, ca.MaxRevoked/2)
 		assert.Contains(t, state.Revoked, other.ID)
 	})

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -175,4 +176,20 @@ func (m *Master) withPoolProblems(list []mastercore.Problem) []mastercore.Proble
 		list = append(list, *own...)
 	}
 	return list
+}
+
+// poolJoin returns how a new machine finds the masters.
+func (m *Master) poolJoin(ctx context.Context) poolcore.Join {
+	join := poolcore.Join{Masters: []string{m.advertise}}
+	if m.identity.BuiltIn() {
+		state, _ := m.identity.State()
+		return poolcore.Join{Masters: ca.Union(join.Masters, state.Masters), Pin: state.Issuer()}
+	}
+	members, _ := m.Members(ctx) // the leader alone will do
+	for _, member := range members {
+		if !slices.Contains(join.Masters, member.Address) && member.Address != "" {
+			join.Masters = append(join.Masters, member.Address)
+		}
+	}
+	return join
 }

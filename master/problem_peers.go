@@ -50,7 +50,7 @@ func (m *Master) pollPeers(ctx context.Context) {
 			return
 		case <-time.After(peerInterval):
 		}
-		m.problems.certificates.checkOwn(m.cfg.TLS)
+		m.credentials.CheckOwn(m.cfg.TLS)
 		members, _ := m.Members(ctx) // none while the elector starts
 		var reports []peerReport
 		for _, member := range members {

@@ -19,9 +19,8 @@ type problemState struct {
 	leaderChanged time.Time
 	wins          []time.Time // of this master's recent elections
 
-	drops        dropWatch        // has its own lock
-	dials        dialWatch        // likewise
-	certificates certificateWatch // likewise
+	drops dropWatch // has its own lock
+	dials dialWatch // likewise
 }
 
 // unstableWins is more elections than one master wins in a failover or a rolling restart.

@@ -11,44 +11,18 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
-
-// isBarred reports whether an operator has removed or revoked the master at an address.
-func isBarred(table *registry.Items, members []election.Member, address string) bool {
-	if slices.ContainsFunc(members, func(o election.Member) bool { return o.Address == address }) {
-		return false
-	}
-	_, barred := table.Get(items.BarredKind, address)
-	return barred || isBeingRemoved(table, address)
-}
-
-// isBeingRemoved reports whether followMembers has yet to finish the removal of an address.
-func isBeingRemoved(table *registry.Items, address string) bool {
-	for removal := range table.OfKind(removalKind) {
-		if string(removal.Value) == address {
-			return true
-		}
-	}
-	return false
-}
-
-// bar keeps the secret from admitting an address. It does nothing on a master without a secret.
-func (g *replicaGate) bar(ctx context.Context, address string) error {
-	if g == nil || address == "" {
-		return nil
-	}
-	return g.m.items.Change(ctx, items.Put(items.BarredKind, address, registry.AnyVersion, time.Now().UTC()))
-}
 
 // expectedVoters returns the listed names that no operator has removed; none on a master without a secret.
 func (g *replicaGate) expectedVoters(members []election.Member) []string {
 	if g == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(g.group.Names), func(name string) bool { return isBarred(g.m.items.Current(), members, name) })
+	return slices.DeleteFunc(slices.Clone(g.group.Names), func(name string) bool { return credentials.IsBarred(g.m.items.Current(), members, name) })
 }
 
 // A memberAdder carries out AddMember.
@@ -69,7 +43,7 @@ func (a memberAdder) add(ctx context.Context, p election.Peer) error {
 	}
 	if holder, ok := a.callerAt(ctx, p.Address); ok {
 		// A replica that was certified just before its removal must not undo that. A token may.
-		if isReplicaItself(ctx, p) && isBarred(a.m.items.Current(), members, p.Address) {
+		if isReplicaItself(ctx, p) && credentials.IsBarred(a.m.items.Current(), members, p.Address) {
 			return offer.Refuse(offer.ReasonForbidden, "the leader "+errBarred.Error())
 		}
 		return a.addCaller(ctx, p, holder, members)
@@ -92,7 +66,7 @@ func (a memberAdder) add(ctx context.Context, p election.Peer) error {
 // isReplicaItself reports whether the caller has the certificate that the secret gives to p.
 func isReplicaItself(ctx context.Context, p election.Peer) bool {
 	caller, _ := access.PrincipalFrom(ctx)
-	return caller.Credential == certificateCredential+ca.ReplicaSubject(p).ID
+	return caller.Credential == credentials.CertificatePrefix+ca.ReplicaSubject(p).ID
 }
 
 // move changes a member's address. Its certificates go first, so that a repeated request finishes an
@@ -132,7 +106,7 @@ func (a memberAdder) recordAddress(ctx context.Context, holders []string, addres
 // callerAt returns the ID of the caller's certificate, if that was issued to a master at the address.
 func (a memberAdder) callerAt(ctx context.Context, address string) (holder string, ok bool) {
 	caller, _ := access.PrincipalFrom(ctx)
-	id, certified := strings.CutPrefix(caller.Credential, certificateCredential)
+	id, certified := strings.CutPrefix(caller.Credential, credentials.CertificatePrefix)
 	if !certified || !caller.In(access.GroupMaster) {
 		return "", false
 	}
@@ -160,13 +134,13 @@ func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder stri
 	if i := slices.IndexFunc(members, func(o election.Member) bool { return o.Address == p.Address && o.ID != p.ID }); i >= 0 {
 		replacedReplica = ca.ReplicaSubject(members[i].Peer).ID
 	}
-	state, _ := a.m.pki.identity.State()
+	state, _ := a.m.identity.State()
 	for it, h := range items.Decoded[ca.Holder](a.m.items.Current(), items.HolderKind) {
 		_, revoked := state.Revoked[h.ID]
 		earlierHere := h.Address == p.Address && it.Version < record.Version && slices.Contains(h.Groups, access.GroupMaster)
 		predecessor := earlierHere || h.ID == replacedReplica
 		if predecessor && !revoked && !h.Ended {
-			if err := a.m.revoke(ctx, h, "another master has taken its address"); err != nil {
+			if err := a.m.credentials.Revoke(ctx, h, "another master has taken its address"); err != nil {
 				return err
 			}
 		}
@@ -188,7 +162,7 @@ func (a memberAdder) readmit(ctx context.Context, address string) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("replica %s may join, but has no vote yet; start it with an empty directory: %w", address, ctx.Err())
-		case <-time.After(upkeepInterval / 5):
+		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	return election.ErrDeposed

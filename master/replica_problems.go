@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/replica"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -75,7 +76,7 @@ func (g *replicaGate) checkNames(ctx context.Context, members []election.Member)
 }
 
 func (g *replicaGate) checkName(ctx context.Context, members []election.Member, name string) offer.Problem {
-	if isBarred(g.m.items.Current(), members, name) {
+	if credentials.IsBarred(g.m.items.Current(), members, name) {
 		return offer.Problem{Code: "replica-missing", Message: "is in the list of masters, but an operator has removed it",
 			Advice: "Take it off the list, or empty its directory and run meros members --add " + name + "."}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/replica"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -34,7 +35,7 @@ type replicaGate struct {
 
 // newReplicaGate returns nil for a master without a secret.
 func newReplicaGate(m *Master) *replicaGate {
-	replicas := m.pki.identity.Replicas()
+	replicas := m.identity.Replicas()
 	if replicas == nil {
 		return nil
 	}
@@ -61,15 +62,15 @@ func (g *replicaGate) answer(r *http.Request, in replica.Request) replica.Status
 		return replica.Status{Member: true}
 	}
 	peer := election.Peer{ID: in.Node, Address: in.From}
-	credentials, err := g.admit(r.Context(), peer, in.CSR)
+	issued, err := g.admit(r.Context(), peer, in.CSR)
 	if err != nil {
 		return replica.Status{Member: true, Refusal: err.Error(), Barred: errors.Is(err, errBarred)}
 	}
 	g.m.log.Info("issued a certificate to a replica", "address", peer.Address, "id", peer.ID, "remote", r.RemoteAddr)
-	g.audit(r, certificateCredential+ca.ReplicaSubject(peer).ID, access.Allowed)
-	status := replica.Status{Member: true, Credentials: &credentials}
-	if g.m.pki.identity.IsFounding(peer) {
-		status.Seed = g.m.pki.identity.Seed()
+	g.audit(r, credentials.CertificatePrefix+ca.ReplicaSubject(peer).ID, access.Allowed)
+	status := replica.Status{Member: true, Credentials: &issued}
+	if g.m.identity.IsFounding(peer) {
+		status.Seed = g.m.identity.Seed()
 	}
 	return status
 }
@@ -87,7 +88,7 @@ func (g *replicaGate) admit(ctx context.Context, peer election.Peer, request []b
 	if !slices.Contains(g.group.Others(), peer.Address) {
 		return ca.Response{}, fmt.Errorf("does not have %.200q in its list of masters", peer.Address)
 	}
-	csr, err := parseCSR(request)
+	csr, err := credentials.ParseCSR(request)
 	if err = errors.Join(err, checkMember(peer)); err != nil {
 		return ca.Response{}, fmt.Errorf("refuses the request: %w", err)
 	}
@@ -95,7 +96,7 @@ func (g *replicaGate) admit(ctx context.Context, peer election.Peer, request []b
 	if err != nil {
 		return ca.Response{}, errors.New("is starting")
 	}
-	state, _ := m.pki.identity.State()
+	state, _ := m.identity.State()
 	subject := g.subjectFor(peer)
 	// A founding member is on record already, and there may be no leader without its vote.
 	recorded := slices.ContainsFunc(members, func(o election.Member) bool { return o.Peer == peer && o.Voter })
@@ -117,7 +118,7 @@ func (g *replicaGate) admit(ctx context.Context, peer election.Peer, request []b
 	case found.Node != peer.ID || !bytes.Equal(found.CSR, request):
 		return ca.Response{}, fmt.Errorf("finds another process at %s", peer.Address)
 	}
-	answer, holder, err := m.issue(state, subject, csr)
+	answer, holder, err := m.credentials.Issue(state, subject, csr)
 	if err == nil && !recorded {
 		holder.Address = peer.Address
 		err = m.items.Change(ctx, items.Put(items.HolderKind, holder.ID, registry.AnyVersion, holder))
@@ -125,13 +126,13 @@ func (g *replicaGate) admit(ctx context.Context, peer election.Peer, request []b
 	if err != nil {
 		return ca.Response{}, fmt.Errorf("failed to issue a certificate: %w", err)
 	}
-	answer.Seal = m.pki.identity.Seal()
+	answer.Seal = m.identity.Seal()
 	return answer, nil
 }
 
 // subjectFor gives a replica this master's principal, which all instances of a framework must share.
 func (g *replicaGate) subjectFor(peer election.Peer) ca.Subject {
-	subject, own := ca.ReplicaSubject(peer), ca.SubjectOf(g.m.pki.identity.Leaf())
+	subject, own := ca.ReplicaSubject(peer), ca.SubjectOf(g.m.identity.Leaf())
 	subject.Principal, subject.Lifetime = own.Principal, own.Lifetime
 	return subject
 }
@@ -144,10 +145,10 @@ func (g *replicaGate) checkNewcomer(peer election.Peer, members []election.Membe
 	case reign == 0:
 		return errors.New("leaves the decision to the leader " + leader.Address)
 	}
-	if _, _, err := g.m.authority(); err != nil {
+	if _, _, err := g.m.credentials.Authority(); err != nil {
 		return errors.New("has not stored the CA yet")
 	}
-	if isBarred(g.m.items.Current(), members, peer.Address) {
+	if credentials.IsBarred(g.m.items.Current(), members, peer.Address) {
 		return fmt.Errorf("%w; to admit it again, run meros members --add %s", errBarred, peer.Address)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -27,8 +28,8 @@ func TestReplicasFixture(t *testing.T) {
 	jobs, found := f.view().Framework("f-1")
 	require.True(t, found)
 	require.Equal(t, "node", jobs.Framework.Principal)
-	require.True(t, isBarred(f.view().Items(), nil, "c:5050"))
-	require.False(t, isBarred(f.view().Items(), nil, "b:5050"))
+	require.True(t, credentials.IsBarred(f.view().Items(), nil, "c:5050"))
+	require.False(t, credentials.IsBarred(f.view().Items(), nil, "b:5050"))
 }
 
 func TestSubmittedRoles(t *testing.T) {

@@ -69,7 +69,3 @@ func Restore(ctx context.Context, cfg Config, opts RestoreOptions, target Restor
 	result, err := restore.FromBackup(ctx, settings, restore.Options(opts), restore.Target(target))
 	return Restored(result), err
 }
-
-func (m *Master) afterRestore() restore.Cleanup {
-	return restore.Cleanup{Items: m.items, Identity: m.pki.identity, Revoke: m.revoke}
-}

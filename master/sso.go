@@ -2,7 +2,6 @@ package master
 
 import (
 	"cmp"
-	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -15,9 +14,8 @@ import (
 
 	"github.com/meros-project/meros/internal/api/console/host"
 	"github.com/meros-project/meros/internal/api/masterhttp"
-	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/signon"
-	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -58,9 +56,6 @@ type OIDCClient interface {
 	Open(signon.Config) signon.Provider
 }
 
-// maxSSOCertificates is how many unexpired certificates one person may have from single sign-on.
-const maxSSOCertificates = 100
-
 func (c OIDC) validate() error {
 	bad := func(field string, value any, allowed string) error {
 		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("master: Config.OIDC.%s %.100q: %s", field, value, allowed))
@@ -74,7 +69,7 @@ func (c OIDC) validate() error {
 		return bad("Client", "nil", "is required with an issuer: pass oidc.New() from package master/oidc")
 	case c.ClientID == "":
 		return bad("ClientID", "", "is required with an issuer")
-	case c.Lifetime != 0 && (c.Lifetime < 5*time.Second || c.Lifetime > sessionTTL):
+	case c.Lifetime != 0 && (c.Lifetime < 5*time.Second || c.Lifetime > credentials.SessionTTL):
 		return bad("Lifetime", c.Lifetime, "must be from 5s to 12h")
 	}
 	return nil
@@ -130,12 +125,12 @@ func ssoError(err error) error {
 	if errors.Is(err, signon.ErrProvider) {
 		return err
 	}
-	return unauthenticated("%v", err)
+	return credentials.Unauthenticated("%v", err)
 }
 
 func checkSSORequest(r *http.Request) error {
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && err == nil && !from.Addr().Unmap().IsLoopback() {
-		return unauthenticated("single sign-on works only over TLS or on loopback")
+		return credentials.Unauthenticated("single sign-on works only over TLS or on loopback")
 	}
 	return nil
 }
@@ -168,43 +163,11 @@ func (s *singleSignOn) login(r *http.Request, in masterhttp.SSOLogin) (token pki
 		}
 		return token, ssoError(err)
 	}
-	if token, err = s.issue(r.Context(), who, in.Certificate); err == nil {
-		who.Credential = tokenCredential + token.ID
+	if token, err = s.m.credentials.IssueForSSO(r.Context(), who, s.lifetime, in.Certificate); err == nil {
+		who.Credential = credentials.TokenPrefix + token.ID
 		access.Log(s.m.access.checker.Context(r.Context(), who, r.RemoteAddr, "single sign-on"), "", access.Object{}, access.Allowed)
 	}
 	return token, err
-}
-
-// issue makes a session token or, if the caller wants a certificate and the cluster can sign one, a
-// join token.
-func (s *singleSignOn) issue(ctx context.Context, who access.Principal, certificate bool) (pki.Token, error) {
-	m, now := s.m, time.Now().UTC()
-	g := ca.Grant{Kind: ca.KindSession, Principal: who.Name, Groups: who.Groups, Creator: who.Name, Note: "single sign-on", SSO: true,
-		Expires: now.Add(s.lifetime)}
-	token := g.NewToken()
-	if certificate && m.pki.identity.BuiltIn() {
-		state, err := m.authorityForJoining(ctx)
-		if err != nil {
-			return pki.Token{}, err
-		}
-		held := 0
-		for _, h := range items.Decoded[ca.Holder](m.items.Current(), items.HolderKind) {
-			if h.SSO && h.Principal == who.Name && now.Before(h.Expires) {
-				held++
-			}
-		}
-		if held >= maxSSOCertificates {
-			return pki.Token{}, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%s has %d certificates that have not expired, the most that is allowed", who, held))
-		}
-		g.Kind, g.Uses, g.Lifetime, g.Expires = ca.KindJoin, 1, s.lifetime, now.Add(signInTTL)
-		token.Pin, token.Masters = state.Issuer(), state.Masters
-	}
-	if err := m.storeSession(ctx, token.ID, g); err != nil {
-		return pki.Token{}, err
-	}
-	made := describeToken(token.ID, g)
-	made.Token = token.String()
-	return made, nil
 }
 
 // consoleSSO returns nil without Config.OIDC.

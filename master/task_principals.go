@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/taskcred"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -27,7 +28,7 @@ import (
 type taskPrincipals struct{ m *Master }
 
 func (p taskPrincipals) sign(claim taskcred.Claim, launcher string) string {
-	key := secrets.Derive(p.m.pki.identity.Seal(), "principals")
+	key := secrets.Derive(p.m.identity.Seal(), "principals")
 	mac := hmac.New(sha256.New, key)
 	fmt.Fprintf(mac, "%q %q %q %q %q", claim.Framework, claim.Task, claim.Slave, claim.Principal, launcher)
 	return fmt.Sprintf("%s.%x", launcher, mac.Sum(nil))
@@ -50,7 +51,7 @@ func (p taskPrincipals) issueTicket(launcher access.Principal, framework offer.F
 		return fmt.Errorf("principal %q: needs feature level %d: upgrade all masters", t.Principal.Name, registry.PrincipalLevel)
 	case p.m.cfg.TLS == nil:
 		return nil
-	case !p.m.pki.identity.BuiltIn():
+	case !p.m.identity.BuiltIn():
 		return fmt.Errorf("principal %q: needs the built-in CA; with an outside one, give the task its certificate as a secret", t.Principal.Name)
 	}
 	text, _ := json.Marshal(access.Principal{Name: launcher.Name, Groups: launcher.Groups}) // plain data
@@ -96,7 +97,7 @@ func (p taskPrincipals) certify(ctx context.Context, q taskcred.Question) (answe
 	if p.m.cfg.TLS == nil {
 		return answer, nil
 	}
-	state, _, err := p.m.authority()
+	state, _, err := p.m.credentials.Authority()
 	if err != nil {
 		return answer, err
 	}
@@ -107,14 +108,14 @@ func (p taskPrincipals) certify(ctx context.Context, q taskcred.Question) (answe
 		}
 		return answer, err
 	}
-	csr, err := parseCSR(q.CSR)
+	csr, err := credentials.ParseCSR(q.CSR)
 	if err != nil {
 		return answer, err
 	}
 	access.Log(ctx, access.UsePrincipal, object, access.Allowed)
 	subject := ca.TaskSubject(q.Principal, csr)
-	answer.State = stateFor(subject, state)
-	answer.Chain, _, err = state.Issue(p.m.pki.identity.Seal(), subject, csr.PublicKey, time.Now())
+	answer.State = credentials.StateFor(subject, state)
+	answer.Chain, _, err = state.Issue(p.m.identity.Seal(), subject, csr.PublicKey, time.Now())
 	return answer, err
 }
 

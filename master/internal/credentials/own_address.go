@@ -1,4 +1,4 @@
-package master
+package credentials
 
 import (
 	"context"
@@ -9,17 +9,17 @@ import (
 
 // recordOwnAddress updates the record of this master's certificate after its address has changed.
 // Removing a master revokes the certificates that are recorded with its address.
-func (m *Master) recordOwnAddress(ctx context.Context) error {
-	leaf := m.pki.identity.Leaf()
+func (s *Service) recordOwnAddress(ctx context.Context) error {
+	leaf := s.env.Identity.Leaf()
 	subject := ca.SubjectOf(leaf)
 	var h ca.Holder
-	it := items.Get(m.items.Current(), items.HolderKind, subject.ID, &h)
-	if it == nil || h.Address == m.advertise {
+	it := items.Get(s.env.Items.Current(), items.HolderKind, subject.ID, &h)
+	if it == nil || h.Address == s.env.Address() {
 		return nil
 	}
-	h.Address, h.Hosts = m.advertise, subject.Hosts
+	h.Address, h.Hosts = s.env.Address(), subject.Hosts
 	if leaf.NotAfter.After(h.Expires) {
 		h.Expires = leaf.NotAfter
 	}
-	return m.items.Change(ctx, items.Put(items.HolderKind, h.ID, it.Version, h))
+	return s.env.Items.Change(ctx, items.Put(items.HolderKind, h.ID, it.Version, h))
 }

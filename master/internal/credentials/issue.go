@@ -1,4 +1,4 @@
-package master
+package credentials
 
 import (
 	"cmp"
@@ -18,7 +18,8 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-func parseCSR(der []byte) (*x509.CertificateRequest, error) {
+// ParseCSR is ca.ParseCSR with a refusal as its error.
+func ParseCSR(der []byte) (*x509.CertificateRequest, error) {
 	csr, err := ca.ParseCSR(der)
 	if err != nil {
 		return nil, offer.Refuse(offer.ReasonInvalidField, "csr: "+err.Error())
@@ -26,47 +27,47 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	return csr, nil
 }
 
-// joinNode exchanges a join token for a certificate. A request that is repeated with the same key,
+// Join exchanges a join token for a certificate. A request that is repeated with the same key,
 // because its answer was lost, does not use the token again.
-func (m *Master) joinNode(r *http.Request, in ca.Request) (ca.Response, error) {
-	answer, holder, err := m.admitHolder(r, in)
-	if m.cfg.Auditor != nil {
+func (s *Service) Join(r *http.Request, in ca.Request) (ca.Response, error) {
+	answer, holder, err := s.admitHolder(r, in)
+	if s.env.Auditor != nil {
 		record := access.Record{Time: time.Now(), Component: "master", From: r.RemoteAddr, Request: "POST " + ca.JoinPath, Result: access.Allowed}
 		refusal, _ := errors.AsType[*offer.Refusal](err)
 		switch {
 		case err == nil:
-			record.Principal, record.Groups, record.Credential = holder.Principal, holder.Groups, tokenCredential+holder.Token
-			record.Object.Name = certificateCredential + holder.ID
-			m.cfg.Auditor.Audit(record)
+			record.Principal, record.Groups, record.Credential = holder.Principal, holder.Groups, TokenPrefix+holder.Token
+			record.Object.Name = CertificatePrefix + holder.ID
+			s.env.Auditor.Audit(record)
 		case refusal != nil && refusal.Reason == offer.ReasonUnauthenticated:
 			record.Result = access.Unauthenticated
-			m.cfg.Auditor.Audit(record)
+			s.env.Auditor.Audit(record)
 		}
 	}
 	return answer, err
 }
 
-func (m *Master) admitHolder(r *http.Request, in ca.Request) (answer ca.Response, h ca.Holder, err error) {
-	if _, _, err := m.authority(); err != nil {
+func (s *Service) admitHolder(r *http.Request, in ca.Request) (answer ca.Response, h ca.Holder, err error) {
+	if _, _, err := s.Authority(); err != nil {
 		return answer, h, err
 	}
 	if r.TLS == nil {
-		return answer, h, unauthenticated("a node can join only over TLS")
+		return answer, h, Unauthenticated("a node can join only over TLS")
 	}
-	if _, _, err := m.findGrant(in.Token, ca.KindJoin); err != nil { // before any costly work
+	if _, _, err := s.findGrant(in.Token, ca.KindJoin); err != nil { // before any costly work
 		return answer, h, err
 	}
-	csr, err := parseCSR(in.CSR)
+	csr, err := ParseCSR(in.CSR)
 	if err != nil {
 		return answer, h, err
 	}
-	m.pki.joining.Lock()
-	defer m.pki.joining.Unlock()
-	state, err := m.authorityForJoining(r.Context())
+	s.joining.Lock()
+	defer s.joining.Unlock()
+	state, err := s.authorityForJoining(r.Context())
 	if err != nil {
 		return answer, h, err
 	}
-	it, g, err := m.findGrant(in.Token, ca.KindJoin)
+	it, g, err := s.findGrant(in.Token, ca.KindJoin)
 	if err != nil {
 		return answer, h, err
 	}
@@ -75,30 +76,30 @@ func (m *Master) admitHolder(r *http.Request, in ca.Request) (answer ca.Response
 	}
 	subject := ca.Subject{ID: ca.IDOf(csr.RawSubjectPublicKeyInfo), Principal: g.Principal, Groups: g.Groups, Hosts: in.Hosts, Lifetime: g.Lifetime, SSO: g.SSO}
 	var earlier ca.Holder
-	repeated := items.Get(m.items.Current(), items.HolderKind, subject.ID, &earlier) != nil
+	repeated := items.Get(s.env.Items.Current(), items.HolderKind, subject.ID, &earlier) != nil
 	_, revoked := state.Revoked[subject.ID]
 	switch {
 	case revoked || repeated && earlier.Token != it.Key:
-		return answer, h, unauthenticated("the key has been used before; make a new one")
+		return answer, h, Unauthenticated("the key has been used before; make a new one")
 	case repeated:
 		subject, in.Address = earlier.Subject, earlier.Address
 	case g.Uses == 0:
-		return answer, h, unauthenticated("the token has been used up; a node that lost its directory needs a new one, from meros token create PRINCIPAL --join --group GROUP")
+		return answer, h, Unauthenticated("the token has been used up; a node that lost its directory needs a new one, from meros token create PRINCIPAL --join --group GROUP")
 	default:
 		g.Uses--
 	}
-	if answer, h, err = m.issue(state, subject, csr); err != nil {
+	if answer, h, err = s.Issue(state, subject, csr); err != nil {
 		return answer, h, err
 	}
 	h.Address, h.Token = in.Address, it.Key
-	err = m.items.Change(r.Context(), items.Put(items.TokenKind, it.Key, it.Version, g), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h))
+	err = s.env.Items.Change(r.Context(), items.Put(items.TokenKind, it.Key, it.Version, g), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h))
 	if err != nil {
 		return ca.Response{}, h, err
 	}
 	if slices.Contains(h.Groups, access.GroupMaster) {
-		answer.Seal = m.pki.identity.Seal()
+		answer.Seal = s.env.Identity.Seal()
 	}
-	m.log.Info("issued a certificate", "certificate", h.ID, "principal", h.Principal, "hosts", h.Hosts, "token", it.Key, "remote", r.RemoteAddr)
+	s.env.Log.Info("issued a certificate", "certificate", h.ID, "principal", h.Principal, "hosts", h.Hosts, "token", it.Key, "remote", r.RemoteAddr)
 	return answer, h, nil
 }
 
@@ -124,14 +125,15 @@ func checkJoin(in ca.Request, g ca.Grant) error {
 	return ca.CheckHosts(in.Hosts)
 }
 
-func (m *Master) issue(state ca.State, subject ca.Subject, csr *x509.CertificateRequest) (ca.Response, ca.Holder, error) {
-	chain, h, err := state.Issue(m.pki.identity.Seal(), subject, csr.PublicKey, time.Now())
-	return ca.Response{Chain: chain, State: stateFor(subject, state)}, h, err
+// Issue signs a certificate. The caller records its holder.
+func (s *Service) Issue(state ca.State, subject ca.Subject, csr *x509.CertificateRequest) (ca.Response, ca.Holder, error) {
+	chain, h, err := state.Issue(s.env.Identity.Seal(), subject, csr.PublicKey, time.Now())
+	return ca.Response{Chain: chain, State: StateFor(subject, state)}, h, err
 }
 
-// stateFor withholds the sealed key from every holder but a master.
-func stateFor(s ca.Subject, state ca.State) ca.State {
-	if !slices.Contains(s.Groups, access.GroupMaster) {
+// StateFor withholds the sealed key from every holder but a master.
+func StateFor(subject ca.Subject, state ca.State) ca.State {
+	if !slices.Contains(subject.Groups, access.GroupMaster) {
 		state.SealedKey = nil
 	}
 	return state
@@ -139,34 +141,34 @@ func stateFor(s ca.Subject, state ca.State) ca.State {
 
 // holderOf returns the subject of a request's own certificate. A request that another master has
 // forwarded arrives with that master's certificate, and must not be taken for it.
-func (m *Master) holderOf(r *http.Request) (ca.Subject, error) {
-	if !m.pki.identity.BuiltIn() {
-		_, _, err := m.authority()
+func (s *Service) holderOf(r *http.Request) (ca.Subject, error) {
+	if !s.env.Identity.BuiltIn() {
+		_, _, err := s.Authority()
 		return ca.Subject{}, err
 	}
 	if !transport.Known(r.TLS) {
-		return ca.Subject{}, unauthenticated("a valid client certificate is required")
+		return ca.Subject{}, Unauthenticated("a valid client certificate is required")
 	}
-	direct, err := m.certificatePrincipal(r)
+	direct, err := s.CertificatePrincipal(r)
 	if err == nil {
-		err = m.pki.identity.Check(r.TLS.VerifiedChains)
+		err = s.env.Identity.Check(r.TLS.VerifiedChains)
 	}
 	if err != nil {
-		return ca.Subject{}, unauthenticated("%v", err)
+		return ca.Subject{}, Unauthenticated("%v", err)
 	}
 	if caller, ok := access.PrincipalFrom(r.Context()); !ok || caller.Credential != direct.Credential {
-		return ca.Subject{}, unauthenticated("the call must be made with the certificate alone, on the master's own port")
+		return ca.Subject{}, Unauthenticated("the call must be made with the certificate alone, on the master's own port")
 	}
 	return ca.SubjectOf(r.TLS.VerifiedChains[0][0]), nil
 }
 
-// renewNode certifies a new key for the subject of the caller's certificate. It needs no record of
+// Renew certifies a new key for the subject of the caller's certificate. It needs no record of
 // the holder, which a registry that was restored from a snapshot may lack.
-func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) {
-	if renewsExpired(r) {
-		return m.renewExpired(r, in)
+func (s *Service) Renew(r *http.Request, in ca.Request) (ca.Response, error) {
+	if s.renewsExpired(r) {
+		return s.renewExpired(r, in)
 	}
-	subject, err := m.holderOf(r)
+	subject, err := s.holderOf(r)
 	if err != nil {
 		return ca.Response{}, err
 	}
@@ -177,49 +179,49 @@ func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) 
 		return ca.Response{}, offer.Refuse(offer.ReasonForbidden, "a certificate from single sign-on cannot be renewed; run meros login --sso")
 	}
 	if time.Now().After(r.TLS.VerifiedChains[0][0].NotAfter) {
-		return ca.Response{}, unauthenticated("the certificate has expired")
+		return ca.Response{}, Unauthenticated("the certificate has expired")
 	}
-	csr, err := parseCSR(in.CSR)
+	csr, err := ParseCSR(in.CSR)
 	if err != nil {
 		return ca.Response{}, err
 	}
-	state, _, err := m.authority()
+	state, _, err := s.Authority()
 	if err != nil {
 		return ca.Response{}, err
 	}
-	answer, h, err := m.issue(state, subject, csr)
+	answer, h, err := s.Issue(state, subject, csr)
 	if err != nil {
 		return ca.Response{}, err
 	}
 	var earlier ca.Holder
-	items.Get(m.items.Current(), items.HolderKind, h.ID, &earlier)
+	items.Get(s.env.Items.Current(), items.HolderKind, h.ID, &earlier)
 	if earlier.Ended {
-		return ca.Response{}, unauthenticated("the certificate's machine was removed")
+		return ca.Response{}, Unauthenticated("the certificate's machine was removed")
 	}
 	h.Succeed(earlier)
 	// The commit also proves that this master still leads, and so knows of every revocation.
-	if err := m.items.Change(r.Context(), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h)); err != nil {
+	if err := s.env.Items.Change(r.Context(), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h)); err != nil {
 		return ca.Response{}, err
 	}
-	access.Log(r.Context(), "", access.Object{Name: certificateCredential + h.ID}, access.Allowed)
+	access.Log(r.Context(), "", access.Object{Name: CertificatePrefix + h.ID}, access.Allowed)
 	return answer, nil
 }
 
-// awaitTrust returns the authority once its version is above after. It returns nil after
+// AwaitTrust returns the authority once its version is above after. It returns nil after
 // ca.TrustWait.
-func (m *Master) awaitTrust(r *http.Request, after int64) (*ca.Trust, error) {
-	subject, err := m.holderOf(r)
+func (s *Service) AwaitTrust(r *http.Request, after int64) (*ca.Trust, error) {
+	subject, err := s.holderOf(r)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), ca.TrustWait)
 	defer cancel()
 	for {
-		state, changed := m.pki.identity.State()
+		state, changed := s.env.Identity.State()
 		if state.Version > after {
 			var h ca.Holder
-			items.Get(m.items.Current(), items.HolderKind, subject.ID, &h)
-			return &ca.Trust{State: stateFor(subject, state), CallerAddress: h.Address}, nil
+			items.Get(s.env.Items.Current(), items.HolderKind, subject.ID, &h)
+			return &ca.Trust{State: StateFor(subject, state), CallerAddress: h.Address}, nil
 		}
 		select {
 		case <-changed:

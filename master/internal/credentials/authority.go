@@ -1,13 +1,11 @@
-package master
+package credentials
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/ca"
@@ -18,44 +16,33 @@ import (
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
-type pkiState struct {
-	identity *ca.Identity   // nil unless Config.TLS is from package pki
-	joining  sync.Mutex     // so that joins do not compete for a token's uses
-	swept    *registry.View // the last view that revokeGoneSlaves finished; runPKI only
-	stored   [2]uint64      // versions of the item and of the identity's state that agreed; likewise
-
-	mu       sync.Mutex
-	slaves   map[offer.SlaveID]slaveHolder  // that are not yet in the registry
-	unlisted map[string][]*x509.Certificate // by holder ID; see recordUnlisted
-}
-
-// authority returns the authority as committed, and the version of its item.
-func (m *Master) authority() (ca.State, uint64, error) {
+// Authority returns the authority as committed, and the version of its item.
+func (s *Service) Authority() (ca.State, uint64, error) {
 	var state ca.State
-	if !m.pki.identity.BuiltIn() {
+	if !s.env.Identity.BuiltIn() {
 		return state, 0, offer.Refuse(offer.ReasonUnsupported, "this cluster does not use the built-in CA; see meros init")
 	}
-	it := items.Get(m.items.Current(), items.AuthorityKind, "", &state)
-	if own, _ := m.pki.identity.State(); it == nil || state.Version < own.Version {
+	it := items.Get(s.env.Items.Current(), items.AuthorityKind, "", &state)
+	if own, _ := s.env.Identity.State(); it == nil || state.Version < own.Version {
 		return state, 0, offer.Refuse(offer.ReasonNotLeader, "the CA is not in this master's registry yet")
 	}
 	return state, it.Version, nil
 }
 
 // changeAuthority commits what change makes of the state, with other changes, and applies it here.
-func (m *Master) changeAuthority(ctx context.Context, change func(ca.State) (ca.State, error), with ...registry.ItemChange) error {
+func (s *Service) changeAuthority(ctx context.Context, change func(ca.State) (ca.State, error), with ...registry.ItemChange) error {
 	for attempt := 1; ; attempt++ {
-		state, version, err := m.authority()
+		state, version, err := s.Authority()
 		if err == nil {
 			state, err = change(state)
 		}
 		if err == nil {
-			err = m.items.Change(ctx, append(slices.Clip(with), items.Put(items.AuthorityKind, "", version, state))...)
+			err = s.env.Items.Change(ctx, append(slices.Clip(with), items.Put(items.AuthorityKind, "", version, state))...)
 		}
 		if err == nil {
-			m.adopt(state)
-			if ep := m.current.Load(); ep != nil { // or a shutdown now would forfeit the grace
-				ep.running.saveIfDue(ctx, ep.forDuties)
+			s.adopt(state)
+			if clock := s.env.Clock(); clock != nil { // or a shutdown now would forfeit the grace
+				clock.Save(ctx)
 			}
 		}
 		if !items.Conflicts(err) || attempt == 20 {
@@ -64,16 +51,16 @@ func (m *Master) changeAuthority(ctx context.Context, change func(ca.State) (ca.
 	}
 }
 
-func (m *Master) adopt(state ca.State) {
-	if err := m.pki.identity.Adopt(state); err != nil {
-		m.log.Error("failed to save the CA to this master's credentials", "err", err)
+func (s *Service) adopt(state ca.State) {
+	if err := s.env.Identity.Adopt(state); err != nil {
+		s.env.Log.Error("failed to save the CA to this master's credentials", "err", err)
 	}
 }
 
-// CAStatus describes the built-in certificate authority. A follower's answer may lag.
-func (m *Master) CAStatus() (pki.Status, error) {
+// CAStatus implements Master.CAStatus.
+func (s *Service) CAStatus() (pki.Status, error) {
 	status := pki.Status{Certificates: []pki.Certificate{}}
-	state, _, err := m.authority()
+	state, _, err := s.Authority()
 	if err != nil {
 		return status, fmt.Errorf("master: %w", err)
 	}
@@ -88,9 +75,9 @@ func (m *Master) CAStatus() (pki.Status, error) {
 		status.Authorities, trusted[a.Fingerprint] = append(status.Authorities, a), true
 	}
 	now := time.Now()
-	for _, h := range items.Decoded[ca.Holder](m.items.Current(), items.HolderKind) {
+	for _, h := range items.Decoded[ca.Holder](s.env.Items.Current(), items.HolderKind) {
 		_, revoked := state.Revoked[h.ID]
-		usable := now.Before(h.LastExpiry()) || !revoked && m.graceCovers(h)
+		usable := now.Before(h.LastExpiry()) || !revoked && s.graceCovers(h)
 		if usable && trusted[h.Issuer] {
 			status.Certificates = append(status.Certificates, pki.Certificate{ID: h.ID, Principal: h.Principal, Groups: h.Groups,
 				Address: h.Address, Issuer: h.Issuer, Expires: h.Expires, Revoked: revoked})
@@ -99,33 +86,25 @@ func (m *Master) CAStatus() (pki.Status, error) {
 	return status, nil
 }
 
-// RotateCA creates a new signing key. Running nodes renew their certificates within seconds, and
-// the old ones stay valid until RetireCA. Call it on the leader.
-func (m *Master) RotateCA(ctx context.Context) error {
-	err := m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
+// RotateCA implements Master.RotateCA.
+func (s *Service) RotateCA(ctx context.Context) error {
+	err := s.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
 		if len(state.Roots) > 1 {
 			return state, offer.Refuse(offer.ReasonInUse, "the previous authority is still trusted; retire it first")
 		}
-		return state.Rotate(m.pki.identity.Seal(), time.Now())
+		return state.Rotate(s.env.Identity.Seal(), time.Now())
 	})
 	if err != nil {
 		return fmt.Errorf("master: rotate the CA: %w", err)
 	}
-	m.log.Info("rotated the CA")
+	s.env.Log.Info("rotated the CA")
 	return nil
 }
 
-// RetireCA stops trusting the authority that RotateCA replaced. It refuses with offer.ReasonInUse
-// while a holder has not renewed, and leaves open connections alone. With force it locks such
-// holders out, and closes every connection that was opened with an older certificate. With
-// Config.Backups it first waits for a backup that has the new authority, and refuses if that fails;
-// with force it waits for at most 5 s. Call it on the leader.
-func (m *Master) RetireCA(ctx context.Context, force bool) error {
-	if err := m.backups.AwaitRotation(ctx, force); err != nil {
-		return fmt.Errorf("master: retire the previous CA: %w", err)
-	}
-	err := m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
-		status, err := m.CAStatus()
+// RetireCA implements Master.RetireCA.
+func (s *Service) RetireCA(ctx context.Context, force bool) error {
+	err := s.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
+		status, err := s.CAStatus()
 		if err != nil {
 			return state, err
 		}
@@ -148,33 +127,31 @@ func (m *Master) RetireCA(ctx context.Context, force bool) error {
 	if err != nil {
 		return fmt.Errorf("master: retire the previous CA: %w", err)
 	}
-	m.log.Info("retired the previous CA")
+	s.env.Log.Info("retired the previous CA")
 	return nil
 }
 
-// RevokeCertificate revokes every certificate of the holder with this ID, and closes its
-// connections on all nodes. It refuses a master that is still a member: RemoveMember revokes that.
-// Call it on the leader.
-func (m *Master) RevokeCertificate(ctx context.Context, id string) error {
+// RevokeCertificate implements Master.RevokeCertificate.
+func (s *Service) RevokeCertificate(ctx context.Context, id string) error {
 	fail := func(err error) error { return fmt.Errorf("master: revoke a certificate: %w", err) }
-	state, _, err := m.authority()
+	state, _, err := s.Authority()
 	if err != nil {
 		return fail(err)
 	}
 	var h ca.Holder
-	if items.Get(m.items.Current(), items.HolderKind, strings.ToLower(id), &h) == nil {
+	if items.Get(s.env.Items.Current(), items.HolderKind, strings.ToLower(id), &h) == nil {
 		return fail(errUnlisted(id))
 	}
-	if slices.Contains(h.Groups, access.GroupMaster) && m.isMember(state, h) {
+	if slices.Contains(h.Groups, access.GroupMaster) && s.isMember(state, h) {
 		const advice = "remove that master instead, or on ZooKeeper stop it first"
 		return fail(offer.Refuse(offer.ReasonInUse, fmt.Sprintf("certificate %s: belongs to the master at %s; %s", h.ID, h.Address, advice)))
 	}
 	if slices.Contains(h.Groups, access.GroupMaster) && !slices.Contains(state.Masters, h.Address) {
-		if err := m.replicas.bar(ctx, h.Address); err != nil {
+		if err := s.bar(ctx, h.Address); err != nil {
 			return fail(err)
 		}
 	}
-	if err := m.revoke(ctx, h, "an operator asked"); err != nil {
+	if err := s.Revoke(ctx, h, "an operator asked"); err != nil {
 		return fail(err)
 	}
 	return nil
@@ -182,8 +159,8 @@ func (m *Master) RevokeCertificate(ctx context.Context, id string) error {
 
 // isMember reports whether h is the certificate of a present master, and not of an earlier one at
 // the same address.
-func (m *Master) isMember(state ca.State, h ca.Holder) bool {
-	for _, other := range items.Decoded[ca.Holder](m.items.Current(), items.HolderKind) {
+func (s *Service) isMember(state ca.State, h ca.Holder) bool {
+	for _, other := range items.Decoded[ca.Holder](s.env.Items.Current(), items.HolderKind) {
 		if other.Address == h.Address && slices.Contains(other.Groups, access.GroupMaster) && other.Expires.After(h.Expires) {
 			return false
 		}
@@ -191,8 +168,9 @@ func (m *Master) isMember(state ca.State, h ca.Holder) bool {
 	return slices.Contains(state.Masters, h.Address)
 }
 
-func (m *Master) revoke(ctx context.Context, h ca.Holder, why string) error {
-	err := m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
+// Revoke adds a holder to the list of revocations, which every node follows.
+func (s *Service) Revoke(ctx context.Context, h ca.Holder, why string) error {
+	err := s.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
 		next, err := state.Revoke(h, time.Now())
 		if err != nil {
 			return state, offer.Refuse(offer.ReasonLimitReached, err.Error())
@@ -200,7 +178,7 @@ func (m *Master) revoke(ctx context.Context, h ca.Holder, why string) error {
 		return next, nil
 	})
 	if err == nil {
-		m.log.Info("revoked a certificate", "certificate", h.ID, "principal", h.Principal, "address", h.Address, "why", why)
+		s.env.Log.Info("revoked a certificate", "certificate", h.ID, "principal", h.Principal, "address", h.Address, "why", why)
 	}
 	return err
 }

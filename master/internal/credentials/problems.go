@@ -1,4 +1,4 @@
-package master
+package credentials
 
 import (
 	"crypto/tls"
@@ -31,8 +31,9 @@ type certificateWatch struct {
 	scanned time.Time
 }
 
-// checkOwn may read the files of an outside authority.
-func (w *certificateWatch) checkOwn(cfg *tls.Config) {
+// CheckOwn may read the files of an outside authority.
+func (s *Service) CheckOwn(cfg *tls.Config) {
+	w := &s.watch
 	var list []offer.Problem
 	leaf, _ := transport.Leaf(cfg) // nil if it cannot be known
 	if p := ca.LeafProblem(leaf, time.Now()); p.Code != "" {
@@ -52,15 +53,18 @@ func (w *certificateWatch) checkOwn(cfg *tls.Config) {
 	w.own = list
 }
 
-func (w *certificateWatch) ownProblems() []offer.Problem {
+// OwnProblems returns what CheckOwn has last found.
+func (s *Service) OwnProblems() []offer.Problem {
+	w := &s.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.own
 }
 
-// withHolders adds the problems of other nodes' certificates to the leader's list. Where one has
+// WithHolders adds the problems of other nodes' certificates to the leader's list. Where one has
 // expired, the advice no longer blames the network.
-func (w *certificateWatch) withHolders(list []mastercore.Problem, id *ca.Identity, view *registry.View) []mastercore.Problem {
+func (s *Service) WithHolders(list []mastercore.Problem) []mastercore.Problem {
+	w, id, view := &s.watch, s.env.Identity, s.env.Registry()
 	if !id.BuiltIn() {
 		return list
 	}

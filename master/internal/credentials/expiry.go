@@ -1,4 +1,4 @@
-package master
+package credentials
 
 import (
 	"cmp"
@@ -28,30 +28,30 @@ func keepExpired(g ca.Grant) time.Duration {
 	case ca.KindSignIn:
 		return signInTTL
 	case ca.KindSession:
-		return sessionTTL
+		return SessionTTL
 	}
 	return 7 * 24 * time.Hour
 }
 
-func (m *Master) pruneExpired(ctx context.Context) error {
-	ep := m.current.Load()
-	if ep == nil {
-		return m.notLeading()
+func (s *Service) pruneExpired(ctx context.Context) error {
+	clock := s.env.Clock()
+	if clock == nil {
+		return s.env.NotLeading()
 	}
-	if err := m.pruneRevocations(ctx, ep.running); err != nil {
+	if err := s.pruneRevocations(ctx, clock); err != nil {
 		return err
 	}
-	return m.items.ChangeInBatches(ctx, expiredRecords(m.items.Current(), ep.running))
+	return s.env.Items.ChangeInBatches(ctx, expiredRecords(s.env.Items.Current(), clock))
 }
 
 // expiredRecords returns the deletions of old tokens and holders.
-func expiredRecords(table *registry.Items, clock *leaderClock) (changes []registry.ItemChange) {
+func expiredRecords(table *registry.Items, clock *Clock) (changes []registry.ItemChange) {
 	cutoffFor := func(kind string) func(time.Duration) time.Time {
 		const crowded = registry.MaxItemsOfKind / 4
 		if len(slices.Collect(table.OfKind(kind))) > crowded {
 			return func(time.Duration) time.Time { return time.Now() }
 		}
-		return clock.cutoff
+		return clock.Cutoff
 	}
 	tokenCutoff := cutoffFor(items.TokenKind)
 	for it, g := range items.Decoded[ca.Grant](table, items.TokenKind) {
@@ -62,7 +62,7 @@ func expiredRecords(table *registry.Items, clock *leaderClock) (changes []regist
 	holderCutoff := cutoffFor(items.HolderKind)
 	for it, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
 		mayBeValid := time.Since(h.LastExpiry()) < h.Lifetime // a master may have renewed locally meanwhile
-		if !mayBeValid && h.LastExpiry().Before(holderCutoff(max(h.Lifetime, renewalGrace))) {
+		if !mayBeValid && h.LastExpiry().Before(holderCutoff(max(h.Lifetime, RenewalGrace))) {
 			changes = append(changes, items.Delete(it))
 		}
 	}
@@ -76,11 +76,11 @@ func expiredRecords(table *registry.Items, clock *leaderClock) (changes []regist
 
 // pruneRevocations drops the revocations that have outlived their certificates. It ends their holders
 // first, so that no grace renews them.
-func (m *Master) pruneRevocations(ctx context.Context, clock *leaderClock) error {
-	if !m.pki.identity.BuiltIn() {
+func (s *Service) pruneRevocations(ctx context.Context, clock *Clock) error {
+	if !s.env.Identity.BuiltIn() {
 		return nil
 	}
-	state, _ := m.pki.identity.State()
+	state, _ := s.env.Identity.State()
 	earliestFirst := slices.SortedFunc(maps.Keys(state.Revoked), func(a, b string) int { return cmp.Compare(state.Revoked[a], state.Revoked[b]) })
 	var dropped []string
 	var ends []registry.ItemChange
@@ -90,9 +90,9 @@ func (m *Master) pruneRevocations(ctx context.Context, clock *leaderClock) error
 			break
 		}
 		var h ca.Holder
-		it := items.Get(m.items.Current(), items.HolderKind, id, &h)
+		it := items.Get(s.env.Items.Current(), items.HolderKind, id, &h)
 		lifetime := cmp.Or(h.Lifetime, unknownLifetime)
-		outlived := until.Add(-lifetime).Before(clock.cutoff(lifetime))
+		outlived := until.Add(-lifetime).Before(clock.Cutoff(lifetime))
 		needsRoom := len(state.Revoked)-len(dropped) > ca.MaxRevoked-spareRevocations
 		if !outlived && !needsRoom {
 			continue
@@ -103,10 +103,10 @@ func (m *Master) pruneRevocations(ctx context.Context, clock *leaderClock) error
 			ends = append(ends, items.Put(items.HolderKind, id, it.Version, h))
 		}
 	}
-	if err := m.items.ChangeInBatches(ctx, ends); err != nil || len(dropped) == 0 {
+	if err := s.env.Items.ChangeInBatches(ctx, ends); err != nil || len(dropped) == 0 {
 		return err
 	}
-	return m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
+	return s.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
 		state = state.Next(time.Now())
 		for _, id := range dropped {
 			delete(state.Revoked, id)

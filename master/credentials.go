@@ -1,0 +1,107 @@
+package master
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/master/internal/credentials"
+	"github.com/meros-project/meros/master/internal/restore"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+// CAStatus describes the built-in certificate authority. A follower's answer may lag.
+func (m *Master) CAStatus() (pki.Status, error) {
+	return m.credentials.CAStatus()
+}
+
+// RotateCA creates a new signing key. Running nodes renew their certificates within seconds, and
+// the old ones stay valid until RetireCA. Call it on the leader.
+func (m *Master) RotateCA(ctx context.Context) error {
+	return m.credentials.RotateCA(ctx)
+}
+
+// RetireCA stops trusting the authority that RotateCA replaced. It refuses with offer.ReasonInUse
+// while a holder has not renewed, and leaves open connections alone. With force it locks such
+// holders out, and closes every connection that was opened with an older certificate. With
+// Config.Backups it first waits for a backup that has the new authority, and refuses if that fails;
+// with force it waits for at most 5 s. Call it on the leader.
+func (m *Master) RetireCA(ctx context.Context, force bool) error {
+	if err := m.backups.AwaitRotation(ctx, force); err != nil {
+		return fmt.Errorf("master: retire the previous CA: %w", err)
+	}
+	return m.credentials.RetireCA(ctx, force)
+}
+
+// RevokeCertificate revokes every certificate of the holder with this ID, and closes its
+// connections on all nodes. It refuses a master that is still a member: RemoveMember revokes that.
+// Call it on the leader.
+func (m *Master) RevokeCertificate(ctx context.Context, id string) error {
+	return m.credentials.RevokeCertificate(ctx, id)
+}
+
+// RevokeUnlistedCertificate is RevokeCertificate for an ID that CAStatus may not list, because the
+// certificate was issued after the snapshot that the cluster was restored from.
+func (m *Master) RevokeUnlistedCertificate(ctx context.Context, id string) error {
+	return m.credentials.RevokeUnlistedCertificate(ctx, id)
+}
+
+// CreateToken makes a bearer or join token. The result's Token field is the only copy of the
+// secret. Call it on the leader. A refusal is an *offer.Refusal.
+func (m *Master) CreateToken(ctx context.Context, spec pki.TokenSpec) (pki.Token, error) {
+	token, err := m.credentials.CreateToken(ctx, spec)
+	if err == nil {
+		token.Warning = m.groupWarning(token.Groups)
+	}
+	return token, err
+}
+
+// Tokens lists the tokens that have not expired, by ID. A follower's list may lag.
+func (m *Master) Tokens() []pki.Token {
+	return m.credentials.Tokens()
+}
+
+// RevokeToken deletes a token, which also ends the console sessions that were opened with it.
+// Certificates that a join token has issued stay valid. Call it on the leader.
+func (m *Master) RevokeToken(ctx context.Context, id string) error {
+	if err := m.credentials.RevokeToken(ctx, id); err != nil {
+		return err
+	}
+	m.backups.NoteRevokedToken()
+	return nil
+}
+
+func (m *Master) newCredentials() *credentials.Service {
+	return credentials.New(credentials.Env{Identity: m.identity, Domain: m.cfg.TLSDomain, Elector: m.cfg.Election,
+		Auditor: m.cfg.Auditor, Items: m.items, Log: m.log,
+		Address: m.address, Leads: m.leads, NotLeading: m.notLeading, Clock: m.runningTime, Registry: m.fsm.view,
+		Loaded: m.itemsLoaded, Reporters: m.levels.members, OnOwnPort: onOwnPort,
+		HasPolicy: m.hasPolicy, InitialPolicy: defaultPolicyChanges,
+		RevokeFormerMasters: func(ctx context.Context) error {
+			return restore.Cleanup{Items: m.items, Identity: m.identity, Revoke: m.credentials.Revoke}.RevokeFormerMasters(ctx)
+		},
+		ForgetLaterSlaves: restore.Cleanup{Items: m.items}.ForgetLaterSlaves})
+}
+
+// runningTime returns nil when this master does not lead.
+func (m *Master) runningTime() *credentials.Clock {
+	ep := m.current.Load()
+	if ep == nil {
+		return nil
+	}
+	return &credentials.Clock{Cutoff: ep.running.cutoff, InGrace: ep.running.inGrace,
+		Save: func(ctx context.Context) { ep.running.saveIfDue(ctx, ep.forDuties) }}
+}
+
+// noteSlaveHolder remembers with which certificate a slave registered. It runs on the loop.
+func (ep *epoch) noteSlaveHolder(n mastercore.Note) {
+	if !ep.m.identity.BuiltIn() || n.Event != "slave admitted" && n.Event != "slave registered" {
+		return
+	}
+	ep.mu.Lock()
+	c := ep.conns[ep.core.SlaveConn(n.Slave)]
+	ep.mu.Unlock()
+	if c != nil {
+		ep.m.credentials.NoteSlave(n.Slave, c.t.Holder())
+	}
+}

@@ -1,0 +1,20 @@
+// Package credentials is a master's side of tokens and of the built-in certificate authority. Their
+// formats, and the renewal by nodes, are in internal/auth/ca.
+//
+//   - service.go: what it needs of its master.
+//   - authority.go: when the authority may be rotated and retired; revoking a certificate.
+//   - issue.go: who is issued a certificate, and who may renew one.
+//   - grace.go: which expired certificates are renewed after the masters were off.
+//   - requests.go: whose certificate a request has; a revoked token ends its streams.
+//   - tokens.go: when bearer and join tokens are valid.
+//   - sessions.go: console sessions; what single sign-on grants.
+//   - pool_tokens.go: the tokens of a pool's machines.
+//   - upkeep.go: the order of the leader's periodic work.
+//   - slaves.go: when the certificate of a slave ends.
+//   - masters.go: the addresses that nodes learn from the CA; when a removed master is revoked.
+//   - own_address.go: a master's certificate is recorded with its present address.
+//   - expiry.go: when expired tokens, holders and revocations are deleted.
+//   - unlisted.go: what happens to certificates that a restored registry does not know.
+//   - problems.go: when a certificate is a problem.
+//   - unregistered_slaves.go: when a node that has joined and never registered is a problem.
+package credentials

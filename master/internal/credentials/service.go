@@ -1,0 +1,70 @@
+package credentials
+
+import (
+	"context"
+	"crypto/x509"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// Env is what a Service needs of its master.
+type Env struct {
+	Identity *ca.Identity // nil unless the master's TLS is from package pki
+	Domain   string       // of the names in certificates
+	Elector  election.Elector
+	Auditor  access.Auditor // may be nil
+	Items    items.Table
+	Log      *slog.Logger
+
+	Address    func() string
+	Leads      func() bool
+	NotLeading func() *offer.Refusal
+	Clock      func() *Clock // nil on a follower
+	Registry   func() *registry.View
+	Loaded     func() bool              // any of the log has been applied
+	Reporters  func() []election.Member // the masters, if the elector lists none
+	OnOwnPort  func(*http.Request) bool
+
+	HasPolicy     func() bool
+	InitialPolicy func() []registry.ItemChange // stored with a new authority
+
+	// The leader's upkeep includes this clean-up after a restore.
+	RevokeFormerMasters, ForgetLaterSlaves func(context.Context) error
+}
+
+// A Clock is the cluster's running time, by which records age even if the date is wrong.
+type Clock struct {
+	// Cutoff returns the date before which a record has reached an age.
+	Cutoff func(age time.Duration) time.Time
+	// InGrace reports whether a certificate was valid when a recent absence of all masters began.
+	InGrace func(expires time.Time) bool
+	// Save stores the clock, if that is due.
+	Save func(context.Context)
+}
+
+// A Service issues, checks and revokes credentials on one master. It is safe for concurrent use.
+type Service struct {
+	env     Env
+	watch   certificateWatch
+	joining sync.Mutex // so that joins do not compete for a token's uses
+
+	// These belong to Run.
+	swept  *registry.View // the last view that revokeGoneSlaves finished
+	stored [2]uint64      // versions of the item and of the identity's state that agreed
+
+	mu       sync.Mutex
+	slaves   map[offer.SlaveID]slaveHolder  // that are not yet in the registry
+	unlisted map[string][]*x509.Certificate // by holder ID; see recordUnlisted
+}
+
+// New returns a Service.
+func New(env Env) *Service { return &Service{env: env} }
