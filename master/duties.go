@@ -69,7 +69,7 @@ func (m *Master) listDuties() []dutyHooks {
 		},
 		{leaderProblems: m.withRefusals},
 		{leaderProblems: withoutFailedTransfers},
-		{run: m.replicas.run, problems: m.replicas.problems},
+		{run: m.replicas.Run, problems: m.replicas.Problems},
 		{run: m.credentials.Run, problems: m.credentials.OwnProblems, leaderProblems: m.credentials.WithHolders},
 	}
 }

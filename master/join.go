@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/replicas"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -123,4 +124,10 @@ func checkMember(p election.Peer) error {
 		return offer.Refuse(offer.ReasonInvalidField, "master: add member "+p.ID+": address is empty (allowed: host:port)")
 	}
 	return nil
+}
+
+func (m *Master) replicaEnv() replicas.Env {
+	return replicas.Env{Identity: m.identity, Credentials: m.credentials, Auditor: m.cfg.Auditor, Items: m.items, Log: m.log,
+		Dial: m.cfg.Network.Dial, Leads: m.leads, Leader: m.leaderMessage, Members: m.Members,
+		CheckMember: checkMember, Report: m.reportEvent}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/replicas"
 	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
@@ -69,8 +70,8 @@ type Master struct {
 	identity    *ca.Identity // nil unless Config.TLS is from package pki
 	credentials *credentials.Service
 	secrets     *secrets.Store
-	replicas    *replicaGate // nil without a secret
-	events      eventLog     // for GET /events
+	replicas    *replicas.Gate // nil without a secret
+	events      eventLog       // for GET /events
 	problems    problemState
 	console     consoleState
 	files       filesState
@@ -105,7 +106,7 @@ func New(cfg Config) (*Master, error) {
 	m.identity = ca.Of(cfg.TLS)
 	m.credentials = m.newCredentials()
 	m.secrets = secrets.New(secrets.Env{Keys: cfg.SecretKeys, Identity: m.identity, Items: m.items, Leads: m.leads})
-	m.replicas = newReplicaGate(m)
+	m.replicas = replicas.NewGate(m.replicaEnv())
 	m.backups = m.newBackups()
 	m.levels.m, m.levels.grace = m, reportGrace
 	m.initAccess()

@@ -8,6 +8,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/replicas"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -136,7 +137,7 @@ func (m *Master) AddMember(ctx context.Context, p election.Peer) error {
 	if err != nil {
 		return err
 	}
-	return m.memberError("add", p.ID, memberAdder{m, e}.add(ctx, p))
+	return m.memberError("add", p.ID, replicas.AddMember(ctx, m.replicaEnv(), m.replicas, e, p))
 }
 
 // RemoveMember removes a master, and returns when that is committed. The built-in certificate

@@ -14,5 +14,5 @@
 //   - exchange.go: the one call, in which both sides prove that they know the secret.
 //   - applicant.go: when a replica promises, founds, joins or gives up.
 //
-// Whom a master admits is decided in master/replicas.go.
+// Whom a master admits is decided in master/internal/replicas.
 package replica

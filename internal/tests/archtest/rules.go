@@ -181,6 +181,8 @@ var rooms = []room{
 	{path: "master/internal/credentials", ours: []string{"election", "internal/auth/ca", "internal/core/mastercore", "internal/core/poolcore",
 		"internal/core/registry", "internal/proto/transport", "master/internal/items", "master/internal/secrets",
 		"offer/..."}},
+	{path: "master/internal/replicas", ours: []string{"election", "internal/auth/ca", "internal/auth/replica", "internal/core/message",
+		"internal/core/registry", "master/internal/credentials", "master/internal/items", "offer/..."}},
 	{path: "internal/api/batchhost"},
 	{path: "internal/api/marathonapi", ours: []string{"offer", "offer/resource"}},
 	{path: "internal/cli/apply", ours: []string{"internal/base/lazy", "offer", "offer/resource", "master/client", "framework/chronos", "framework/marathon/spec",

@@ -1,4 +1,4 @@
-package master
+package replicas
 
 import (
 	"context"
@@ -18,16 +18,22 @@ import (
 )
 
 // expectedVoters returns the listed names that no operator has removed; none on a master without a secret.
-func (g *replicaGate) expectedVoters(members []election.Member) []string {
+func (g *Gate) expectedVoters(members []election.Member) []string {
 	if g == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(g.group.Names), func(name string) bool { return credentials.IsBarred(g.m.items.Current(), members, name) })
+	return slices.DeleteFunc(slices.Clone(g.group.Names), func(name string) bool { return credentials.IsBarred(g.env.Items.Current(), members, name) })
+}
+
+// AddMember implements Master.AddMember. The gate is nil on a master without a secret.
+func AddMember(ctx context.Context, env Env, gate *Gate, elector election.Membership, p election.Peer) error {
+	return memberAdder{env, gate, elector}.add(ctx, p)
 }
 
 // A memberAdder carries out AddMember.
 type memberAdder struct {
-	m       *Master
+	env     Env
+	gate    *Gate
 	elector election.Membership
 }
 
@@ -36,14 +42,14 @@ func (a memberAdder) add(ctx context.Context, p election.Peer) error {
 	if err != nil {
 		return err
 	}
-	listed := a.m.replicas != nil && slices.Contains(a.m.replicas.group.Names, p.Address)
+	listed := a.gate != nil && slices.Contains(a.gate.group.Names, p.Address)
 	recorded := slices.ContainsFunc(members, func(o election.Member) bool { return o.Peer == p })
 	if isReplicaItself(ctx, p) && !listed && !recorded { // it may be of a copy that has this cluster's CA
 		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("the leader does not have %.200q in its list of masters", p.Address))
 	}
 	if holder, ok := a.callerAt(ctx, p.Address); ok {
 		// A replica that was certified just before its removal must not undo that. A token may.
-		if isReplicaItself(ctx, p) && credentials.IsBarred(a.m.items.Current(), members, p.Address) {
+		if isReplicaItself(ctx, p) && credentials.IsBarred(a.env.Items.Current(), members, p.Address) {
 			return offer.Refuse(offer.ReasonForbidden, "the leader "+errBarred.Error())
 		}
 		return a.addCaller(ctx, p, holder, members)
@@ -74,7 +80,7 @@ func isReplicaItself(ctx context.Context, p election.Peer) bool {
 // and revokes them by that address.
 func (a memberAdder) move(ctx context.Context, from string, p election.Peer) error {
 	var holders []string
-	for _, h := range items.Decoded[ca.Holder](a.m.items.Current(), items.HolderKind) {
+	for _, h := range items.Decoded[ca.Holder](a.env.Items.Current(), items.HolderKind) {
 		if h.Address == from && slices.Contains(h.Groups, access.GroupMaster) {
 			holders = append(holders, h.ID)
 		}
@@ -95,12 +101,12 @@ func (a memberAdder) recordAddress(ctx context.Context, holders []string, addres
 	var changes []registry.ItemChange
 	for _, id := range holders {
 		var h ca.Holder
-		if it := items.Get(a.m.items.Current(), items.HolderKind, id, &h); it != nil {
+		if it := items.Get(a.env.Items.Current(), items.HolderKind, id, &h); it != nil {
 			h.Address = address
 			changes = append(changes, items.Put(items.HolderKind, id, it.Version, h))
 		}
 	}
-	return a.m.items.ChangeInBatches(ctx, changes)
+	return a.env.Items.ChangeInBatches(ctx, changes)
 }
 
 // callerAt returns the ID of the caller's certificate, if that was issued to a master at the address.
@@ -111,7 +117,7 @@ func (a memberAdder) callerAt(ctx context.Context, address string) (holder strin
 		return "", false
 	}
 	var h ca.Holder
-	items.Get(a.m.items.Current(), items.HolderKind, id, &h)
+	items.Get(a.env.Items.Current(), items.HolderKind, id, &h)
 	return id, h.Address == address || h.Address == "" // a restored registry may not know the address
 }
 
@@ -122,11 +128,11 @@ func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder stri
 	if e, ok := a.elector.(interface {
 		Replace(context.Context, election.Peer, []string) error
 	}); ok {
-		expected := a.m.replicas.expectedVoters(members)
+		expected := a.gate.expectedVoters(members)
 		add = func(ctx context.Context, p election.Peer) error { return e.Replace(ctx, p, expected) }
 	}
 	var own ca.Holder
-	record := items.Get(a.m.items.Current(), items.HolderKind, holder, &own)
+	record := items.Get(a.env.Items.Current(), items.HolderKind, holder, &own)
 	if err := add(ctx, p); err != nil || record == nil || own.Address != p.Address {
 		return err
 	}
@@ -134,13 +140,13 @@ func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder stri
 	if i := slices.IndexFunc(members, func(o election.Member) bool { return o.Address == p.Address && o.ID != p.ID }); i >= 0 {
 		replacedReplica = ca.ReplicaSubject(members[i].Peer).ID
 	}
-	state, _ := a.m.identity.State()
-	for it, h := range items.Decoded[ca.Holder](a.m.items.Current(), items.HolderKind) {
+	state, _ := a.env.Identity.State()
+	for it, h := range items.Decoded[ca.Holder](a.env.Items.Current(), items.HolderKind) {
 		_, revoked := state.Revoked[h.ID]
 		earlierHere := h.Address == p.Address && it.Version < record.Version && slices.Contains(h.Groups, access.GroupMaster)
 		predecessor := earlierHere || h.ID == replacedReplica
 		if predecessor && !revoked && !h.Ended {
-			if err := a.m.credentials.Revoke(ctx, h, "another master has taken its address"); err != nil {
+			if err := a.env.Credentials.Revoke(ctx, h, "another master has taken its address"); err != nil {
 				return err
 			}
 		}
@@ -151,7 +157,7 @@ func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder stri
 // readmit lets the secret admit a listed address again, and waits until that replica votes. The
 // replica adds itself, because only it knows its ID.
 func (a memberAdder) readmit(ctx context.Context, address string) error {
-	for a.m.current.Load() != nil {
+	for a.env.Leads() {
 		if err := a.liftBar(ctx, address); err != nil {
 			return err
 		}
@@ -169,8 +175,8 @@ func (a memberAdder) readmit(ctx context.Context, address string) error {
 }
 
 func (a memberAdder) liftBar(ctx context.Context, address string) error {
-	if it, barred := a.m.items.Current().Get(items.BarredKind, address); barred {
-		return a.m.items.Change(ctx, items.Delete(it))
+	if it, barred := a.env.Items.Current().Get(items.BarredKind, address); barred {
+		return a.env.Items.Change(ctx, items.Delete(it))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package master
+package replicas
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type replicaWatch struct {
 	refused  time.Time       // when a wrong secret was last reported
 }
 
-func (g *replicaGate) reportWrongSecret(r *http.Request, name string) {
+func (g *Gate) reportWrongSecret(r *http.Request, name string) {
 	g.watch.mu.Lock()
 	due := time.Since(g.watch.refused) > replicaInterval
 	if due {
@@ -35,14 +35,14 @@ func (g *replicaGate) reportWrongSecret(r *http.Request, name string) {
 	if !due {
 		return
 	}
-	g.m.log.Warn("refused a replica that has a different secret", "name", name, "remote", r.RemoteAddr)
+	g.env.Log.Warn("refused a replica that has a different secret", "name", name, "remote", r.RemoteAddr)
 	g.audit(r, name, access.Unauthenticated)
-	g.m.reportEvent(offer.Problem{Code: "replica-refused", Kind: "master", Subject: name,
+	g.env.Report(offer.Problem{Code: "replica-refused", Kind: "master", Subject: name,
 		Message: "has a different secret than " + g.group.Self, Advice: "Give every replica the same secret."})
 }
 
-// run looks for listed names that have no vote, or could not return after losing their directories.
-func (g *replicaGate) run(ctx context.Context) {
+// Run looks for listed names that have no vote, or could not return after losing their directories.
+func (g *Gate) Run(ctx context.Context) {
 	for g != nil {
 		select {
 		case <-ctx.Done():
@@ -50,7 +50,7 @@ func (g *replicaGate) run(ctx context.Context) {
 		case <-time.After(replicaInterval):
 		}
 		var found []offer.Problem
-		if members, err := g.m.Members(ctx); err == nil && g.m.current.Load() != nil {
+		if members, err := g.env.Members(ctx); err == nil && g.env.Leads() {
 			found = g.checkNames(ctx, members)
 		}
 		g.watch.mu.Lock()
@@ -59,8 +59,8 @@ func (g *replicaGate) run(ctx context.Context) {
 	}
 }
 
-func (g *replicaGate) checkNames(ctx context.Context, members []election.Member) (found []offer.Problem) {
-	earlier := g.problems()
+func (g *Gate) checkNames(ctx context.Context, members []election.Member) (found []offer.Problem) {
+	earlier := g.Problems()
 	for _, name := range g.group.Others() {
 		p := g.checkName(ctx, members, name)
 		if p.Code == "" {
@@ -75,8 +75,8 @@ func (g *replicaGate) checkNames(ctx context.Context, members []election.Member)
 	return found
 }
 
-func (g *replicaGate) checkName(ctx context.Context, members []election.Member, name string) offer.Problem {
-	if credentials.IsBarred(g.m.items.Current(), members, name) {
+func (g *Gate) checkName(ctx context.Context, members []election.Member, name string) offer.Problem {
+	if credentials.IsBarred(g.env.Items.Current(), members, name) {
 		return offer.Problem{Code: "replica-missing", Message: "is in the list of masters, but an operator has removed it",
 			Advice: "Take it off the list, or empty its directory and run meros members --add " + name + "."}
 	}
@@ -95,7 +95,8 @@ func (g *replicaGate) checkName(ctx context.Context, members []election.Member, 
 	return offer.Problem{}
 }
 
-func (g *replicaGate) problems() []offer.Problem {
+// Problems returns what Run has last found.
+func (g *Gate) Problems() []offer.Problem {
 	if g == nil {
 		return nil
 	}
