@@ -36,7 +36,7 @@ func (m *Master) listDuties() []dutyHooks {
 		{run: m.runAccess},
 		{run: m.console.run},
 		{run: m.watchPauses},
-		{run: m.watchReach, problems: m.reachProblems},
+		{run: m.watchReach, problems: m.reach.Problems},
 		{problems: m.electorProblems},
 		{lead: func(ctx context.Context, ep *epoch) { ep.running.lead(ctx, ep.forDuties) }},
 		{

@@ -27,6 +27,7 @@ import (
 	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/master/internal/reach"
 	"github.com/meros-project/meros/master/internal/replicas"
 	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/master/internal/stores"
@@ -65,7 +66,7 @@ type Master struct {
 	queues      *transport.Budget
 	instruments *instruments
 	access      accessState
-	reach       reachState
+	reach       *reach.Watch
 	levels      levelReports
 	identity    *ca.Identity // nil unless Config.TLS is from package pki
 	credentials *credentials.Service
@@ -109,6 +110,7 @@ func New(cfg Config) (*Master, error) {
 	m.replicas = replicas.NewGate(m.replicaEnv())
 	m.backups = m.newBackups()
 	m.levels.m, m.levels.grace = m, reportGrace
+	m.reach = m.newReach()
 	m.initAccess()
 	m.tunnels = newSlaveTunnels(m)
 	if cfg.Batch != nil {

@@ -183,6 +183,8 @@ var rooms = []room{
 		"offer/..."}},
 	{path: "master/internal/replicas", ours: []string{"election", "internal/auth/ca", "internal/auth/replica", "internal/core/message",
 		"internal/core/registry", "master/internal/credentials", "master/internal/items", "offer/..."}},
+	{path: "master/internal/reach", ours: []string{"election", "internal/core/message", "internal/core/registry", "internal/proto/transport",
+		"offer/..."}},
 	{path: "internal/api/batchhost"},
 	{path: "internal/api/marathonapi", ours: []string{"offer", "offer/resource"}},
 	{path: "internal/cli/apply", ours: []string{"internal/base/lazy", "offer", "offer/resource", "master/client", "framework/chronos", "framework/marathon/spec",

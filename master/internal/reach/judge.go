@@ -1,16 +1,13 @@
-package master
+package reach
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -80,31 +77,4 @@ func (j *handoverJudge) step(now time.Time, own message.Reach, rivals []rival, v
 	}
 	j.handovers, j.last = j.handovers+1, now
 	return &j.better[best], survey
-}
-
-func (m *Master) handOver(ctx context.Context, heir *rival) {
-	m.log.Warn("handing the leadership to a better connected master", "to", heir.Address, "its_masters", heir.Masters, "its_slaves", heir.Slaves)
-	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
-	defer cancel()
-	if err := m.Transfer(ctx, heir.ID); err != nil {
-		m.log.Warn("failed to hand over the leadership", "err", err)
-		return
-	}
-	m.reportEvent(offer.Problem{Code: "leader-handed-over", Severity: offer.SeverityInfo, Kind: "master",
-		Message: fmt.Sprintf("handed the leadership to %s, which reached more masters or slaves", heir.Address),
-		Advice:  "Check its network and firewall: the fault may still be there."})
-}
-
-// reachProblems reports a follower that is better connected than this leader.
-func (m *Master) reachProblems() []offer.Problem {
-	s := &m.reach
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.judge.better) == 0 || s.judge.better[0].steps < evidenceSteps/2 {
-		return nil
-	}
-	r := s.judge.better[0]
-	return []offer.Problem{{Code: "leader-poorly-connected", Severity: offer.SeverityWarning, Kind: "master", Since: r.since,
-		Message: fmt.Sprintf("leads with %d of the masters and %d of the slaves, while %s reaches %d and %d", s.own.Masters, s.own.Slaves, r.Address, r.Masters, r.Slaves),
-		Advice:  "Check its network and firewall. If it does not hand over by itself, use meros members --transfer " + r.Address + "."}}
 }
