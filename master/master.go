@@ -102,7 +102,7 @@ func New(cfg Config) (*Master, error) {
 	m.values = stores.NewValues(cfg.ValueDir, budget)
 	m.fsm = newFSM(m.values.Backing())
 	m.items = items.Table{Feed: &m.fsm.items, Change: m.changeItems}
-	m.limits = stores.NewLimiter(stores.Config{MaxStore: cfg.MaxStore, MaxStores: cfg.MaxStores, Elector: cfg.Election,
+	m.limits = stores.NewLimiter(stores.Env{MaxStore: cfg.MaxStore, MaxStores: cfg.MaxStores, Elector: cfg.Election,
 		Budget: budget, Values: m.values, ValueDir: cfg.ValueDir, Use: m.fsm.storeUse, Registry: m.fsm.view})
 	m.identity = ca.Of(cfg.TLS)
 	m.credentials = m.newCredentials()

@@ -63,9 +63,9 @@ type Restored struct {
 // after an error.
 func Restore(ctx context.Context, cfg Config, opts RestoreOptions, target RestoreTarget) (Restored, error) {
 	name := cmp.Or(cfg.ClusterName, "meros")
-	settings := restore.Config{ClusterName: name, Advertise: cfg.Advertise, Place: cfg.Backups.Place,
+	env := restore.Env{ClusterName: name, Advertise: cfg.Advertise, Place: cfg.Backups.Place,
 		Files: cfg.Files, LocalFiles: cfg.LocalFiles, ValueDir: cfg.ValueDir, MemoryBudget: cfg.MemoryBudget,
 		SecretKeys: cfg.SecretKeys, CopyID: newClusterID(name), InitialPolicy: defaultPolicyChanges()}
-	result, err := restore.FromBackup(ctx, settings, restore.Options(opts), restore.Target(target))
+	result, err := restore.FromBackup(ctx, env, restore.Options(opts), restore.Target(target))
 	return Restored(result), err
 }

@@ -136,14 +136,14 @@ func (r *restoration) certify(saved savedAuthority) (err error) {
 	if ca.InUse(r.opts.CredentialsDir) {
 		return invalidRestore("%s has a former master's credentials; move that directory aside: the restored master gets new ones", r.opts.CredentialsDir)
 	}
-	if r.credentials, err = ca.Recertify(state, saved.backup.Head.Seal, r.subject(saved), r.cfg.Advertise); err != nil {
-		return invalidRestore("certify the master at %s: %v", r.cfg.Advertise, err)
+	if r.credentials, err = ca.Recertify(state, saved.backup.Head.Seal, r.subject(saved), r.env.Advertise); err != nil {
+		return invalidRestore("certify the master at %s: %v", r.env.Advertise, err)
 	}
 	own := r.credentials.Holder
 	changes = append(changes, items.Put(items.AuthorityKind, "", registry.AnyVersion, r.credentials.State), items.Put(items.HolderKind, own.ID, registry.AnyVersion, own))
 	_, hasPolicy := r.state.Items().Get(items.PolicyKind, items.PolicyKey)
 	if _, hadAuthority := r.state.Items().Get(items.AuthorityKind, ""); !hasPolicy && !hadAuthority {
-		changes = append(changes, r.cfg.InitialPolicy...)
+		changes = append(changes, r.env.InitialPolicy...)
 	}
 	return r.state.PutItems(changes...)
 }
@@ -157,7 +157,7 @@ func (r *restoration) credentialChanges(saved savedAuthority) (changes []registr
 		}
 	}
 	for _, it := range saved.items {
-		barsNewMaster := it.Kind == items.BarredKind && it.Key == r.cfg.Advertise
+		barsNewMaster := it.Kind == items.BarredKind && it.Key == r.env.Advertise
 		if !barsNewMaster {
 			changes = append(changes, registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value})
 		}
@@ -171,7 +171,7 @@ func (r *restoration) credentialChanges(saved savedAuthority) (changes []registr
 // subject returns the new master's subject. It has the former masters' principal, which the policy
 // and their frameworks name.
 func (r *restoration) subject(saved savedAuthority) ca.Subject {
-	subject := ca.ReplicaSubject(election.Peer{ID: r.target.ReplicaID, Address: r.cfg.Advertise})
+	subject := ca.ReplicaSubject(election.Peer{ID: r.target.ReplicaID, Address: r.env.Advertise})
 	var former ca.Holder
 	if holders := saved.masters(); len(holders) > 0 {
 		former = slices.MaxFunc(holders, func(a, b ca.Holder) int {
@@ -185,7 +185,7 @@ func (r *restoration) subject(saved savedAuthority) ca.Subject {
 			subject.Groups = former.Groups
 		}
 	}
-	host, _, _ := net.SplitHostPort(r.cfg.Advertise)
+	host, _, _ := net.SplitHostPort(r.env.Advertise)
 	subject.Hosts = ca.Union([]string{host}, r.opts.Hosts)
 	return subject
 }

@@ -28,13 +28,13 @@ import (
 var copiedKinds = []string{items.PolicyKind, items.FilesKind, "time-limits", "expired-frameworks", mastercore.UsageKind, mastercore.RunningTimeKind}
 
 // FromBackup implements master.Restore.
-func FromBackup(ctx context.Context, cfg Config, opts Options, target Target) (Result, error) {
+func FromBackup(ctx context.Context, env Env, opts Options, target Target) (Result, error) {
 	if opts.From == nil && !target.Copy {
-		opts.From = cfg.Place
+		opts.From = env.Place
 	}
-	r := &restoration{cfg: cfg, opts: opts, target: target}
-	if cfg.ValueDir != "" {
-		r.values.Files = stores.ScratchValues(filepath.Dir(filepath.Clean(cfg.ValueDir)), cfg.MemoryBudget)
+	r := &restoration{env: env, opts: opts, target: target}
+	if env.ValueDir != "" {
+		r.values.Files = stores.ScratchValues(filepath.Dir(filepath.Clean(env.ValueDir)), env.MemoryBudget)
 		defer r.values.Files.Close()
 	}
 	for _, step := range []func(context.Context) error{r.check, r.chooseBackup, r.chooseFileStore, r.readState, r.verifyFiles, r.prepareState, r.write} {
@@ -47,7 +47,7 @@ func FromBackup(ctx context.Context, cfg Config, opts Options, target Target) (R
 
 // A restoration is one call of FromBackup. Only write changes anything.
 type restoration struct {
-	cfg    Config
+	env    Env
 	opts   Options
 	target Target
 
@@ -69,7 +69,7 @@ func invalidRestore(format string, args ...any) error {
 }
 
 func (r *restoration) check(context.Context) error {
-	own := r.cfg.Place
+	own := r.env.Place
 	switch {
 	case r.opts.From == nil:
 		return invalidRestore("RestoreOptions.From: is required: the directory or bucket with the backups")
@@ -78,7 +78,7 @@ func (r *restoration) check(context.Context) error {
 	case r.target.Copy && own != nil && own.String() == r.opts.From.String():
 		return invalidRestore("Config.Backups.Place %q: belongs to the original; give the copy another place, or none", own)
 	}
-	return errors.Join(offer.ValidateID("Config.ClusterName", r.cfg.ClusterName), ca.CheckAddress(r.cfg.Advertise))
+	return errors.Join(offer.ValidateID("Config.ClusterName", r.env.ClusterName), ca.CheckAddress(r.env.Advertise))
 }
 
 func (r *restoration) chooseBackup(ctx context.Context) (err error) {
@@ -93,8 +93,8 @@ func (r *restoration) chooseBackup(ctx context.Context) (err error) {
 		return invalidRestore("backup %s is of the latest restore, but a cluster from before that restore wrote backup %s later; "+
 			"name the one that you want", info.ID, rival.ID)
 	}
-	if !r.target.Copy && info.Cluster != r.cfg.ClusterName {
-		return fmt.Errorf("%w: backup %s is of cluster %q, but --cluster (in Go: Config.Name) is %q", backups.ErrForeign, info.ID, info.Cluster, r.cfg.ClusterName)
+	if !r.target.Copy && info.Cluster != r.env.ClusterName {
+		return fmt.Errorf("%w: backup %s is of cluster %q, but --cluster (in Go: Config.Name) is %q", backups.ErrForeign, info.ID, info.Cluster, r.env.ClusterName)
 	}
 	r.result.Backup = info
 	r.backup, err = backups.Open(ctx, r.opts.From, info, r.opts.Key)
@@ -122,14 +122,14 @@ func (r *restoration) chooseFileStore(context.Context) error {
 	}
 	switch {
 	case b.Files == 0:
-	case r.cfg.Files != nil:
-		r.files = r.cfg.Files
-	case r.cfg.LocalFiles == "" || len(r.target.Masters) > 1:
+	case r.env.Files != nil:
+		r.files = r.env.Files
+	case r.env.LocalFiles == "" || len(r.target.Masters) > 1:
 		return invalidRestore("backup %s has files of jobs, which were in %s; name the new masters' file store with --files "+
 			"(in Go: master.Config.Files)", b.ID, b.FileStore)
 	default:
-		r.files = filestore.Dir(r.cfg.LocalFiles)
-		if b.FileStore != r.cfg.LocalFiles {
+		r.files = filestore.Dir(r.env.LocalFiles)
+		if b.FileStore != r.env.LocalFiles {
 			r.warn("the files of jobs were in %s, and are now in %s; if the masters have --files, run meros files move FROM TO", b.FileStore, r.files)
 		}
 	}
@@ -181,7 +181,7 @@ func (r *restoration) prepareState(ctx context.Context) error {
 		if err := r.dropSubscribers(); err != nil {
 			return err
 		}
-		r.state.BecomeCopy(r.cfg.CopyID, func(it *registry.Item) bool { return slices.Contains(copiedKinds, it.Kind) })
+		r.state.BecomeCopy(r.env.CopyID, func(it *registry.Item) bool { return slices.Contains(copiedKinds, it.Kind) })
 	} else {
 		reached = r.readRecords(ctx)
 	}
@@ -221,7 +221,7 @@ func (r *restoration) carrySecrets(saved *registry.Items) error {
 		seal = r.credentials.Seal
 	}
 	former := secrets.KeysOf(r.backup.Head.SecretKeys, r.backup.Head.Seal, saved)
-	present := secrets.KeysOf(r.cfg.SecretKeys, seal, r.state.Items())
+	present := secrets.KeysOf(r.env.SecretKeys, seal, r.state.Items())
 	return r.state.PutItems(secrets.Carry(saved, former, present, r.target.Copy, r.warn)...)
 }
 
@@ -261,14 +261,14 @@ func (r *restoration) checkAddresses(authority savedAuthority) {
 	for _, m := range authority.backup.Head.Masters {
 		known = ca.Union(known, []string{m.Address})
 	}
-	planned := ca.Union(r.target.Masters, []string{r.cfg.Advertise})
+	planned := ca.Union(r.target.Masters, []string{r.env.Advertise})
 	shared := slices.DeleteFunc(planned, func(address string) bool { return !slices.Contains(known, address) })
 	switch {
 	case r.target.Copy && len(shared) > 0:
 		r.warn("the original has a master at %s too; start the copy only where that address does not lead to the original", strings.Join(shared, ", "))
 	case !r.target.Copy && len(shared) == 0:
 		r.warn("slaves, frameworks and logins look for the masters at %s, and none of these addresses remains; "+
-			"restart slaves and frameworks with --master %s", strings.Join(known, ", "), r.cfg.Advertise)
+			"restart slaves and frameworks with --master %s", strings.Join(known, ", "), r.env.Advertise)
 	}
 }
 

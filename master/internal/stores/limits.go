@@ -62,8 +62,8 @@ type Limiter struct {
 // Limits are in bytes. NewWork is a further limit on each store, for commits that add new work.
 type Limits struct{ each, all, newWork int64 }
 
-// Config is what a Limiter needs of its master.
-type Config struct {
+// Env is what a Limiter needs of its master.
+type Env struct {
 	MaxStore, MaxStores int64 // zero for the defaults
 	Elector             election.Elector
 	Budget              memory.Budget
@@ -74,10 +74,10 @@ type Config struct {
 }
 
 // NewLimiter returns a Limiter that has not heard from the other masters yet.
-func NewLimiter(cfg Config) *Limiter {
-	l := &Limiter{each: cfg.MaxStore, all: cfg.MaxStores, budget: cfg.Budget, dir: cfg.ValueDir, files: cfg.Values.Files,
-		use: cfg.Use, registry: cfg.Registry, space: osfile.Space}
-	if e, is := cfg.Elector.(snapshotBounder); is && l.files != nil && l.budget > 0 {
+func NewLimiter(env Env) *Limiter {
+	l := &Limiter{each: env.MaxStore, all: env.MaxStores, budget: env.Budget, dir: env.ValueDir, files: env.Values.Files,
+		use: env.Use, registry: env.Registry, space: osfile.Space}
+	if e, is := env.Elector.(snapshotBounder); is && l.files != nil && l.budget > 0 {
 		l.maxSnapshot = e.MaxSnapshot()
 	}
 	return l

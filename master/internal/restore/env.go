@@ -12,8 +12,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// Config describes the new master. Most fields are those of master.Config.
-type Config struct {
+// Env describes the new master. Most fields are those of master.Config.
+type Env struct {
 	ClusterName  string
 	Advertise    string
 	Place        filestore.Store // of its own backups, or nil
