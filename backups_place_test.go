@@ -8,7 +8,6 @@ import (
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/backup"
 	"github.com/meros-project/meros/master/filestore"
-	"github.com/meros-project/meros/offer"
 )
 
 func TestBackups_PlaceIsHiddenFromTasks(t *testing.T) {
@@ -16,19 +15,6 @@ func TestBackups_PlaceIsHiddenFromTasks(t *testing.T) {
 	c := Config{Dir: t.TempDir(), Backups: master.Backups{Place: filestore.Dir(place + "/")}}.withDefaults()
 	require.Contains(t, c.slave(c.Dir, "127.0.0.1:5050").Namespace.Hidden, place)
 }
-
-func TestRestoreCommand_NamesEveryFlag(t *testing.T) {
-	c := Config{Dir: t.TempDir(), Backups: master.Backups{Place: filestore.Dir("/mnt/backups")}}.withDefaults()
-	require.Empty(t, c.credentialsHint())
-	c.Backups.Place, c.Master.Files = fakeBucket{}, fakeBucket{}
-	c.Master.SecretKeys = []offer.Secret{offer.Secret("tiger")}
-	require.Contains(t, c.restoreCommand(), "--secret-key-file SECRET_KEY_FILE")
-	require.Contains(t, c.credentialsHint(), "--backup-credentials and --files-credentials")
-}
-
-type fakeBucket struct{ filestore.Dir }
-
-func (fakeBucket) Argument() string { return "s3://bucket/" }
 
 func TestRestoreKeyFile_KeyIsNeverQuoted(t *testing.T) {
 	key, err := backup.NewKey()

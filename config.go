@@ -279,7 +279,7 @@ func (c Config) master(dir, address string) (master.Config, error) {
 		r.MaxSnapshot = stores + stores/3 // or no master could join
 	}
 	if r.Join && r.NodeID == "" && raft.IsNew(r.Dir) {
-		r.NodeID = c.joiningID(address)
+		r.NodeID = foundingSettings(c).JoiningID(address)
 	}
 	if r.Bootstrap == nil && !r.Join {
 		for _, a := range c.Masters {

@@ -3,13 +3,13 @@ package meros
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/host/founding"
 )
 
 // A directory is Config.Dir, or its temporary stand-in, while a node holds it.
@@ -40,7 +40,7 @@ func openDir(c Config) (directory, error) {
 }
 
 func lockDir(path string) (*os.File, error) {
-	if err := makeDirs(path); err != nil {
+	if err := founding.MakeNodeDir(path); err != nil {
 		return nil, err
 	}
 	osfile.Tighten(path, 0o711)
@@ -59,24 +59,6 @@ func lockDir(path string) (*os.File, error) {
 			return nil, err
 		}
 	}
-}
-
-// makeDirs creates path and its parents so that, whatever the umask, tasks of other users can pass
-// through to their sandboxes.
-func makeDirs(path string) error {
-	err := os.Mkdir(path, 0o711)
-	if errors.Is(err, fs.ErrNotExist) {
-		if err = makeDirs(filepath.Dir(filepath.Clean(path))); err == nil {
-			err = os.Mkdir(path, 0o711)
-		}
-	}
-	switch {
-	case errors.Is(err, fs.ErrExist):
-		return nil
-	case err != nil:
-		return err
-	}
-	return os.Chmod(path, 0o711)
 }
 
 func (d directory) close() error {

@@ -190,7 +190,7 @@ func (n *Node) startMaster(p *parts, dir string) error {
 			return err
 		}
 	}
-	if n.cfg.usesRaft() && n.cfg.replacesMember(n.Addr()) {
+	if n.cfg.usesRaft() && foundingSettings(n.cfg).ReplacesMember(n.Addr()) {
 		n.cfg.Logger.Warn("this master's directory is empty, but its address is a member's; asking the leader to replace that member, " +
 			"which needs a majority of the others and an ID that was never used")
 	}

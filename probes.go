@@ -28,3 +28,15 @@ func (n *Node) serveProbe(w http.ResponseWriter, r *http.Request) {
 	}
 	httpguard.AnswerProbe(w, !stopping)
 }
+
+// waitingHandler serves the port of a replica that has no credentials yet.
+func (n *Node) waitingHandler(ready func() bool) http.Handler {
+	n.awaitsFounding.Store(ready)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if httpguard.IsProbe(r) {
+			n.serveProbe(w, r)
+		} else {
+			unavailable(w, "this replica has not joined a cluster yet")
+		}
+	})
+}

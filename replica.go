@@ -2,202 +2,134 @@ package meros
 
 import (
 	"cmp"
-	"context"
-	"crypto/rand"
-	"errors"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
-	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/election/raft"
-	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/replica"
-	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/offer/access"
-	"github.com/meros-project/meros/offer/access/pki"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave"
 )
 
-// These are in the master's directory, so that credentials and log are lost together.
-const (
-	credentialsDir = "pki"
-	raftLogFile    = "raft.db"
-)
+const maxReplicas = 9
 
-// A replicaStart gets a replica its credentials and its place in the Raft cluster, before any part
-// of the node runs.
-type replicaStart struct {
-	n      *Node
-	group  replica.Group
-	port   *sharedListener
-	gate   *foundingGate
-	hasLog bool
+func (c Config) isReplica() bool { return c.Secret != "" || c.SecretFile != "" }
+
+// badSecret is badField without the value.
+func badSecret(allowed string) error {
+	return offer.Refuse(offer.ReasonInvalidField, "meros: Config.Secret or SecretFile: "+allowed)
 }
 
-// joinReplicas completes the node's configuration. The caller closes its Master.Listener.
-func joinReplicas(ctx context.Context, n *Node, gate *foundingGate) (err error) {
-	c := n.cfg
-	secrets, err := c.secrets()
-	if err != nil {
-		return err
+// validateReplica checks a configuration that has a secret and no defaults yet.
+func (c Config) validateReplica() error {
+	ownTLS := cmp.Or(c.TLS, c.Master.TLS, c.Slave.TLS) != nil || c.TLSDomain != ""
+	outsideCA := c.Credentials != nil && !ca.Of(c.Credentials.TLS()).BuiltIn()
+	ownMembership := c.Raft.Join || c.Raft.Meet || len(c.Raft.Bootstrap) > 0
+	switch {
+	case c.Secret != "" && c.SecretFile != "":
+		return badSecret("set only one of them")
+	case c.NoMaster:
+		return badSecret("must not be set with NoMaster: a worker joins with a token from CreateToken")
+	case ownTLS || outsideCA:
+		return badSecret("must not be set with TLS, TLSDomain or the Credentials of an outside authority: replicas use the built-in one")
+	case !c.usesRaft() || ownMembership || c.Raft.NodeID != "":
+		return badSecret("must not be set with Master.Election, or with Join, Meet, Bootstrap or NodeID in Raft: replicas manage their membership")
+	case c.Dir == "" && c.Raft.Dir == "":
+		return badField("Dir", "", "is required with a secret")
+	case len(c.Masters) == 0 || len(c.Masters) > maxReplicas:
+		return badField("Masters", c.Masters, fmt.Sprintf("must list the 1 to %d replicas that share the secret", maxReplicas))
 	}
-	network := or[transport.Network](c.Master.Network, transport.TCP())
-	ln := c.Master.Listener
-	if ln == nil {
-		if ln, err = network.Listen(ctx, c.Listen); err != nil {
-			return fmt.Errorf("meros: Config.Listen: %w", err)
+	for i, name := range c.Masters {
+		if err := ca.CheckAddress(name); err != nil {
+			return badField(fmt.Sprintf("Masters[%d]", i), name, err.Error())
 		}
 	}
-	s := replicaStart{n: n, port: shareListener(ln), gate: gate}
-	s.group = replica.Group{Replicas: ca.Replicas{Cluster: c.clusterName(), Names: c.Masters, Self: c.address(), Secrets: secrets}, Dial: network.Dial}
-	s.group.TrustsTenants = c.AllowUnconfinedTenants
-	if err = s.run(ctx); errors.Is(err, errRestored) {
-		if err = gate.finishRestore(); err == nil {
-			err = s.run(ctx)
+	if err := ca.CheckHosts(append([]string{"localhost"}, c.TLSHosts...)); err != nil { // the replica's own host counts too
+		return badField("TLSHosts", c.TLSHosts, err.Error())
+	}
+	for i, name := range c.FormerMasters {
+		if err := ca.CheckAddress(name); err != nil {
+			return badField(fmt.Sprintf("FormerMasters[%d]", i), name, err.Error())
 		}
 	}
-	if err != nil {
-		_ = s.port.Close()
-		return fmt.Errorf("meros: join the replicas: %w", err)
+	if !slices.Contains(c.Masters, c.withDefaults().address()) {
+		return badField("Advertise", c.Advertise, fmt.Sprintf("must be one of Masters %q; it may be empty if exactly one of them has this machine's host name", c.Masters))
 	}
-	return nil
-}
-
-func (s replicaStart) run(ctx context.Context) error {
-	c := &s.n.cfg
-	s.hasLog = s.gate.dir.has(raftLogFile)
-	if err := s.checkLog(); err != nil {
-		return err
-	}
-	dir, err := election.OpenFolder(c.raftDir(), election.Identity{Elector: "raft", Cluster: s.group.Cluster}) // draws a new directory's ID
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	self := election.Peer{ID: dir.Identity.Node, Address: s.group.Self}
-	creds, err := s.credentials(ctx, self)
-	if err != nil {
-		return err
-	}
-	id := ca.Of(creds.TLS())
-	id.SetReplicas(s.group.Replicas)
-	if err := certifyHosts(id, self.Address, c.TLSHosts); err != nil {
-		return err
-	}
-	bootstrap := []election.Peer{}
-	switch seed := id.Seed(); {
-	case id.IsFounding(self):
-		bootstrap = seed.Peers
-	case s.hasLog:
-	case seed != nil && len(seed.Peers) == 0:
-		return badSecret("replicas create their own authority; remove the unused one in " + filepath.Dir(creds.Files().Key))
-	default:
-		if err := id.ForgetVote(); err != nil {
-			return err
-		}
-	}
-	s.n.cfgMu.Lock()
-	defer s.n.cfgMu.Unlock()
-	c.Credentials, c.TLS, c.TLSDomain = creds, creds.TLS(), creds.Domain()
-	c.Raft.Bootstrap = bootstrap
-	c.Raft.Join = len(bootstrap) == 0
-	c.Raft.MovedFrom, c.Raft.MovedTo = c.formerMasters(), c.Masters
-	c.Master.Listener = s.port
-	return nil
-}
-
-// certifyHosts adds hosts to a replica's certificate. Its own comes last, in case the limit has dropped it.
-func certifyHosts(id *ca.Identity, address string, hosts []string) error {
-	if len(hosts) == 0 {
+	if c.Secret == "" {
 		return nil
 	}
-	own, _, _ := net.SplitHostPort(address)
-	for _, host := range append(slices.Clone(hosts), own) {
-		if err := id.CertifyHost(host); err != nil {
-			return fmt.Errorf("certify Config.TLSHosts: %w", err)
-		}
-	}
-	return nil
+	_, err := c.secrets()
+	return err
 }
 
-func (s replicaStart) credentials(ctx context.Context, self election.Peer) (*pki.Credentials, error) {
-	c := &s.n.cfg
-	if c.Credentials != nil {
-		return c.Credentials, s.followMove(self, ca.Of(c.Credentials.TLS()))
-	}
-	dir := filepath.Join(c.raftDir(), credentialsDir)
-	if !ca.Exists(dir) {
-		a := &replica.Applicant{Group: s.group, Dir: dir, Node: self.ID, HasLog: s.hasLog, Logger: c.Logger}
-		if !s.hasLog {
-			a.BeforeFounding = s.gate.beforeReplicasFound
+func (c Config) secrets() ([]string, error) {
+	if c.SecretFile != "" {
+		secrets, err := replica.ReadSecrets(c.SecretFile)
+		if err != nil {
+			return nil, badField("SecretFile", c.SecretFile, err.Error())
 		}
-		if err := s.apply(ctx, a); err != nil {
-			return nil, err
-		}
+		return secrets, nil
 	}
-	if err := s.recertifyIfRevoked(self, dir); err != nil {
-		return nil, err
-	}
-	// Without an address, or Open would ask the stored contacts about a move.
-	creds, err := pki.Open(ctx, pki.Config{Dir: dir, Groups: []string{access.GroupMaster}, Logger: c.Logger})
+	secrets, err := replica.ParseSecrets(c.Secret)
 	if err != nil {
-		return nil, err
+		return nil, offer.Refuse(offer.ReasonInvalidField, "meros: Config.Secret: "+err.Error())
 	}
-	return creds, s.followMove(self, ca.Of(creds.TLS()))
+	return secrets, nil
 }
 
-// apply runs an applicant, and meanwhile serves it and the probes on the master's port.
-func (s replicaStart) apply(ctx context.Context, a *replica.Applicant) error {
-	temporary, err := ca.TemporaryTLS()
-	if err = cmp.Or(err, a.Open()); err != nil {
-		return err
+func (c Config) withReplicaDefaults() Config {
+	if c.Advertise == "" && !slices.Contains(c.Masters, c.Listen) {
+		hostname, _ := os.Hostname() // without one, validation asks for Advertise
+		c.Advertise = replica.NameOf(hostname, c.Masters)
 	}
-	s.n.awaitsFounding.Store(a.Ready)
-	mux := http.NewServeMux()
-	mux.Handle("POST "+replica.Path, a.Handler())
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		if httpguard.IsProbe(r) {
-			s.n.serveProbe(w, r)
-		} else {
-			unavailable(w, "this replica has not joined a cluster yet")
+	c.Listen = cmp.Or(c.Listen, replica.ListenAddress(c.Advertise))
+	// Until Run has the credentials, the node trusts nobody and sends nothing in plain text.
+	c.TLS = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool(), ClientCAs: x509.NewCertPool()}
+	return c
+}
+
+// replicaSlave names a replica's slave, and hides the secret and the keys from its tasks.
+func (c Config) replicaSlave(s slave.Config) slave.Config {
+	if s.Hostname == "" && s.PreferredHostname == "" {
+		s.PreferredHostname, _, _ = net.SplitHostPort(c.address())
+		// Only the first replica may have run alone on another machine. Elsewhere, another machine's
+		// slave is a copy of that one.
+		if slices.Index(c.Masters, c.address()) > 0 && !foundingSettings(c).HasMoved() {
+			s.Hostname, _ = os.Hostname()
 		}
-	})
-	ctx, cancel := context.WithCancel(ctx)
-	served := make(chan error, 1)
-	go func() {
-		defer cancel()
-		ln := transport.ListenTLS(s.port.lend(), temporary)
-		served <- transport.ServeHTTP(ctx, ln, mux, nil, transport.NewLimit(maxAnonymous, maxAnonymous/4), a.Logger)
-	}()
-	err = a.Run(ctx)
-	cancel()
-	return cmp.Or(<-served, err)
-}
-
-// revokedReplicaError replaces the advice to get a join token, for which a replica has no setting.
-func revokedReplicaError(address string) error {
-	return fmt.Errorf("meros: replica %s was removed or replaced: %w; to admit it again, "+
-		"start it with an empty directory and run meros members --add %[1]s", address, pki.ErrRevoked)
-}
-
-// joiningID returns the Raft ID for a master that joins with an empty directory.
-func (c Config) joiningID(address string) string {
-	if c.replacesMember(address) { // that member may have voted, so its ID is never used again
-		return raft.DeriveID(address) + "-" + strings.ToLower(rand.Text()[:8])
 	}
-	return raft.DeriveID(address) // so that it can be added by its address alone
+	var private []string
+	if c.SecretFile != "" {
+		private = append(private, secretMount(c.SecretFile))
+	}
+	if c.RestoreKeyFile != "" {
+		private = append(private, secretMount(c.RestoreKeyFile))
+	}
+	if c.Credentials != nil {
+		private = append(private, filepath.Dir(c.Credentials.Files().Key))
+	}
+	for _, path := range private {
+		path, err := filepath.Abs(path)
+		covers := func(hidden string) bool { return strings.HasPrefix(path, hidden+string(filepath.Separator)) }
+		if err == nil && !slices.ContainsFunc(s.Namespace.Hidden, covers) {
+			s.Namespace.Hidden = append(slices.Clip(s.Namespace.Hidden), path)
+		}
+	}
+	return s
 }
 
-// replacesMember reports whether a token has just admitted an empty master at a member's address.
-func (c Config) replacesMember(address string) bool {
-	if c.Credentials == nil || !raft.IsNew(c.raftDir()) {
-		return false
+// secretMount returns the path that hides a secret. That is the whole of a Kubernetes volume, in
+// which a changed secret appears under a new path.
+func secretMount(file string) string {
+	dir := filepath.Dir(file)
+	if _, err := os.Lstat(filepath.Join(dir, "..data")); err == nil {
+		return dir
 	}
-	id := ca.Of(c.Credentials.TLS())
-	state, _ := id.State()
-	return id.WantsVote() && slices.Contains(state.Masters, address)
+	return file
 }

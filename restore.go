@@ -3,26 +3,14 @@ package meros
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"path/filepath"
-	"strings"
-	"time"
 
-	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/backup"
 	"github.com/meros-project/meros/offer"
 )
-
-// An externalLog is an elector that keeps its log outside the master's directory, as ZooKeeper's does.
-type externalLog interface {
-	HasCluster(context.Context) (bool, error)
-	Seed(ctx context.Context, index uint64, state election.Snapshot) error
-}
-
-// externalLogTimeout bounds the wait for an ensemble that does not answer.
-const externalLogTimeout = 30 * time.Second
 
 // Restore brings back a cluster whose masters are all gone, from a backup and its key; see
 // docs/backups.md. Call it for one master, with the Config that the master then runs with, except
@@ -65,16 +53,8 @@ func restore(ctx context.Context, cfg Config, opts master.RestoreOptions, target
 	}
 	m.ClusterName = c.clusterName()
 	m.LocalFiles = c.localFiles(c.Dir)
-	if c.hasMasterDir() {
-		opts.CredentialsDir = cmp.Or(opts.CredentialsDir, filepath.Join(c.raftDir(), credentialsDir))
-	}
 	target.Masters = cfg.Masters
-	if c.usesRaft() {
-		err = c.targetDirectory(&target)
-	} else {
-		err = c.targetExternalLog(ctx, &target)
-	}
-	if err != nil {
+	if err := foundingSettings(c).AimRestore(ctx, &opts, &target); err != nil {
 		return master.Restored{}, err
 	}
 	return master.Restore(ctx, m, opts, target)
@@ -111,41 +91,24 @@ func (c Config) localFiles(dir string) string {
 	return c.Master.LocalFiles
 }
 
-func (c Config) targetDirectory(target *master.RestoreTarget) error {
-	dir := restoreDir(c.raftDir())
-	seed := raft.Config{Dir: dir.path(restoringDir), Cluster: c.clusterName(), NodeID: c.Raft.NodeID}
-	if c.isReplica() { // its certificate's ID follows from this one, which must therefore be new
-		seed.NodeID = "m-" + strings.ToLower(rand.Text()[:16])
-		target.ReplicaID = seed.NodeID
+// validateRestoreKey must precede any error that quotes RestoreKeyFile.
+func (c Config) validateRestoreKey() error {
+	if backups.HasPrivateKey(c.RestoreKeyFile) {
+		return offer.Refuse(offer.ReasonInvalidField, "meros: Config.RestoreKeyFile: must be the name of a file, and not the key itself")
 	}
-	target.Begin = func() error {
-		if c.Dir != "" {
-			if err := makeDirs(c.Dir); err != nil {
-				return err
-			}
-		}
-		return dir.begin()
+	if c.RestoreKeyFile != "" && (!c.isReplica() || c.backups().Place == nil) {
+		return badField("RestoreKeyFile", c.RestoreKeyFile, "needs Backups and a secret: only replicas restore without a command")
 	}
-	target.Seed = func(_ context.Context, index uint64, state election.Snapshot) error {
-		if _, err := raft.Seed(seed, c.address(), index, state); err != nil {
-			return err
-		}
-		return dir.commit()
-	}
-	return dir.checkEmpty()
+	return nil
 }
 
-func (c Config) targetExternalLog(ctx context.Context, target *master.RestoreTarget) error {
-	log, ok := c.Master.Election.(externalLog)
-	if !ok {
-		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("Config.Master.Election: %T lacks the methods HasCluster and Seed; use master.Restore", c.Master.Election))
+// checkRestoreKey refuses a key that would be of no use on the day when it is needed.
+func (c Config) checkRestoreKey() error {
+	if c.RestoreKeyFile == "" {
+		return nil
 	}
-	target.Seed = log.Seed
-	ctx, cancel := context.WithTimeout(ctx, externalLogTimeout)
-	defer cancel()
-	found, err := log.HasCluster(ctx)
-	if found {
-		return offer.Refuse(offer.ReasonInUse, "the elector's path holds a cluster; give the masters an empty path")
+	if _, err := backup.ReadKey(c.RestoreKeyFile); err != nil {
+		return badField("RestoreKeyFile", c.RestoreKeyFile, err.Error())
 	}
-	return err
+	return nil
 }

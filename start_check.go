@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/meros-project/meros/election"
@@ -17,12 +16,7 @@ import (
 	"github.com/meros-project/meros/slave"
 )
 
-const (
-	// securedFile is an empty file in Config.Dir. It exists while the cluster's policy would refuse
-	// this node without its credentials. The policy itself is known only once the master runs.
-	securedFile     = "secured"
-	securedInterval = 5 * time.Second
-)
+const securedInterval = 5 * time.Second
 
 // checkStart refuses a configuration that does not fit Config.Dir. It runs before the master, which
 // would by then have stored a new address, an authority or a policy.
@@ -30,7 +24,7 @@ func (c Config) checkStart() error {
 	if c.Dir == "" || c.NoMaster {
 		return nil
 	}
-	marker := c.securedPath()
+	marker := foundingSettings(c).SecuredPath()
 	if _, err := os.Stat(marker); err == nil && !c.hasTLS() && !c.hasOwnAccessControl() {
 		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("meros: Config.Dir %s belongs to a secured cluster, but this node has no credentials; "+
 			"nothing was changed. Start it with its Credentials or secret again. To run without them, first remove the access policy "+
@@ -40,7 +34,7 @@ func (c Config) checkStart() error {
 		return nil
 	}
 	if err := slave.CheckWorkDir(c.slave(c.Dir, c.address())); err != nil {
-		return cmp.Or(c.explainRename(), err)
+		return cmp.Or(foundingSettings(c).ExplainRename(), err)
 	}
 	return checkSlavePort(c.Slave)
 }
@@ -64,16 +58,13 @@ func checkSlavePort(cfg slave.Config) error {
 	}
 }
 
-// securedPath is where securedFile is kept. A replica may have only Raft.Dir, as with meros master.
-func (c Config) securedPath() string { return filepath.Join(cmp.Or(c.Dir, c.Raft.Dir), securedFile) }
-
 func (c Config) hasTLS() bool { return cmp.Or(c.Master.TLS, c.TLS) != nil }
 
 func (c Config) hasOwnAccessControl() bool {
 	return or(c.Master.Authenticator, c.Authenticator) != nil || or(c.Master.Authorizer, c.Authorizer) != nil
 }
 
-// keepSecuredFile makes securedFile follow the policy until ctx ends, and once more then.
+// keepSecuredFile makes the marker of a secured cluster follow the policy until ctx ends, and once more then.
 func keepSecuredFile(ctx context.Context, n *Node) error {
 	select {
 	case <-n.ready: // before that, the master may not have read its log
@@ -87,7 +78,7 @@ func keepSecuredFile(ctx context.Context, n *Node) error {
 		}
 		policy, err := n.Master().Policy()
 		if err == nil {
-			err = setMarker(n.cfg.securedPath(), refusesPlainNode(policy))
+			err = setMarker(foundingSettings(n.cfg).SecuredPath(), refusesPlainNode(policy))
 		}
 		if err != nil {
 			n.cfg.Logger.Warn("failed to record whether this node needs credentials", "err", err)

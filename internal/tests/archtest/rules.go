@@ -28,7 +28,9 @@ type room struct {
 var rooms = []room{
 	{path: "", ours: []string{"internal/host/memory", "internal/api/metrics", "offer/...", "election/...", "master/...", "slave", "framework", "framework/service", "framework/store", "framework/web",
 		"internal/auth/ca", "internal/auth/replica", "internal/proto/transport", "internal/api/httpguard", "internal/base/osfile",
-		"internal/base/shellword", "internal/storage/backups"}},
+		"internal/host/founding", "internal/storage/backups"}},
+	{path: "internal/host/founding", ours: []string{"offer/...", "election", "election/raft", "master", "master/backup", "master/filestore",
+		"internal/auth/ca", "internal/auth/replica", "internal/proto/transport", "internal/base/osfile", "internal/base/shellword", "internal/storage/backups"}},
 	{path: "offer/resource", pure: true},
 	{path: "internal/base/invariant", pure: true},
 	{path: "internal/base/minheap", pure: true},

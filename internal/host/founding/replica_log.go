@@ -1,4 +1,4 @@
-package meros
+package founding
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 
 // checkLog refuses a log that a replica cannot start with. It writes nothing.
 func (s replicaStart) checkLog() error {
-	c := &s.n.cfg
+	c := &s.cfg
 	if !s.hasLog {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (s replicaStart) checkNotCopied(node string, id *ca.Identity) error {
 	if s.group.Self == s.group.Names[0] || len(state.Masters) != 1 { // most starts need not read the log twice
 		return nil
 	}
-	dir := s.n.cfg.raftDir()
+	dir := s.cfg.raftDir()
 	members, _ := raft.StoredMembers(dir) // the elector reports a log that cannot be read
 	if !isSoleMember(members, node) || members[0].Address == s.group.Self {
 		return nil
@@ -53,7 +53,7 @@ func (s replicaStart) checkNotCopied(node string, id *ca.Identity) error {
 
 // checkMayCreateAuthority accepts a log without credentials only from a cluster of one that never had any.
 func (s replicaStart) checkMayCreateAuthority(node, credentials string) error {
-	c := &s.n.cfg
+	c := &s.cfg
 	members, err := raft.StoredMembers(c.raftDir())
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (s replicaStart) checkMayCreateAuthority(node, credentials string) error {
 			"If only this master has lost its credentials, start it with an empty directory", c.raftDir(), credentials))
 	}
 	restored := filepath.Join(c.raftDir(), securedFile) // by raft.Seed, which does not know Config.Dir
-	for _, marker := range []string{c.securedPath(), restored} {
+	for _, marker := range []string{c.SecuredPath(), restored} {
 		if _, err := os.Stat(marker); err == nil {
 			return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("this cluster has had credentials; pass them in Config.Credentials or put them back in %s. "+
 				"To create a new authority, which locks out its workers and loses its stored secrets, delete %s", credentials, marker))

@@ -7,38 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
-// A snapshot may be restored beside the credentials of a replica that was replaced before the save.
-// The registry then revokes the only master's certificate. That cannot happen otherwise, because a
-// sole member is never removed, so the master certifies itself anew at its next start.
-
 const revocationPoll = time.Second
-
-// recertifyIfRevoked does so for the credentials in dir.
-func (s replicaStart) recertifyIfRevoked(self election.Peer, dir string) error {
-	id, err := ca.Open(dir, nil)
-	if err != nil || !id.Revoked(id.Leaf()) {
-		return err
-	}
-	members, _ := raft.StoredMembers(s.n.cfg.raftDir()) // the elector reports a log that cannot be read
-	if !isSoleMember(members, self.ID) {
-		return nil
-	}
-	state, _ := id.State()
-	subject := ca.SubjectOf(id.Leaf())
-	subject.ID = ""
-	fresh, err := ca.Recertify(state, id.Seal(), subject, self.Address)
-	if err != nil {
-		return err
-	}
-	s.n.cfg.Logger.Warn("replacing the revoked certificate of the restored master", "certificate", fresh.Holder.ID)
-	return fresh.Write(dir)
-}
 
 // runCredentials renews the node's certificate until ctx ends or the certificate is revoked.
 func runCredentials(ctx context.Context, n *Node) error {
@@ -67,7 +41,7 @@ func runCredentials(ctx context.Context, n *Node) error {
 
 // stopWhenSoleAndRevoked is needed because no other master is there to refuse the certificate.
 func stopWhenSoleAndRevoked(ctx context.Context, n *Node, id *ca.Identity, stop func()) {
-	for pause(ctx, revocationPoll) == nil {
+	for retry.Sleep(ctx, revocationPoll) {
 		if isSoleAndRevoked(ctx, n, id) {
 			stop()
 		}
@@ -81,4 +55,10 @@ func isSoleAndRevoked(ctx context.Context, n *Node, id *ca.Identity) bool {
 	}
 	members, _ := m.Members(ctx)
 	return len(members) == 1 && members[0].Address == n.Addr()
+}
+
+// revokedReplicaError replaces the advice to get a join token, for which a replica has no setting.
+func revokedReplicaError(address string) error {
+	return fmt.Errorf("meros: replica %s was removed or replaced: %w; to admit it again, "+
+		"start it with an empty directory and run meros members --add %[1]s", address, pki.ErrRevoked)
 }

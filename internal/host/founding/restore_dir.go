@@ -1,4 +1,4 @@
-package meros
+package founding
 
 import (
 	"errors"
@@ -121,4 +121,22 @@ func (d restoreDir) moveUp() error {
 		}
 	}
 	return move(raftLogFile)
+}
+
+// MakeNodeDir creates path and its parents so that, whatever the umask, tasks of other users can pass
+// through to their sandboxes.
+func MakeNodeDir(path string) error {
+	err := os.Mkdir(path, 0o711)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = MakeNodeDir(filepath.Dir(filepath.Clean(path))); err == nil {
+			err = os.Mkdir(path, 0o711)
+		}
+	}
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return os.Chmod(path, 0o711)
 }

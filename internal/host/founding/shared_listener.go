@@ -1,4 +1,4 @@
-package meros
+package founding
 
 import (
 	"net"

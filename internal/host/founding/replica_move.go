@@ -1,4 +1,4 @@
-package meros
+package founding
 
 import (
 	"fmt"
@@ -14,12 +14,12 @@ import (
 )
 
 // formerMasters returns the names that the replicas have given up.
-func (c Config) formerMasters() []string {
+func (c Settings) formerMasters() []string {
 	return slices.DeleteFunc(slices.Clone(c.FormerMasters), func(name string) bool { return slices.Contains(c.Masters, name) })
 }
 
-// hasMoved reports whether a replica has had another host, whose name its slave keeps.
-func (c Config) hasMoved() bool {
+// HasMoved reports whether a replica has had another host, whose name its slave keeps.
+func (c Settings) HasMoved() bool {
 	if len(c.FormerMasters) > 0 {
 		return true
 	}
@@ -28,8 +28,8 @@ func (c Config) hasMoved() bool {
 }
 
 // hasFormerHost reports whether a replica's certificate has a second host that TLSHosts does not explain.
-func (c Config) hasFormerHost(certified []string) bool {
-	own, _, _ := net.SplitHostPort(c.address())
+func (c Settings) hasFormerHost(certified []string) bool {
+	own, _, _ := net.SplitHostPort(c.Address)
 	names := slices.DeleteFunc(slices.Clone(certified), func(host string) bool {
 		same := func(other string) bool { return ca.SameHost(host, other) }
 		return !same(own) && slices.ContainsFunc(c.TLSHosts, same)
@@ -40,7 +40,7 @@ func (c Config) hasFormerHost(certified []string) bool {
 // followMove prepares a replica whose log or certificate has another name than it now runs under. Only
 // Config.FormerMasters tells a renamed replica from a copy of its directory, which must not start.
 func (s replicaStart) followMove(self election.Peer, id *ca.Identity) error {
-	c := &s.n.cfg
+	c := &s.cfg
 	state, _ := id.State()
 	host, _, _ := net.SplitHostPort(self.Address)
 	certified := id.Leaf().VerifyHostname(host) == nil
@@ -89,24 +89,24 @@ func (s replicaStart) followMove(self election.Peer, id *ca.Identity) error {
 	return nil
 }
 
-// explainRename returns the refusal of a replica that was renamed without FormerMasters, or nil. Its
+// ExplainRename returns the refusal of a replica that was renamed without FormerMasters, or nil. Its
 // slave is checked first, and would advise a change that does not help.
-func (c Config) explainRename() error {
+func (c Settings) ExplainRename() error {
 	if !c.isReplica() || len(c.FormerMasters) > 0 {
 		return nil
 	}
 	self, _ := election.ReadIdentity(c.raftDir())
 	members, _ := raft.StoredMembers(c.raftDir())
 	for _, p := range members {
-		if p.ID == self.Node && p.Address != c.address() && len(members) > 1 {
+		if p.ID == self.Node && p.Address != c.Address && len(members) > 1 {
 			return c.renamedError(p.Address, members)
 		}
 	}
 	return nil
 }
 
-func (c Config) renamedError(recorded string, members []election.Peer) error {
-	dir, now := c.raftDir(), c.address()
+func (c Settings) renamedError(recorded string, members []election.Peer) error {
+	dir, now := c.raftDir(), c.Address
 	if slices.Contains(c.Masters, recorded) { // FormerMasters would not help, because that name is still in use
 		return offer.Refuse(offer.ReasonWrongCluster, fmt.Sprintf("%s belongs to the replica %s, which is still listed, not to %s; nothing was changed. "+
 			"Start %[2]s with this directory, and %[3]s with its own or an empty one", dir, recorded, now))

@@ -1,0 +1,19 @@
+// Package founding decides how a node's master enters a cluster: it founds one, joins one, or starts
+// from a restored log. [Prepare] runs before any part of the node does.
+//
+//   - settings.go: what the node tells this package.
+//   - prepare.go: the order of the steps.
+//   - gate.go: founding no cluster beside a backup.
+//   - auto_restore.go: replicas that restore without a command.
+//   - restore_command.go: the command that a waiting master prints.
+//   - restore_target.go: where a restore writes the log.
+//   - restore_dir.go: restoring into a directory, safely across crashes.
+//   - replica.go: a replica's credentials and first members.
+//   - replica_log.go: logs that a replica must not start with.
+//   - replica_move.go: renamed replicas.
+//   - replica_recertify.go: a restored replica whose certificate was revoked.
+//   - joining.go: the ID of a master that joins with a token.
+//   - shared_listener.go: keeping the port open until the master takes it.
+//
+// The protocol by which replicas agree on a founder is in internal/auth/replica.
+package founding
