@@ -87,6 +87,7 @@ func (s *slave) config() slavecore.Config {
 		Attributes: s.w.cfg.machine(s.number).Attributes}
 	program := &message.Program{Unlisted: true, Features: message.AllFeatures, Host: s.w.cfg.machine(s.number).Support,
 		Lends: s.lendHistory() > 0}
+	s.build.announce(program)
 	return slavecore.Config{Slave: info, Program: program, LendHistory: s.lendHistory(), BootID: fmt.Sprintf("boot-%d", s.boots)}
 }
 

@@ -143,7 +143,7 @@ func (x *executor) launch(task *offer.Task) {
 	runs, exit := w.runs(task)
 	w.after(runs, func() {
 		if !t.ended && x.c.running {
-			t.data, exit = w.result(task, exit)
+			t.data, exit = w.result(x.c, task, exit)
 		}
 		state := offer.Finished
 		if !exit.Success() {

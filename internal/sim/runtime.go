@@ -26,6 +26,7 @@ type runtime struct {
 }
 
 type container struct {
+	build      *Build // the slave's when it was forked
 	id         string
 	task       string // framework/task; empty for an executor
 	running    bool
@@ -68,7 +69,8 @@ func (r *runtime) start(s *slave, life int, e slavecore.Start) {
 		}
 		r.fork(s, e)
 	}
-	if soon := w.chance(0.5); soon && !s.barren && !s.broken && !s.exhausted { // forked at once, told later: the slave may die in between
+	cannotFork := s.barren || s.broken || s.exhausted
+	if soon := w.chance(0.5); soon && !cannotFork && !s.build.lacks(e.Task) { // forked at once, told later: the slave may die in between
 		launch()
 	}
 	var told func()
@@ -85,6 +87,11 @@ func (r *runtime) start(s *slave, life int, e slavecore.Start) {
 			w.states.reach(StateForkFailed)
 			w.history.unstarted(e)
 			s.step(slavecore.StartFailed{Container: e.Container, Reason: offer.ReasonContainerLaunchFailed, Error: "resource temporarily unavailable"})
+			return
+		}
+		if r.containers[e.Container] == nil && s.build.lacks(e.Task) {
+			w.history.unstarted(e)
+			s.step(slavecore.StartFailed{Container: e.Container, Reason: offer.ReasonFunctionUnknown, Error: "no function of that name"})
 			return
 		}
 		launch()
@@ -109,7 +116,7 @@ const StubbornTask = "stubborn"
 func (r *runtime) fork(s *slave, e slavecore.Start) {
 	w := s.w
 	r.lastPID++
-	c := &container{id: e.Container, info: e.Task, running: true, pid: r.lastPID, stubborn: w.chance(0.2)}
+	c := &container{id: e.Container, info: e.Task, build: s.build, running: true, pid: r.lastPID, stubborn: w.chance(0.2)}
 	c.stubborn = c.stubborn || e.Task != nil && e.Task.Name == StubbornTask
 	r.containers[e.Container] = c
 	r.all = append(r.all, c)
@@ -139,7 +146,7 @@ func (r *runtime) fork(s *slave, e slavecore.Start) {
 	runs, exit := w.runs(e.Task)
 	w.after(runs, func() {
 		if c.running {
-			c.result, exit = w.result(e.Task, exit)
+			c.result, exit = w.result(c, e.Task, exit)
 			r.exit(s, c, exit)
 		}
 	})

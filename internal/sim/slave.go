@@ -20,6 +20,7 @@ type slave struct {
 	sid       offer.SlaveID
 	past      []offer.SlaveID // identities that the machine has lost
 	core      *slavecore.Core
+	build     *Build // nil unless one was installed
 	disk      disk
 	runtime   runtime
 	loans     loanWatch
