@@ -27,12 +27,13 @@ type demand struct {
 	id       offer.DemandID
 	role     *role
 	priority int
-	seq      uint64    // of its first unit
+	place    uint64    // of its first unit
+	seq      uint64    // likewise
 	serial   uint64    // unique
 	since    time.Time // when its first unit was submitted
 	class    *class    // if its limits depend on where the tasks of its set are
 
-	head, tail *unit // in the order of joining
+	head, tail *unit // see insert
 	count      int
 	shapes     [][]*member // of a group: the members for each entry of Demand.Units
 
@@ -49,6 +50,8 @@ func (d *demand) before(o *demand) bool {
 	switch {
 	case d.priority != o.priority:
 		return d.priority > o.priority
+	case d.place != o.place:
+		return d.place < o.place
 	case d.seq != o.seq:
 		return d.seq < o.seq
 	}
@@ -112,21 +115,14 @@ func (c *Core) joinDemand(u *unit) {
 		return
 	}
 	r, k := c.roles[u.role], u.first.class
-	d := r.newest[k.function]
+	d := r.newest[u.lane()]
 	if k.limited {
 		d = k.demand
 	}
 	if d == nil || !interchangeable(d.head, u) || !k.limited && u.submitted.Sub(d.since).Abs() > joinWindow {
 		d = c.newDemand(r, u)
 	}
-	u.demand, u.prev = d, d.tail
-	if d.tail == nil {
-		d.head = u
-	} else {
-		d.tail.next = u
-	}
-	d.tail = u
-	d.count++
+	d.insert(u)
 	c.demands.touch(d)
 }
 
@@ -148,11 +144,11 @@ func (c *Core) newDemand(r *role, u *unit) *demand {
 	all := &c.demands
 	all.serial++
 	d := &demand{id: offer.DemandID(u.id + "#" + strconv.FormatUint(all.serial, 36)), role: r, priority: u.priority, seq: u.seq,
-		serial: all.serial, since: u.submitted}
+		place: u.place(), serial: all.serial, since: u.submitted}
 	if r.newest == nil {
-		r.newest = map[string]*demand{}
+		r.newest = map[lane]*demand{}
 	}
-	all.byID[d.id], r.newest[u.first.class.function] = d, d
+	all.byID[d.id], r.newest[u.lane()] = d, d
 	if k := u.first.class; k.limited && !u.group {
 		d.class, k.demand = k, d
 	}
@@ -193,8 +189,8 @@ func (c *Core) leaveDemand(u *unit) {
 	all.unlist(d)
 	d.wantPlain(false)
 	delete(all.byID, d.id)
-	if function := u.first.class.function; d.role.newest[function] == d {
-		delete(d.role.newest, function)
+	if d.role.newest[u.lane()] == d {
+		delete(d.role.newest, u.lane())
 	}
 	if d.class != nil && d.class.demand == d {
 		d.class.demand = nil

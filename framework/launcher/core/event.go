@@ -58,6 +58,8 @@ type (
 		// Unsure says that the attempt may have run although no slave knows it, because the record
 		// is old or from another cluster.
 		Unsure bool
+		// Seniority is for the next attempt.
+		Seniority Seniority
 		// Gated makes every attempt but the first wait for a Released event.
 		Gated bool
 		// Wrap is for the next attempt; nil leaves the task's Data as it is.
@@ -70,8 +72,9 @@ type (
 	Evicted struct{ ID string }
 	// Released lets a gated task or group that is parked begin its next attempt.
 	Released struct {
-		ID   string
-		Wrap Wrap
+		ID        string
+		Wrap      Wrap
+		Seniority Seniority
 	}
 	// Killed ends a task or a group. It is answered with a Refused effect if there is none of that id.
 	Killed struct {

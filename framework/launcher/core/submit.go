@@ -98,6 +98,7 @@ func (c *Core) restore(ev Restored, scope taskcheck.Scope) *unit {
 	u.attempt, u.failures, u.losses = max(u.attempt, ev.Attempts), ev.Failures, ev.Losses
 	c.restoreMemory(u, ev.MemoryRetries)
 	u.gated, u.wrap = ev.Gated, ev.Wrap
+	c.setSeniority(u, ev.Seniority)
 	if len(ev.At) > 0 {
 		u.unsure = ev.Unsure
 		c.resume(u, ev.At, offer.Staging)

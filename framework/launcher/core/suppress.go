@@ -9,11 +9,11 @@ type role struct {
 	wipes             int // tasks whose volumes are to be destroyed
 	maintenanceOffers int // offers of slaves in maintenance, since the last run
 
-	joined  bool               // it is not a configured one
-	offered bool               // in this subscription, which proves that the framework is in the role
-	planned bool               // the master plans for demands
-	plain   int                // demands that need plain offers too
-	newest  map[string]*demand // by the function that its tasks call, if any
+	joined  bool // it is not a configured one
+	offered bool // in this subscription, which proves that the framework is in the role
+	planned bool // the master plans for demands
+	plain   int  // demands that need plain offers too
+	newest  map[lane]*demand
 
 	mayBeLent bool // as its last offer said
 

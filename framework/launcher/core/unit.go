@@ -25,6 +25,7 @@ type unit struct {
 	id        string
 	group     bool
 	seq       uint64
+	workflow  uint64 // Seniority.Place
 	priority  int
 	backoff   string // Task.Backoff; empty if the unit has its own delay
 	retry     Retry
@@ -116,16 +117,20 @@ type replacedAttempt struct {
 // unit.
 type queueEntry struct {
 	priority int
+	place    uint64
 	seq      uint64
 	unit     *unit
 }
 
-func (u *unit) queueEntry() queueEntry { return queueEntry{u.priority, u.seq, u} }
+func (u *unit) queueEntry() queueEntry { return queueEntry{u.priority, u.place(), u.seq, u} }
 
 // before is the order of the queue.
 func (t queueEntry) before(o queueEntry) bool {
 	if t.priority != o.priority {
 		return t.priority > o.priority
+	}
+	if t.place != o.place {
+		return t.place < o.place
 	}
 	return t.seq < o.seq
 }

@@ -1,0 +1,68 @@
+package core
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+// Seniority gives a task the place of the workflow that it continues, so that workflows which have begun
+// end before later ones begin. The zero value is for a task that continues none.
+type Seniority struct {
+	// Place orders workflows, the lowest first.
+	Place uint64
+	// Age is the time since the workflow's submission.
+	Age time.Duration
+}
+
+// setSeniority is for a unit that is not in the queue.
+func (c *Core) setSeniority(u *unit, s Seniority) {
+	u.workflow = s.Place
+	if s.Place != 0 {
+		// The master orders demands by age. That of the workflow's first attempt may have begun a
+		// joinWindow earlier, and has later workflows in it.
+		u.submitted = c.now.Add(-s.Age - 2*joinWindow)
+	}
+}
+
+// place orders units of one priority. A workflow has had its turn once, so it precedes all other units.
+func (u *unit) place() uint64 { return cmp.Or(u.workflow, math.MaxUint64) }
+
+// A lane is the units that may join the same newest demand of a role.
+type lane struct {
+	function  string
+	continues bool // a workflow
+}
+
+func (u *unit) lane() lane { return lane{u.first.class.function, u.workflow != 0} }
+
+// predecessor returns the unit behind which u joins a demand, or nil if u comes first. It searches from
+// both ends: as a rule u belongs to one of the oldest workflows or to the newest.
+func (d *demand) predecessor(u *unit) *unit {
+	for front, back := d.head, d.tail; back != nil; front, back = front.next, back.prev {
+		if back.place() <= u.place() {
+			return back
+		}
+		if front.place() > u.place() {
+			return front.prev
+		}
+	}
+	return nil
+}
+
+// insert links a unit into a demand, in the order of places and then of joining.
+func (d *demand) insert(u *unit) {
+	u.demand = d
+	u.prev = d.predecessor(u)
+	if u.prev == nil {
+		u.next, d.head = d.head, u
+	} else {
+		u.next, u.prev.next = u.prev.next, u
+	}
+	if u.next == nil {
+		d.tail = u
+	} else {
+		u.next.prev = u
+	}
+	d.count++
+}
