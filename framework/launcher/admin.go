@@ -1,8 +1,10 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"iter"
+	"log/slog"
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -71,16 +73,25 @@ func (l *Launcher) Watch(ctx context.Context, id string) iter.Seq2[job.Job, erro
 }
 
 // Retry runs a failed or cancelled job again, with its full count of retries, and returns when that is
-// stored. Its failed and cancelled children run again, too, while those that have succeeded keep their
-// results. A job that is scheduled or backs off starts at once. A job that has succeeded is refused.
+// stored. Its failed and cancelled children run again, too, except its job.Job.KeptSteps. Those of a
+// function do so when it starts them again, with the options that it gives them then.
+//
+// A job that is scheduled or backs off starts at once. A job that has succeeded is refused.
 func (l *Launcher) Retry(ctx context.Context, id string) error {
 	_, err := l.admin(ctx, queue.Admin{Op: queue.Retry, ID: id})
 	return err
 }
 
+// RetryWithKeptSteps is Retry, but also runs the failed steps that a workflow has handled. If it has
+// turned to a fallback, both then take effect.
+func (l *Launcher) RetryWithKeptSteps(ctx context.Context, id string) error {
+	_, err := l.admin(ctx, queue.Admin{Op: queue.Retry, ID: id, AllSteps: true})
+	return err
+}
+
 // RetryAll calls Retry for the jobs that a filter selects, and returns how many it has retried. A
-// filter without states selects failed jobs only. It works in batches, so after an error some may have
-// been retried.
+// filter without states selects failed jobs only. It skips the ended children of functions, except
+// clean-ups: retry their workflows. It works in batches, so after an error some may have been retried.
 func (l *Launcher) RetryAll(ctx context.Context, f job.Filter) (int, error) {
 	return l.repairAll(ctx, queue.RetryAll, f)
 }
@@ -118,9 +129,22 @@ func (l *Launcher) ResumeName(ctx context.Context, name string) error {
 
 // SetPeriodic stores a periodic job, or replaces the one of that name. Setting the same one again
 // changes nothing, so every instance may do it when it starts. It stays until DeletePeriodic.
+// Replacing one that has other times or another input logs a warning.
 func (l *Launcher) SetPeriodic(ctx context.Context, p job.Periodic) error {
-	_, err := l.admin(ctx, queue.Admin{Op: queue.SetPeriodic, Periodic: &p})
+	d, err := l.admin(ctx, queue.Admin{Op: queue.SetPeriodic, Periodic: &p})
+	for _, old := range d.Periodics {
+		l.callersLog().Warn("replaced a schedule that had other times or another input; to keep both, give each a Name of its own",
+			"schedule", p.Name, "was", cmp.Or(old.Cron, old.Every.String()), "now", cmp.Or(p.Cron, p.Every.String()))
+	}
 	return err
+}
+
+// callersLog returns Config.Logger, or else the logger of the node or the session.
+func (l *Launcher) callersLog() *slog.Logger {
+	if cfg := l.running.Load(); cfg != nil {
+		return cmp.Or(l.cfg.Logger, cfg.Logger, l.log)
+	}
+	return l.log
 }
 
 // DeletePeriodic stops a periodic job, if there is one of that name. Jobs that it has made go on.

@@ -49,7 +49,7 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"POST /v1/jobs":                   a.submit,
 		"GET /v1/jobs/{id}":               a.inspectWithFiles,
 		"DELETE /v1/jobs/{id}":            a.change(l.Forget),
-		"POST /v1/jobs/{id}/retry":        a.change(l.Retry),
+		"POST /v1/jobs/{id}/retry":        a.retry,
 		"POST /v1/jobs/{id}/cancel":       a.change(l.Cancel),
 		"POST /v1/jobs/{id}/send":         a.sendSignal,
 		"POST /v1/jobs/{id}/hold":         a.change(l.Hold),
@@ -220,6 +220,9 @@ func setParameter(q *job.Query, name, value string, now time.Time) (allowed stri
 	case "top":
 		q.TopLevel, err = strconv.ParseBool(value)
 		allowed = "true or false"
+	case "steps":
+		q.Steps, err = strconv.ParseBool(value)
+		allowed = "true or false"
 	case "since":
 		q.Since, err = parseTime(value, now)
 		allowed = allowedTimes
@@ -237,7 +240,7 @@ func setParameter(q *job.Query, name, value string, now time.Time) (allowed stri
 			return "newest or oldest"
 		}
 	default:
-		return "one of state, name, number, label, parent, top, since, until, limit, cursor and order"
+		return "one of state, name, number, label, parent, top, steps, since, until, limit, cursor and order"
 	}
 	if err == nil {
 		return ""
@@ -328,6 +331,17 @@ func (a *api) change(do func(context.Context, string) error) func(*http.Request)
 		}
 		return struct{}{}, do(r.Context(), j.ID)
 	}
+}
+
+func (a *api) retry(r *http.Request) (any, error) {
+	text := cmp.Or(r.URL.Query().Get("kept_steps"), "false")
+	switch keptSteps, err := strconv.ParseBool(text); {
+	case err != nil:
+		return nil, invalid("parameter kept_steps=%.40q: must be true or false", text)
+	case keptSteps:
+		return a.change(a.l.RetryWithKeptSteps)(r)
+	}
+	return a.change(a.l.Retry)(r)
 }
 
 func (a *api) changeAll(do func(context.Context, job.Filter) (int, error)) func(*http.Request) (any, error) {

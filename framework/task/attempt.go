@@ -152,11 +152,11 @@ func (a *attempt) verdict(r *envelope.Report) *envelope.Report {
 	case f != nil && f.refused != nil && (r == nil || f.suspended): // its other children would run in vain
 		r = reportOf(f.refused)
 	case f != nil && f.suspended:
-		return f.suspension(a.reporter.latest)
+		return a.suspension()
 	case r != nil && a.Err() != nil:
 		r = failf(envelope.Killed, "killed: %s", r.Text)
 	case r == nil && f != nil && f.unfinished > 0: // a job ends only after its children
-		return f.suspension(a.reporter.latest)
+		return a.suspension()
 	}
 	if r != nil {
 		r.Progress = a.reporter.latest

@@ -134,6 +134,7 @@ func (a *attempt) adopt(key string, digest uint32, task []byte) (*envelope.Outco
 	case again && first != digest:
 		return nil, Permanent(fmt.Errorf("%w: child %q was started with another function or input; give each child an ID of its own, "+
 			"and make its input the same in every attempt", launcher.ErrIDReused, key))
+	case known != nil && known.Restart: // it is reported like a new child
 	case known != nil && (known.Digest == digest || slices.Contains(known.Alike, digest)):
 		return known, nil
 	case known != nil: // only the launcher has the first input, so the child is pending until it has compared them
@@ -160,7 +161,7 @@ func (a *attempt) ensureFamily() *family {
 		for i := range a.given.Children {
 			o := &a.given.Children[i]
 			a.family.children[o.Key] = o
-			if o.Pending {
+			if o.Pending && !o.Restart {
 				a.family.unfinished++
 			}
 		}
@@ -178,8 +179,10 @@ func (a *attempt) refuse(err error) {
 }
 
 // suspension returns the report of an attempt that waits for its children.
-func (f *family) suspension(progress *envelope.Progress) *envelope.Report {
-	r := &envelope.Report{Kind: envelope.Suspended, Text: fmt.Sprintf("suspended until its children have ended (%d left)", f.unfinished), Progress: progress,
+func (a *attempt) suspension() *envelope.Report {
+	f := a.family
+	r := &envelope.Report{Kind: envelope.Suspended, Text: fmt.Sprintf("suspended until its children have ended (%d left)", f.unfinished),
+		Progress: a.reporter.latest, Failures: a.failuresRead(),
 		Cancel: f.cancel[:min(len(f.cancel), envelope.MaxCancel)], Cleanup: f.cleanup}
 	if err := r.SetChildren(f.fresh); err != nil {
 		return reportOf(Permanent(err))
@@ -272,10 +275,24 @@ func (f *Function[In, Out]) ResultOf(ctx context.Context, id string) (Out, error
 func (a *attempt) noteFinal(e *Error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.family != nil && a.family.suspended { // what the function makes of it is ignored
+		return
+	}
 	if a.final == nil {
 		a.final = map[string]bool{}
 	}
 	a.final[e.ID] = true
+}
+
+// failuresRead returns Report.Failures.
+func (a *attempt) failuresRead() envelope.ChildSet {
+	read := envelope.ChildSet{}
+	for i, o := range a.given.Children {
+		if o.State != 0 && a.final[envelope.ChildID(a.jobID(), o.Key)] {
+			read.Add(i)
+		}
+	}
+	return read
 }
 
 // onlyPassesOn reports whether the function has returned such an error without a mark of its own.

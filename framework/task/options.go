@@ -41,7 +41,7 @@ type Options struct {
 	// Deadline limits the whole call, with its waiting, retries and children. It counts from the
 	// submission, or from At if that is later. The call then fails with ErrTimeout. Defaults to none.
 	Deadline time.Duration
-	// Priority orders waiting calls, highest first. Defaults to 0.
+	// Priority orders waiting calls, highest first. Defaults to 0, which gives a child its parent's.
 	Priority int
 	// Borrow lets a call run on idle room of other tasks, from which it may be evicted and is then repeated;
 	// see launcher.Task.Borrow. Warm calls that borrow get a worker of their own. Defaults to false.

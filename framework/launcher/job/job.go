@@ -129,6 +129,9 @@ type Job struct {
 	Deadline time.Time `json:"deadline,omitzero"`
 	// Signals has the named signals that the job has received, oldest first.
 	Signals []Signal `json:"signals,omitempty"`
+	// KeptSteps has the IDs of the failed children that Launcher.Retry does not run again, because the
+	// function has read their errors and gone on. It lists at most 100.
+	KeptSteps []string `json:"kept_steps,omitempty"`
 	// History has the latest attempts, at most 17, oldest first.
 	History []Attempt `json:"history,omitempty"`
 }
@@ -202,6 +205,8 @@ type Filter struct {
 	// Parent selects the children of a job, and TopLevel the jobs without a parent.
 	Parent   string `json:"parent,omitempty"`
 	TopLevel bool   `json:"top_level,omitempty"`
+	// Steps adds the children of functions to TopLevel, which then leaves out only the members of arrays.
+	Steps bool `json:"steps,omitempty"`
 	// Since and Until select by the time of submission, which must be Since or later, and before Until.
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`

@@ -71,6 +71,8 @@ type Outcome struct {
 	// Pending is true for a child that has not ended, and Cancelled if it is being cancelled.
 	Pending   bool `json:"p,omitempty"`
 	Cancelled bool `json:"c,omitempty"`
+	// Restart marks a Pending child that has failed, and runs again once the function reports it again.
+	Restart bool `json:"t,omitempty"`
 	// State and Reason are the offer.State and offer.Reason of a job that has ended without success,
 	// and Message is its message. All are zero after a success.
 	State   int    `json:"s,omitempty"`

@@ -69,6 +69,9 @@ type Report struct {
 	// its children have ended. With More it runs again at once, to add those that did not fit.
 	Batch []byte `json:"batch,omitempty"`
 	More  bool   `json:"more,omitempty"`
+	// Failures has the children whose failures a Suspended attempt has read. It is nil, and not empty,
+	// from a program of release 6 or earlier.
+	Failures ChildSet `json:"failures,omitzero"`
 	// Cancel has the keys of children that a Suspended attempt cancels. With Wait, the job runs again
 	// when that is over, whatever its children do.
 	Cancel []string `json:"cancel,omitempty"`

@@ -2,11 +2,11 @@ package queue
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
@@ -65,14 +65,21 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 	if err := parent.checkParent(); err != nil {
 		return err
 	}
-	var fresh []item
+	var fresh, restarted []item
+	marked := q.markedSteps(parent)
 	seen, cold := map[string]bool{}, false
 	for _, c := range children {
 		it, err := q.childItem(parent, c)
 		if err != nil {
 			return fmt.Errorf("child %q: %w", c.Key, err)
 		}
-		switch old := q.jobs[it.ID()]; {
+		old := q.jobs[it.ID()]
+		_, restarts := marked[old]
+		if restarts {
+			restarted = append(restarted, it)
+		}
+		switch {
+		case restarts && q.startsAfresh(old, it.Task):
 		case old == nil && !seen[it.ID()] && q.members[it.ID()] == nil:
 			fresh, seen[it.ID()] = append(fresh, it), true
 		case old != nil && old.opts().parent == parent.id && old.needsInput(it.Task):
@@ -86,8 +93,11 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 	if n := q.childrenOf(parent.id).count(allStates) + len(fresh); n > envelope.MaxChildren {
 		return fmt.Errorf("it would have %d children (allowed: at most %d); let its children start the rest", n, envelope.MaxChildren)
 	}
-	if cold || len(fresh) > 0 && !q.hasRoom(len(fresh)) { // the parent reports them again
+	if n := len(fresh) + len(restarted); cold || n > 0 && !q.hasRoom(n) { // the parent reports them again
 		return errNoRoom
+	}
+	for _, it := range restarted {
+		q.restartStep(parent, marked[q.jobs[it.ID()]], &it)
 	}
 	for i := range fresh {
 		q.addChild(parent, &fresh[i], true)
@@ -152,6 +162,7 @@ func (q *Queue) childItem(parent *record, c envelope.Child) (item, error) {
 		return item{}, err
 	}
 	t.Task.ID, t.Role = offer.TaskID(envelope.ChildID(parent.id, c.Key)), own.Task.Role
+	t.Priority = cmp.Or(t.Priority, parent.priority())
 	inheritLabels(&t.Task, parent.opts().labels)
 	if !isFunction(t) || len(Spec{Task: t}.Dependencies()) > 0 || t.Array != nil {
 		return item{}, invalid("a child must be a function call without After and Array")
@@ -230,8 +241,12 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 	if j.run != nil && j.run.progress != nil {
 		a.Checkpoint = j.run.progress.Checkpoint
 	}
+	marked := q.markedSteps(j)
 	for _, child := range q.childrenIn(j, allStates) {
-		outcome := child.outcome(child.id[strings.LastIndexByte(child.id, ':')+1:])
+		outcome := child.outcome(child.key())
+		if _, restarts := marked[child]; restarts {
+			outcome = envelope.Outcome{Key: child.key(), Pending: true, Restart: true}
+		}
 		outcome.Digest, outcome.Alike = child.options.digest, child.options.alike
 		outcome.StoredInput = child.data.cold == nil && bytes.HasPrefix(child.input(), []byte("meros-file:")) // an offer.FileRef
 		a.Children = append(a.Children, outcome)

@@ -24,6 +24,8 @@ type extra struct {
 	Files bool
 	// Flow is nil until the job waits, cancels a child or gets a signal.
 	Flow *flow
+	// FailedSteps is nil until the job is suspended or retried while it has one.
+	FailedSteps *failedSteps
 
 	// Newer makes release 3 refuse the record of a job whose template has fields that it would ignore.
 	Newer bool

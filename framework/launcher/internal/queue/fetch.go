@@ -184,7 +184,7 @@ func (q *Queue) enterCore(j *record) {
 		q.values.entering = append(q.values.entering, j)
 	case j.entering:
 	case j.placed:
-		q.place(core.Released{ID: j.id, Wrap: q.wrapFor(j)})
+		q.place(core.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j)})
 	default:
 		q.handOver(j)
 	}

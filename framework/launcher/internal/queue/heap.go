@@ -29,8 +29,8 @@ func (h *heap) push(j *record, rank int64) {
 	h.entries.Push(minheap.Entry[*record]{Key: rank, Seq: j.seq, Value: j}, recordMoved)
 }
 
-// pushByPriority adds a record behind those of a higher priority.
-func (h *heap) pushByPriority(j *record) { h.push(j, -int64(j.priority())) }
+// pushByPriority adds a record behind those of a higher priority, and of earlier workflows.
+func (h *heap) pushByPriority(j *record) { h.push(j, j.rank()) }
 
 func (h *heap) pop() *record {
 	j := h.entries[0].Value

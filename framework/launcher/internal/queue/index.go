@@ -197,6 +197,7 @@ type selector struct {
 	labels       []resource.Label
 	parent       string
 	topLevel     bool
+	noMembers    bool  // of arrays
 	since, until int64 // 0 means no bound
 }
 
@@ -229,7 +230,8 @@ func validateQuery(query *job.Query) error {
 
 func newSelector(f *job.Filter) *selector {
 	s := &selector{names: slices.Compact(slices.Sorted(slices.Values(f.Names))), prefix: f.NamePrefix,
-		numbers: slices.Compact(slices.Sorted(slices.Values(f.Numbers))), roles: f.Roles, parent: f.Parent, topLevel: f.TopLevel}
+		numbers: slices.Compact(slices.Sorted(slices.Values(f.Numbers))), roles: f.Roles, parent: f.Parent,
+		topLevel: f.TopLevel && !f.Steps, noMembers: f.TopLevel && f.Steps}
 	for x := range stateCount {
 		if len(f.States) == 0 || slices.Contains(f.States, x.public()) {
 			s.states |= 1 << x
@@ -271,6 +273,9 @@ func (s *selector) matches(j *record) bool {
 		return s.parent == "" && len(s.labels) == 0
 	}
 	if s.topLevel && j.options.parent != "" || s.parent != "" && j.options.parent != s.parent {
+		return false
+	}
+	if s.noMembers && j.isMember() {
 		return false
 	}
 	for _, l := range s.labels {

@@ -187,6 +187,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 			return
 		}
 		r.suspended = !report.More
+		j.interruptForRestart()
 	}
 	q.advance(j)
 	q.evict(j)

@@ -156,7 +156,7 @@ func (q *Queue) setPeriodic(def *job.Periodic) (err error) {
 		p.Run, p.RunSeq = old.Run, old.RunSeq
 		p.Status = old.Status
 	}
-	if same := exists && old.Every == p.Every && old.Cron == p.Cron && old.Zone == p.Zone; !same {
+	if !exists || !old.hasTimesOf(def) {
 		p.skipTo(q.now)
 	}
 	p.schedule(q.now)
@@ -174,6 +174,19 @@ func (q *Queue) setPeriodic(def *job.Periodic) (err error) {
 	q.writeSetting(periodicPrefix+p.Name, p.encode())
 	q.periodicDue = q.now
 	return nil
+}
+
+// replacedBy returns the periodic of the same name if that has other times or another input, or else nil.
+func (q *Queue) replacedBy(def *job.Periodic) *Details {
+	old, exists := q.periodics.Get(def.Name)
+	if !exists || old.hasTimesOf(def) && bytes.Equal(old.Task.Task.Data, def.Task.Task.Data) {
+		return nil
+	}
+	return &Details{Periodics: []job.Periodic{q.describePeriodic(old)}}
+}
+
+func (p *periodic) hasTimesOf(def *job.Periodic) bool {
+	return p.Every == def.Every && p.Cron == def.Cron && p.Zone == def.Zone
 }
 
 func (q *Queue) deletePeriodic(name string) {

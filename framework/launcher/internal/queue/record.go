@@ -111,6 +111,8 @@ type options struct {
 	member int    // of an array: the member's position, from 1
 	index  int    // and its index
 
+	workflow *record // is not stored: see record.workflow
+
 	extra *extra   // nil if there is none
 	alike []uint32 // is not stored: see acceptInput
 }

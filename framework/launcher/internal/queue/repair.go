@@ -72,16 +72,16 @@ func (q *Queue) serveRetry(j *record, r *Request) {
 		return
 	}
 	// A request that is sent again may have been carried out, and the job have succeeded since.
-	if _, err := q.retry(j); err != nil && (r.Age == 0 || j.state != succeeded) {
+	if _, err := q.retry(j, r.Admin.AllSteps); err != nil && (r.Age == 0 || j.state != succeeded) {
 		q.refuse(r, err)
 		return
 	}
 	q.answerWhenStored(r, nil)
 }
 
-// retry runs a failed or cancelled job again, with its full count of retries, and does the same to its
-// descendants. A job that waits for a time stops waiting. It reports whether anything has changed.
-func (q *Queue) retry(j *record) (changed bool, err error) {
+// retry runs a failed or cancelled job again, with its full count of retries, and likewise its members
+// or steps. A job that waits for a time stops waiting. It reports whether anything has changed.
+func (q *Queue) retry(j *record, allSteps bool) (changed bool, err error) {
 	if err := q.checkRetry(j); err != nil || j.ending() {
 		return false, err
 	}
@@ -89,12 +89,10 @@ func (q *Queue) retry(j *record) (changed bool, err error) {
 	if settled {
 		q.reopen(j)
 	}
-	for _, child := range q.childrenIn(j, 1<<failed|1<<cancelled) {
-		if child.extras().Dismissed {
-			continue
-		}
-		again, _ := q.retry(child) // one that cannot be retried keeps its result
-		changed = changed || again
+	if j.isArray() {
+		changed = q.retryMembers(j, allSteps)
+	} else {
+		changed = q.markFailedSteps(j, allSteps)
 	}
 	switch {
 	case settled:
@@ -109,10 +107,20 @@ func (q *Queue) retry(j *record) (changed bool, err error) {
 		j.run.notBefore = 0
 		q.write(j)
 		q.advance(j)
+	case j.state == suspended && changed:
+		q.advance(j)
 	default:
 		return changed, nil
 	}
 	return true, nil
+}
+
+func (q *Queue) retryMembers(array *record, allSteps bool) (changed bool) {
+	for _, member := range q.childrenIn(array, unsuccessful) {
+		again, _ := q.retry(member, allSteps) // one that cannot be retried keeps its result
+		changed = changed || again
+	}
+	return changed
 }
 
 func (q *Queue) checkRetry(j *record) error {
@@ -187,11 +195,14 @@ func (q *Queue) repairAll(a *Admin) *Details {
 	jobs, next := q.find(s, &query)
 	d := &Details{Next: next}
 	for _, j := range jobs {
+		if a.Op == RetryAll && j.isStep() && j.settled() { // only its workflow knows whether it is still wanted
+			continue
+		}
 		changed := !s.states.has(j.state) // together with its parent
 		if a.Op == CancelAll {
 			changed = !q.withinCleanup(j) && q.cancel(j, nil)
 		} else if !changed {
-			changed, _ = q.retry(j) // one that cannot be retried is not counted
+			changed, _ = q.retry(j, false) // one that cannot be retried is not counted
 		}
 		if changed {
 			d.Changed++
@@ -206,7 +217,7 @@ func (q *Queue) forgive(backoff string) {
 	for _, j := range jobs {
 		s, err := j.template.shared()
 		if err == nil && (s.Task != nil && s.Task.Backoff == backoff || s.Group != nil && s.Group.Backoff == backoff) {
-			_, _ = q.retry(j) // it cannot fail for an open job
+			_, _ = q.retry(j, false) // it cannot fail for an open job
 		}
 	}
 }
@@ -264,7 +275,7 @@ func (q *Queue) awaitAbandoned(r *Request) bool {
 // tied to its callers. One that may run at most once is not run again.
 func (q *Queue) resubmit(j *record, tied bool) {
 	if j.state == cancelled && j.run.abandoned && (j.run.attempts == 0 || !q.atMostOnce(j)) {
-		if _, err := q.retry(j); err == nil {
+		if _, err := q.retry(j, false); err == nil {
 			j.tied = tied
 		}
 	}

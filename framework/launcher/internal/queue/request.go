@@ -53,12 +53,12 @@ const (
 	List           Op = "list"            // Query
 	Count          Op = "count"           // Query.Filter; ID is the Next of the last answer
 	Inspect        Op = "inspect"         // ID; it waits while the job has Revision and has not ended
-	Retry          Op = "retry"           // ID
+	Retry          Op = "retry"           // ID and AllSteps
 	RetryAll       Op = "retry_all"       // Query.Filter and Query.Cursor
 	CancelAll      Op = "cancel_all"      // likewise
 	Pause          Op = "pause"           // ID is a name
 	Unpause        Op = "unpause"         // likewise
-	SetPeriodic    Op = "set_periodic"    // Periodic
+	SetPeriodic    Op = "set_periodic"    // Periodic; the answer has the one that it has replaced
 	DeletePeriodic Op = "delete_periodic" // ID is a name
 	Periodics      Op = "periodics"
 	Send           Op = "send"     // ID and Signal
@@ -71,6 +71,7 @@ type Admin struct {
 	ID         string        `json:",omitempty"`
 	Revision   uint32        `json:",omitempty"`
 	Peek       bool          `json:",omitempty"` // an Inspect does not count as reading the result
+	AllSteps   bool          `json:",omitempty"` // a Retry includes the failed steps that were handled
 	Query      job.Query     `json:",omitzero"`
 	Periodic   *job.Periodic `json:",omitempty"`
 	Update     *job.Update   `json:",omitempty"`

@@ -76,6 +76,7 @@ func (p *player) task(id string) core.Task {
 		t.Limit = &core.Limit{Key: key, Running: p.number("running"), Starts: p.number("starts"), Per: p.duration("per"),
 			InProgress: p.number("in_progress")}
 	}
+	t.Task.MaxCompletion = p.duration("max_time")
 	t.Deadline = p.duration("deadline")
 	if p.args["last"] != "" {
 		t.Array = &core.Array{First: p.number("first"), Last: p.number("last"), Parallel: p.number("parallel")}
@@ -95,7 +96,7 @@ func (p *player) task(id string) core.Task {
 
 func (p *player) query() job.Query {
 	q := job.Query{Limit: p.number("limit"), Cursor: p.args["cursor"], OldestFirst: p.args["order"] != "newest",
-		Filter: job.Filter{Names: p.list("name"), Parent: p.args["parent"], TopLevel: p.args["top"] != ""}}
+		Filter: job.Filter{Names: p.list("name"), Parent: p.args["parent"], TopLevel: p.args["top"] != "", Steps: p.args["steps"] != ""}}
 	for _, s := range p.list("state") {
 		q.States = append(q.States, job.State(s))
 	}
@@ -186,7 +187,7 @@ func (p *player) play(fields []string) {
 			p.reportAs(verb, offer.TaskID(each))
 		}
 	default:
-		ask(Action{Admin: &Admin{Op: Op(verb), ID: id, Query: p.query()}})
+		ask(Action{Admin: &Admin{Op: Op(verb), ID: id, Query: p.query(), AllSteps: p.args["all"] != ""}})
 	}
 }
 
@@ -263,6 +264,9 @@ func (p *player) printJob(j *job.Job) {
 		if field[1] != "" {
 			p.say("  %s: %s", field[0], field[1])
 		}
+	}
+	if j.KeptSteps != nil {
+		p.say("  kept: %v", j.KeptSteps)
 	}
 	if j.Progress != nil {
 		p.say("  progress: %d of %d", j.Progress.Done, j.Progress.Total)

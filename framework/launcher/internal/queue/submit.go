@@ -110,11 +110,12 @@ func (q *Queue) administer(r *Request) {
 		q.reportPauses()
 		q.answerWhenStored(r, nil)
 	case SetPeriodic:
+		replaced := q.replacedBy(a.Periodic)
 		if err := q.setPeriodic(a.Periodic); err != nil {
 			q.refuse(r, err)
 			return
 		}
-		q.answerWhenStored(r, nil)
+		q.answerWhenStored(r, replaced)
 	case PausePeriodic, ResumePeriodic:
 		if err := q.setPeriodicPaused(a.ID, a.Op == PausePeriodic); err != nil {
 			q.refuse(r, err)
@@ -324,6 +325,7 @@ func (q *Queue) insert(j *record) {
 		j.template.refs++
 	}
 	q.index.add(j)
+	q.linkToWorkflow(j)
 }
 
 func (q *Queue) remove(j *record) {

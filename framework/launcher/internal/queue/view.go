@@ -266,6 +266,7 @@ func (q *Queue) answerInspect(j *record, r *Request) {
 		j.describeRun(&v)
 	}
 	j.describeFiles(&v)
+	v.KeptSteps = q.keptSteps(j)
 	if j.settled() && (r.Admin == nil || !r.Admin.Peek) {
 		q.markRead(j)
 	}
@@ -430,7 +431,8 @@ func (q *Queue) count(f *job.Filter, from string) *Details {
 			countsOf(name)
 		}
 	}
-	if len(s.labels)+len(s.roles)+len(s.numbers) == 0 && s.parent == "" && s.since == 0 && s.until == 0 {
+	anyFamily := s.parent == "" && !s.noMembers
+	if len(s.labels)+len(s.roles)+len(s.numbers) == 0 && anyFamily && s.since == 0 && s.until == 0 {
 		q.index.names.Ascend(from, func(name string, t *term) bool {
 			for x := range stateCount {
 				if n := t.countIn(x, s.topLevel); n > 0 && s.states.has(x) && s.hasName(name) {

@@ -81,6 +81,7 @@ func (q *Queue) childByKey(j *record, key string) *record {
 // enterSuspension carries out the report of a suspended function. It comes from the function's process,
 // so nothing in it is trusted.
 func (q *Queue) enterSuspension(j *record, report *envelope.Report) error {
+	q.noteHandledSteps(j, report)
 	if err := q.addChildren(j, report); err != nil {
 		return err
 	}
@@ -124,6 +125,7 @@ func (q *Queue) beginWait(j *record, w *envelope.Wait) error {
 	if w.IsTimed() {
 		f.Until = q.now + int64(w.For)
 	}
+	j.resumeInterruptedWait()
 	return nil
 }
 

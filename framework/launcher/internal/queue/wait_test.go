@@ -23,6 +23,7 @@ var writeExtraFixture = flag.String("write-extra-fixture", "", "write the record
 func (p *player) withWait(data []byte) []byte {
 	r := envelope.ParseReport(data)
 	r.Cancel, r.More = p.list("cancel"), r.More || p.args["more"] != ""
+	r.Failures = p.failuresRead()
 	if id := p.args["cleanup"]; id != "" {
 		r.Cleanup, r.More = &envelope.Child{Key: id, Task: sparse.Encode(new(p.task(id)))}, true
 	}
@@ -122,7 +123,7 @@ func TestExtra_OpensFixture(t *testing.T) {
 
 func TestExtra_PlainJobsKeepVersion1(t *testing.T) {
 	p := newPlayer(t)
-	p.run("start\nsubmit a key=k running=1 label=x\nsuspend a children=c\ncancel a\nretry a")
+	p.run("start\nsubmit a key=k running=1 label=x\nsuspend a children=c\ncancel a")
 	for _, id := range []string{"a", "a:c"} {
 		require.EqualValues(t, formatVersion, p.store[jobPrefix+id][0])
 	}

@@ -197,6 +197,8 @@ func describeAttempt(data []byte) string {
 	}
 	for _, o := range slices.Concat(a.Children, a.After) {
 		switch {
+		case o.Restart:
+			parts = append(parts, o.Key+":restart")
 		case o.Pending:
 			parts = append(parts, o.Key+":pending")
 		case o.State != 0:

@@ -1,0 +1,224 @@
+package queue
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// A retry of a workflow runs no step by itself. It marks the failed steps that the workflow has not
+// handled, and each restarts when the replay reports it again, with the options of today's code.
+
+const (
+	unsuccessful stateSet = 1<<failed | 1<<cancelled
+	// maxKeptSteps bounds job.Job.KeptSteps.
+	maxKeptSteps = 100
+)
+
+// failedSteps is what a workflow's record says about its failed and cancelled steps. Their own records
+// are settled, and are not written again. Steps keep their positions until the workflow succeeds.
+type failedSteps struct {
+	// Handled has those whose failure was read by an attempt that then stored a step, a wait or a clean-up.
+	Handled envelope.ChildSet
+	// Restart has those that a retry has marked. All is the retry's option, which they pass on.
+	Restart envelope.ChildSet
+	All     bool
+	// StaleAttempt is the last attempt that may have been given their failures.
+	StaleAttempt int
+	// Wait is the ID of the wait that the retry has interrupted, and Until its end.
+	Wait  string
+	Until int64
+}
+
+// isStep reports whether a job is a function's child other than a clean-up.
+func (j *record) isStep() bool { return j.opts().depth > 0 && !j.isCleanup() }
+
+// key returns the name that a function has given its child.
+func (j *record) key() string { return j.id[strings.LastIndexByte(j.id, ':')+1:] }
+
+func (q *Queue) hasFailedSteps(j *record) bool {
+	return !j.isArray() && q.childrenOf(j.id).count(unsuccessful) > 0
+}
+
+// eachFailedStep leaves out those that the workflow has cancelled itself.
+func (q *Queue) eachFailedStep(j *record, visit func(position int, step *record)) {
+	if !q.hasFailedSteps(j) {
+		return
+	}
+	for i, step := range q.childrenIn(j, allStates) {
+		if unsuccessful.has(step.state) && step.isStep() && !step.extras().Dismissed {
+			visit(i, step)
+		}
+	}
+}
+
+// failedStepsOf returns what the record says. Earlier releases stored nothing, so a failure counts as
+// handled if the workflow has gone on since. Past has the attempts to consider for that.
+func (q *Queue) failedStepsOf(j *record, past []attempt) *failedSteps {
+	if s := j.extras().FailedSteps; s != nil {
+		return s
+	}
+	var wentOn int64
+	for _, step := range q.childrenIn(j, allStates) {
+		wentOn = max(wentOn, step.submitted)
+	}
+	for _, a := range past {
+		if a.state == envelope.Suspended {
+			wentOn = max(wentOn, a.started)
+		}
+	}
+	s := new(failedSteps)
+	q.eachFailedStep(j, func(i int, step *record) {
+		if step.run.ended < wentOn {
+			s.Handled.Add(i)
+		}
+	})
+	return s
+}
+
+// keptSteps returns the IDs of the failed steps that a retry would leave as they are.
+func (q *Queue) keptSteps(j *record) (ids []string) {
+	if !q.hasFailedSteps(j) || j.run == nil || j.state == succeeded || j.unwinding() {
+		return nil
+	}
+	s := q.failedStepsOf(j, j.run.past)
+	q.eachFailedStep(j, func(i int, step *record) {
+		if s.Handled.Has(i) && len(ids) < maxKeptSteps {
+			ids = append(ids, step.id)
+		}
+	})
+	return ids
+}
+
+// noteHandledSteps precedes the steps and the wait of a suspension.
+func (q *Queue) noteHandledSteps(j *record, report *envelope.Report) {
+	if !q.hasFailedSteps(j) {
+		return
+	}
+	earlier := j.run.past[:len(j.run.past)-1]
+	s := q.failedStepsOf(j, earlier)
+	j.editExtra().FailedSteps = s
+	q.write(j) // the store must not get a fallback sooner
+	goesOn := len(report.Batch) > 0 || report.Wait != nil || report.Cleanup != nil
+	oldWorker := report.Failures == nil
+	q.eachFailedStep(j, func(i int, step *record) {
+		shownPending := s.Restart.Has(i) && j.run.attempts > s.StaleAttempt
+		switch {
+		case oldWorker && shownPending: // it waits for the step, and will not report it
+			s.Restart.Remove(i)
+			_, _ = q.retry(step, s.All) // one that cannot be retried keeps its result
+		case goesOn && (oldWorker || report.Failures.Has(i)):
+			s.Handled.Add(i)
+			s.Restart.Remove(i)
+		}
+	})
+}
+
+// markFailedSteps is a workflow's part of a retry. It reports whether any step is to restart.
+func (q *Queue) markFailedSteps(j *record, all bool) bool {
+	if !q.hasFailedSteps(j) {
+		return false
+	}
+	s := q.failedStepsOf(j, j.history().past)
+	j.editExtra().FailedSteps = s
+	q.eachFailedStep(j, func(i int, step *record) {
+		if (all || !s.Handled.Has(i)) && q.checkRetry(step) == nil {
+			s.Handled.Remove(i)
+			s.Restart.Add(i)
+		}
+	})
+	if len(s.Restart) == 0 {
+		return false
+	}
+	s.All = all
+	s.StaleAttempt = j.run.attempts
+	if j.offered { // the placement core has the next attempt's envelope
+		s.StaleAttempt++
+	}
+	j.interruptForRestart()
+	q.write(j)
+	return true
+}
+
+// interruptForRestart lets a suspended workflow run again, unless its last attempt knew of the retry.
+func (j *record) interruptForRestart() {
+	s := j.extras().FailedSteps
+	if s == nil || len(s.Restart) == 0 || j.run.attempts > s.StaleAttempt {
+		return
+	}
+	if j.waits() {
+		s.Wait, s.Until = j.flow().Wait.ID, j.flow().Until
+		j.dropWait()
+	}
+	j.run.suspended = false
+}
+
+// resumeInterruptedWait gives a wait that is reported again its first end.
+func (j *record) resumeInterruptedWait() {
+	if s, f := j.extras().FailedSteps, j.flow(); s != nil && s.Wait == f.Wait.ID {
+		f.Until = cmp.Or(s.Until, f.Until)
+		s.Wait, s.Until = "", 0
+	}
+}
+
+// markedSteps returns the positions of the steps that restart when they are reported.
+func (q *Queue) markedSteps(j *record) map[*record]int {
+	s := j.extras().FailedSteps
+	if s == nil || len(s.Restart) == 0 {
+		return nil
+	}
+	marked := map[*record]int{}
+	q.eachFailedStep(j, func(i int, step *record) {
+		if s.Restart.Has(i) {
+			marked[step] = i
+		}
+	})
+	return marked
+}
+
+// startsAfresh reports whether a failed step may restart as this task, whatever its first input was.
+// That input may be why it failed. A history or a checkpoint belongs to the first input, however.
+func (q *Queue) startsAfresh(step *record, t *core.Task) bool {
+	checkpointed := step.run.progress != nil && len(step.run.progress.Checkpoint) > 0
+	hasHistory := q.childrenOf(step.id) != nil || step.flow() != nil
+	return NameOf(t) == step.name() && !checkpointed && !hasHistory
+}
+
+// restartStep runs a marked step again, as its workflow has just described it.
+func (q *Queue) restartStep(parent *record, position int, it *item) {
+	s, step := parent.extras().FailedSteps, q.jobs[it.ID()]
+	s.Restart.Remove(position)
+	if !step.settled() || q.checkRetry(step) != nil { // a report may name it twice
+		return
+	}
+	q.chargeParent(step, -1)
+	q.redefine(step, it)
+	q.chargeParent(step, 1)
+	_, _ = q.retry(step, s.All) // it was checked
+}
+
+// redefine gives a settled step a new input and new options. It keeps its labels, by which it is
+// indexed, and what an operator's Update has set.
+func (q *Queue) redefine(step *record, it *item) {
+	next := q.newRecord(it)
+	next.template.refs++
+	step.template.refs--
+	q.noteUnused(step.template)
+	step.template = next.template
+	step.secret = next.secret
+	step.data, step.storedHead = next.data, 0
+	q.setWeight(step, step.hotBytes())
+
+	o := step.options
+	o.limit = next.opts().limit
+	o.headers = next.opts().headers
+	o.start = next.opts().start
+	o.digest, o.alike = digestOf(it.Task), nil
+
+	x := step.editExtra()
+	x.Deadline = next.extras().Deadline
+	x.Files = next.extras().Files
+	x.Newer = next.extras().Newer
+}

@@ -1,0 +1,78 @@
+package queue
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+var writeStepsFixture = flag.String("write-steps-fixture", "", "write the records of TestFailedSteps_OpensFixture to this new file")
+
+// failuresRead returns the positions in the option read, or nil with worker=old.
+func (p *player) failuresRead() envelope.ChildSet {
+	if p.args["worker"] == "old" {
+		return nil
+	}
+	read := envelope.ChildSet{}
+	for _, text := range p.list("read") {
+		i, err := strconv.Atoi(text)
+		require.NoError(p.t, err)
+		read.Add(i)
+	}
+	return read
+}
+
+func TestFailedSteps_OpensFixture(t *testing.T) {
+	if *writeStepsFixture != "" {
+		p := newPlayer(t)
+		p.run(`start
+			submit a
+			suspend a children=handled,unread
+			fail a:handled,a:unread
+			suspend a.2 wait=nap for=1h read=0
+			pause f
+			retry a`)
+		text, _ := json.MarshalIndent(p.store, "", " ")
+		require.NoError(t, os.WriteFile(*writeStepsFixture, append(text, '\n'), 0o644))
+	}
+	p := newPlayer(t)
+	text, err := os.ReadFile("testdata/records/failed-steps.json")
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &p.store))
+	require.Contains(t, p.run("start\npass for=59m\nunpause f"), "launch a.3 job=a handled:TASK_FAILED unread:restart\n")
+	require.Contains(t, p.run("suspend a.3 children=unread wait=nap for=1h\npass for=1m"), "unread:pending nap=over\n")
+	require.Equal(t, []string{"a:handled"}, p.q.keptSteps(p.q.jobs["a"]))
+}
+
+func TestFailedSteps_UnreadFailureIsNotKept(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start\nsubmit a\nsuspend a children=x\nfail a:x\npass for=1s\nsuspend a.2 children=y\nfinish a:y\nfail a.3\ntakeover")
+	require.Contains(t, p.run("retry a"), "x:restart")
+}
+
+// Release 6 stores nothing about failed steps, and drops what this release has stored.
+func TestFailedSteps_AreInferredFromEarlierReleases(t *testing.T) {
+	for _, goOn := range []string{"children=fallback more=yes", "wait=nap"} {
+		p := newPlayer(t)
+		p.run("start\nsubmit a\nsuspend a children=x,y wait=w for=1s\nfail a:x\npass for=1s\nsuspend a.2 read=0 " + goOn)
+		p.run("pass for=1s\nfail a:y\nfail a.3")
+		p.q.jobs["a"].editExtra().FailedSteps = nil
+		require.Contains(t, p.run("retry a"), "x:TASK_FAILED y:restart", goOn)
+	}
+}
+
+func TestFailedSteps_RestartWithAColdInput(t *testing.T) {
+	p := newPlayer(t)
+	p.cfg.HotBytes = 1
+	p.run("start\nsubmit a\nsuspend a children=x input=1 times=2000\nfail a:x\nfail a.2\ntakeover\nretry a")
+	require.True(t, p.q.jobs["a:x"].isCold())
+	p.run("pause f\nsuspend a.3 children=x input=2 times=3000\ntakeover\nunpause f")
+	_, input := envelope.Split(p.running["a:x.2"].Data)
+	require.Len(t, input, 3000)
+}
