@@ -38,7 +38,11 @@ func retryJob(q *request) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return "Job " + clip(80, j.ID) + " is queued to run.", a.client.Retry(q.Context(), j.ID)
+	done := "Job " + clip(80, j.ID) + " is queued to run."
+	if len(j.KeptSteps) > 0 {
+		done += " The failed steps that it has handled do not run again: " + clip(200, strings.Join(j.KeptSteps, ", ")) + "."
+	}
+	return done, a.client.Retry(q.Context(), j.ID)
 }
 
 func cancelJob(q *request) (string, error) {
@@ -126,6 +130,9 @@ func (s *selection) buttons(q *request) (all []button) {
 		nested = "true"
 	}
 	retry := button{Action: s.link("retryall", "nested", nested), Verb: "Retry", Text: "They run again with their full count of retries." + scope}
+	if !s.filter.TopLevel {
+		retry.Text += " The steps of workflows are skipped: retry their workflows."
+	}
 	switch n := own[s.State]; {
 	case own[job.Failed] > 0:
 		retry.Label, retry.Title = "Retry "+count(own[job.Failed])+" failed", "Retry "+plural(own[job.Failed], "failed job")+"?"

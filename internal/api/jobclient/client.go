@@ -83,6 +83,10 @@ func (c *Client) List(ctx context.Context, q job.Query) (page job.Page, err erro
 		values.Set("order", "oldest")
 	}
 	err = c.do(ctx, http.MethodGet, withQuery("/v1/jobs", values), nil, &page)
+	if err != nil && q.Steps && strings.Contains(err.Error(), "parameter steps=") { // a launcher of release 6
+		q.Steps = false
+		return c.List(ctx, q)
+	}
 	return page, err
 }
 
@@ -155,6 +159,11 @@ func (c *Client) Submit(ctx context.Context, s job.Submission) ([]string, error)
 // Retry runs a failed or cancelled job again, or those of its children that did not succeed.
 func (c *Client) Retry(ctx context.Context, id string) error {
 	return c.do(ctx, http.MethodPost, jobPath(id)+"/retry", nil, nil)
+}
+
+// RetryWithKeptSteps also runs the failed steps that a workflow has handled.
+func (c *Client) RetryWithKeptSteps(ctx context.Context, id string) error {
+	return c.do(ctx, http.MethodPost, jobPath(id)+"/retry?kept_steps=true", nil, nil)
 }
 
 // Cancel ends a job and its children.
@@ -262,6 +271,9 @@ func filterValues(f job.Filter) url.Values {
 	}
 	if f.Parent != "" {
 		values.Set("parent", f.Parent)
+	}
+	if f.Steps {
+		values.Set("steps", "true")
 	}
 	if f.TopLevel {
 		values.Set("top", "true")

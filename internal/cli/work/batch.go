@@ -146,7 +146,7 @@ func newBatchCancel() *cobra.Command {
 
 func newBatchRetry() *cobra.Command {
 	var f batchFilter
-	var failed bool
+	var failed, withKept bool
 	var retried int
 	cmd := batchCommand("retry [JOB...]", "Run failed or cancelled jobs, or such members of arrays, again", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
 		if failed {
@@ -159,9 +159,14 @@ func newBatchRetry() *cobra.Command {
 			}
 			n, err := jobs.RetryAll(cmd.Context(), filter)
 			retried += n
+			if err == nil && n == 0 {
+				defer explainSkippedSteps(cmd, jobs, filter)
+			}
 			return batchDone(cmd, err, "retried %s: %d", what, n)
 		}
 		switch {
+		case withKept && (len(args) == 0 || !f.empty()):
+			return cmdutil.Usagef("retry: --kept-steps can repeat work, so name each workflow, and leave out the flags that select jobs")
 		case len(args) == 0 && f.empty():
 			return cmdutil.Usagef("retry: name the jobs, or select them with --failed, --state, --name, --label or --since")
 		case len(args) == 0:
@@ -186,14 +191,16 @@ func newBatchRetry() *cobra.Command {
 				}
 			}
 			retried++
-			return batchDone(cmd, jobs.Retry(cmd.Context(), j.ID), "job %s is queued again", j.ID)
+			return retryBatchJob(cmd, jobs, &j, withKept)
 		})
 	})
 	reportCount(cmd, "retried", &retried)
 	cmd.Long = `Run failed or cancelled jobs again, under the same ID and with their full retries. Of an array, the members that
-have succeeded are not repeated. With a JOB the flags select among its members, and without one among all jobs.`
+have succeeded are not repeated. With a JOB the flags select among its members, and without one among all jobs.
+The steps of a workflow are retried with it, except those whose failure it has handled.`
 	f.add(cmd)
 	cmd.Flags().BoolVar(&failed, "failed", false, "only those that have failed, and not those that were cancelled")
+	cmd.Flags().BoolVar(&withKept, "kept-steps", false, "also run the failed steps that the workflow has handled, even if it has run a fallback")
 	return cmd
 }
 

@@ -43,6 +43,7 @@ func newBatchList(use, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		filter.Steps = filter.TopLevel && len(f.names)+len(f.states) > 0
 		found, more, err := jobs.Collect(cmd.Context(), jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, limit)
 		if err != nil {
 			return err
@@ -116,6 +117,7 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 		{"Directory:", j.Directory}, {"Stdout:", j.Stdout}, {"Stderr:", j.Stderr}, {"Reason:", string(j.Reason)},
 		{"Role:", j.Role}, {"Resources:", j.Resources}, {"Submitted:", batchTime(j.Submitted)}, {"Started:", batchTime(j.Started)},
 		{"Ended:", batchTime(j.Ended)}, {"Time:", batchRunTime(&j)}, {"Input:", batchData(j.Input)}, {"Result:", batchData(j.Result)}}
+	rows = append(rows, []string{"Kept steps:", strings.Join(j.KeptSteps, ", ")})
 	if j.Held {
 		rows = append(rows, []string{"Held:", "until meros batch release " + cmdutil.ShellWord(j.ID)})
 	}

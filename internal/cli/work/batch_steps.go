@@ -1,0 +1,48 @@
+package work
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+// retryBatchJob retries a job from Get, and names the failed steps that stay as they are.
+func retryBatchJob(cmd *cobra.Command, jobs *jobclient.Client, j *jobapi.Job, withKept bool) error {
+	if withKept {
+		return batchDone(cmd, jobs.RetryWithKeptSteps(cmd.Context(), j.ID), "job %s is queued again", j.ID)
+	}
+	kept := "has handled the failure of " + strings.Join(j.KeptSteps, ", ") + "; --kept-steps runs such steps again"
+	onlyKept := len(j.KeptSteps) > 0 && len(j.KeptSteps) == j.Children[jobapi.Failed]+j.Children[jobapi.Cancelled]
+	if onlyKept && !j.State.Ended() && j.NextAttempt.IsZero() {
+		return fmt.Errorf("job %s has nothing to retry: it is %s, and %s", j.ID, j.State, kept)
+	}
+	err := batchDone(cmd, jobs.Retry(cmd.Context(), j.ID), "job %s is queued again", j.ID)
+	if err == nil && len(j.KeptSteps) > 0 {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "job %s %s", j.ID, kept)
+	}
+	return err
+}
+
+// explainSkippedSteps follows a retry by selection that has changed nothing, although the same flags
+// may list jobs.
+func explainSkippedSteps(cmd *cobra.Command, jobs *jobclient.Client, filter jobapi.Filter) {
+	if len(filter.States) == 0 {
+		filter.States = []jobapi.State{jobapi.Failed}
+	}
+	filter.Steps = true
+	page, err := jobs.List(cmd.Context(), jobapi.Query{Filter: filter, Limit: 1})
+	if err != nil || len(page.Jobs) == 0 {
+		return
+	}
+	switch j := page.Jobs[0]; {
+	case strings.HasSuffix(j.ID, "~cleanup"):
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the flags select the clean-up %s; retry it by its ID", j.ID)
+	case j.Parent != "" && strings.HasPrefix(j.ID, j.Parent+":"):
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the flags select steps, which are retried with their workflows, such as %s", j.Parent)
+	}
+}

@@ -1,0 +1,56 @@
+package work
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+)
+
+func TestBatch_StepsOfWorkflows(t *testing.T) {
+	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "none"))
+	posts := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var answer any = struct{}{}
+		switch query := r.URL.Query(); {
+		case r.Method == http.MethodPost:
+			posts <- r.URL.RequestURI()
+		case strings.HasSuffix(r.URL.Path, "/jobs/order"):
+			answer = jobapi.Job{ID: "order", State: jobapi.Failed, KeptSteps: []string{"order:charge"}}
+		case query.Has("steps") && query.Get("name") == "on-release-6":
+			w.WriteHeader(http.StatusBadRequest)
+			answer = map[string]string{"error": `parameter steps="true": must be one of state, name`}
+		case query.Has("steps"):
+			answer = jobapi.Page{Jobs: []jobapi.Job{{ID: "order:charge", Parent: "order"}}}
+		}
+		_ = json.NewEncoder(w).Encode(answer)
+	}))
+	defer server.Close()
+	run := func(line string) string {
+		var out strings.Builder
+		cmd := newBatch()
+		cmd.SetArgs(append(strings.Fields(line), "--master", server.URL, "--launcher", server.URL))
+		cmd.SetOut(&out)
+		cmd.SetErr(&out)
+		err := cmd.ExecuteContext(t.Context())
+		return fmt.Sprint(out.String(), "error: ", err)
+	}
+	require.Contains(t, run("--failed --name charge"), "order:charge")
+	require.Contains(t, run("--state waiting"), "order:charge")
+	require.NotContains(t, run("list"), "order:charge")
+	require.Contains(t, run("--name on-release-6"), "error: <nil>")
+
+	require.Contains(t, run("retry order"), "has handled the failure of order:charge")
+	require.Regexp(t, `/order/retry$`, <-posts)
+	require.Contains(t, run("retry order --kept-steps"), "is queued again")
+	require.Contains(t, <-posts, "/order/retry?kept_steps=true")
+	require.Contains(t, run("retry --failed --kept-steps"), "name each workflow")
+	require.Contains(t, run("retry --failed --name charge"), "retried with their workflows, such as order")
+}
