@@ -20,8 +20,8 @@ func (s *Slave) watchCertificate(ctx context.Context) {
 	for ; ctx.Err() == nil; retry.Sleep(ctx, 10*time.Second) {
 		leaf, _ := transport.Leaf(s.cfg.TLS) // nil if it cannot be known
 		if p := ca.LeafProblem(leaf, time.Now()); p.Message != reported.Message {
-			s.clearProblem(reported.Code)
-			s.setProblem(p)
+			s.report.ClearProblem(reported.Code)
+			s.report.SetProblem(p)
 			reported = p
 		}
 	}

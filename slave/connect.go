@@ -207,7 +207,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 			break
 		}
 		s.contact.record(envs)
-		s.skew.check(time.Now(), envs, s.setProblem)
+		s.skew.check(time.Now(), envs, s.report.SetProblem)
 		if !answered {
 			answered = true
 			s.leader.Store(&leader.Address)

@@ -107,7 +107,7 @@ func (r *customRunner) startChecked(spec *isolation.Spec, e *slavecore.Start) {
 }
 
 func (r *customRunner) reportUndeclared() {
-	r.s.setProblem(offer.Problem{Code: "runner-undeclared", Severity: offer.SeverityWarning,
+	r.s.report.SetProblem(offer.Problem{Code: "runner-undeclared", Severity: offer.SeverityWarning,
 		Message: fmt.Sprintf("gave %v a task that asks for an image, a network, limits or a lease, without knowing that it enforces them", r),
 		Advice:  "Implement isolation.Declarer in the runner. It then gets only tasks that it can run."})
 }

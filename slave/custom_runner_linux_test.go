@@ -232,7 +232,7 @@ func TestCustomRunner_RestartLosesNoSupervisor(t *testing.T) {
 	cfg.Runner = declaring()
 	s = startSlave(t, cfg)
 	m.state("t", offer.Gone)
-	s.setProblem(offer.Problem{Code: "later", Message: "follows any report of the task's end"})
+	s.report.SetProblem(offer.Problem{Code: "later", Message: "follows any report of the task's end"})
 	m.awaitProblem("later")
 	for _, p := range m.pong.Load().Problems {
 		require.NotEqual(t, "slave-supervisor-lost", p.Code)

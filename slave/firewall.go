@@ -38,14 +38,14 @@ func (s *Slave) watchFirewall(ctx context.Context) {
 		switch fix {
 		case last:
 		case "":
-			s.clearProblem("slave-firewall")
+			s.report.ClearProblem("slave-firewall")
 		default:
 			s.cfg.Logger.Warn("the host's firewall drops forwarded packets of service ports or the bridge", "fix", fix)
 			advice := "On its host, run: " + fix
 			if len(advice) > offer.MaxProblemText { // a part of a command could open too much
 				advice = "Run the commands in its log."
 			}
-			s.setProblem(offer.Problem{Code: "slave-firewall", Severity: offer.SeverityWarning,
+			s.report.SetProblem(offer.Problem{Code: "slave-firewall", Severity: offer.SeverityWarning,
 				Message: "has a firewall that drops forwarded packets, which blocks its service ports or its bridge",
 				Advice:  advice})
 		}

@@ -23,7 +23,7 @@ func (s *Slave) watchGPUs(ctx context.Context) {
 			p.Message = "offers GPUs but cannot give tasks their devices: " + err.Error()
 		}
 		if p.Message != reported {
-			s.setProblem(p) // without a message, this clears it
+			s.report.SetProblem(p) // without a message, this clears it
 			reported = p.Message
 		}
 		if found {

@@ -104,7 +104,7 @@ var isolatorFactories = []isolatorFactory{
 			cfg.Dir = s.workDir.dir
 		}
 		cfg.Volume = func(r resource.Resource) (string, error) { return s.volumeDir(&r) }
-		s.fullVolumes.report = s.reportEvent
+		s.fullVolumes.report = s.report.PassingProblem
 		cfg.VolumeMeasured = func(dir string, r resource.Resource, bytes uint64) {
 			s.fullVolumes.note(time.Now(), dir, r, bytes)
 			s.sampler.RecordVolume(r, bytes)

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/host/services"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/duty"
 )
 
 func (s *Slave) filterConfig() services.FilterConfig {
@@ -37,18 +38,18 @@ func (s *Slave) openFilter(ctx context.Context) {
 	cfg.Publisher = s.discovery.server.Publisher
 	cfg.Restored = func() {
 		s.cfg.Logger.Warn("restored the nftables rules of private services, which another program had removed")
-		s.reportEvent(offer.Problem{Code: "slave-filter-flushed", Severity: offer.SeverityWarning,
+		s.report.PassingProblem(offer.Problem{Code: "slave-filter-flushed", Severity: offer.SeverityWarning,
 			Message: "has restored the rules of private services, which another program had removed; they were open for a moment",
 			Advice:  "Keep the host's firewall from running `nft flush ruleset`."})
 	}
 	cfg.Failing = func(err error) {
 		if err == nil {
-			s.clearProblem("slave-filter-failed")
+			s.report.ClearProblem("slave-filter-failed")
 			return
 		}
 		s.cfg.Logger.Error("failed to update the rules of private services", "err", err)
-		s.setProblem(offer.Problem{Code: "slave-filter-failed", Severity: offer.SeverityCritical,
-			Message: "cannot update the rules of private services: " + sanitizeText(err.Error()), Advice: "Read its log, and check nftables and its disk."})
+		s.report.SetProblem(offer.Problem{Code: "slave-filter-failed", Severity: offer.SeverityCritical,
+			Message: "cannot update the rules of private services: " + duty.SanitizeText(err.Error()), Advice: "Read its log, and check nftables and its disk."})
 	}
 	var err error
 	if s.discovery.filter, err = services.OpenFilter(ctx, cfg); err != nil {

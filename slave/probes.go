@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -17,13 +16,11 @@ import (
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/duty"
 )
 
-// Limits on the body that an HTTP check reads, and on the text of an error.
-const (
-	maxProbeBody  = 64 << 10
-	maxProbeError = 200
-)
+// maxProbeBody limits the body that an HTTP check reads.
+const maxProbeBody = 64 << 10
 
 // probers tracks the probes in flight. Each has a goroutine that ends with Run. The core bounds
 // their number.
@@ -89,7 +86,7 @@ func (s *Slave) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Prob
 		ev.Error = fmt.Sprintf("it took longer than %v", check.EffectiveTimeout())
 	default:
 		ev.Void = ctx.Err() != nil || errors.Is(err, errProbeNotRun)
-		ev.Error = sanitizeText(err.Error())
+		ev.Error = duty.SanitizeText(err.Error())
 	}
 	if ev.Void {
 		s.cfg.Logger.Debug("failed to run a task's check", "framework", e.Framework.ID, "task", e.Task.ID, "err", err)
@@ -98,20 +95,6 @@ func (s *Slave) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Prob
 		ev.Result = offer.CheckResult{Kind: check.Kind}
 	}
 	return ev
-}
-
-// sanitizeText makes a text that a task may have written safe to show, and bounds its length.
-func sanitizeText(text string) string {
-	text = strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
-			return '?'
-		}
-		return r
-	}, strings.ToValidUTF8(text, "?"))
-	if len(text) > maxProbeError {
-		text = strings.ToValidUTF8(text[:maxProbeError], "") + "..."
-	}
-	return text
 }
 
 // dialTask connects to a loopback port in the task's network namespace.

@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/duty"
 )
 
 func portOf(t testing.TB, address net.Addr) uint16 {
@@ -242,7 +243,7 @@ func TestAnswersThatAreNoneAreFailuresAndCostLittle(t *testing.T) {
 		require.False(t, ev.Result.Known, name)
 		require.False(t, ev.Void, name)
 		require.NotEmpty(t, ev.Error, name)
-		require.LessOrEqual(t, len(ev.Error), maxProbeError+3, name)
+		require.LessOrEqual(t, len(ev.Error), duty.MaxText+3, name)
 		require.NotContains(t, ev.Error, "\x1b", name)
 	}
 	for name, do := range map[string]func(c net.Conn){

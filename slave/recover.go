@@ -73,7 +73,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	s.loop = runloop.New(runloop.Config[slavecore.Event, slavecore.Effect]{Core: s.core, Tick: slavecore.Tick{}, Perform: s.perform,
 		Settled: s.afterBatch, Busy: s.instruments.recordSteps})
 	if oversized != nil {
-		s.setProblem(*oversized)
+		s.report.SetProblem(*oversized)
 	}
 	s.live.init()
 	s.makeVolumes(nil, destroyedVolumes(records))                    // the last run may have ended before it had deleted them

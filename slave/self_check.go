@@ -10,7 +10,6 @@ import (
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
-	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -56,22 +55,11 @@ func (s *Slave) measured(change func(*slavecore.Checked)) {
 	s.loop.Complete(s.self.last)
 }
 
-// setProblem lists a problem of this slave on the masters until clearProblem, in place of any with
-// the same code. The masters fill in Kind, Subject and Since. Any goroutine may call it.
-func (s *Slave) setProblem(p offer.Problem) { s.loop.Complete(slavecore.SetProblem{Problem: p}) }
-
-func (s *Slave) clearProblem(code string) { s.setProblem(offer.Problem{Code: code}) }
-
-// reportEvent is setProblem for a problem that clears itself after offer.ProblemEventTime.
-func (s *Slave) reportEvent(p offer.Problem) {
-	s.loop.Complete(slavecore.SetProblem{Problem: p, Event: true})
-}
-
 // watchWrites reports the age of the writes in flight, and repeated failures, until ctx ends.
 func (s *Slave) watchWrites(ctx context.Context) {
 	for retry.Sleep(ctx, selfCheckEvery); ctx.Err() == nil; retry.Sleep(ctx, selfCheckEvery) {
 		s.measured(func(m *slavecore.Checked) { m.Writing = max(s.self.journal.tick(), s.self.probe.tick()) })
-		s.repeats.publish(s.masterAddress() != "", s.setProblem)
+		s.repeats.publish(s.masterAddress() != "", s.report.SetProblem)
 	}
 }
 

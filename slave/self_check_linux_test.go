@@ -104,9 +104,9 @@ func TestSelfCheck_AProblemStaysUntilItIsCleared(t *testing.T) {
 	t.Parallel()
 	m, s := startChecked(t, workDir(t))
 	p := offer.Problem{Code: "example", Message: "has a problem"}
-	s.setProblem(p)
+	s.report.SetProblem(p)
 	m.awaitProblem(p.Code)
-	s.clearProblem(p.Code)
+	s.report.ClearProblem(p.Code)
 	testenv.Eventually(t, "it clears", func() bool { return !slices.Contains(m.pong.Load().Problems, p) })
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/isolation/gpu"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/duty"
 )
 
 // A Slave runs tasks for the frameworks of a cluster. Its methods are safe for concurrent use.
@@ -41,6 +42,7 @@ type Slave struct {
 	sampler     useSampler
 	tunnels     *tunnel.Listener
 	queries     chan func() // queries for the loop; see askCore
+	report      duty.Reporter
 
 	// Run initializes the fields below.
 	workDir           *lockedDir
@@ -102,6 +104,7 @@ func New(cfg Config) (*Slave, error) {
 	}
 	s := &Slave{cfg: cfg.withDefaults(), ready: make(chan struct{}), instruments: newInstruments(), queries: make(chan func(), 1)}
 	s.id.Store(offer.SlaveID(""))
+	s.report = func(events ...slavecore.Event) { s.loop.Complete(events...) }
 	s.collector.init()
 	s.functionLogs = newFunctionLogs(s)
 	s.sampler = metering.New()
@@ -180,42 +183,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	defer s.serving.Store(nil)
 	inner, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	s.probers.init(inner)
-	s.wg.Go(s.journal.run)
-	s.wg.Go(func() { s.runCollector(inner) })
-	s.wg.Go(func() { s.running.run(inner, s.cfg.Logger) })
-	s.wg.Go(func() { s.watchCertificate(inner) })
-	s.wg.Go(func() { s.watchSpace(inner) })
-	s.wg.Go(func() { s.watchWrites(inner) })
-	s.wg.Go(func() { s.probeDisk(inner) })
-	s.wg.Go(func() { s.watchFirewall(inner) })
-	s.wg.Go(func() { s.watchGPUs(inner) })
-	s.wg.Go(func() { s.lending.run(inner, s.loop.Complete) })
-	s.wg.Go(func() { s.watchResolvConf(inner) })
-	s.wg.Go(func() { s.repeatTrials(inner) })
-	s.wg.Go(func() { s.watchSupervisors(inner) })
-	s.wg.Go(func() { s.watchProgress(inner) })
-	s.wg.Go(func() { s.watchBridge(inner) })
-	s.wg.Go(func() { s.watchListeners(inner) })
-	s.wg.Go(func() { s.sampler.Run(inner, s.runners.useMeter(inner), s.view) })
-	s.wg.Go(func() { s.maintainHistory(inner) })
-	s.wg.Go(func() { s.functionLogs.run(inner) })
-	s.wg.Go(func() { s.answerHistoryQueries(inner) })
-	s.wg.Go(func() { s.reportReach(inner) })
-	s.wg.Go(func() { s.watchReclaim(inner) })
-	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveTunnels, s.serveExecutors, s.serveNames}
-	for _, ln := range s.executorAPI.listeners {
-		servers = append(servers, func(ctx context.Context) error {
-			return transport.ServeHTTP(ctx, ln, s.executorAPI.handler, nil, nil, s.cfg.Logger)
-		})
-	}
-	for _, serve := range servers {
-		s.wg.Go(func() {
-			if err := serve(inner); err != nil {
-				cancel(err)
-			}
-		})
-	}
+	s.startDuties(inner, cancel)
 	stop := context.AfterFunc(ctx, func() {
 		s.loop.Complete(slavecore.StopAsked{Leave: s.cfg.Leave || s.leaving.Load(), EndTasks: s.cfg.TasksEndWithNode})
 	})
@@ -228,12 +196,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	case err == nil && inner.Err() != nil:
 		err = context.Cause(inner)
 	}
-	s.master.finish()
-	cancel(nil)
-	s.fileStore.stop()
-	err = errors.Join(err, s.runners.close(), s.journal.close(true))
-	s.wg.Wait()
-	return err
+	return errors.Join(err, s.stopDuties(cancel))
 }
 
 // open opens everything that Run needs. The caller must call closers, even after an error.

@@ -20,7 +20,7 @@ func (s *Slave) watchSupervisors(ctx context.Context) {
 	}
 	for retry.Sleep(ctx, supervisorCheckEvery); ctx.Err() == nil; retry.Sleep(ctx, supervisorCheckEvery) {
 		if pids := runner.ResumePaused(); len(pids) > 0 {
-			s.reportEvent(offer.Problem{Code: "slave-supervisor-paused", Message: fmt.Sprintf("found its task supervisor %d stopped, and resumed it", pids[0]),
+			s.report.PassingProblem(offer.Problem{Code: "slave-supervisor-paused", Message: fmt.Sprintf("found its task supervisor %d stopped, and resumed it", pids[0]),
 				Advice: "Find out what sends SIGSTOP on that host."})
 		}
 	}
@@ -35,7 +35,7 @@ func (r *runners) supervises(container string) bool {
 // reportLostResult reports a container that has ended without an exit status.
 func (s *Slave) reportLostResult(container, why string) {
 	s.cfg.Logger.Warn("a container was lost with its supervisor", "container", container, "text", why)
-	s.reportEvent(offer.Problem{Code: "slave-supervisor-lost", Message: "lost tasks because their supervisor was killed or told to stop",
+	s.report.PassingProblem(offer.Problem{Code: "slave-supervisor-lost", Message: "lost tasks because their supervisor was killed or told to stop",
 		Advice: "The slave's log names the containers. Check the kernel's log for an out-of-memory kill. " +
 			"In a container, set --tasks-end-with-node (Config.TasksEndWithNode)."})
 }

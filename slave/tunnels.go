@@ -43,9 +43,9 @@ func (s *Slave) dialBack(ctx context.Context, leader string, m *message.DialBack
 	}
 	switch err := s.tunnels.DialBack(ctx, dial, m.Ticket, m.From); {
 	case err == nil:
-		s.clearProblem(code)
+		s.report.ClearProblem(code)
 	case ctx.Err() == nil:
-		s.reportEvent(offer.Problem{Code: code, Severity: offer.SeverityWarning,
+		s.report.PassingProblem(offer.Problem{Code: code, Severity: offer.SeverityWarning,
 			Message: fmt.Sprintf("failed to open a tunnel to the leader for logs, exec or files: %.300s", err),
 			Advice:  "If its link was down, try again. Otherwise let it open further connections to the masters' port, or let clients dial its own."})
 	}

@@ -138,10 +138,10 @@ func (g *volumeGate) enforce(dir string) {
 	delete(g.exposed, dir)
 	if err != nil {
 		g.exposed[dir] = err
-		g.s.setProblem(offer.Problem{Code: exposedCode, Severity: offer.SeverityWarning,
+		g.s.report.SetProblem(offer.Problem{Code: exposedCode, Severity: offer.SeverityWarning,
 			Message: fmt.Sprintf("cannot keep other accounts of its host out of persistent volumes: %v", err),
 			Advice:  "Use the namespace isolator, or put the work directory on a file system with POSIX ACLs."})
 	} else if wasExposed && len(g.exposed) == 0 {
-		g.s.clearProblem(exposedCode)
+		g.s.report.ClearProblem(exposedCode)
 	}
 }

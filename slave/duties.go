@@ -1,0 +1,73 @@
+package slave
+
+import (
+	"context"
+	"errors"
+
+	"github.com/meros-project/meros/internal/proto/transport"
+)
+
+// duties lists what runs beside the loop, each on a goroutine until its context ends. A duty passes
+// its problems to s.report. What it needs on the host is opened, in order, by Slave.open.
+func (s *Slave) duties() []func(context.Context) {
+	return []func(context.Context){
+		s.runCollector,
+		func(ctx context.Context) { s.running.run(ctx, s.cfg.Logger) },
+		s.watchCertificate,
+		s.watchSpace,
+		s.watchWrites,
+		s.probeDisk,
+		s.watchFirewall,
+		s.watchGPUs,
+		func(ctx context.Context) { s.lending.run(ctx, s.report) },
+		s.watchResolvConf,
+		s.repeatTrials,
+		s.watchSupervisors,
+		s.watchProgress,
+		s.watchBridge,
+		s.watchListeners,
+		func(ctx context.Context) { s.sampler.Run(ctx, s.runners.useMeter(ctx), s.view) },
+		s.maintainHistory,
+		s.functionLogs.run,
+		s.answerHistoryQueries,
+		s.reportReach,
+		s.watchReclaim,
+	}
+}
+
+// servers lists the duties whose failure ends the slave.
+func (s *Slave) servers() []func(context.Context) error {
+	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveTunnels, s.serveExecutors, s.serveNames}
+	for _, ln := range s.executorAPI.listeners {
+		servers = append(servers, func(ctx context.Context) error {
+			return transport.ServeHTTP(ctx, ln, s.executorAPI.handler, nil, nil, s.cfg.Logger)
+		})
+	}
+	return servers
+}
+
+// startDuties starts the journal's writer, the duties and the servers. cancel ends ctx.
+func (s *Slave) startDuties(ctx context.Context, cancel context.CancelCauseFunc) {
+	s.probers.init(ctx)
+	s.wg.Go(s.journal.run)
+	for _, run := range s.duties() {
+		s.wg.Go(func() { run(ctx) })
+	}
+	for _, serve := range s.servers() {
+		s.wg.Go(func() {
+			if err := serve(ctx); err != nil {
+				cancel(err)
+			}
+		})
+	}
+}
+
+// stopDuties ends what startDuties began, and waits for it. The loop has ended.
+func (s *Slave) stopDuties(cancel context.CancelCauseFunc) error {
+	s.master.finish()
+	cancel(nil)
+	s.fileStore.stop()
+	err := errors.Join(s.runners.close(), s.journal.close(true))
+	s.wg.Wait()
+	return err
+}
