@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // exhaustedBytes is the free space below which a task's writes may have been refused. A file system
@@ -25,10 +26,10 @@ func (s *Slave) assignBlame(ctx context.Context, ev *isolation.Event) {
 	if !unstarted && !failed {
 		return
 	}
-	space := s.collector.space(s.workDir.dir)
+	space := s.collector.space(s.workDir.Path)
 	minFree := s.cfg.minFree(space)
 	switch {
-	case space.usable() >= min(minFree, exhaustedBytes):
+	case space.Usable() >= min(minFree, exhaustedBytes):
 		if unstarted {
 			s.countFailedStart(ctx)
 		}
@@ -48,7 +49,7 @@ func holdsAtLeast(sandbox string, bytes uint64) (holds bool) {
 			return nil
 		}
 		if info, err := d.Info(); err == nil {
-			sum += allocatedBytes(info)
+			sum += workdir.AllocatedBytes(info)
 		}
 		files++
 		holds = sum >= bytes || files > maxBlameFiles

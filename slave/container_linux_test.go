@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 func TestInContainer_Size(t *testing.T) {
@@ -118,42 +119,14 @@ func TestInContainer_SlavesWithOnePathKeepTheirTasks(t *testing.T) {
 func TestInContainer_PinnedNameFixture(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "meta"), 0o700))
-	require.Equal(t, "8a5edab28263", pathName("/"), "as in release 4")
+	require.Equal(t, "8a5edab28263", workdir.PathName("/"), "as in release 4")
 	for line, pinned := range map[string]bool{
-		process.BootID() + " " + pathName(dir) + " 0123456789ab\n": true,
-		process.BootID() + " 8a5edab28263 0123456789ab\n":          false,
-		"another-boot " + pathName(dir) + " 0123456789ab\n":        false,
+		process.BootID() + " " + workdir.PathName(dir) + " 0123456789ab\n": true,
+		process.BootID() + " 8a5edab28263 0123456789ab\n":                  false,
+		"another-boot " + workdir.PathName(dir) + " 0123456789ab\n":        false,
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "meta/instance"), []byte(line), 0o600))
-		pinInstanceName(dir)
-		require.Equal(t, pinned, instanceName(dir) == "0123456789ab", line)
+		workdir.PinInstanceName(dir)
+		require.Equal(t, pinned, workdir.InstanceName(dir) == "0123456789ab", line)
 	}
-}
-
-func TestInContainer_ReusedDeviceNumber(t *testing.T) {
-	volume := filepath.Join(t.TempDir(), "data")
-	dir := filepath.Join(volume, "slave")
-	table := "2 1 0:50 / " + volume + " rw\n"
-	require.NoError(t, os.MkdirAll(dir, 0o711))
-	require.Equal(t, shortHash(dir), nameByMounts(dir, table, table), "on a host")
-	first := nameByMounts(dir, table, "")
-
-	require.NoError(t, os.Remove(dir))
-	require.Equal(t, first, nameByMounts(dir, table, ""), "the same volume, emptied")
-
-	require.NoError(t, os.Rename(volume, volume+".detached"))
-	require.NoError(t, os.MkdirAll(dir, 0o711))
-	require.NotEqual(t, first, nameByMounts(dir, table, ""), "another volume")
-}
-
-func FuzzStorageLocation(f *testing.F) {
-	const table = "1 0 8:1 / / rw\n2 1 8:2 /volumes/a /my\\040data rw\n3 1 8:3 / /my rw\n"
-	location, mountPoint := storageLocation(table, "/my data/slave")
-	require.Equal(f, "8:2 /volumes/a/slave", location)
-	require.Equal(f, "/my data", mountPoint)
-	f.Add(table)
-	f.Fuzz(func(t *testing.T, more string) {
-		location, _ := storageLocation(table+more, "/my data/slave")
-		require.NotEmpty(t, location)
-	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // containerSpec builds the spec for a Start effect, and records the container as live.
@@ -133,7 +134,7 @@ type sandboxRoot struct {
 // one path element.
 func (s *Slave) sandbox(framework offer.FrameworkID, kind, id string) string {
 	if slave := s.core.SlaveID(); slave != s.sandboxes.of {
-		s.sandboxes.of, s.sandboxes.root = slave, filepath.Join(s.workDir.dir, "slaves", string(slave), "frameworks")
+		s.sandboxes.of, s.sandboxes.root = slave, filepath.Join(s.workDir.Path, "slaves", string(slave), "frameworks")
 	}
 	return s.sandboxes.root + sep + string(framework) + sep + kind + sep + id
 }
@@ -205,7 +206,7 @@ func (l *liveContainers) recordUser(container, sandbox string) {
 	}
 	l.mu.Unlock()
 	if st, err := os.Lstat(sandbox); err == nil {
-		if uid, ok := ownerOf(st); ok {
+		if uid, ok := workdir.OwnerOf(st); ok {
 			l.mu.Lock()
 			l.users[container] = uid
 			l.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // A declaringRunner is a scripted runner that the slave takes for a real one.
@@ -147,7 +148,7 @@ func TestCustomRunner_Owner(t *testing.T) {
 	for _, path := range []string{sandbox, sandbox + "/stderr"} {
 		st, err := os.Stat(path)
 		require.NoError(t, err)
-		uid, _ := ownerOf(st)
+		uid, _ := workdir.OwnerOf(st)
 		require.Equal(t, 54321, uid, path)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // A preparer does for the containers of a custom runner what the slave's own isolators do for the
@@ -82,7 +83,7 @@ func (p *preparer) checkHostPaths(spec *isolation.Spec) error {
 			continue
 		}
 		covers := func(dir string) bool {
-			return isWithin(v.HostPath, dir) && isWithin(resolveLinks(v.HostPath), resolveLinks(dir))
+			return isWithin(v.HostPath, dir) && isWithin(workdir.ResolveLinks(v.HostPath), workdir.ResolveLinks(dir))
 		}
 		if !slices.ContainsFunc(allowed, covers) {
 			return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf(
@@ -126,7 +127,7 @@ func (p *preparer) recover(spec *isolation.Spec) {
 	if err != nil {
 		return
 	}
-	if uid, known := ownerOf(st); known && uid != os.Geteuid() {
+	if uid, known := workdir.OwnerOf(st); known && uid != os.Geteuid() {
 		p.s.live.recordUser(spec.Container, spec.Sandbox)
 		p.s.runners.gate.admit(spec, uid)
 	}
@@ -138,7 +139,7 @@ func (p *preparer) cleanup(container string) {
 
 // marksDir has a file for each container that a custom runner may have been asked to start, with its
 // mounts. A mark stays until the journal has the container's end: see Forget and removeStaleMarks.
-func marksDir(s *Slave) string { return filepath.Join(s.workDir.dir, "meta", "prepared") }
+func marksDir(s *Slave) string { return filepath.Join(s.workDir.Path, "meta", "prepared") }
 
 // mark keeps a restarted slave from replacing the sandbox of a container that runs. It is not flushed:
 // no container survives the loss of the page cache, and the runner decides whether it starts one again.

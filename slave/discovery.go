@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // DefaultDNS is the default of DiscoveryConfig.DNS.
@@ -84,7 +85,7 @@ type portMapper interface {
 	Link(container string) (ip netip.Addr, veth string)
 }
 
-func (s *Slave) discoveryDir() string { return filepath.Join(s.workDir.dir, "discovery") }
+func (s *Slave) discoveryDir() string { return filepath.Join(s.workDir.Path, "discovery") }
 
 // openDiscovery starts listening, or removes what an earlier run has left if discovery is off.
 func (s *Slave) openDiscovery(ctx context.Context) error {
@@ -95,7 +96,7 @@ func (s *Slave) openDiscovery(ctx context.Context) error {
 		return s.removeDiscovery()
 	}
 	cfg := s.cfg.discovery()
-	cfg.Name, cfg.Dir = pathName(s.workDir.dir), s.discoveryDir()
+	cfg.Name, cfg.Dir = workdir.PathName(s.workDir.Path), s.discoveryDir()
 	cfg.Standby = supervising.Load()
 	cfg.Follow = func(m message.FollowServices) { s.loop.Complete(slavecore.Follow{Names: m}) }
 	cfg.Offered = func(port uint16) bool {
@@ -136,7 +137,7 @@ func hostListeners(yield func(port uint16, udp bool) bool) {
 }
 
 func (s *Slave) removeDiscovery() error {
-	if err := services.Remove(context.Background(), pathName(s.workDir.dir)); err != nil {
+	if err := services.Remove(context.Background(), workdir.PathName(s.workDir.Path)); err != nil {
 		return fmt.Errorf("slave: %w", err)
 	}
 	return os.RemoveAll(s.discoveryDir())

@@ -3,60 +3,36 @@ package slave
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 const (
-	// minFreeBytes and minFreeInodes must be free in addition to any need.
-	minFreeBytes  = 1 << 20
-	minFreeInodes = 64
+	// minFreeBytes must be free in addition to any need.
+	minFreeBytes = 1 << 20
 	// lowSpace caps the free space that is kept for tasks that have not said how much they need.
 	lowSpace = 256 << 20
 	// lowShare is the share of the disk below which the slave is degraded.
 	lowShare = 0.05
-	// lowInodes caps the inodes that are kept free.
-	lowInodes = 50_000
 	// spaceCheckEvery is how often the free space is checked between collections.
 	spaceCheckEvery = time.Second
 )
 
-func isDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
-// diskSpace is what an ordinary user can write to a disk. A disk of unknown size has total zero.
-type diskSpace struct {
-	free, total uint64
-	noInodes    bool // few are left
-	outOfInodes bool // too few for a sandbox
-}
-
-func (d diskSpace) usable() uint64 {
-	if d.outOfInodes {
-		return 0
-	}
-	return d.free
-}
-
-func (d diskSpace) share(s float64) uint64 { return uint64(max(0, s) * float64(d.total)) }
-
 // minFree returns the free space below which the slave is unfit.
-func (c *Config) minFree(d diskSpace) uint64 {
-	return min(uint64(max(0, cmp.Or(c.MinFreeDisk, lowSpace))), d.share(min(c.DiskHeadroom, 0.25)))
+func (c *Config) minFree(d workdir.Space) uint64 {
+	return min(uint64(max(0, cmp.Or(c.MinFreeDisk, lowSpace))), d.Share(min(c.DiskHeadroom, 0.25)))
 }
 
-func (s *Slave) reportSpace(d diskSpace) {
+func (s *Slave) reportSpace(d workdir.Space) {
 	s.measured(func(m *slavecore.Checked) {
 		// The collector frees no more than the headroom, and twice LowFree must be within its reach.
-		m.Free, m.MinFree, m.LowFree = d.usable(), s.cfg.minFree(d), d.share(min(lowShare, s.cfg.DiskHeadroom/2))
+		m.Free, m.MinFree, m.LowFree = d.Usable(), s.cfg.minFree(d), d.Share(min(lowShare, s.cfg.DiskHeadroom/2))
 	})
 }
 
@@ -66,9 +42,9 @@ type spaceNeed struct {
 	share float64
 }
 
-func (d diskSpace) meets(n spaceNeed) bool {
-	want := cmp.Or(n.bytes, min(lowSpace, d.share(n.share)))
-	return d.total == 0 || d.free >= want+minFreeBytes && !d.noInodes
+func (n spaceNeed) metBy(d workdir.Space) bool {
+	want := cmp.Or(n.bytes, min(lowSpace, d.Share(n.share)))
+	return d.Total == 0 || d.Free >= want+minFreeBytes && !d.NoInodes
 }
 
 // launchNeed is the space for a container's sandbox: its disk without persistent volumes.
@@ -86,7 +62,7 @@ func launchNeed(rs resource.Resources) spaceNeed {
 // is met or none is left. It costs one system call when there is room.
 func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
 	c := &s.collector
-	if c.space(s.workDir.dir).meets(need) {
+	if need.metBy(c.space(s.workDir.Path)) {
 		return
 	}
 	select {
@@ -103,7 +79,7 @@ func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
 	sortOldestFirst(all)
 	deleted := 0
 	for _, u := range all {
-		if ctx.Err() != nil || c.space(s.workDir.dir).meets(need) {
+		if ctx.Err() != nil || need.metBy(c.space(s.workDir.Path)) {
 			break
 		}
 		gone, err := s.deleteSandbox(ctx, u.path)
@@ -115,7 +91,7 @@ func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
 		}
 	}
 	if deleted > 0 {
-		s.cfg.Logger.Warn("disk is nearly full: deleted sandboxes of ended tasks early", "sandboxes", deleted, "dir", s.workDir.dir)
+		s.cfg.Logger.Warn("disk is nearly full: deleted sandboxes of ended tasks early", "sandboxes", deleted, "dir", s.workDir.Path)
 	}
 }
 
@@ -127,8 +103,8 @@ func sortOldestFirst(list []unusedSandbox) {
 func (s *Slave) watchSpace(ctx context.Context) {
 	for ; ctx.Err() == nil; retry.Sleep(ctx, spaceCheckEvery) {
 		// An unfit slave needs twice the minimum to recover.
-		s.makeRoom(ctx, spaceNeed{bytes: 2 * s.cfg.minFree(s.collector.space(s.workDir.dir)), share: s.cfg.DiskHeadroom})
-		s.reportSpace(s.collector.space(s.workDir.dir))
+		s.makeRoom(ctx, spaceNeed{bytes: 2 * s.cfg.minFree(s.collector.space(s.workDir.Path)), share: s.cfg.DiskHeadroom})
+		s.reportSpace(s.collector.space(s.workDir.Path))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // A fullFile writes half of each buffer and fails while its disk is full.
@@ -68,8 +69,8 @@ func TestLaunchDeletesOldestEndedSandboxesUntilItFits(t *testing.T) {
 	s := startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}, Leave: true,
 		MinFreeDisk: -1}, func(s *Slave) { // or the self-check would make room too
 		s.collector.usage = func(string) (float64, error) { return 0, nil }
-		s.collector.space = func(string) diskSpace {
-			return diskSpace{total: 100 << 20, free: uint64(100-20*len(globbed(tasks+"/*"))) << 20}
+		s.collector.space = func(string) workdir.Space {
+			return workdir.Space{Total: 100 << 20, Free: uint64(100-20*len(globbed(tasks+"/*"))) << 20}
 		}
 	})
 	<-s.Ready()

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 const (
@@ -73,7 +74,7 @@ func (x *executorServer) open(s *Slave) error {
 		x.path = x.ln.Addr().String()
 		return nil
 	}
-	if err := makeDirs(s.cfg.RuntimeDir); err != nil {
+	if err := workdir.MakeDirs(s.cfg.RuntimeDir); err != nil {
 		return fmt.Errorf("slave: RuntimeDir: %w", err)
 	}
 	s.cfg.tightenRuntimeDir()
@@ -82,11 +83,11 @@ func (x *executorServer) open(s *Slave) error {
 	if err != nil || !st.IsDir() || st.Mode().Perm()&0o022 != 0 {
 		return fmt.Errorf("slave: RuntimeDir %s must be a directory that only its owner can write to", s.cfg.RuntimeDir)
 	}
-	if owner, ok := ownerOf(st); ok && owner != os.Geteuid() {
+	if owner, ok := workdir.OwnerOf(st); ok && owner != os.Geteuid() {
 		return fmt.Errorf("slave: RuntimeDir %s belongs to user %d (allowed: user %d)", s.cfg.RuntimeDir, owner, os.Geteuid())
 	}
 	x.dir = filepath.Join(s.cfg.RuntimeDir, executorDir)
-	if err := makeDirs(x.dir); err != nil {
+	if err := workdir.MakeDirs(x.dir); err != nil {
 		return fmt.Errorf("slave: RuntimeDir: %w", err)
 	}
 	x.path = filepath.Join(x.dir, executorSocket)

@@ -70,8 +70,8 @@ func (c *inputCache) empty() {
 func (s *Slave) openCached(ctx context.Context, key offer.FileRef, size int64, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
 	c := &s.fileStore.cache
 	for {
-		space := s.collector.space(s.workDir.dir)
-		limit := int64(space.share(cacheShare))
+		space := s.collector.space(s.workDir.Path)
+		limit := int64(space.Share(cacheShare))
 		c.mu.Lock()
 		e := c.entries[key]
 		switch {
@@ -93,7 +93,7 @@ func (s *Slave) openCached(ctx context.Context, key offer.FileRef, size int64, o
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
-		case size > limit || space.usable() < 2*uint64(size)+2*s.cfg.minFree(space):
+		case size > limit || space.Usable() < 2*uint64(size)+2*s.cfg.minFree(space):
 			c.mu.Unlock()
 			return open()
 		}

@@ -112,7 +112,7 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		needed := uint64(copying.Add(size))
 		if unchecked.Add(size+diskBlock) >= checkRoomEvery {
 			unchecked.Store(0)
-			p.s.makeRoom(ctx, spaceNeed{bytes: needed + checkRoomEvery + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.dir))})
+			p.s.makeRoom(ctx, spaceNeed{bytes: needed + checkRoomEvery + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.Path))})
 		}
 		return func() { copying.Add(-size) }
 	}

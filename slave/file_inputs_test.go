@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // An inputRig is the part of a slave that provides inputs, with a leader that serves some files.
@@ -47,8 +48,8 @@ func newInputRig(t *testing.T) *inputRig {
 	}))
 	t.Cleanup(leader.Close)
 	s := r.s
-	s.cfg.Logger, s.workDir = slog.New(slog.DiscardHandler), &lockedDir{dir: t.TempDir()}
-	s.collector.space = func(string) diskSpace { return diskSpace{free: 10 << 30, total: 20 << 30} }
+	s.cfg.Logger, s.workDir = slog.New(slog.DiscardHandler), &workdir.Dir{Path: t.TempDir()}
+	s.collector.space = func(string) workdir.Space { return workdir.Space{Free: 10 << 30, Total: 20 << 30} }
 	s.collector.recovered = make(chan struct{})
 	close(s.collector.recovered)
 	s.fileStore.ctx = t.Context()

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // logsTimeout is how long the end of a failed task waits for an upload of its logs that makes no progress.
@@ -45,7 +46,7 @@ type taskFiles struct {
 func (s *Slave) openFileStore() (closer func()) {
 	f := &s.fileStore
 	f.route, f.key = s.leaderRoute(), s.fileTokenKey()
-	f.cache.dir, f.cache.entries = filepath.Join(s.workDir.dir, "meta", "inputs"), map[offer.FileRef]*cachedInput{}
+	f.cache.dir, f.cache.entries = filepath.Join(s.workDir.Path, "meta", "inputs"), map[offer.FileRef]*cachedInput{}
 	_ = os.RemoveAll(f.cache.dir) // a crash may have left half a file, which a download would replace
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	return func() {
@@ -146,7 +147,7 @@ func (s *Slave) upload(ctx context.Context, t *taskFiles, choose func(*files.Sel
 	if err != nil {
 		return "", err
 	}
-	owner, _ := ownerOf(dir)
+	owner, _ := workdir.OwnerOf(dir)
 	selection := &files.Selection{Check: func(info fs.FileInfo) error {
 		// A hard link may lead to a file that the task cannot read. A container may have several users.
 		if file, _ := osfile.InodeOf(info); file.UID != owner && (file.UID == 0 || file.Links > 1) {

@@ -29,7 +29,7 @@ import (
 
 // fileTokenKey returns a key that outlives the slave's process, as functions do.
 func (s *Slave) fileTokenKey() []byte {
-	name := filepath.Join(s.workDir.dir, "meta", "files.key")
+	name := filepath.Join(s.workDir.Path, "meta", "files.key")
 	key, _ := os.ReadFile(name)
 	if len(key) < 32 {
 		key = []byte(rand.Text() + rand.Text())

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // The response headers of /files/follow.
@@ -171,7 +172,7 @@ func (s *Slave) openGenerations(path string, at position) (list []generation, er
 			}
 			break
 		}
-		g := generation{id: fileIdentity(f, st), file: f, size: st.Size()}
+		g := generation{id: workdir.FileIdentity(f, st), file: f, size: st.Size()}
 		if n := len(list); n > 0 && list[n-1].id == g.id {
 			_ = f.Close()
 			continue

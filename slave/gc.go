@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/isolation/disk"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // A collector garbage-collects old sandboxes and destroyed volumes. It scans all of WorkDir, so it
@@ -20,7 +21,7 @@ type collector struct {
 	now   func() time.Time
 	usage func(dir string) (float64, error) // the share of the disk that is used
 
-	space      func(dir string) diskSpace
+	space      func(dir string) workdir.Space
 	reclaiming sync.Mutex // one goroutine deletes at a time
 
 	recovered chan struct{} // closed once recovery has found the sandboxes in use
@@ -31,7 +32,7 @@ type collector struct {
 }
 
 func (c *collector) init() {
-	c.now, c.usage, c.space = time.Now, diskUsage, spaceOf
+	c.now, c.usage, c.space = time.Now, workdir.DiskUsage, workdir.SpaceOf
 	c.recovered, c.due = make(chan struct{}), make(chan struct{}, 1)
 }
 
@@ -69,8 +70,8 @@ func (s *Slave) runCollector(ctx context.Context) {
 
 // Deletion is slow, so sandboxes and volumes are first renamed into these trash directories, which
 // other users cannot read.
-func (s *Slave) deletedSandboxes() string { return filepath.Join(s.workDir.dir, "slaves", ".deleted") }
-func (s *Slave) deletedVolumes() string   { return filepath.Join(s.workDir.dir, "volumes", "deleted") }
+func (s *Slave) deletedSandboxes() string { return filepath.Join(s.workDir.Path, "slaves", ".deleted") }
+func (s *Slave) deletedVolumes() string   { return filepath.Join(s.workDir.Path, "volumes", "deleted") }
 
 // emptyTrash empties the trash directories, including entries of earlier runs.
 func (s *Slave) emptyTrash(ctx context.Context) {
@@ -91,7 +92,7 @@ func (c Config) sandboxAge(usage float64) time.Duration {
 // currentSandboxAge returns how long sandboxes are kept at the present disk usage. Time in which the
 // slave did not run, or that the clock has skipped, comes on top.
 func (s *Slave) currentSandboxAge() time.Duration {
-	usage, err := s.collector.usage(s.workDir.dir)
+	usage, err := s.collector.usage(s.workDir.Path)
 	if err != nil {
 		s.cfg.Logger.Warn("failed to read the disk usage", "err", err)
 	}
@@ -184,7 +185,7 @@ func (s *Slave) eachUnused(ctx context.Context, f func(unusedSandbox)) {
 			}
 		}
 	}
-	below(filepath.Join(s.workDir.dir, "slaves"), 0)
+	below(filepath.Join(s.workDir.Path, "slaves"), 0)
 }
 
 // deleteSandbox deletes a sandbox unless it is in use again, and reports whether it did.
@@ -193,9 +194,9 @@ func (s *Slave) deleteSandbox(ctx context.Context, path string) (bool, error) {
 	moved, err := s.live.unlessInUse(path, func() error {
 		err := os.MkdirAll(trash, 0o700)
 		if err == nil {
-			err = moveDir(path, filepath.Join(trash, fmt.Sprint(time.Now().UnixNano())))
+			err = workdir.MoveDir(path, filepath.Join(trash, fmt.Sprint(time.Now().UnixNano())))
 		}
-		if isDiskFull(err) { // even a rename can need a block; this is slower, but frees some
+		if workdir.IsDiskFull(err) { // even a rename can need a block; this is slower, but frees some
 			err = errors.Join(disk.Empty(ctx, path), os.Remove(path))
 		}
 		return err
@@ -237,7 +238,7 @@ func lastUse(path string, now time.Time) time.Time {
 
 // markUse sets a sandbox's time of last use to now.
 func (s *Slave) markUse(path string) {
-	err := touch(path)
+	err := workdir.Touch(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.cfg.Logger.Warn("failed to update the modification time of a sandbox", "path", path, "err", err)
 	}

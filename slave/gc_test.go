@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 func TestSandboxesAreKeptForLessTimeTheFullerTheDiskIs(t *testing.T) {
@@ -34,10 +35,10 @@ func TestSandboxesAreKeptForLessTimeTheFullerTheDiskIs(t *testing.T) {
 	cfg := Config{}.withDefaults()
 	require.InDelta(t, 7*24*time.Hour*9/10, cfg.sandboxAge(0), float64(time.Second))
 	require.Equal(t, time.Minute, cfg.CollectEvery)
-	usage, err := diskUsage(t.TempDir())
+	usage, err := workdir.DiskUsage(t.TempDir())
 	require.NoError(t, err)
 	require.True(t, usage > 0 && usage <= 1, usage)
-	_, err = diskUsage("/no/such/folder")
+	_, err = workdir.DiskUsage("/no/such/folder")
 	require.Error(t, err)
 }
 
@@ -53,7 +54,7 @@ type stillLife struct {
 func newStillLife(t *testing.T) *stillLife {
 	s, err := New(Config{WorkDir: t.TempDir(), Masters: []string{"a:1"}, SandboxAge: 100 * time.Hour, DiskHeadroom: 0.1})
 	require.NoError(t, err)
-	s.workDir = &lockedDir{dir: s.cfg.WorkDir}
+	s.workDir = &workdir.Dir{Path: s.cfg.WorkDir}
 	s.live.init()
 	l := &stillLife{Slave: s, t: t, now: time.Now()}
 	s.collector.now = func() time.Time { return l.now }
@@ -67,7 +68,7 @@ func newStillLife(t *testing.T) *stillLife {
 }
 
 func (l *stillLife) sandbox(path string, age time.Duration) string {
-	dir := filepath.Join(l.workDir.dir, "slaves", path)
+	dir := filepath.Join(l.workDir.Path, "slaves", path)
 	require.NoError(l.t, os.MkdirAll(dir, 0o755))
 	at := l.now.Add(-age)
 	for _, file := range []string{"stdout", "stderr", "data"} {
@@ -79,7 +80,7 @@ func (l *stillLife) sandbox(path string, age time.Duration) string {
 }
 
 func (l *stillLife) left() (left []string) {
-	root := filepath.Join(l.workDir.dir, "slaves")
+	root := filepath.Join(l.workDir.Path, "slaves")
 	for _, path := range globbed(filepath.Join(root, "*/frameworks/*/*/*")) {
 		left = append(left, strings.TrimPrefix(path, root+"/"))
 	}
@@ -94,18 +95,18 @@ func TestSandboxesOfEarlierSlavesAndFrameworksGrowOldToo(t *testing.T) {
 	l.sandbox("s-1/frameworks/f-1/old/0123", 95*time.Hour)
 	l.sandbox("s-1/frameworks/f-2/tasks/t-1", 85*time.Hour)
 	used := l.sandbox("s-1/frameworks/f-2/tasks/busy", 1000*time.Hour)
-	volume := filepath.Join(l.workDir.dir, "volumes/roles/db/v-1/file")
+	volume := filepath.Join(l.workDir.Path, "volumes/roles/db/v-1/file")
 	require.NoError(t, os.MkdirAll(filepath.Dir(volume), 0o755))
 	require.NoError(t, os.WriteFile(volume, []byte("kept"), 0o644))
-	require.NoError(t, os.Symlink(filepath.Dir(volume), filepath.Join(l.workDir.dir, "slaves/s-1/frameworks/f-1/old/0123/data-link")))
+	require.NoError(t, os.Symlink(filepath.Dir(volume), filepath.Join(l.workDir.Path, "slaves/s-1/frameworks/f-1/old/0123/data-link")))
 	l.live.add(&isolation.Spec{Container: "c-1", Sandbox: used})
 	at := l.now.Add(-95 * time.Hour)
-	require.NoError(t, os.Chtimes(filepath.Join(l.workDir.dir, "slaves/s-1/frameworks/f-1/old/0123"), at, at))
+	require.NoError(t, os.Chtimes(filepath.Join(l.workDir.Path, "slaves/s-1/frameworks/f-1/old/0123"), at, at))
 
 	require.Equal(t, 2, l.collectOnce(t.Context()))
 	require.Equal(t, []string{"s-0/frameworks/f-0/executors/e-1", "s-1/frameworks/f-2/tasks/busy", "s-1/frameworks/f-2/tasks/t-1"}, l.left())
-	require.NoDirExists(t, filepath.Join(l.workDir.dir, "slaves/s-0/frameworks/f-0/tasks"), "the folders above go with the last in them")
-	require.NoDirExists(t, filepath.Join(l.workDir.dir, "slaves/s-1/frameworks/f-1"))
+	require.NoDirExists(t, filepath.Join(l.workDir.Path, "slaves/s-0/frameworks/f-0/tasks"), "the folders above go with the last in them")
+	require.NoDirExists(t, filepath.Join(l.workDir.Path, "slaves/s-1/frameworks/f-1"))
 	require.Zero(t, l.collectOnce(t.Context()))
 	l.now = l.now.Add(6 * time.Hour)
 	require.Equal(t, 1, l.collectOnce(t.Context()), "the next one has reached the age")
@@ -153,7 +154,7 @@ func TestAFullDiskTakesTheOldestSandboxesAndNoMoreThanItMust(t *testing.T) {
 func TestWhatASlaveWasDeletingWhenItWasStoppedIsDeletedByTheNext(t *testing.T) {
 	t.Parallel()
 	l := newStillLife(t)
-	outside := filepath.Join(l.workDir.dir, "outside")
+	outside := filepath.Join(l.workDir.Path, "outside")
 	require.NoError(t, os.Mkdir(outside, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(outside, "file"), nil, 0o644))
 	for _, dir := range []string{l.deletedSandboxes(), l.deletedVolumes()} {

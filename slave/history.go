@@ -38,7 +38,7 @@ type historyQuery struct {
 func (s *Slave) openHistory() (err error) {
 	s.history.queries = make(chan historyQuery, maxHistoryQueries)
 	limits := history.Limits{Count: s.cfg.MaxSandboxes, Age: s.cfg.SandboxAge}
-	if s.history.store, err = history.Open(s.workDir.history(), limits, s.cfg.Logger); err != nil {
+	if s.history.store, err = history.Open(s.workDir.History(), limits, s.cfg.Logger); err != nil {
 		return fmt.Errorf("slave: history of ended tasks: %w", err)
 	}
 	return nil

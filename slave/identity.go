@@ -37,7 +37,7 @@ func (s *Slave) checkIdentity(records []slavecore.Record) error {
 	if s.cfg.Hostname == "" && was != nil {
 		s.cfg.Hostname = was.Slave.Hostname
 	}
-	c, dir := s.cfg, s.workDir.dir
+	c, dir := s.cfg, s.workDir.Path
 	switch {
 	case was == nil:
 	case c.Cluster != "" && c.Cluster != was.Cluster:

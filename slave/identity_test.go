@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -56,19 +55,4 @@ func TestClusterIsCheckedBeforeRegistering(t *testing.T) {
 	<-s.Ready()
 	s.stop()
 	refused(start("", "other"), `belongs to cluster "cluster", not "other"`)
-}
-
-// A program that restarts its slave may be forking at that moment.
-func TestWorkDirIsReleasedWhileAChildSharesTheLock(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	first, err := openWorkDir(t.Context(), dir)
-	require.NoError(t, err)
-	shared, err := unix.FcntlInt(first.lock.Fd(), unix.F_DUPFD_CLOEXEC, 0)
-	require.NoError(t, err)
-	defer unix.Close(shared)
-	require.NoError(t, first.close())
-	second, err := openWorkDir(t.Context(), dir)
-	require.NoError(t, err)
-	require.NoError(t, second.close())
 }

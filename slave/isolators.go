@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/isolation/ports"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // An isolatorFactory creates one of the isolators that Config.Isolators can name. It returns nil if
@@ -36,7 +37,7 @@ var isolatorFactories = []isolatorFactory{
 		if len(cfg.Devices) == 0 && cfg.Discover == nil {
 			return nil, nil
 		}
-		cfg.Dir = cmp.Or(cfg.Dir, filepath.Join(s.workDir.dir, "gpus"))
+		cfg.Dir = cmp.Or(cfg.Dir, filepath.Join(s.workDir.Path, "gpus"))
 		cfg.SharedDevices = s.cfg.sharedGPUs()
 		if cfg.Confined == nil {
 			cfg.Confined = func() bool {
@@ -53,13 +54,13 @@ var isolatorFactories = []isolatorFactory{
 	{"cgroup", func(s *Slave) (isolation.Isolator, error) {
 		cfg := s.cfg.Cgroup
 		if cfg.Slave == "" {
-			cfg.Slave = instanceName(s.workDir.dir)
-			cfg.FormerSlave = cmp.Or(cfg.FormerSlave, pathName(s.workDir.dir))
+			cfg.Slave = workdir.InstanceName(s.workDir.Path)
+			cfg.FormerSlave = cmp.Or(cfg.FormerSlave, workdir.PathName(s.workDir.Path))
 		}
 		if cfg.Logger == nil {
 			cfg.Logger = s.cfg.Logger
 		}
-		machine, _ := process.Machine(s.workDir.dir)
+		machine, _ := process.Machine(s.workDir.Path)
 		machine = s.sizing.usableMemory(machine, s.cfg.Resources.Mem())
 		cfg.TotalMemory = cmp.Or(cfg.TotalMemory, totalTaskMemory(machine, uint64(s.cfg.Resources.Mem().Float())<<20))
 		i, err := cgroup.New(cfg)
@@ -73,7 +74,7 @@ var isolatorFactories = []isolatorFactory{
 	{"bridge", func(s *Slave) (isolation.Isolator, error) {
 		cfg := s.cfg.Bridge
 		if cfg.Name == "" {
-			cfg.Name = pathName(s.workDir.dir)
+			cfg.Name = workdir.PathName(s.workDir.Path)
 		}
 		if !cfg.Subnet.IsValid() && len(s.cfg.Isolators) == 0 { // not configured: remove any bridge of an earlier run
 			return nil, bridge.Remove(context.Background(), cfg.Name)
@@ -101,7 +102,7 @@ var isolatorFactories = []isolatorFactory{
 			cfg.Root = s.images.Written
 		}
 		if cfg.Dir == "" {
-			cfg.Dir = s.workDir.dir
+			cfg.Dir = s.workDir.Path
 		}
 		cfg.Volume = func(r resource.Resource) (string, error) { return s.volumeDir(&r) }
 		s.fullVolumes.report = s.report.PassingProblem
@@ -162,7 +163,7 @@ func (s *Slave) buildChain(ctx context.Context) (isolation.Chain, error) {
 		missing = append(missing, "cpu and memory limits: Config.Isolation replaces the built-in isolators (Config.ExtraIsolators adds to them)")
 	}
 	if slices.Contains(names, "namespace") && !s.cfg.Namespace.SharedTmp {
-		if tmp := tmpDirOf(s.workDir.dir); tmp != "" {
+		if tmp := tmpDirOf(s.workDir.Path); tmp != "" {
 			missing = append(missing, "a "+tmp+" of their own, because the work directory is in it")
 		}
 	}
@@ -176,7 +177,7 @@ func (s *Slave) buildChain(ctx context.Context) (isolation.Chain, error) {
 
 // tmpDirOf returns /tmp or /var/tmp if dir is inside it.
 func tmpDirOf(dir string) string {
-	dir = resolveLinks(dir)
+	dir = workdir.ResolveLinks(dir)
 	for _, tmp := range []string{"/tmp", "/var/tmp"} {
 		if strings.HasPrefix(dir+"/", tmp+"/") {
 			return tmp

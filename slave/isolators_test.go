@@ -34,6 +34,7 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // usedDirs are the folders of all slaves of this run of the tests.
@@ -44,7 +45,7 @@ var usedDirs sync.Map
 func cgroupsOf(dirs ...string) []string {
 	instances := map[string]bool{}
 	for _, dir := range dirs {
-		instances[instanceName(dir)] = true // slow: it reads the mount table
+		instances[workdir.InstanceName(dir)] = true // slow: it reads the mount table
 	}
 	var found []string
 	_ = filepath.WalkDir("/sys/fs/cgroup", func(path string, d fs.DirEntry, err error) error {
@@ -77,7 +78,7 @@ func leftCgroups() (left []string) {
 
 // endAll ends what a test that has failed leaves in the cgroups of its slave.
 func endAll(dir string) {
-	if iso, err := cgroup.New(cgroup.Config{Slave: instanceName(dir)}); err == nil {
+	if iso, err := cgroup.New(cgroup.Config{Slave: workdir.InstanceName(dir)}); err == nil {
 		_ = iso.Recover(context.Background(), nil)
 	}
 }
@@ -262,7 +263,7 @@ func TestWhatFetchesForATaskIsHeldInACgroup(t *testing.T) {
 	m.state("t-1", offer.Running)
 	m.state("t-1", offer.Finished)
 	require.Equal(t, "hello\n", stdoutOf(t, dir, "t-1"))
-	require.True(t, slices.ContainsFunc(<-seen, func(path string) bool { return filepath.Base(path) == instanceName(dir)+".fetch.1" }))
+	require.True(t, slices.ContainsFunc(<-seen, func(path string) bool { return filepath.Base(path) == workdir.InstanceName(dir)+".fetch.1" }))
 	testenv.Eventually(t, "nothing is left", func() bool { return len(cgroupsOf(dir)) == 0 })
 }
 
@@ -295,7 +296,7 @@ func TestAnExecutorsCgroupGrowsWithItsTasks(t *testing.T) {
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
-	held, err := cgroup.New(cgroup.Config{Slave: instanceName(dir)})
+	held, err := cgroup.New(cgroup.Config{Slave: workdir.InstanceName(dir)})
 	require.NoError(t, err)
 	if _, err := os.Stat("/sys/fs/cgroup/cpu"); err != nil {
 		t.Skip("reads files of version 1, which this machine does not have")
@@ -325,7 +326,7 @@ func TestCgroupsOfContainersThatTheSlaveDoesNotKnowAreRemoved(t *testing.T) {
 	t.Parallel()
 	needsCgroups(t)
 	dir := workDir(t)
-	old, err := cgroup.New(cgroup.Config{Slave: instanceName(dir)})
+	old, err := cgroup.New(cgroup.Config{Slave: workdir.InstanceName(dir)})
 	require.NoError(t, err)
 	require.NoError(t, old.Prepare(t.Context(), isolationtest.Spec(t, "lost", "true"), &isolation.Plan{}))
 	require.NotEmpty(t, cgroupsOf(dir))

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 const maxKeptBuffer = 8 << 20 // larger write buffers are not reused
@@ -247,7 +248,7 @@ func (j *journal) flushBlock(b []byte, offset int64) error {
 		if err == nil {
 			err = j.file.Sync()
 		}
-		if !isDiskFull(err) || j.closing.Err() != nil {
+		if !workdir.IsDiskFull(err) || j.closing.Err() != nil {
 			return err
 		}
 		j.onFull(j.closing, attempt, err)
@@ -261,7 +262,7 @@ func (j *journal) reserve(size int64) {
 	if j.reserved-size >= journalReserve/2 {
 		return
 	}
-	if err := preallocate(j.file.Fd(), size, journalReserve); !isDiskFull(err) {
+	if err := preallocate(j.file.Fd(), size, journalReserve); !workdir.IsDiskFull(err) {
 		j.reserved = size + journalReserve
 	}
 }
@@ -270,7 +271,7 @@ func (j *journal) reserve(size int64) {
 // keeps the present file until that has doubled again.
 func (j *journal) compact(records []slavecore.Record) error {
 	err := j.rewrite(records)
-	if !isDiskFull(err) || errors.Is(err, errDirNotSynced) {
+	if !workdir.IsDiskFull(err) || errors.Is(err, errDirNotSynced) {
 		return err
 	}
 	j.mu.Lock()

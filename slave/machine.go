@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // The bytes that are left to the system and to the slave's own program.
@@ -102,7 +103,7 @@ func runtimeDir(work string) string {
 	return filepath.Join("/tmp", "meros-"+strconv.Itoa(os.Geteuid())+"-"+hex.EncodeToString(sum[:8]))
 }
 
-// tightenRuntimeDir is lockedDir.tightenModes for RuntimeDir. One outside WorkDir is left alone, since
+// tightenRuntimeDir is workdir.Dir.tightenModes for RuntimeDir. One outside WorkDir is left alone, since
 // other programs may use it.
 func (c Config) tightenRuntimeDir() {
 	if !strings.HasPrefix(c.RuntimeDir, c.WorkDir+sep) {
@@ -122,7 +123,7 @@ func (c Config) memoryDir() string {
 	if c.RuntimeDir != runtimeDir(c.WorkDir) {
 		return ""
 	}
-	dir := supervisor.MemoryDir(instanceName(c.WorkDir))
+	dir := supervisor.MemoryDir(workdir.InstanceName(c.WorkDir))
 	if _, err := os.Lstat(dir); err != nil && c.TasksEndWithNode {
 		return "" // it would vanish with the container, and with it the evidence that a task has started
 	}
@@ -131,7 +132,7 @@ func (c Config) memoryDir() string {
 
 // formerMemoryDir returns the memoryDir of release 4, if that differs.
 func (c Config) formerMemoryDir() string {
-	if name := pathName(c.WorkDir); name != instanceName(c.WorkDir) {
+	if name := workdir.PathName(c.WorkDir); name != workdir.InstanceName(c.WorkDir) {
 		return supervisor.MemoryDir(name)
 	}
 	return ""

@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // TestATaskSeesNoSandboxAndNoVolumeButItsOwn has the same user run all of them, which is what happens by default, and everybody know every path.
@@ -26,7 +27,7 @@ func TestATaskSeesNoSandboxAndNoVolumeButItsOwn(t *testing.T) {
 	m.send(launch(command("victim", `echo secret > key; chmod 666 key; exec sleep 1000`)))
 	victim := m.state("victim", offer.Running).Container.Sandbox
 	volume := filepath.Join(dir, "volumes/roles/r/v")
-	require.NoError(t, makeDirs(filepath.Dir(volume)))
+	require.NoError(t, workdir.MakeDirs(filepath.Dir(volume)))
 	require.NoError(t, os.Mkdir(volume, 0o700))
 	require.NoError(t, os.Chmod(volume, 0o777))
 	require.NoError(t, os.WriteFile(filepath.Join(volume, "key"), []byte("secret"), 0o644))

@@ -15,10 +15,11 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 func (s *Slave) filterConfig() services.FilterConfig {
-	cfg := services.FilterConfig{Name: pathName(s.workDir.dir), File: filepath.Join(s.workDir.dir, "private-ports.json"), Logger: s.cfg.Logger}
+	cfg := services.FilterConfig{Name: workdir.PathName(s.workDir.Path), File: filepath.Join(s.workDir.Path, "private-ports.json"), Logger: s.cfg.Logger}
 	if s.cfg.Bridge.Subnet.IsValid() {
 		cfg.Bridge = "mb-" + cfg.Name
 		if s.cfg.Bridge.Name != "" {

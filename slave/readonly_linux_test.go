@@ -14,7 +14,7 @@ import (
 
 func TestDeleteSandbox_ReadOnlyWithoutRoot(t *testing.T) {
 	l := newStillLife(t)
-	dir := l.workDir.dir
+	dir := l.workDir.Path
 	require.NoError(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o711), os.Chmod(dir, 0o777)))
 	sandbox := filepath.Join(dir, "slaves/s/frameworks/f/tasks/t")
 	result := make(chan error, 1)

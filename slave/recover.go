@@ -17,12 +17,13 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // recover replays the journal, creates the core and opens the runner. It sends nothing and starts
 // no framework's task.
 func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
-	j, records, err := openJournal(s.workDir.journal())
+	j, records, err := openJournal(s.workDir.Journal())
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +38,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if j.tornBytes > 0 {
 		s.cfg.Logger.Warn("discarding torn write at end of journal", "file", j.path, "bytes", j.tornBytes)
 	}
-	backup := &reservationBackup{path: s.workDir.reservations(), log: s.cfg.Logger}
+	backup := &reservationBackup{path: s.workDir.Reservations(), log: s.cfg.Logger}
 	records, restored, err := backup.restore(records)
 	if err != nil {
 		return nil, err
@@ -45,7 +46,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if err := s.checkIdentity(records); err != nil {
 		return nil, err
 	}
-	pinInstanceName(s.workDir.dir)
+	workdir.PinInstanceName(s.workDir.Path)
 	backup.update(records)
 	j.onFlushed = backup.update
 	j.beforeWrite = func() {

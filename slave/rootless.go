@@ -13,13 +13,14 @@ import (
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/isolation/supervisor"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // namespaceIsolator makes the namespace isolator. Without root, file modes do not keep tasks from the
 // slave's files, so those are hidden.
 func (s *Slave) namespaceIsolator() (isolation.Isolator, error) {
 	cfg := s.cfg.Namespace
-	cfg.Sandboxes, cfg.Volumes = filepath.Join(s.workDir.dir, "slaves"), filepath.Join(s.workDir.dir, "volumes")
+	cfg.Sandboxes, cfg.Volumes = filepath.Join(s.workDir.Path, "slaves"), filepath.Join(s.workDir.Path, "volumes")
 	cfg.Executors = filepath.Join(s.cfg.RuntimeDir, executorDir)
 	if os.Geteuid() == 0 {
 		return namespace.New(cfg)
@@ -29,8 +30,8 @@ func (s *Slave) namespaceIsolator() (isolation.Isolator, error) {
 			"grants capabilities or setuid programs, which a user namespace would void")
 	}
 	cfg.Hidden = slices.Clone(cfg.Hidden)
-	for _, dir := range []string{s.workDir.dir, s.cfg.RuntimeDir, s.cfg.memoryDir(), s.cfg.image().Store.Dir, s.cfg.fetch().Cache} {
-		if filepath.IsAbs(dir) && !strings.HasPrefix(dir, s.workDir.dir+sep) {
+	for _, dir := range []string{s.workDir.Path, s.cfg.RuntimeDir, s.cfg.memoryDir(), s.cfg.image().Store.Dir, s.cfg.fetch().Cache} {
+		if filepath.IsAbs(dir) && !strings.HasPrefix(dir, s.workDir.Path+sep) {
 			cfg.Hidden = append(cfg.Hidden, filepath.Clean(dir))
 		}
 	}
@@ -54,7 +55,7 @@ func (s *Slave) checkRootless(ctx context.Context, before isolation.Chain, iso i
 	}
 	// A host can allow user namespaces and still refuse a mount in one, as a container with a
 	// masked /proc does. Tasks must then run without.
-	if err := makeDirs(s.cfg.RuntimeDir); err != nil {
+	if err := workdir.MakeDirs(s.cfg.RuntimeDir); err != nil {
 		return err
 	}
 	runner := supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Logger: s.cfg.Logger})

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // sandboxes is the first isolator of every chain. It creates the container's sandbox and attaches
@@ -38,7 +39,7 @@ func (x *sandboxes) Recover(_ context.Context, running []isolation.Recovered) er
 
 func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	x.s.makeRoom(ctx, launchNeed(spec.Resources))
-	x.s.live.recordFree(spec.Container, x.s.collector.space(x.s.workDir.dir).free)
+	x.s.live.recordFree(spec.Container, x.s.collector.space(x.s.workDir.Path).Free)
 	x.s.live.deleting.RLock()
 	defer x.s.live.deleting.RUnlock()
 	// The collector may concurrently remove parent directories that are empty.
@@ -50,7 +51,7 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 		return err
 	}
 	if spec.Shared != "" {
-		if err := makeDirs(spec.Shared); err != nil {
+		if err := workdir.MakeDirs(spec.Shared); err != nil {
 			return err
 		}
 	}
@@ -98,7 +99,7 @@ func borrowedVolume(spec *isolation.Spec, v offer.Volume) *resource.Resource {
 // create creates an empty sandbox.
 func (x *sandboxes) create(spec *isolation.Spec) error {
 	// Tasks of other users can traverse the parents of their sandbox, but cannot list them.
-	if err := makeDirs(filepath.Dir(spec.Sandbox)); err != nil {
+	if err := workdir.MakeDirs(filepath.Dir(spec.Sandbox)); err != nil {
 		return err
 	}
 	if err := x.archiveOld(spec); err != nil {
@@ -119,22 +120,10 @@ func (x *sandboxes) archiveOld(spec *isolation.Spec) error {
 		return nil // it was empty
 	}
 	old := filepath.Join(filepath.Dir(filepath.Dir(spec.Sandbox)), archivedSandboxes)
-	if err := makeDirs(old); err != nil {
+	if err := workdir.MakeDirs(old); err != nil {
 		return err
 	}
-	return moveDir(spec.Sandbox, filepath.Join(old, archivedName(spec.Sandbox, time.Now())))
-}
-
-// moveDir renames a directory that a task may have made read-only. Without root, moving it to
-// another parent needs the right to write to it.
-func moveDir(from, to string) error {
-	err := os.Rename(from, to)
-	if errors.Is(err, fs.ErrPermission) {
-		if st, _ := os.Lstat(from); st != nil && st.IsDir() && os.Chmod(from, 0o700) == nil {
-			return os.Rename(from, to)
-		}
-	}
-	return err
+	return workdir.MoveDir(spec.Sandbox, filepath.Join(old, archivedName(spec.Sandbox, time.Now())))
 }
 
 // attachVolume mounts or links a persistent volume at its container path.
@@ -214,12 +203,12 @@ func (s *Slave) volumeDir(r *resource.Resource) (string, error) {
 	if role == "." || role == ".." {
 		return "", fmt.Errorf("role %q is not a file name", r.Role())
 	}
-	return filepath.Join(s.workDir.dir, "volumes", "roles", role, id), nil
+	return filepath.Join(s.workDir.Path, "volumes", "roles", role, id), nil
 }
 
 // makeVolume creates the directory of a volume, unless it exists.
 func makeVolume(dir string) error {
-	if err := makeDirs(filepath.Dir(filepath.Dir(dir))); err != nil {
+	if err := workdir.MakeDirs(filepath.Dir(filepath.Dir(dir))); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil { // see volumeGate
@@ -278,5 +267,5 @@ func (s *Slave) discardVolume(dir string) error {
 		return err
 	}
 	s.fullVolumes.forget(time.Now(), dir)
-	return moveDir(dir, filepath.Join(s.deletedVolumes(), fmt.Sprint(time.Now().UnixNano())))
+	return workdir.MoveDir(dir, filepath.Join(s.deletedVolumes(), fmt.Sprint(time.Now().UnixNano())))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 const (
@@ -65,7 +66,7 @@ func (s *Slave) watchWrites(ctx context.Context) {
 
 // probeDisk flushes a byte now and then, so that an idle slave notices a bad disk too.
 func (s *Slave) probeDisk(ctx context.Context) {
-	path := filepath.Join(filepath.Dir(s.workDir.journal()), "probe")
+	path := filepath.Join(filepath.Dir(s.workDir.Journal()), "probe")
 	slow := 0
 	for retry.Sleep(ctx, diskProbeEvery); ctx.Err() == nil; {
 		began := time.Now()
@@ -78,7 +79,7 @@ func (s *Slave) probeDisk(ctx context.Context) {
 		}
 		s.measured(func(m *slavecore.Checked) {
 			m.SlowWrites, m.WriteError = slow, ""
-			if err != nil && !(isDiskFull(err) && m.Free < m.MinFree) { // that is reported already
+			if err != nil && !(workdir.IsDiskFull(err) && m.Free < m.MinFree) { // that is reported already
 				m.WriteError = err.Error()
 			}
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 func startChecked(t *testing.T, dir string, change ...func(*Slave)) (*scriptedMaster, *runningSlave) {
@@ -49,7 +50,7 @@ func TestSelfCheck_AFullDiskFailsOnlyTheTaskThatFilledIt(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(4 << 20)
 	m, _ := startChecked(t, workDir(t), func(s *Slave) {
-		s.collector.space = func(string) diskSpace { return diskSpace{total: 10 << 20, free: free.Load()} }
+		s.collector.space = func(string) workdir.Space { return workdir.Space{Total: 10 << 20, Free: free.Load()} }
 	})
 	run := func(id offer.TaskID, line string, want offer.State) offer.Status {
 		m.send(launch(command(id, line)))

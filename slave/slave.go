@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -24,6 +25,7 @@ import (
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // A Slave runs tasks for the frameworks of a cluster. Its methods are safe for concurrent use.
@@ -45,7 +47,7 @@ type Slave struct {
 	report      duty.Reporter
 
 	// Run initializes the fields below.
-	workDir           *lockedDir
+	workDir           *workdir.Dir
 	sizing            sizing
 	journal           *journal
 	core              stateMachine
@@ -96,8 +98,8 @@ type Slave struct {
 
 // New creates a Slave, which opens and starts nothing until Run. It fails if Config.Validate does.
 func New(cfg Config) (*Slave, error) {
-	if err := checkSystem(); err != nil {
-		return nil, err
+	if runtime.GOOS == "windows" {
+		return nil, fmt.Errorf("slave: a slave cannot run on Windows (allowed: Linux); masters, frameworks and clients can: %w", errors.ErrUnsupported)
 	}
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -179,7 +181,7 @@ func (s *Slave) Run(ctx context.Context) error {
 		}
 		return err
 	}
-	s.serving.Store(&s.workDir.dir)
+	s.serving.Store(&s.workDir.Path)
 	defer s.serving.Store(nil)
 	inner, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
@@ -201,10 +203,10 @@ func (s *Slave) Run(ctx context.Context) error {
 
 // open opens everything that Run needs. The caller must call closers, even after an error.
 func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
-	if s.workDir, err = openWorkDir(ctx, s.cfg.WorkDir); err != nil {
+	if s.workDir, err = workdir.Open(ctx, s.cfg.WorkDir); err != nil {
 		return nil, err
 	}
-	closers = append(closers, func() { _ = s.workDir.close() })
+	closers = append(closers, func() { _ = s.workDir.Close() })
 	s.sizing = newSizing(s.cfg)
 	if s.cfg, err = s.cfg.withHostDefaults(); err != nil {
 		return closers, err
@@ -227,7 +229,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		return closers, err
 	}
 	closers = append(closers, s.closeDiscovery)
-	s.running.open(s.workDir.runningTime(), s.collector.now)
+	s.running.open(s.workDir.RunningTime(), s.collector.now)
 	if err := s.openHistory(); err != nil {
 		return closers, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 const (
@@ -107,13 +108,13 @@ func (s *Slave) tryLaunch(ctx context.Context, runner *supervisor.Runner, chain 
 // trial runs a shell that does nothing, and returns how it ended.
 func (s *Slave) trial(ctx context.Context, runner *supervisor.Runner, chain isolation.Chain) isolation.Event {
 	spec := &isolation.Spec{Container: "trial-" + strings.ToLower(rand.Text()), Task: "trial", Tied: true,
-		Sandbox:   filepath.Join(s.workDir.dir, "slaves", ".trial"),
+		Sandbox:   filepath.Join(s.workDir.Path, "slaves", ".trial"),
 		Command:   &offer.Command{Value: trialProgram, Arguments: []string{trialProgram, "-c", ":"}},
 		Resources: resource.Must("cpus:1;mem:128")}
 	_ = os.RemoveAll(spec.Sandbox) // of a run that was killed
 	defer os.RemoveAll(spec.Sandbox)
 	var ev isolation.Event
-	err := makeDirs(spec.Sandbox)
+	err := workdir.MakeDirs(spec.Sandbox)
 	if err == nil {
 		limited, cancel := context.WithTimeout(ctx, trialTimeout)
 		defer cancel()
@@ -142,6 +143,6 @@ func lastingFailure(ev isolation.Event) bool {
 // /dev/shm hides a sandbox in the host's, unless the task has its own root.
 func (s *Slave) imagesOnly() bool {
 	store := s.cfg.Image.Store
-	dir, _ := filepath.EvalSymlinks(s.workDir.dir)
+	dir, _ := filepath.EvalSymlinks(s.workDir.Path)
 	return s.images != nil && len(store.Folders)+len(store.Registries) > 0 && strings.HasPrefix(dir, "/dev/shm/")
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // VerifyResult describes an undamaged work directory.
@@ -25,7 +26,7 @@ type VerifyResult struct {
 // The error wraps [io/fs.ErrNotExist] if the directory has no journal. An error about damage
 // names the file, the offset and the ways to recover.
 func Verify(workDir string) (VerifyResult, error) {
-	path := (&lockedDir{dir: workDir}).journal()
+	path := (&workdir.Dir{Path: workDir}).Journal()
 	j, err := loadJournal(path)
 	return VerifyResult{Journal: path, Records: len(j.records), TornBytes: j.torn}, err
 }
@@ -35,12 +36,12 @@ func Verify(workDir string) (VerifyResult, error) {
 // the resources. It changes nothing, so a program can call it before it starts its other parts.
 func CheckWorkDir(cfg Config) error {
 	cfg.Logger = nil // the start logs the same warnings
-	s := &Slave{cfg: cfg.withDefaults(), workDir: &lockedDir{dir: cfg.WorkDir}}
-	j, err := loadJournal(s.workDir.journal())
+	s := &Slave{cfg: cfg.withDefaults(), workDir: &workdir.Dir{Path: cfg.WorkDir}}
+	j, err := loadJournal(s.workDir.Journal())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	backup := &reservationBackup{path: s.workDir.reservations(), log: s.cfg.Logger}
+	backup := &reservationBackup{path: s.workDir.Reservations(), log: s.cfg.Logger}
 	records, _, err := backup.restore(j.records)
 	if err != nil || len(records) == 0 {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // A volumeGate keeps the host's other accounts out of persistent volumes. A volume itself is open,
@@ -46,12 +47,12 @@ func (g *volumeGate) Recover(_ context.Context, running []isolation.Recovered) e
 	defer g.mu.Unlock()
 	for _, r := range running {
 		if st, err := os.Lstat(r.Spec.Sandbox); err == nil {
-			if uid, known := ownerOf(st); known {
+			if uid, known := workdir.OwnerOf(st); known {
 				g.issuePass(r.Spec, uid)
 			}
 		}
 	}
-	top := filepath.Join(g.s.workDir.dir, "volumes", "roles")
+	top := filepath.Join(g.s.workDir.Path, "volumes", "roles")
 	roles, _ := os.ReadDir(top) // it is missing until the first volume
 	for _, role := range roles {
 		g.enforce(filepath.Join(top, role.Name()))

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // Another account cannot read a new volume or an old one, while its task can throughout.
@@ -66,7 +67,7 @@ func TestVolumeGate_WithoutACLs(t *testing.T) {
 	<-s.Ready()
 	take(t, "a registration", m.register)
 	role := filepath.Join(cfg.WorkDir, "volumes/roles/db")
-	require.NoError(t, makeDirs(role))
+	require.NoError(t, workdir.MakeDirs(role))
 	require.NoError(t, syscall.Mount("ramfs", role, "ramfs", 0, "mode=0700"))
 	t.Cleanup(func() { _ = syscall.Unmount(role, syscall.MNT_DETACH) })
 

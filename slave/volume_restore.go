@@ -17,7 +17,7 @@ import (
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
-func (s *Slave) incomingVolumes() string { return filepath.Join(s.workDir.dir, "volumes", "incoming") }
+func (s *Slave) incomingVolumes() string { return filepath.Join(s.workDir.Path, "volumes", "incoming") }
 
 // restoreVolume replaces a volume's content with a tar archive. The archive is unpacked where no task
 // can reach it, and takes the volume's place in one step once it is on disk. With the parameter
@@ -64,7 +64,7 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 		return refuse(http.StatusConflict, err)
 	}
 	// A move destroys the source after this answer. The parents may be as new as the volume.
-	for dir := filepath.Dir(c.dir); len(dir) > len(s.workDir.dir); dir = filepath.Dir(dir) {
+	for dir := filepath.Dir(c.dir); len(dir) > len(s.workDir.Path); dir = filepath.Dir(dir) {
 		if err := osfile.SyncDir(dir); err != nil {
 			return httpError(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", err))
 		}
@@ -91,7 +91,7 @@ func (s *Slave) unpackVolume(conn patientConn, dir string, size int64, omitted *
 		written += n
 		if written > checked {
 			checked = written + 4<<20
-			if d := s.collector.space(s.workDir.dir); d.usable() < s.cfg.minFree(d) {
+			if d := s.collector.space(s.workDir.Path); d.Usable() < s.cfg.minFree(d) {
 				return errors.New("the slave's disk is full: a restore needs room beside the old data")
 			}
 		}

@@ -1,4 +1,4 @@
-package slave
+package workdir
 
 import (
 	"crypto/sha256"
@@ -13,16 +13,16 @@ import (
 // hostPIDNamespace is the kernel's fixed name for the initial PID namespace.
 const hostPIDNamespace = "pid:[4026531836]"
 
-// pathName returns a hash of the work directory's path. It names the slave's bridge and packet
+// PathName returns a hash of the work directory's path. It names the slave's bridge and packet
 // rules, which belong to a network namespace. Up to release 4 it also named the cgroups.
-func pathName(dir string) string { return shortHash(resolveLinks(dir)) }
+func PathName(dir string) string { return shortHash(ResolveLinks(dir)) }
 
-// instanceName returns the name that distinguishes this slave's cgroups and runtime files from those
+// InstanceName returns the name that distinguishes this slave's cgroups and runtime files from those
 // of other slaves on the host. Slaves in different containers may have the same path, so there it
 // also depends on what is mounted at the path. It is not random, so that a slave whose directory was
 // emptied still finds and kills its old tasks.
-func instanceName(dir string) string {
-	dir = resolveLinks(dir)
+func InstanceName(dir string) string {
+	dir = ResolveLinks(dir)
 	if name, ok := pinnedName(dir, process.BootID()); ok {
 		return name
 	}
@@ -30,7 +30,7 @@ func instanceName(dir string) string {
 	return nameByMounts(dir, string(own), hostMounts(string(own)))
 }
 
-// nameByMounts computes the instanceName from this process's mount table and the host's.
+// nameByMounts computes the InstanceName from this process's mount table and the host's.
 func nameByMounts(dir, own, host string) string {
 	location, mountPoint := storageLocation(own, dir)
 	onHost, _ := storageLocation(host, dir)
@@ -44,20 +44,20 @@ func nameByMounts(dir, own, host string) string {
 	}
 	defer volume.Close()
 	if info, err := volume.Stat(); err == nil {
-		location += " " + fileIdentity(volume, info)
+		location += " " + FileIdentity(volume, info)
 	}
 	return shortHash(location)
 }
 
-// instanceFile has one line: the boot's ID, the pathName and the instanceName. It means nothing
+// instanceFile has one line: the boot's ID, the PathName and the InstanceName. It means nothing
 // after a reboot, so it is not synced.
 func instanceFile(dir string) string { return filepath.Join(dir, "meta", "instance") }
 
-// pinInstanceName keeps the name for as long as tasks can live, even if the mounts change. If the
+// PinInstanceName keeps the name for as long as tasks can live, even if the mounts change. If the
 // write fails, as on a full disk, the next run computes the name again.
-func pinInstanceName(dir string) {
+func PinInstanceName(dir string) {
 	if _, ok := pinnedName(dir, process.BootID()); !ok {
-		line := process.BootID() + " " + pathName(dir) + " " + instanceName(dir) + "\n"
+		line := process.BootID() + " " + PathName(dir) + " " + InstanceName(dir) + "\n"
 		_ = os.WriteFile(instanceFile(dir), []byte(line), 0o600)
 	}
 }
@@ -65,7 +65,7 @@ func pinInstanceName(dir string) {
 // pinnedName ignores a file of another boot, or one that was copied from another path.
 func pinnedName(dir, boot string) (name string, ok bool) {
 	line, _ := os.ReadFile(instanceFile(dir))
-	name, current := strings.CutPrefix(strings.TrimSpace(string(line)), boot+" "+pathName(dir)+" ")
+	name, current := strings.CutPrefix(strings.TrimSpace(string(line)), boot+" "+PathName(dir)+" ")
 	hash, err := hex.DecodeString(name)
 	return name, current && err == nil && len(hash) == nameBytes
 }
@@ -101,7 +101,8 @@ func storageLocation(mountinfo, dir string) (location, mountPoint string) {
 	return location, mountPoint
 }
 
-func resolveLinks(dir string) string {
+// ResolveLinks returns dir without symbolic links, or unchanged if it cannot be resolved.
+func ResolveLinks(dir string) string {
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		return real
 	}

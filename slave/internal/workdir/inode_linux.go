@@ -1,4 +1,4 @@
-package slave
+package workdir
 
 import (
 	"fmt"
@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fileIdentity returns a file's inode number with its birth time, if known, because inode numbers
+// FileIdentity returns a file's inode number with its birth time, if known, because inode numbers
 // are reused.
-func fileIdentity(f *os.File, _ fs.FileInfo) string {
+func FileIdentity(f *os.File, _ fs.FileInfo) string {
 	var st unix.Statx_t
 	if unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_INO|unix.STATX_BTIME, &st) != nil {
 		return "0"

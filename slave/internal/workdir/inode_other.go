@@ -1,6 +1,6 @@
 //go:build !linux
 
-package slave
+package workdir
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 	"github.com/meros-project/meros/internal/base/osfile"
 )
 
-// fileIdentity returns a file's inode number, which is unique only among existing files.
-func fileIdentity(_ *os.File, st fs.FileInfo) string {
+// FileIdentity returns a file's inode number, which is unique only among existing files.
+func FileIdentity(_ *os.File, st fs.FileInfo) string {
 	inode, _ := osfile.InodeOf(st)
 	return fmt.Sprintf("%x", inode.Number)
 }

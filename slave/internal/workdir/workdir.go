@@ -1,4 +1,6 @@
-package slave
+// Package workdir is the slave's work directory: its layout and lock, the space on its disk, and the
+// names derived from it that keep apart the slaves of one host.
+package workdir
 
 import (
 	"context"
@@ -16,7 +18,7 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 )
 
-// A lockedDir is the slave's WorkDir while this process holds its lock:
+// A Dir is the slave's WorkDir while this process holds its lock:
 //
 //	lock                                          the process that holds the directory
 //	meta/journal                                  what the slave must remember
@@ -33,19 +35,19 @@ import (
 //	volumes/deleted/...                           and those that were destroyed
 //	gpus/...                                      which task has which GPU
 //	run/...                                       supervisors and sockets, as far as they are not in memory
-type lockedDir struct {
-	dir  string
+type Dir struct {
+	Path string
 	lock *os.File
 }
 
-// openWorkDir creates the work directory and locks it for this process.
-func openWorkDir(ctx context.Context, dir string) (*lockedDir, error) {
+// Open creates the work directory and locks it for this process.
+func Open(ctx context.Context, dir string) (*Dir, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, fmt.Errorf("slave: WorkDir: %w", err)
 	}
 	// Tasks of other users must be able to reach their sandbox, but not to look around.
-	if err := makeDirs(dir); err != nil {
+	if err := MakeDirs(dir); err != nil {
 		return nil, fmt.Errorf("slave: WorkDir: %w", err)
 	}
 	path := filepath.Join(dir, "lock")
@@ -61,7 +63,7 @@ func openWorkDir(ctx context.Context, dir string) (*lockedDir, error) {
 		}
 		return nil, fmt.Errorf("slave: WorkDir: lock %s: %w", path, err)
 	}
-	d := &lockedDir{dir: dir, lock: f}
+	d := &Dir{Path: dir, lock: f}
 	d.tightenModes()
 	pid := strconv.Itoa(os.Getpid()) + "\n"
 	if _, err = f.WriteAt([]byte(pid), 0); err == nil { // in place: the disk may be full
@@ -71,10 +73,10 @@ func openWorkDir(ctx context.Context, dir string) (*lockedDir, error) {
 		err = os.MkdirAll(filepath.Join(dir, "meta"), 0o700)
 	}
 	if err == nil {
-		err = makeDirs(filepath.Join(dir, "volumes")) // must exist now, so that it is hidden from every container
+		err = MakeDirs(filepath.Join(dir, "volumes")) // must exist now, so that it is hidden from every container
 	}
 	if err != nil {
-		_ = d.close()
+		_ = d.Close()
 		return nil, fmt.Errorf("slave: WorkDir: %w", err)
 	}
 	return d, nil
@@ -82,12 +84,12 @@ func openWorkDir(ctx context.Context, dir string) (*lockedDir, error) {
 
 // tightenModes takes back the access that a volume's fsGroup gives to a group. It leaves the content
 // of sandboxes and volumes alone, whose modes are the tasks' own.
-func (d *lockedDir) tightenModes() {
+func (d *Dir) tightenModes() {
 	tighten := func(allowed fs.FileMode, patterns ...string) {
 		for _, pattern := range patterns {
-			names, _ := fs.Glob(os.DirFS(d.dir), pattern)
+			names, _ := fs.Glob(os.DirFS(d.Path), pattern)
 			for _, name := range names {
-				osfile.Tighten(filepath.Join(d.dir, name), allowed)
+				osfile.Tighten(filepath.Join(d.Path, name), allowed)
 			}
 		}
 	}
@@ -121,24 +123,24 @@ func takeLock(ctx context.Context, f *os.File) error {
 	return osfile.ErrLocked
 }
 
-func (d *lockedDir) journal() string { return filepath.Join(d.dir, "meta", "journal") }
+func (d *Dir) Journal() string { return filepath.Join(d.Path, "meta", "journal") }
 
-func (d *lockedDir) reservations() string { return filepath.Join(d.dir, "meta", "reservations") }
+func (d *Dir) Reservations() string { return filepath.Join(d.Path, "meta", "reservations") }
 
-func (d *lockedDir) history() string { return filepath.Join(d.dir, "meta", "history") }
+func (d *Dir) History() string { return filepath.Join(d.Path, "meta", "history") }
 
-func (d *lockedDir) runningTime() string { return filepath.Join(d.dir, "meta", "running-time") }
+func (d *Dir) RunningTime() string { return filepath.Join(d.Path, "meta", "running-time") }
 
-// close unlocks the directory. The lock file stays, because another process may have opened it.
-func (d *lockedDir) close() error {
+// Close unlocks the directory. The lock file stays, because another process may have opened it.
+func (d *Dir) Close() error {
 	return errors.Join(osfile.Unlock(d.lock), d.lock.Close())
 }
 
-// makeDirs creates a directory and its missing parents with mode 0711, whatever the umask.
-func makeDirs(dir string) error {
+// MakeDirs creates a directory and its missing parents with mode 0711, whatever the umask.
+func MakeDirs(dir string) error {
 	err := os.Mkdir(dir, 0o711)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = makeDirs(filepath.Dir(dir)); err == nil {
+		if err = MakeDirs(filepath.Dir(dir)); err == nil {
 			err = os.Mkdir(dir, 0o711)
 		}
 	}
@@ -147,6 +149,18 @@ func makeDirs(dir string) error {
 	}
 	if err == nil {
 		err = os.Chmod(dir, 0o711)
+	}
+	return err
+}
+
+// MoveDir renames a directory that a task may have made read-only. Without root, moving it to
+// another parent needs the right to write to it.
+func MoveDir(from, to string) error {
+	err := os.Rename(from, to)
+	if errors.Is(err, fs.ErrPermission) {
+		if st, _ := os.Lstat(from); st != nil && st.IsDir() && os.Chmod(from, 0o700) == nil {
+			return os.Rename(from, to)
+		}
 	}
 	return err
 }

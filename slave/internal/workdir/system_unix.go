@@ -1,6 +1,6 @@
 //go:build unix
 
-package slave
+package workdir
 
 import (
 	"io/fs"
@@ -11,11 +11,8 @@ import (
 	"github.com/meros-project/meros/internal/base/osfile"
 )
 
-// checkSystem returns an error if no slave can run on this operating system.
-func checkSystem() error { return nil }
-
-// diskUsage returns the used share of a disk's blocks or of its inodes, whichever is larger.
-func diskUsage(dir string) (float64, error) {
+// DiskUsage returns the used share of a disk's blocks or of its inodes, whichever is larger.
+func DiskUsage(dir string) (float64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, err
@@ -34,13 +31,14 @@ func usedShare(st *unix.Statfs_t) (share float64) {
 	return share
 }
 
-func spaceOf(dir string) diskSpace {
+// SpaceOf returns the space on the disk of dir.
+func SpaceOf(dir string) Space {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) != nil {
-		return diskSpace{}
+		return Space{}
 	}
-	return diskSpace{free: st.Bavail * uint64(st.Bsize), total: st.Blocks * uint64(st.Bsize), noInodes: lacksInodes(&st),
-		outOfInodes: st.Files > 0 && st.Ffree < minFreeInodes/4}
+	return Space{Free: st.Bavail * uint64(st.Bsize), Total: st.Blocks * uint64(st.Bsize), NoInodes: lacksInodes(&st),
+		OutOfInodes: st.Files > 0 && st.Ffree < minFreeInodes/4}
 }
 
 // lacksInodes reports whether fewer than a twentieth of the inodes are free, within the bounds
@@ -49,17 +47,18 @@ func lacksInodes(st *unix.Statfs_t) bool {
 	return st.Files > 0 && st.Ffree < min(max(st.Files/20, minFreeInodes), lowInodes)
 }
 
-// touch sets the modification time of path to now. It does not follow a link.
-func touch(path string) error {
+// Touch sets the modification time of path to now. It does not follow a link.
+func Touch(path string) error {
 	return unix.UtimesNanoAt(unix.AT_FDCWD, path, nil, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-func ownerOf(st fs.FileInfo) (int, bool) {
+// OwnerOf returns the user ID of a file, if it is known.
+func OwnerOf(st fs.FileInfo) (int, bool) {
 	inode, ok := osfile.InodeOf(st)
 	return inode.UID, ok
 }
 
-// allocatedBytes returns the space that a file takes, which for a sparse one is less than its size.
-func allocatedBytes(info fs.FileInfo) uint64 {
+// AllocatedBytes returns the space that a file takes, which for a sparse one is less than its size.
+func AllocatedBytes(info fs.FileInfo) uint64 {
 	return uint64(info.Sys().(*syscall.Stat_t).Blocks) * 512
 }

@@ -1,4 +1,4 @@
-package slave
+package workdir
 
 import (
 	"testing"
@@ -14,7 +14,6 @@ func TestDiskUsage_CountsInodes(t *testing.T) {
 
 	st.Files, st.Ffree = 100_000, 8000
 	require.InDelta(t, 0.92, usedShare(&st), 1e-9)
-	require.Zero(t, Config{SandboxAge: 1 << 50, DiskHeadroom: 0.1}.sandboxAge(usedShare(&st)))
 	require.False(t, lacksInodes(&st))
 	st.Ffree = 4000
 	require.True(t, lacksInodes(&st))
