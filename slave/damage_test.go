@@ -3,7 +3,6 @@ package slave
 import (
 	"bytes"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -18,34 +17,8 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/journal"
 )
-
-// Whatever one bit of a journal without an end file says instead of the truth, the slave refuses the file by its name, or has what was written before the damage and
-// says that it has left something out. It never has anything else.
-func TestAJournalWithAnyBitFlippedIsRefusedOrCutAndSaidSo(t *testing.T) {
-	testenv.Integration(t)
-	t.Parallel()
-	file, ends := blocks(t, 4)
-	whole := containersOf(t, someRecords(4))
-	path := filepath.Join(t.TempDir(), "journal")
-	rng := rand.New(rand.NewPCG(3, 4))
-	for at := range file {
-		require.NoError(t, os.RemoveAll(path+endSuffix)) // as the first release left it
-		damaged := bytes.Clone(file)
-		damaged[at] ^= 1 << rng.IntN(8)
-		require.NoError(t, os.WriteFile(path, damaged, 0o600))
-		j, records, err := openJournal(path)
-		if err != nil {
-			require.ErrorContains(t, err, path, "byte %d", at)
-			require.Less(t, at, ends[2], "byte %d", at)
-			continue
-		}
-		require.GreaterOrEqual(t, at, ends[2], "byte %d: what comes before the last block is never left out", at)
-		require.Equal(t, whole[:3], containersOf(t, records), "byte %d", at)
-		require.Equal(t, len(file)-ends[2], j.tornBytes, "byte %d", at)
-		require.NoError(t, j.close(false))
-	}
-}
 
 // keepRunning runs a slave until a task of it runs, and stops it.
 func keepRunning(t *testing.T, m *scriptedMaster, cfg Config) process.ID {
@@ -67,17 +40,25 @@ func TestADamagedJournalKeepsTheSlaveFromRunningAndItsTasksFromEnding(t *testing
 	path := filepath.Join(cfg.WorkDir, "meta", "journal")
 	right, err := os.ReadFile(path)
 	require.NoError(t, err)
+	const fileHead, blockHead = 8, 20
 	wrong := bytes.Clone(right)
-	wrong[len(journalMagic)+blockHead+5] ^= 1
+	wrong[fileHead+blockHead+5] ^= 1
 	require.NoError(t, os.WriteFile(path, wrong, 0o600))
 	s := startSlave(t, cfg)
 	err = take(t, "the end of Run", s.done)
 	require.ErrorContains(t, err, path)
 	require.True(t, first.Alive(), "an operator may still repair it")
+	_, err = Verify(cfg.WorkDir)
+	require.ErrorContains(t, err, path+": offset ")
 
 	// An end that is damaged is one that was never written: it is left out, and that is said.
 	log := &lines{}
-	require.NoError(t, os.WriteFile(path, append(bytes.Clone(right), right[len(journalMagic):len(journalMagic)+blockHead]...), 0o600))
+	require.NoError(t, os.WriteFile(path, append(bytes.Clone(right), right[fileHead:fileHead+blockHead]...), 0o600))
+	verified, err := Verify(cfg.WorkDir)
+	require.NoError(t, err)
+	require.Equal(t, path, verified.Journal)
+	require.Positive(t, verified.Records)
+	require.Equal(t, blockHead, verified.TornBytes)
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 	s = startSlave(t, cfg)
 	require.Len(t, take(t, "a re-registration", m.register).(*message.SlaveReregister).Tasks, 1)
@@ -96,7 +77,7 @@ func TestAfterAnotherBootOfTheMachineTasksAreSaidToBeGone(t *testing.T) {
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}}
 	first := keepRunning(t, m, cfg)
 	// The journal is as it would be if it had been written during an earlier boot.
-	j, records, err := openJournal(filepath.Join(cfg.WorkDir, "meta", "journal"))
+	j, records, err := journal.Open(filepath.Join(cfg.WorkDir, "meta", "journal"))
 	require.NoError(t, err)
 	boots := 0
 	for i, r := range records {
@@ -106,8 +87,9 @@ func TestAfterAnotherBootOfTheMachineTasksAreSaidToBeGone(t *testing.T) {
 		}
 	}
 	require.Positive(t, boots)
-	require.NoError(t, j.rewrite(records))
-	require.NoError(t, j.close(false))
+	j.Replace(records)
+	go j.Run()
+	require.NoError(t, j.Stop())
 	s := startSlave(t, cfg)
 	take(t, "a re-registration", m.register)
 	for {

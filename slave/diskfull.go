@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -113,5 +114,5 @@ func (s *Slave) journalFull(ctx context.Context, attempt int, err error) {
 	if attempt == 0 {
 		s.cfg.Logger.Warn("disk is full: launches and status updates wait until the journal can be written", "err", err)
 	}
-	s.makeRoom(ctx, spaceNeed{bytes: journalReserve})
+	s.makeRoom(ctx, spaceNeed{bytes: journal.Reserve})
 }

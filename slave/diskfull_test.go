@@ -1,11 +1,8 @@
 package slave
 
 import (
-	"context"
 	"os"
 	"path/filepath"
-	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -15,49 +12,6 @@ import (
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
-
-// A fullFile writes half of each buffer and fails while its disk is full.
-type fullFile struct {
-	journalFile
-	full *atomic.Bool
-}
-
-func (f fullFile) WriteAt(b []byte, offset int64) (int, error) {
-	if f.full.Load() {
-		n, _ := f.journalFile.WriteAt(b[:len(b)/2], offset)
-		return n, syscall.ENOSPC
-	}
-	return f.journalFile.WriteAt(b, offset)
-}
-
-func TestJournalWaitsForRoom(t *testing.T) {
-	t.Parallel()
-	var full atomic.Bool
-	j := newJournal(filepath.Join(t.TempDir(), "journal"))
-	open := j.open
-	j.open = func(path string, flag int) (journalFile, error) {
-		f, err := open(path, flag)
-		return fullFile{f, &full}, err
-	}
-	_, err := j.read()
-	require.NoError(t, err)
-	records := someRecords(3)
-	require.NoError(t, j.write(records[:1]))
-
-	full.Store(true)
-	require.NoError(t, j.compact(nil), "the journal is kept as it is")
-	j.onFull = func(_ context.Context, attempt int, _ error) { full.Store(attempt < 2) }
-	require.NoError(t, j.write(records[1:2]))
-	require.False(t, full.Load())
-
-	full.Store(true)
-	j.onFull = func(context.Context, int, error) { j.cancel() }
-	require.ErrorIs(t, j.write(records[2:]), syscall.ENOSPC, "a slave that stops does not wait")
-	require.NoError(t, j.close(false))
-	loaded, err := loadJournal(j.path)
-	require.NoError(t, err)
-	require.Equal(t, records[:2], loaded.records)
-}
 
 // The disk has 100 MiB, of which each sandbox takes 20.
 func TestLaunchDeletesOldestEndedSandboxesUntilItFits(t *testing.T) {

@@ -49,7 +49,7 @@ func (s *Slave) servers() []func(context.Context) error {
 // startDuties starts the journal's writer, the duties and the servers. cancel ends ctx.
 func (s *Slave) startDuties(ctx context.Context, cancel context.CancelCauseFunc) {
 	s.probers.init(ctx)
-	s.wg.Go(s.journal.run)
+	s.wg.Go(s.journal.Run)
 	for _, run := range s.duties() {
 		s.wg.Go(func() { run(ctx) })
 	}
@@ -67,7 +67,7 @@ func (s *Slave) stopDuties(cancel context.CancelCauseFunc) error {
 	s.master.finish()
 	cancel(nil)
 	s.fileStore.stop()
-	err := errors.Join(s.runners.close(), s.journal.close(true))
+	err := errors.Join(s.runners.close(), s.journal.Stop())
 	s.wg.Wait()
 	return err
 }

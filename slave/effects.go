@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/journal"
 )
 
 // An outgoing buffers the messages for one connection until the end of a batch of effects.
@@ -47,7 +48,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.master.drop(e.Refusal)
 	case slavecore.Checkpoint:
 		s.stats.checkpoints.Add(1)
-		s.writes = append(s.writes, journalItem{token: e.Token, records: e.Records})
+		s.writes = append(s.writes, journal.Item{Token: e.Token, Records: e.Records})
 	case slavecore.Start:
 		s.noteOwner(&e)
 		s.runners.start(s, &e)
@@ -112,7 +113,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 // dependent effects until the Checkpointed event.
 func (s *Slave) flushWrites() {
 	if len(s.writes) > 0 {
-		s.journal.enqueue(s.writes...)
+		s.journal.Enqueue(s.writes...)
 		clear(s.writes)
 		s.writes = s.writes[:0]
 	}
@@ -187,11 +188,11 @@ func (s *Slave) noteRegistration() {
 // compactIfDue compacts the journal when it has doubled in size. It must run after all effects are
 // performed, when the core's state matches the queued records.
 func (s *Slave) compactIfDue() {
-	size, base, renewed := s.journal.sizes()
+	size, base, renewed := s.journal.Sizes()
 	if renewed < s.compactionsQueued || size < s.cfg.CompactBytes || size < 2*base {
 		return
 	}
-	s.journal.replace(s.core.Compact())
+	s.journal.Replace(s.core.Compact())
 	s.compactionsQueued = renewed + 1 // one compaction at a time
 }
 
@@ -211,7 +212,7 @@ func (s *Slave) logEvent(e slavecore.Note) {
 // checkpointed is the journal's callback. It reports the result of Checkpoints to the core.
 func (s *Slave) checkpointed(token uint64, err error) {
 	s.self.mark(&s.self.journal, false)
-	s.stats.flushes.Store(s.journal.flushes)
+	s.stats.flushes.Store(s.journal.Flushes)
 	if err != nil {
 		s.loop.Complete(slavecore.CheckpointFailed{Token: token, Error: err.Error()})
 		return

@@ -37,7 +37,7 @@ var hostile = map[string][]string{
 	"writing over the supervisor's executable":   {"isolation/supervisor/harden_linux_test.go TestNobodyCanWriteToWhatASupervisorRunsFrom"},
 	"speaking to its supervisor":                 {"isolation/supervisor/harden_linux_test.go TestATaskCannotSpeakToItsSupervisor"},
 	"mount, ptrace, bpf, raw sockets":            {"isolation/supervisor/harden_linux_test.go TestCallsThatNoOrdinaryProgramNeedsAreDenied", "isolation/supervisor/harden_linux_test.go TestTheFilterDeniesAndNotTheSystem"},
-	"damage to what is known of its run":         {"isolation/supervisor/record_test.go TestNoDamageToARunsFileChangesWhatItSays", "slave/damage_test.go TestAJournalWithAnyBitFlippedIsRefusedOrCutAndSaidSo"},
+	"damage to what is known of its run":         {"isolation/supervisor/record_test.go TestNoDamageToARunsFileChangesWhatItSays", "slave/internal/journal/journal_test.go TestAJournalWithAnyBitFlippedIsRefusedOrCutAndSaidSo"},
 	"killing its supervisor":                     {"isolation/supervisor/supervisor_test.go TestAKilledSupervisorIsNoticedAndItsTaskIsEnded", "isolation/supervisor/pool_linux_test.go TestADeadSupervisorLosesOnlyItsOwnContainers"},
 	"a slave that is killed at any moment":       {"slave/child_test.go TestASlaveThatIsKilledAtAnyMomentStartsNothingTwice", "isolation/supervisor/pool_linux_test.go TestALateSupervisorAndARestartedSlaveStartATaskOnce"},
 	"another boot of the machine":                {"slave/damage_test.go TestAfterAnotherBootOfTheMachineTasksAreSaidToBeGone"},

@@ -17,13 +17,14 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // recover replays the journal, creates the core and opens the runner. It sends nothing and starts
 // no framework's task.
 func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
-	j, records, err := openJournal(s.workDir.Journal())
+	j, records, err := journal.Open(s.workDir.Journal())
 	if err != nil {
 		return nil, err
 	}
@@ -31,15 +32,15 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	opened := false
 	defer func() {
 		if !opened {
-			_ = j.close(false)
+			_ = j.Close()
 		}
 	}()
-	j.onDone, j.onTimed, j.onFull = s.checkpointed, s.instruments.flush.Took, s.journalFull
-	if j.tornBytes > 0 {
-		s.cfg.Logger.Warn("discarding torn write at end of journal", "file", j.path, "bytes", j.tornBytes)
+	j.OnDone, j.OnTimed, j.OnFull = s.checkpointed, s.instruments.flush.Took, s.journalFull
+	if j.TornBytes > 0 {
+		s.cfg.Logger.Warn("discarding torn write at end of journal", "file", s.workDir.Journal(), "bytes", j.TornBytes)
 	}
-	backup := &reservationBackup{path: s.workDir.Reservations(), log: s.cfg.Logger}
-	records, restored, err := backup.restore(records)
+	backup := &journal.ReservationBackup{Path: s.workDir.Reservations(), Log: s.cfg.Logger}
+	records, restored, err := backup.Restore(records)
 	if err != nil {
 		return nil, err
 	}
@@ -47,9 +48,9 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		return nil, err
 	}
 	workdir.PinInstanceName(s.workDir.Path)
-	backup.update(records)
-	j.onFlushed = backup.update
-	j.beforeWrite = func() {
+	backup.Update(records)
+	j.OnFlushed = backup.Update
+	j.BeforeWrite = func() {
 		s.self.mark(&s.self.journal, true)
 		s.flushHistory()
 	}
@@ -61,13 +62,13 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		return nil, err
 	}
 	cfg.JournalLost = restored
-	redateLaunches(records, cfg.BootID, time.Now(), process.Clock())
+	journal.RedateLaunches(records, cfg.BootID, time.Now(), process.Clock())
 	if s.core, err = slavecore.New(time.Now(), cfg, records); err != nil {
 		return nil, err
 	}
 	recordSize := !restored && resized(registered, s.cfg.Resources) // for the next run to keep
-	if recordSize || slices.ContainsFunc(records, holdsSecrets) {
-		j.replace(s.core.Compact())
+	if recordSize || slices.ContainsFunc(records, journal.HoldsSecrets) {
+		j.Replace(s.core.Compact())
 		s.compactionsQueued++
 	}
 	s.id.Store(s.core.SlaveID())

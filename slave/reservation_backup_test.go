@@ -1,9 +1,7 @@
 package slave
 
 import (
-	"bytes"
 	"flag"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,13 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
-var writeBackupFixture = flag.Bool("write-backup-fixture", false, "write testdata/reservations")
+var writeBackupFixture = flag.Bool("write-backup-fixture", false, "write internal/journal/testdata/reservations")
 
 // reservedVolume returns a dynamic reservation, and the volume that is made of it.
 func reservedVolume(t *testing.T) (disk, volume resource.Resources) {
@@ -64,7 +61,7 @@ func TestReservationBackup_VolumeOutlivesTheJournal(t *testing.T) {
 		file, err := os.ReadFile(backup)
 		require.NoError(t, err)
 		require.NoError(t, os.MkdirAll("testdata", 0o755))
-		require.NoError(t, os.WriteFile("testdata/reservations", file, 0o644))
+		require.NoError(t, os.WriteFile("internal/journal/testdata/reservations", file, 0o644))
 	}
 
 	require.NoError(t, os.Remove(journal))
@@ -83,32 +80,4 @@ func TestReservationBackup_VolumeOutlivesTheJournal(t *testing.T) {
 	s = startSlave(t, cfg)
 	require.IsType(t, &message.SlaveRegister{}, take(t, "a registration", m.register))
 	s.stop()
-}
-
-func TestReservationBackup_Fixture(t *testing.T) {
-	t.Parallel()
-	b := &reservationBackup{path: "testdata/reservations", log: slog.New(slog.DiscardHandler)}
-	records, restored, err := b.restore(nil)
-	require.NoError(t, err)
-	require.True(t, restored)
-	was := records[0].(*slavecore.Registered)
-	_, volume := reservedVolume(t)
-	require.Equal(t, offer.SlaveID("s-1"), was.Slave.ID)
-	require.Equal(t, offer.ClusterID("cluster-1"), was.Cluster)
-	require.False(t, was.Proof.IsZero())
-	require.True(t, was.Slave.Resources.Volumes().Equal(volume), "%v", was.Slave.Resources)
-
-	file, err := os.ReadFile(b.path)
-	require.NoError(t, err)
-	b.path = filepath.Join(t.TempDir(), "reservations")
-	for at := range file {
-		damaged := bytes.Clone(file)
-		damaged[at] ^= 1
-		require.NoError(t, os.WriteFile(b.path, damaged, 0o600))
-		_, _, err := b.restore(nil)
-		require.ErrorContains(t, err, b.path, "byte %d", at)
-		_, restored, err = b.restore(records)
-		require.NoError(t, err, "an intact journal does not need it")
-		require.False(t, restored)
-	}
 }

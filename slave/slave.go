@@ -25,6 +25,7 @@ import (
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
+	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -49,7 +50,7 @@ type Slave struct {
 	// Run initializes the fields below.
 	workDir           *workdir.Dir
 	sizing            sizing
-	journal           *journal
+	journal           *journal.Journal
 	core              stateMachine
 	loop              runloop.Runner[slavecore.Event]
 	runners           runners
@@ -88,9 +89,9 @@ type Slave struct {
 	listeners         listeners
 	discovery         discovery
 	registered        bool
-	warnUnreachable   sync.Once     // warns once that the listener is unreachable
-	compactionsQueued uint64        // the journal's compaction count once those queued are done
-	writes            []journalItem // checkpoints that wait for the end of a batch of effects
+	warnUnreachable   sync.Once      // warns once that the listener is unreachable
+	compactionsQueued uint64         // the journal's compaction count once those queued are done
+	writes            []journal.Item // checkpoints that wait for the end of a batch of effects
 	out               []outgoing
 	stopped           error // the refusal of the core's Stop effect
 	wg                sync.WaitGroup

@@ -29,6 +29,7 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/journal"
 )
 
 func TestMain(m *testing.M) {
@@ -374,29 +375,20 @@ func TestADiskThatFailsEndsTheSlaveBeforeAnythingIsStarted(t *testing.T) {
 	<-s.Ready()
 	take(t, "a registration", m.register)
 	testenv.Eventually(t, "the registration is on disk, and nothing waits for it", func() bool {
-		b, err := os.ReadFile(s.journal.path)
+		loaded, err := journal.Load(s.workDir.Journal())
 		require.NoError(t, err)
-		records, _, err := readJournal(b)
+		b, err := os.ReadFile(s.workDir.Journal())
 		require.NoError(t, err)
-		flushed, _, _ := s.journal.sizes()
-		return int64(len(b)) == flushed && slices.ContainsFunc(records, func(r slavecore.Record) bool { return r.RecordKind() == slavecore.RecordRegistered })
+		flushed, _, _ := s.journal.Sizes()
+		return int64(len(b)) == flushed && slices.ContainsFunc(loaded.Records, func(r slavecore.Record) bool { return r.RecordKind() == slavecore.RecordRegistered })
 	})
-	s.journal.mu.Lock()
-	require.NoError(t, s.journal.file.Close()) // no write succeeds any more
-	s.journal.mu.Unlock()
+	require.NoError(t, s.journal.Close()) // no write succeeds any more
 	m.send(launch(command("t-1", "x")))
 	err := take(t, "the end of Run", s.done)
 	require.ErrorIs(t, err, &offer.Refusal{Reason: offer.ReasonDiskFailed})
 	require.ErrorContains(t, err, "already closed")
 	require.Empty(t, runner.Running(), "a launch that is not on disk is not started")
 }
-
-type brokenFile struct {
-	journalFile
-	err error
-}
-
-func (b brokenFile) Sync() error { return b.err }
 
 func TestALimitationIsTheReasonOfAFailedTask(t *testing.T) {
 	t.Parallel()
@@ -465,7 +457,7 @@ func TestTheJournalIsRewrittenWhenItHasGrown(t *testing.T) {
 		m.state(id, offer.Finished)
 	}
 	testenv.Eventually(t, "all is acknowledged and the journal is small again", func() bool {
-		size, _, renewed := s.journal.sizes()
+		size, _, renewed := s.journal.Sizes()
 		return renewed > 3 && size < 30_000
 	})
 	s.stop()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -27,8 +28,8 @@ type VerifyResult struct {
 // names the file, the offset and the ways to recover.
 func Verify(workDir string) (VerifyResult, error) {
 	path := (&workdir.Dir{Path: workDir}).Journal()
-	j, err := loadJournal(path)
-	return VerifyResult{Journal: path, Records: len(j.records), TornBytes: j.torn}, err
+	j, err := journal.Load(path)
+	return VerifyResult{Journal: path, Records: len(j.Records), TornBytes: j.TornBytes}, err
 }
 
 // CheckWorkDir returns the error with which a slave would refuse cfg.WorkDir because its journal is
@@ -37,12 +38,12 @@ func Verify(workDir string) (VerifyResult, error) {
 func CheckWorkDir(cfg Config) error {
 	cfg.Logger = nil // the start logs the same warnings
 	s := &Slave{cfg: cfg.withDefaults(), workDir: &workdir.Dir{Path: cfg.WorkDir}}
-	j, err := loadJournal(s.workDir.Journal())
+	j, err := journal.Load(s.workDir.Journal())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	backup := &reservationBackup{path: s.workDir.Reservations(), log: s.cfg.Logger}
-	records, _, err := backup.restore(j.records)
+	backup := &journal.ReservationBackup{Path: s.workDir.Reservations(), Log: s.cfg.Logger}
+	records, _, err := backup.Restore(j.Records)
 	if err != nil || len(records) == 0 {
 		return err
 	}

@@ -1,4 +1,4 @@
-package slave
+package journal
 
 import (
 	"bytes"
@@ -15,25 +15,25 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A reservationBackup lets dynamic reservations and persistent volumes outlive the journal. It keeps
+// A ReservationBackup lets dynamic reservations and persistent volumes outlive the journal. It keeps
 // the slave's ID too, because frameworks look for a volume on the slave that they created it on.
 //
 // The file is a journal with one Registered record, whose resources are the current total. It exists
 // only while the slave has such a reservation or a volume.
-type reservationBackup struct {
-	path string
-	log  *slog.Logger
+type ReservationBackup struct {
+	Path string
+	Log  *slog.Logger
 
 	registered slavecore.Registered // zero before the first registration
 	total      resource.Resources   // after the last operation; nil before the first
 }
 
-// restore puts the backup in front of a journal that has no registration.
-func (b *reservationBackup) restore(journal []slavecore.Record) (_ []slavecore.Record, restored bool, _ error) {
+// Restore puts the backup in front of a journal that has no registration.
+func (b *ReservationBackup) Restore(journal []slavecore.Record) (_ []slavecore.Record, restored bool, _ error) {
 	if slices.ContainsFunc(journal, isRegistration) {
 		return journal, false, nil
 	}
-	file, err := os.ReadFile(b.path)
+	file, err := os.ReadFile(b.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return journal, false, nil
 	}
@@ -43,19 +43,19 @@ func (b *reservationBackup) restore(journal []slavecore.Record) (_ []slavecore.R
 	saved, _, err := readJournal(file)
 	if err != nil || len(saved) != 1 || !isRegistration(saved[0]) {
 		return nil, false, fmt.Errorf("slave: the journal is lost, and %s is damaged (restore one of them, or remove that file to start "+
-			"as a new slave; the volumes' data stay in the directory volumes/roles)", b.path)
+			"as a new slave; the volumes' data stay in the directory volumes/roles)", b.Path)
 	}
 	was := saved[0].(*slavecore.Registered).Slave
-	b.log.Warn("the journal is lost; recovering the slave's ID, reservations and volumes. To start as a new slave, remove the directory",
-		"slave", was.ID, "volumes", len(was.Resources.Volumes()), "directory", filepath.Dir(b.path))
+	b.Log.Warn("the journal is lost; recovering the slave's ID, reservations and volumes. To start as a new slave, remove the directory",
+		"slave", was.ID, "volumes", len(was.Resources.Volumes()), "directory", filepath.Dir(b.Path))
 	return append(saved, journal...), true, nil
 }
 
 func isRegistration(r slavecore.Record) bool { return r.RecordKind() == slavecore.RecordRegistered }
 
-// update follows records that are in the journal. A failure is only logged: the journal has the
+// Update follows records that are in the journal. A failure is only logged: the journal has the
 // change, and the next operation or start tries again.
-func (b *reservationBackup) update(records []slavecore.Record) {
+func (b *ReservationBackup) Update(records []slavecore.Record) {
 	changed := false
 	for _, r := range records {
 		switch r := r.(type) {
@@ -69,17 +69,17 @@ func (b *reservationBackup) update(records []slavecore.Record) {
 		return
 	}
 	if err := b.write(); err != nil {
-		b.log.Warn("failed to back up reservations and volumes", "file", b.path, "err", err)
+		b.Log.Warn("failed to back up reservations and volumes", "file", b.Path, "err", err)
 	}
 }
 
-func (b *reservationBackup) write() error {
+func (b *ReservationBackup) write() error {
 	r := b.registered
 	if b.total != nil {
 		r.Slave.Resources = b.total
 	}
 	if !slices.ContainsFunc(r.Slave.Resources, madeAtRunTime) {
-		if err := os.Remove(b.path); !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(b.Path); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return nil
@@ -88,10 +88,10 @@ func (b *reservationBackup) write() error {
 	if err != nil {
 		return err
 	}
-	if old, _ := os.ReadFile(b.path); bytes.Equal(old, file) {
+	if old, _ := os.ReadFile(b.Path); bytes.Equal(old, file) {
 		return nil
 	}
-	return election.WriteFileDurably(b.path, file)
+	return election.WriteFileDurably(b.Path, file)
 }
 
 // madeAtRunTime reports whether the slave's configuration alone would not bring r back.

@@ -1,4 +1,4 @@
-package slave
+package journal
 
 import (
 	"bytes"
@@ -19,13 +19,13 @@ func flushedJournal(t *testing.T) (dir, path string) {
 	dir = t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "meta"), 0o700))
 	path = filepath.Join(dir, "meta", "journal")
-	j, _, err := openJournal(path)
+	j, _, err := Open(path)
 	require.NoError(t, err)
 	records := someRecords(5)
 	require.NoError(t, j.rewrite(records[:3]))
 	require.NoError(t, j.write(records[3:4]))
 	require.NoError(t, j.write(records[4:]))
-	require.NoError(t, j.close(false))
+	require.NoError(t, j.Close())
 	return dir, path
 }
 
@@ -47,37 +47,38 @@ func damages(t *testing.T, path string, check func(what string, at int)) {
 func TestJournalDamageIsRefusedAtEveryOffset(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	dir, path := flushedJournal(t)
+	_, path := flushedJournal(t)
 	damages(t, path, func(what string, at int) {
-		_, err := Verify(dir)
+		_, err := Load(path)
 		require.ErrorContains(t, err, path+": offset ", "%s at %d", what, at)
-		_, _, err = openJournal(path)
+		_, _, err = Open(path)
 		require.ErrorContains(t, err, "tasks keep running", "%s at %d", what, at)
 	})
 	damages(t, path+endSuffix, func(what string, at int) {
-		j, err := loadJournal(path)
+		j, err := Load(path)
 		require.NoError(t, err, "%s at %d", what, at)
-		require.Equal(t, someRecords(5), j.records, "%s at %d", what, at)
+		require.Equal(t, someRecords(5), j.Records, "%s at %d", what, at)
 	})
 }
 
 func TestJournalTornTailIsNotDamage(t *testing.T) {
 	t.Parallel()
-	dir, path := flushedJournal(t)
+	_, path := flushedJournal(t)
 	flushed, err := os.ReadFile(path)
 	require.NoError(t, err)
 	longer, _, err := appendBlock(bytes.Clone(flushed), int64(len(flushed)), someRecords(1))
 	require.NoError(t, err)
 	for cut := len(flushed); cut < len(longer); cut++ {
 		require.NoError(t, os.WriteFile(path, longer[:cut], 0o600))
-		got, err := Verify(dir)
+		got, err := Load(path)
 		require.NoError(t, err)
-		require.Equal(t, VerifyResult{Journal: path, Records: 5, TornBytes: cut - len(flushed)}, got)
+		require.Len(t, got.Records, 5)
+		require.Equal(t, cut-len(flushed), got.TornBytes)
 		after, err := os.ReadFile(path)
 		require.NoError(t, err)
-		require.Equal(t, longer[:cut], after, "Verify changes nothing")
+		require.Equal(t, longer[:cut], after, "Load changes nothing")
 	}
-	_, err = Verify(t.TempDir())
+	_, err = Load(path + ".missing")
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 
@@ -87,9 +88,9 @@ func TestJournalEndFileIsIgnoredAfterADowngrade(t *testing.T) {
 	_, path := flushedJournal(t)
 	shorter, _ := blocks(t, 1)
 	require.NoError(t, os.WriteFile(path, shorter, 0o600))
-	j, err := loadJournal(path)
+	j, err := Load(path)
 	require.NoError(t, err)
-	require.Equal(t, someRecords(1), j.records)
+	require.Equal(t, someRecords(1), j.Records)
 }
 
 // The fixture is the directory of flushedJournal, from the commit that added the end file.
@@ -100,10 +101,10 @@ func TestJournalEndFileFixture(t *testing.T) {
 		return dir
 	})
 	path := filepath.Join(dir, "meta", "journal")
-	j, err := loadJournal(path)
+	j, err := Load(path)
 	require.NoError(t, err)
-	require.Equal(t, someRecords(5), j.records)
+	require.Equal(t, someRecords(5), j.Records)
 	require.NoError(t, os.Truncate(path, int64(len(j.intact)-1)))
-	_, err = loadJournal(path)
+	_, err = Load(path)
 	require.ErrorContains(t, err, "damaged or truncated")
 }

@@ -1,13 +1,18 @@
-package slave
+package journal
 
 import (
+	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,7 +32,7 @@ func someRecords(n int) []slavecore.Record {
 
 // testJournal is a journal that runs, with the answers to its checkpoints.
 type testJournal struct {
-	*journal
+	*Journal
 	answers chan verdict
 }
 
@@ -39,18 +44,23 @@ type verdict struct {
 // answered waits until the checkpoint is answered.
 func (j testJournal) answered(t *testing.T, token uint64) error {
 	for {
-		if a := take(t, "an answer", j.answers); a.token >= token {
-			return a.err
+		select {
+		case a := <-j.answers:
+			if a.token >= token {
+				return a.err
+			}
+		case <-time.After(testenv.Timeout):
+			require.FailNow(t, "no answer came")
 		}
 	}
 }
 
 func runJournal(t *testing.T, path string) (testJournal, []slavecore.Record) {
-	j, records, err := openJournal(path)
+	j, records, err := Open(path)
 	require.NoError(t, err)
 	tj := testJournal{j, make(chan verdict, 1000)}
-	j.onDone = func(token uint64, err error) { tj.answers <- verdict{token, err} }
-	go j.run()
+	j.OnDone = func(token uint64, err error) { tj.answers <- verdict{token, err} }
+	go j.Run()
 	return tj, records
 }
 
@@ -69,22 +79,22 @@ func TestTheJournalRemembersEveryCheckpointInOrder(t *testing.T) {
 	j, records := runJournal(t, path)
 	require.Empty(t, records)
 	for i, r := range someRecords(100) {
-		j.enqueue(journalItem{token: uint64(i), records: []slavecore.Record{r}})
+		j.Enqueue(Item{Token: uint64(i), Records: []slavecore.Record{r}})
 	}
 	require.NoError(t, j.answered(t, 99))
-	require.Less(t, j.flushes, uint64(100), "checkpoints that wait share a flush")
-	require.NoError(t, j.close(true))
+	require.Less(t, j.Flushes, uint64(100), "checkpoints that wait share a flush")
+	require.NoError(t, j.Stop())
 
 	j, records = runJournal(t, path)
 	require.Equal(t, containersOf(t, someRecords(100)), containersOf(t, records))
-	j.replace(someRecords(3))
-	j.enqueue(journalItem{token: 1, records: someRecords(5)[3:]})
+	j.Replace(someRecords(3))
+	j.Enqueue(Item{Token: 1, Records: someRecords(5)[3:]})
 	require.NoError(t, j.answered(t, 1))
-	require.NoError(t, j.close(true))
+	require.NoError(t, j.Stop())
 
 	j, records = runJournal(t, path)
 	require.Equal(t, containersOf(t, someRecords(5)), containersOf(t, records), "the replacement, and what came after it")
-	require.NoError(t, j.close(true))
+	require.NoError(t, j.Stop())
 }
 
 // blocks makes a journal of n blocks with a record each, and returns where each block ends.
@@ -117,18 +127,18 @@ func TestAJournalCutAnywhereKeepsWhatWasFlushed(t *testing.T) {
 			}
 		}
 		require.NoError(t, os.WriteFile(path, file[:cut], 0o600))
-		j, records, err := openJournal(path)
+		j, records, err := Open(path)
 		require.NoError(t, err, "cut at %d", cut)
 		require.Equal(t, containersOf(t, someRecords(whole)), containersOf(t, records), "cut at %d", cut)
 		require.NoError(t, j.write(someRecords(5)[4:]))
-		require.NoError(t, j.close(false))
-		_, records, err = openJournal(path)
+		require.NoError(t, j.Close())
+		_, records, err = Open(path)
 		require.NoError(t, err)
 		require.Len(t, records, whole+1, "it goes on behind the cut")
 	}
 	for cut := range len(journalMagic) {
 		require.NoError(t, os.WriteFile(path, file[:cut], 0o600))
-		_, _, err := openJournal(path)
+		_, _, err := Open(path)
 		require.ErrorContains(t, err, "is not a journal", "a file that was put in place by a rename cannot be so short")
 	}
 }
@@ -159,7 +169,7 @@ func TestADamagedMiddleIsRefusedWithFileAndOffset(t *testing.T) {
 		bad := append([]byte(nil), file...)
 		bad[at] ^= 0x40
 		require.NoError(t, os.WriteFile(path, bad, 0o600))
-		_, _, err := openJournal(path)
+		_, _, err := Open(path)
 		require.ErrorContains(t, err, path)
 		require.ErrorContains(t, err, fmt.Sprintf("offset %d: the block is damaged", ends[0]))
 		require.ErrorContains(t, err, fmt.Sprintf("a whole one at offset %d", ends[2-1]))
@@ -172,13 +182,13 @@ func TestAFailedFlushIsFinal(t *testing.T) {
 	broken := errors.New("broken")
 	j.file = brokenFile{j.file, broken}
 	for range 3 {
-		j.enqueue(journalItem{token: 1, records: someRecords(1)})
+		j.Enqueue(Item{Token: 1, Records: someRecords(1)})
 		require.ErrorIs(t, j.answered(t, 1), broken)
 	}
-	j.replace(nil)
-	j.enqueue(journalItem{token: 1, records: someRecords(1)})
+	j.Replace(nil)
+	j.Enqueue(Item{Token: 1, Records: someRecords(1)})
 	require.ErrorIs(t, j.answered(t, 1), broken, "not even a new file makes it good")
-	require.NoError(t, j.close(true))
+	require.NoError(t, j.Stop())
 }
 
 func FuzzJournal(f *testing.F) {
@@ -210,25 +220,25 @@ func TestWhatAJournalWasReadFromIsWrittenAnew(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "journal")
 	j, _ := runJournal(t, path)
-	j.enqueue(journalItem{token: 1, records: someRecords(3)})
+	j.Enqueue(Item{Token: 1, Records: someRecords(3)})
 	require.NoError(t, j.answered(t, 1))
-	require.NoError(t, j.close(true))
+	require.NoError(t, j.Stop())
 	for _, room := range []bool{true, false} {
 		before, err := os.Stat(path)
 		require.NoError(t, err)
 		if !room { // for a second file
 			require.NoError(t, os.Mkdir(path+".new", 0o700))
 		}
-		j, records, err := openJournal(path)
+		j, records, err := Open(path)
 		require.NoError(t, err)
 		require.Equal(t, someRecords(3), records)
-		require.NoError(t, j.close(false))
+		require.NoError(t, j.Close())
 		after, err := os.Stat(path)
 		require.NoError(t, err)
 		require.Equal(t, !room, os.SameFile(before, after))
 	}
 	broken := errors.New("broken")
-	j.journal = newJournal(path)
+	j.Journal = newJournal(path)
 	open := j.open
 	j.open = func(path string, flag int) (journalFile, error) {
 		f, err := open(path, flag)
@@ -247,8 +257,85 @@ func TestAJournalWithoutRoomForASecondOneGoesOn(t *testing.T) {
 	for torn := range 2 {
 		j, records := runJournal(t, path)
 		require.Len(t, records, 2+torn)
-		j.enqueue(journalItem{token: 1, records: someRecords(1)})
+		j.Enqueue(Item{Token: 1, Records: someRecords(1)})
 		require.NoError(t, j.answered(t, 1))
-		require.NoError(t, j.close(true))
+		require.NoError(t, j.Stop())
+	}
+}
+
+type brokenFile struct {
+	journalFile
+	err error
+}
+
+func (b brokenFile) Sync() error { return b.err }
+
+// A fullFile writes half of each buffer and fails while its disk is full.
+type fullFile struct {
+	journalFile
+	full *atomic.Bool
+}
+
+func (f fullFile) WriteAt(b []byte, offset int64) (int, error) {
+	if f.full.Load() {
+		n, _ := f.journalFile.WriteAt(b[:len(b)/2], offset)
+		return n, syscall.ENOSPC
+	}
+	return f.journalFile.WriteAt(b, offset)
+}
+
+func TestJournalWaitsForRoom(t *testing.T) {
+	t.Parallel()
+	var full atomic.Bool
+	j := newJournal(filepath.Join(t.TempDir(), "journal"))
+	open := j.open
+	j.open = func(path string, flag int) (journalFile, error) {
+		f, err := open(path, flag)
+		return fullFile{f, &full}, err
+	}
+	_, err := j.read()
+	require.NoError(t, err)
+	records := someRecords(3)
+	require.NoError(t, j.write(records[:1]))
+
+	full.Store(true)
+	require.NoError(t, j.compact(nil), "the journal is kept as it is")
+	j.OnFull = func(_ context.Context, attempt int, _ error) { full.Store(attempt < 2) }
+	require.NoError(t, j.write(records[1:2]))
+	require.False(t, full.Load())
+
+	full.Store(true)
+	j.OnFull = func(context.Context, int, error) { j.cancel() }
+	require.ErrorIs(t, j.write(records[2:]), syscall.ENOSPC, "a slave that stops does not wait")
+	require.NoError(t, j.Close())
+	loaded, err := Load(j.path)
+	require.NoError(t, err)
+	require.Equal(t, records[:2], loaded.Records)
+}
+
+// Whatever one bit of a journal without an end file says instead of the truth, the slave refuses the file by its name, or has what was written before the damage and
+// says that it has left something out. It never has anything else.
+func TestAJournalWithAnyBitFlippedIsRefusedOrCutAndSaidSo(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	file, ends := blocks(t, 4)
+	whole := containersOf(t, someRecords(4))
+	path := filepath.Join(t.TempDir(), "journal")
+	rng := rand.New(rand.NewPCG(3, 4))
+	for at := range file {
+		require.NoError(t, os.RemoveAll(path+endSuffix)) // as the first release left it
+		damaged := bytes.Clone(file)
+		damaged[at] ^= 1 << rng.IntN(8)
+		require.NoError(t, os.WriteFile(path, damaged, 0o600))
+		j, records, err := Open(path)
+		if err != nil {
+			require.ErrorContains(t, err, path, "byte %d", at)
+			require.Less(t, at, ends[2], "byte %d", at)
+			continue
+		}
+		require.GreaterOrEqual(t, at, ends[2], "byte %d: what comes before the last block is never left out", at)
+		require.Equal(t, whole[:3], containersOf(t, records), "byte %d", at)
+		require.Equal(t, len(file)-ends[2], j.TornBytes, "byte %d", at)
+		require.NoError(t, j.Close())
 	}
 }

@@ -1,4 +1,4 @@
-package slave
+package journal
 
 import "golang.org/x/sys/unix"
 

@@ -1,4 +1,4 @@
-package slave
+package journal
 
 import (
 	"encoding/binary"
@@ -39,46 +39,46 @@ func decodeEnd(b []byte) uint64 {
 	return binary.BigEndian.Uint64(b)
 }
 
-// A loadedJournal is the intact part of a journal file.
-type loadedJournal struct {
-	intact  []byte
-	records []slavecore.Record
-	torn    int // bytes after intact, from a write that was never flushed
+// Contents is the intact part of a journal file.
+type Contents struct {
+	intact    []byte
+	Records   []slavecore.Record
+	TornBytes int // bytes after intact, from a write that was never flushed
 }
 
-// loadJournal reads and checks a journal without changing it.
-func loadJournal(path string) (loadedJournal, error) {
+// Load reads and checks a journal without changing it.
+func Load(path string) (Contents, error) {
 	// The end file comes first: a running slave may append in between.
 	end, err := os.ReadFile(path + endSuffix)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return loadedJournal{}, fmt.Errorf("slave: journal: %w", err)
+		return Contents{}, fmt.Errorf("slave: journal: %w", err)
 	}
 	file, err := os.ReadFile(path)
 	if err != nil {
-		return loadedJournal{}, fmt.Errorf("slave: journal: %w", err)
+		return Contents{}, fmt.Errorf("slave: journal: %w", err)
 	}
 	const wayOut = "tasks keep running; restore the file, or remove it: the slave then kills them, and keeps its reservations and volumes"
 	records, length, err := readJournal(file)
 	if err != nil {
-		return loadedJournal{}, fmt.Errorf("slave: journal %s: %w (%s)", path, err, wayOut)
+		return Contents{}, fmt.Errorf("slave: journal %s: %w (%s)", path, err, wayOut)
 	}
 	keepsEnd := len(blockAt(file, len(journalMagic))) <= blockHead
 	if flushed := decodeEnd(end); keepsEnd && uint64(length) < flushed {
-		return loadedJournal{}, fmt.Errorf("slave: journal %s: offset %d: damaged or truncated: %d bytes had been flushed "+
+		return Contents{}, fmt.Errorf("slave: journal %s: offset %d: damaged or truncated: %d bytes had been flushed "+
 			"(%s; removing only %s keeps the records before the damage)", path, length, flushed, wayOut, path+endSuffix)
 	}
-	return loadedJournal{intact: file[:length], records: records, torn: len(file) - length}, nil
+	return Contents{intact: file[:length], Records: records, TornBytes: len(file) - length}, nil
 }
 
 // markEnd records that length bytes are flushed. A failure leaves an earlier length, which is safe.
-func (j *journal) markEnd(length int64) {
+func (j *Journal) markEnd(length int64) {
 	if j.end != nil {
 		_, _ = j.end.WriteAt(encodeEnd(length), 0)
 	}
 }
 
 // resetEnd durably clears the end file, before the journal is replaced by one that may be shorter.
-func (j *journal) resetEnd() error {
+func (j *Journal) resetEnd() error {
 	if j.end == nil {
 		f, err := os.OpenFile(j.path+endSuffix, os.O_WRONLY|os.O_CREATE, 0o600)
 		if err != nil {

@@ -1,4 +1,6 @@
-package slave
+// Package journal keeps the records of the slave's core on disk. It decides when they are flushed, tells
+// a torn write from damage, and keeps secrets out. A backup lets reservations outlive a lost journal.
+package journal
 
 import (
 	"context"
@@ -18,40 +20,40 @@ import (
 
 const maxKeptBuffer = 8 << 20 // larger write buffers are not reused
 
-// journalReserve is how many bytes are preallocated past the journal's end, so that status updates
+// Reserve is how many bytes are preallocated past the journal's end, so that status updates
 // can be recorded on a full disk.
-const journalReserve = 1 << 20
+const Reserve = 1 << 20
 
-// A journal is the slave's state on disk. Checkpoints that wait for it are written together and
+// A Journal is the slave's state on disk. Checkpoints that wait for it are written together and
 // share one flush. A write that finds the disk full is repeated until there is room. Any other
 // failure is final, because the file's content is then unknown.
-type journal struct {
+type Journal struct {
 	path        string
 	file        journalFile
 	size        int64 // of the file
 	base        int64 // size after it was last rewritten
 	open        func(path string, flag int) (journalFile, error)
-	onDone      func(token uint64, err error) // acknowledges this checkpoint and all earlier ones, on the journal's goroutine
-	onTimed     func(time.Duration)           // receives the duration of each write and flush
-	onFlushed   func([]slavecore.Record)      // receives records once they are on disk, before onDone
-	beforeWrite func()                        // is called before checkpoints are written
-	flushes     uint64
-	buf         []byte // reused between writes, as is records
+	OnDone      func(token uint64, err error) // acknowledges this checkpoint and all earlier ones, on the journal's goroutine
+	OnTimed     func(time.Duration)           // receives the duration of each write and flush
+	OnFlushed   func([]slavecore.Record)      // receives records once they are on disk, before OnDone
+	BeforeWrite func()                        // is called before checkpoints are written
+	Flushes     uint64                        // only the callbacks may read it while the journal runs
+	buf         []byte                        // reused between writes, as is records
 	records     []slavecore.Record
 
 	end      *os.File // the end file; nil if there was no room for it
 	reserved int64    // the offset up to which blocks are preallocated
-	// onFull is called before a write that found no room is repeated. ctx ends when the journal
+	// OnFull is called before a write that found no room is repeated. ctx ends when the journal
 	// closes.
-	onFull  func(ctx context.Context, attempt int, err error)
+	OnFull  func(ctx context.Context, attempt int, err error)
 	closing context.Context
 	cancel  context.CancelFunc
 
 	compactions uint64 // counts compactions
-	tornBytes   int    // bytes of a torn tail that were discarded at open
+	TornBytes   int    // bytes of a torn tail that were discarded at open
 
 	mu     sync.Mutex
-	queue  []journalItem
+	queue  []Item
 	closed bool
 	wake   chan struct{}
 	done   chan struct{}
@@ -65,10 +67,10 @@ type journalFile interface {
 	Close() error
 }
 
-// A journalItem is a checkpoint or, with replace, the new content of the whole journal.
-type journalItem struct {
-	token   uint64
-	records []slavecore.Record
+// An Item is a checkpoint or, with replace, the new content of the whole journal.
+type Item struct {
+	Token   uint64
+	Records []slavecore.Record
 	replace bool
 }
 
@@ -76,37 +78,37 @@ type journalItem struct {
 // durable.
 var errDirNotSynced = errors.New("cannot sync the directory")
 
-// openJournal reads or creates the journal, and discards a torn tail. The records are durable when
+// Open reads or creates the journal, and discards a torn tail. The records are durable when
 // it returns: after a failed flush in the previous run, the page cache may show data that is not on
 // disk, so they are written again.
-func openJournal(path string) (*journal, []slavecore.Record, error) {
+func Open(path string) (*Journal, []slavecore.Record, error) {
 	j := newJournal(path)
 	records, err := j.read()
 	if err != nil {
-		return nil, nil, errors.Join(err, j.closeFiles())
+		return nil, nil, errors.Join(err, j.Close())
 	}
 	return j, records, nil
 }
 
-func newJournal(path string) *journal {
-	j := &journal{path: path, wake: make(chan struct{}, 1), done: make(chan struct{}), onTimed: func(time.Duration) {}}
+func newJournal(path string) *Journal {
+	j := &Journal{path: path, wake: make(chan struct{}, 1), done: make(chan struct{}), OnTimed: func(time.Duration) {}}
 	j.open = func(path string, flag int) (journalFile, error) { return os.OpenFile(path, os.O_WRONLY|flag, 0o600) }
-	j.onFull = func(context.Context, int, error) {}
-	j.onFlushed, j.beforeWrite = func([]slavecore.Record) {}, func() {}
+	j.OnFull = func(context.Context, int, error) {}
+	j.OnFlushed, j.BeforeWrite = func([]slavecore.Record) {}, func() {}
 	j.closing, j.cancel = context.WithCancel(context.Background())
 	return j
 }
 
-func (j *journal) read() ([]slavecore.Record, error) {
-	loaded, err := loadJournal(j.path)
+func (j *Journal) read() ([]slavecore.Record, error) {
+	loaded, err := Load(j.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, j.rewrite(nil)
 	}
 	if err != nil {
 		return nil, err
 	}
-	records, length := loaded.records, int64(len(loaded.intact))
-	j.tornBytes = loaded.torn
+	records, length := loaded.Records, int64(len(loaded.intact))
+	j.TornBytes = loaded.TornBytes
 	if err := j.rewrite(records); err == nil {
 		return records, nil
 	} else if errors.Is(err, errDirNotSynced) {
@@ -118,7 +120,7 @@ func (j *journal) read() ([]slavecore.Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("slave: journal: %w", err)
 	}
-	if _, err = f.WriteAt(loaded.intact, 0); err == nil && loaded.torn > 0 {
+	if _, err = f.WriteAt(loaded.intact, 0); err == nil && loaded.TornBytes > 0 {
 		err = f.Truncate(length) // which also frees the preallocated blocks
 	}
 	if err == nil {
@@ -136,38 +138,38 @@ func (j *journal) read() ([]slavecore.Record, error) {
 	return records, nil
 }
 
-// enqueue queues checkpoints, in order.
-func (j *journal) enqueue(items ...journalItem) {
+// Enqueue queues checkpoints, in order.
+func (j *Journal) Enqueue(items ...Item) {
 	j.mu.Lock()
 	j.queue = append(j.queue, items...)
 	j.mu.Unlock()
 	j.wakeWriter()
 }
 
-// replace queues a compaction. The records stand for everything that was queued before.
-func (j *journal) replace(records []slavecore.Record) {
-	j.enqueue(journalItem{records: records, replace: true})
+// Replace queues a compaction. The records stand for everything that was queued before.
+func (j *Journal) Replace(records []slavecore.Record) {
+	j.Enqueue(Item{Records: records, replace: true})
 }
 
-func (j *journal) wakeWriter() {
+func (j *Journal) wakeWriter() {
 	select {
 	case j.wake <- struct{}{}:
 	default:
 	}
 }
 
-// sizes returns the file's size, its size after the last compaction, and the number of compactions.
-func (j *journal) sizes() (size, base int64, renewed uint64) {
+// Sizes returns the file's size, its size after the last compaction, and the number of compactions.
+func (j *Journal) Sizes() (size, base int64, renewed uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.size, j.base, j.compactions
 }
 
-// run writes until close; what is queued then is still written.
-func (j *journal) run() {
+// Run writes until Stop; what is queued then is still written.
+func (j *Journal) Run() {
 	defer close(j.done)
 	var failure error
-	var taken []journalItem
+	var taken []Item
 	for {
 		j.mu.Lock()
 		items, closed := j.queue, j.closed
@@ -186,32 +188,32 @@ func (j *journal) run() {
 
 // writeBatch performs one compaction, or writes and acknowledges all checkpoints up to the next
 // one. It returns the remaining items and the journal's failure, after which nothing is written.
-func (j *journal) writeBatch(items []journalItem, failure error) ([]journalItem, error) {
+func (j *Journal) writeBatch(items []Item, failure error) ([]Item, error) {
 	if items[0].replace {
 		if failure == nil {
-			failure = j.compact(items[0].records)
+			failure = j.compact(items[0].Records)
 		}
 		return items[1:], failure
 	}
 	n, records := 0, j.records[:0]
 	for n < len(items) && !items[n].replace {
-		records = append(records, items[n].records...)
+		records = append(records, items[n].Records...)
 		n++
 	}
 	if failure == nil {
-		j.beforeWrite()
+		j.BeforeWrite()
 		failure = j.write(records)
 	}
 	if failure == nil {
-		j.onFlushed(records)
+		j.OnFlushed(records)
 	}
 	clear(records)
 	j.records = records[:0]
-	j.onDone(items[n-1].token, failure)
+	j.OnDone(items[n-1].Token, failure)
 	return items[n:], failure
 }
 
-func (j *journal) write(records []slavecore.Record) error {
+func (j *Journal) write(records []slavecore.Record) error {
 	began := time.Now()
 	buf := j.buf
 	size := j.size
@@ -234,15 +236,15 @@ func (j *journal) write(records []slavecore.Record) error {
 	}
 	j.mu.Lock()
 	j.size = size
-	j.flushes++
+	j.Flushes++
 	j.mu.Unlock()
-	j.onTimed(time.Since(began))
+	j.OnTimed(time.Since(began))
 	return nil
 }
 
 // flushBlock writes and flushes a block, and waits for room while the disk is full. Every attempt
 // writes the whole block again, because a failed flush may have dropped the dirty pages.
-func (j *journal) flushBlock(b []byte, offset int64) error {
+func (j *Journal) flushBlock(b []byte, offset int64) error {
 	for attempt := 0; ; attempt++ {
 		_, err := j.file.WriteAt(b, offset)
 		if err == nil {
@@ -251,25 +253,25 @@ func (j *journal) flushBlock(b []byte, offset int64) error {
 		if !workdir.IsDiskFull(err) || j.closing.Err() != nil {
 			return err
 		}
-		j.onFull(j.closing, attempt, err)
+		j.OnFull(j.closing, attempt, err)
 		retry.Sleep(j.closing, min(time.Duration(attempt)*10*time.Millisecond, time.Second))
 	}
 }
 
 // reserve renews the preallocation past size once half of it is used. A failure is harmless: the
 // next write tries again.
-func (j *journal) reserve(size int64) {
-	if j.reserved-size >= journalReserve/2 {
+func (j *Journal) reserve(size int64) {
+	if j.reserved-size >= Reserve/2 {
 		return
 	}
-	if err := preallocate(j.file.Fd(), size, journalReserve); !workdir.IsDiskFull(err) {
-		j.reserved = size + journalReserve
+	if err := preallocate(j.file.Fd(), size, Reserve); !workdir.IsDiskFull(err) {
+		j.reserved = size + Reserve
 	}
 }
 
 // compact replaces the journal by records, which say the same in fewer bytes. On a full disk it
 // keeps the present file until that has doubled again.
-func (j *journal) compact(records []slavecore.Record) error {
+func (j *Journal) compact(records []slavecore.Record) error {
 	err := j.rewrite(records)
 	if !workdir.IsDiskFull(err) || errors.Is(err, errDirNotSynced) {
 		return err
@@ -282,7 +284,7 @@ func (j *journal) compact(records []slavecore.Record) error {
 }
 
 // rewrite atomically replaces the journal by a new file that holds records.
-func (j *journal) rewrite(records []slavecore.Record) error {
+func (j *Journal) rewrite(records []slavecore.Record) error {
 	temp := j.path + ".new"
 	f, err := j.open(temp, os.O_CREATE|os.O_TRUNC)
 	if err != nil {
@@ -330,20 +332,19 @@ func (j *journal) rewrite(records []slavecore.Record) error {
 	return nil
 }
 
-// close writes what is queued, ends the goroutine if run was called, and closes the file.
-func (j *journal) close(running bool) error {
+// Stop writes what is queued, waits for Run to return, and closes the files.
+func (j *Journal) Stop() error {
 	j.mu.Lock()
 	j.closed = true
 	j.mu.Unlock()
 	j.cancel()
-	if running {
-		j.wakeWriter()
-		<-j.done
-	}
-	return j.closeFiles()
+	j.wakeWriter()
+	<-j.done
+	return j.Close()
 }
 
-func (j *journal) closeFiles() error {
+// Close closes the files of a journal that does not run.
+func (j *Journal) Close() error {
 	if j.end != nil {
 		_ = j.end.Close() // it is only a lower bound
 	}

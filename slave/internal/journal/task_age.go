@@ -1,4 +1,4 @@
-package slave
+package journal
 
 import (
 	"time"
@@ -18,9 +18,9 @@ func withUptime(r slavecore.Record) slavecore.Record {
 	return &out
 }
 
-// redateLaunches dates the launches of this boot by the present wall clock, so that tasks keep their
+// RedateLaunches dates the launches of this boot by the present wall clock, so that tasks keep their
 // ages if it was set since.
-func redateLaunches(records []slavecore.Record, boot string, now time.Time, uptime time.Duration) {
+func RedateLaunches(records []slavecore.Record, boot string, now time.Time, uptime time.Duration) {
 	sameBoot := false
 	for _, r := range records {
 		switch r := r.(type) {
