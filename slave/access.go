@@ -8,6 +8,7 @@ import (
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 )
 
 // needs wraps a handler so that its caller must be allowed an action on the whole slave.
@@ -32,7 +33,7 @@ func (s *Slave) needsPath(next http.HandlerFunc) http.HandlerFunc {
 // objectOfPath returns the task whose sandbox holds a virtual path. A malformed path gives the zero
 // Object, which only a rule for all tasks allows.
 func (s *Slave) objectOfPath(ctx context.Context, virtual string) access.Object {
-	elements, err := splitVirtual(virtual)
+	elements, err := sandboxfiles.SplitVirtual(virtual)
 	if err != nil {
 		return access.Object{}
 	}

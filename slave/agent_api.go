@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 func (s *Slave) newAgentHandler(source slavehttp.Source) http.Handler {
@@ -22,8 +23,8 @@ func (s *Slave) newAgentHandler(source slavehttp.Source) http.Handler {
 		Flags:             s.flags(),
 		Verbose:           func(ctx context.Context) bool { return s.cfg.Logger.Enabled(ctx, slog.LevelDebug) },
 		Containers:        func(ctx context.Context) ([]slavehttp.Container, error) { return s.measureContainers(ctx, "") },
-		OpenFile:          s.openRegular,
-		ListDir:           s.listDir,
+		OpenFile:          s.files.OpenRegular,
+		ListDir:           s.files.ListDir,
 		ObjectOfPath:      s.objectOfPath,
 		ObjectOfContainer: s.objectOfContainer,
 		OpenSession:       s.openAgentSession,
@@ -47,13 +48,13 @@ func (s *Slave) flags() map[string]string {
 func (s *Slave) openAgentSession(ctx context.Context, spec slavehttp.SessionSpec) (slavehttp.Session, error) {
 	switch {
 	case !s.cfg.Sessions:
-		return nil, httpError(http.StatusForbidden, errSessionsAreOff)
+		return nil, reply.Error(http.StatusForbidden, errSessionsAreOff)
 	case s.serving.Load() == nil:
 		return nil, errNotRunning
 	case spec.Container == "" || len(s.live.all(spec.Container)) == 0:
-		return nil, httpError(http.StatusNotFound, "no such container runs here")
+		return nil, reply.Error(http.StatusNotFound, "no such container runs here")
 	case !s.sessions.enter(spec.Container):
-		return nil, httpError(http.StatusTooManyRequests, errTooManySessions.Error())
+		return nil, reply.Error(http.StatusTooManyRequests, errTooManySessions.Error())
 	}
 	leave := sync.OnceFunc(func() { s.sessions.leave(spec.Container) })
 	req := &SessionRequest{Attach: &isolation.AttachSpec{Stdin: spec.Stdin}}
@@ -77,7 +78,7 @@ func (s *Slave) openAgentSession(ctx context.Context, spec slavehttp.SessionSpec
 	case errors.Is(err, isolation.ErrTooMany):
 		status = http.StatusTooManyRequests
 	}
-	return nil, httpError(status, oneLine(err))
+	return nil, reply.Error(status, oneLine(err))
 }
 
 // A countedSession counts against the limits on sessions until it has ended.

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 // callers holds the state that identifies and authorizes the callers of the HTTP API.
@@ -112,7 +113,7 @@ func keepTasksOut(next http.Handler) http.Handler {
 		refusal, ok := r.Context().Value(callerKey{}).(func() string)
 		if certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0; ok && !certified && !isOpen(r) {
 			if why := refusal(); why != "" {
-				fail(w, httpError(http.StatusForbidden, why))
+				reply.Fail(w, reply.Error(http.StatusForbidden, why))
 				return
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/isolation/ports"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 // executorHTTPSocket, next to executorSocket, serves the executor API.
@@ -124,7 +125,7 @@ func milliseconds(d time.Duration) string {
 	return fmt.Sprintf("%dms", (d+time.Millisecond-1)/time.Millisecond)
 }
 
-var errNotRunning = httpError(http.StatusServiceUnavailable, "the slave is not running")
+var errNotRunning = reply.Error(http.StatusServiceUnavailable, "the slave is not running")
 
 // findExecutor waits until the executor's process is known, which a quick executor can outrun.
 func (s *Slave) findExecutor(ctx context.Context, framework offer.FrameworkID, executor offer.ExecutorID) (slavecore.ExecutorIdentity, error) {
@@ -136,7 +137,7 @@ func (s *Slave) findExecutor(ctx context.Context, framework offer.FrameworkID, e
 		case !ok:
 			return id, errNotRunning
 		case id.Token == "":
-			return id, httpError(http.StatusBadRequest, fmt.Sprintf("executor %.60q of framework %.60q does not run here", executor, framework))
+			return id, reply.Error(http.StatusBadRequest, fmt.Sprintf("executor %.60q of framework %.60q does not run here", executor, framework))
 		case id.Started:
 			return id, nil
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 	// maxForwardedLine is where a line is cut.
 	maxForwardedLine = 16 << 10
 	// maxForwardedBytes is how much of one output a poll reads before it skips the rest.
-	maxForwardedBytes = 4 * maxFollow
+	maxForwardedBytes = 4 * sandboxfiles.MaxFollow
 	// maxForwardedReads ends the poll of an output that keeps growing. The next poll goes on.
 	maxForwardedReads = offer.MaxOutputFiles + 8
 )
@@ -54,9 +55,7 @@ type forwardedContainer struct {
 }
 
 type forwardedOutput struct {
-	path    string // virtual
-	at      position
-	toEnd   bool   // the next read skips what is there
+	sandboxfiles.Cursor
 	partial []byte // a line without its end
 }
 
@@ -98,7 +97,7 @@ func (l *functionLogs) watch(spec *isolation.Spec, recovered bool) {
 		sandbox = path.Join("/frameworks", string(spec.Framework), "tasks", c.task)
 	}
 	for i, name := range [...]string{"stdout", "stderr"} {
-		c.outputs[i] = forwardedOutput{path: path.Join(sandbox, name), toEnd: recovered}
+		c.outputs[i] = forwardedOutput{Cursor: sandboxfiles.Cursor{Path: path.Join(sandbox, name), ToEnd: recovered}}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,13 +167,13 @@ func (l *functionLogs) read(c *forwardedContainer, last bool) {
 	defer c.mu.Unlock()
 	for i := range c.outputs {
 		o := &c.outputs[i]
-		if o.path == "" {
+		if o.Path == "" {
 			continue
 		}
 		l.readOutput(c, o)
 		if last {
 			l.forward(c, o)
-			o.path = "" // a poll that has begun must not read the next container's
+			o.Path = "" // a poll that has begun must not read the next container's
 		}
 	}
 }
@@ -183,10 +182,13 @@ func (l *functionLogs) readOutput(c *forwardedContainer, o *forwardedOutput) {
 	total := 0
 	for range maxForwardedReads {
 		if total > maxForwardedBytes {
-			o.toEnd, o.partial = true, nil
+			o.ToEnd, o.partial = true, nil
 			l.skipped.Store(true)
 		}
-		data := l.next(o)
+		data, lost := l.s.files.Next(&o.Cursor)
+		if lost {
+			l.skipped.Store(true)
+		}
 		if len(data) == 0 {
 			return
 		}
@@ -199,32 +201,6 @@ func (l *functionLogs) readOutput(c *forwardedContainer, o *forwardedOutput) {
 			}
 		}
 	}
-}
-
-// next returns the next part of an output, or nothing at its end or while it cannot be read.
-func (l *functionLogs) next(o *forwardedOutput) []byte {
-	list, err := l.s.openGenerations(o.path, o.at)
-	defer func() {
-		for _, g := range list {
-			_ = g.file.Close()
-		}
-	}()
-	if err != nil || len(list) == 0 {
-		return nil
-	}
-	if o.toEnd {
-		o.at, o.toEnd = position{list[0].id, list[0].size}, false
-		return nil
-	}
-	data, at, lost, err := readFrom(list, o.at)
-	if err != nil {
-		return nil
-	}
-	if lost {
-		l.skipped.Store(true)
-	}
-	o.at = at
-	return data
 }
 
 // forward queues an output's partial line, if the limits allow it.
@@ -240,7 +216,7 @@ func (l *functionLogs) forward(c *forwardedContainer, o *forwardedOutput) {
 		return
 	}
 	select {
-	case l.queue <- forwardedLine{from: c, stream: path.Base(o.path), text: string(text)}:
+	case l.queue <- forwardedLine{from: c, stream: path.Base(o.Path), text: string(text)}:
 	default:
 		l.dropped.Add(1)
 	}

@@ -11,11 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 )
 
 // forwardFiles forwards a function's stdout and its rotated files, which are given newest first.
 func forwardFiles(t *testing.T, contents ...string) (lines []string, skipped bool) {
-	s, sandbox := followed(t)
+	dir := t.TempDir()
+	sandbox := filepath.Join(dir, "frameworks/f-1/tasks/t-1")
+	require.NoError(t, os.MkdirAll(sandbox, 0o755))
+	s := &Slave{files: &sandboxfiles.Reader{Dir: func() string { return dir }}}
 	s.cfg.FunctionLog = slog.New(slog.DiscardHandler)
 	l := newFunctionLogs(s)
 	l.watch(&isolation.Spec{Container: "c", Framework: "f-1", Task: "t-1", Function: "f"}, false)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/retry"
@@ -113,22 +112,8 @@ func (s *Slave) answerHistoryQueries(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case q := <-s.history.queries:
-			q.envelope.Message = s.history.store.Answer(ctx, s.ID(), q.envelope.Message.(*message.HistoryQuery), live, s.readOutputPart)
+			q.envelope.Message = s.history.store.Answer(ctx, s.ID(), q.envelope.Message.(*message.HistoryQuery), live, s.files.ReadOutputPart)
 			_ = q.conn.Send(q.envelope) // the reader handles a closed connection
 		}
 	}
-}
-
-// readOutputPart reads a part of a rotated stream, and reports whether there is earlier output.
-func (s *Slave) readOutputPart(part history.OutputPart) (data []byte, more bool, err error) {
-	list, err := s.openGenerations(part.Path, position{})
-	skip := max(part.Skip, 0)
-	for _, g := range list {
-		end := max(g.size-skip, 0)
-		b := make([]byte, min(end, int64(history.OutputChunk-len(data))))
-		_, failed := g.file.ReadAt(b, end-int64(len(b)))
-		err = errors.Join(err, failed, g.file.Close())
-		data, more, skip = slices.Concat(b, data), more || end > int64(len(b)), max(skip-g.size, 0)
-	}
-	return data, more, err
 }

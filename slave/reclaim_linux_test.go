@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
@@ -78,21 +76,4 @@ func FuzzReclaimNotice(f *testing.F) {
 		at, err := parseNotice(text)
 		require.Equal(t, err != nil, at.IsZero())
 	})
-}
-
-func TestHistory_OutputIsReadBackwardsAcrossRotations(t *testing.T) {
-	s, dir := followed(t)
-	older, newer := strings.Repeat("o", history.OutputChunk), "newer"
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout.1"), []byte(older), 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout"), []byte(newer), 0o600))
-	_, path, _ := strings.Cut(dir, "/frameworks/")
-	part := history.OutputPart{Path: "/frameworks/" + path + "/stdout"}
-	last, more, err := s.readOutputPart(part)
-	require.NoError(t, err)
-	require.True(t, more)
-	part.Skip = int64(len(last))
-	first, more, err := s.readOutputPart(part)
-	require.NoError(t, err)
-	require.False(t, more)
-	require.True(t, older+newer == string(first)+string(last))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -102,28 +103,13 @@ func (x *sandboxes) create(spec *isolation.Spec) error {
 	if err := workdir.MakeDirs(filepath.Dir(spec.Sandbox)); err != nil {
 		return err
 	}
-	if err := x.archiveOld(spec); err != nil {
+	if err := sandboxfiles.ArchiveOld(spec); err != nil {
 		return err
 	}
 	if err := os.Mkdir(spec.Sandbox, 0o700); err != nil {
 		return err
 	}
-	return markWorkerStart(spec)
-}
-
-// archiveOld moves away the sandbox of an earlier container with the same task or executor ID.
-func (x *sandboxes) archiveOld(spec *isolation.Spec) error {
-	if _, err := os.Lstat(spec.Sandbox); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if os.Remove(spec.Sandbox) == nil {
-		return nil // it was empty
-	}
-	old := filepath.Join(filepath.Dir(filepath.Dir(spec.Sandbox)), archivedSandboxes)
-	if err := workdir.MakeDirs(old); err != nil {
-		return err
-	}
-	return workdir.MoveDir(spec.Sandbox, filepath.Join(old, archivedName(spec.Sandbox, time.Now())))
+	return sandboxfiles.MarkWorkerStart(spec)
 }
 
 // attachVolume mounts or links a persistent volume at its container path.

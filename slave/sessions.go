@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 // The session protocol. A client POSTs frames of package stream to SessionPath, with the content
@@ -135,13 +136,13 @@ func (f frameWriter) Write(b []byte) (int, error) {
 func (s *Slave) serveSession(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !s.cfg.Sessions:
-		fail(w, httpError(http.StatusForbidden, errSessionsAreOff))
+		reply.Fail(w, reply.Error(http.StatusForbidden, errSessionsAreOff))
 		return
 	case r.Header.Get("Content-Type") != SessionType:
-		fail(w, httpError(http.StatusUnsupportedMediaType, fmt.Sprintf("content type %.100q (allowed: %s)", r.Header.Get("Content-Type"), SessionType)))
+		reply.Fail(w, reply.Error(http.StatusUnsupportedMediaType, fmt.Sprintf("content type %.100q (allowed: %s)", r.Header.Get("Content-Type"), SessionType)))
 		return
 	case s.serving.Load() == nil:
-		fail(w, httpError(http.StatusServiceUnavailable, "the slave is not running"))
+		reply.Fail(w, reply.Error(http.StatusServiceUnavailable, "the slave is not running"))
 		return
 	}
 	control := http.NewResponseController(w)
@@ -166,7 +167,7 @@ func (s *Slave) serveSession(w http.ResponseWriter, r *http.Request) {
 		err = errors.New("exec and attach: one of them must be set")
 	}
 	if err != nil {
-		fail(w, httpError(http.StatusBadRequest, "session: "+oneLine(err)))
+		reply.Fail(w, reply.Error(http.StatusBadRequest, "session: "+oneLine(err)))
 		return
 	}
 	task := s.objectOf(r.Context(), req.Framework)

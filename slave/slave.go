@@ -26,6 +26,7 @@ import (
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
 	"github.com/meros-project/meros/slave/internal/journal"
+	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -46,6 +47,7 @@ type Slave struct {
 	tunnels     *tunnel.Listener
 	queries     chan func() // queries for the loop; see askCore
 	report      duty.Reporter
+	files       *sandboxfiles.Reader
 
 	// Run initializes the fields below.
 	workDir           *workdir.Dir
@@ -109,6 +111,7 @@ func New(cfg Config) (*Slave, error) {
 	s.id.Store(offer.SlaveID(""))
 	s.report = func(events ...slavecore.Event) { s.loop.Complete(events...) }
 	s.collector.init()
+	s.files = s.newFileReader()
 	s.functionLogs = newFunctionLogs(s)
 	s.sampler = metering.New()
 	s.tunnels = tunnel.NewListener()

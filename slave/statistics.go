@@ -8,6 +8,7 @@ import (
 	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 // containers serves the current resource use of all containers, or of the container that the query
@@ -15,10 +16,10 @@ import (
 func (s *Slave) containers(w http.ResponseWriter, r *http.Request) {
 	out, err := s.measureContainers(r.Context(), r.URL.Query().Get("container_id"))
 	if err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
-	answer(w, out)
+	reply.JSON(w, out)
 }
 
 // measureContainers measures one container, or all if id is empty, and leaves out those that the

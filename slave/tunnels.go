@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 // offersTunnels reports whether the HTTP API may be reached through the leader. A slave with TLS
@@ -28,7 +29,7 @@ func (s *Slave) serveTunnels(ctx context.Context) error {
 	}
 	return s.serveAPI(ctx, s.tunnels, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isExecutorPath(r.URL.Path) {
-			fail(w, httpError(http.StatusForbidden, "the executor API is not served through a tunnel"))
+			reply.Fail(w, reply.Error(http.StatusForbidden, "the executor API is not served through a tunnel"))
 			return
 		}
 		s.handler.ServeHTTP(w, r)

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 	volumeMeasuring = 3 * time.Second // for all volumes of one list
 )
 
-var errNoView = httpError(http.StatusServiceUnavailable, "the slave is not running")
+var errNoView = reply.Error(http.StatusServiceUnavailable, "the slave is not running")
 
 // A volumeCopy is a save or a restore in progress.
 type volumeCopy struct {
@@ -115,7 +116,7 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 	}
 	v := s.view(r.Context())
 	if v == nil {
-		fail(w, errNoView)
+		reply.Fail(w, errNoView)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), volumeMeasuring)
@@ -139,7 +140,7 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 		}
 		rows = append(rows, out)
 	}
-	answer(w, map[string]any{"volumes": rows, "keeps_attributes": volumetar.KeepsAttributes})
+	reply.JSON(w, map[string]any{"volumes": rows, "keeps_attributes": volumetar.KeepsAttributes})
 }
 
 // copiesVolume serves a request about the volume that the parameters "role" and "id" name.
@@ -152,42 +153,42 @@ func (s *Slave) copiesVolume(serve func(http.ResponseWriter, *http.Request, *vol
 		access.Annotate(r.Context(), "volume", fmt.Sprintf("%.255s", id))
 		release, err := s.volumeCopies.callers.Take(r.Context(), "copies of volumes", maxVolumeCopies)
 		if err != nil {
-			fail(w, httpError(http.StatusTooManyRequests, err.Error()))
+			reply.Fail(w, reply.Error(http.StatusTooManyRequests, err.Error()))
 			return
 		}
 		defer release()
-		missing := httpError(http.StatusNotFound, fmt.Sprintf("volume %.255q of role %.255q is not on this slave", id, role))
+		missing := reply.Error(http.StatusNotFound, fmt.Sprintf("volume %.255q of role %.255q is not on this slave", id, role))
 		dir, err := s.volumeDir(&resource.Resource{Reservations: []resource.Reservation{{Role: role}}, Volume: &resource.Volume{ID: id}})
 		if err != nil {
-			fail(w, missing)
+			reply.Fail(w, missing)
 			return
 		}
 		// Watch for launches before asking the core, so that none falls between the two.
 		c := &volumeCopy{dir: dir, restore: r.Method == http.MethodPut}
 		if !s.volumeCopies.add(c) {
-			fail(w, httpError(http.StatusConflict, "another restore of this volume is in progress"))
+			reply.Fail(w, reply.Error(http.StatusConflict, "another restore of this volume is in progress"))
 			return
 		}
 		defer s.volumeCopies.remove(c)
 		v := s.view(r.Context())
 		if v == nil {
-			fail(w, errNoView)
+			reply.Fail(w, errNoView)
 			return
 		}
 		n := slices.IndexFunc(v.Slave.Resources, func(r resource.Resource) bool { return isVolume(&r, role, id) })
 		if n < 0 {
-			fail(w, missing)
+			reply.Fail(w, missing)
 			return
 		}
 		volume := &v.Slave.Resources[n]
 		c.size, c.user = int64(volume.Scalar/1000)<<20+int64(volume.Scalar%1000)<<20/1000, volumeUser(v, volume)
 		if c.user != "" && (c.restore || r.URL.Query().Has("idle")) {
-			err = httpError(http.StatusConflict, fmt.Sprintf("task %s uses the volume", c.user))
+			err = reply.Error(http.StatusConflict, fmt.Sprintf("task %s uses the volume", c.user))
 		} else {
 			err = serve(w, r, c)
 		}
 		if err != nil {
-			fail(w, err)
+			reply.Fail(w, err)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/storage/volumetar"
 	"github.com/meros-project/meros/isolation/unpack"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 func (s *Slave) incomingVolumes() string { return filepath.Join(s.workDir.Path, "volumes", "incoming") }
@@ -24,7 +25,7 @@ func (s *Slave) incomingVolumes() string { return filepath.Join(s.workDir.Path, 
 // "numeric-owner" the names of owners are ignored.
 func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
 	refuse := func(status int, err error) error {
-		return httpError(status, fmt.Sprintf("the volume is unchanged: %v", err))
+		return reply.Error(status, fmt.Sprintf("the volume is unchanged: %v", err))
 	}
 	var before os.FileInfo
 	var incoming string
@@ -66,14 +67,14 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 	// A move destroys the source after this answer. The parents may be as new as the volume.
 	for dir := filepath.Dir(c.dir); len(dir) > len(s.workDir.Path); dir = filepath.Dir(dir) {
 		if err := osfile.SyncDir(dir); err != nil {
-			return httpError(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", err))
+			return reply.Error(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", err))
 		}
 	}
 	s.fullVolumes.forget(time.Now(), c.dir)
 	if warning := omitted.Warning(); warning != "" {
 		w.Header().Set("Meros-Warning", warning)
 	}
-	answer(w, struct{}{})
+	reply.JSON(w, struct{}{})
 	return nil
 }
 

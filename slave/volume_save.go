@@ -17,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/storage/volumetar"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 const (
@@ -149,7 +150,7 @@ func (a *volumeArchive) add(parent *os.Root, name string, info fs.FileInfo) (err
 func (s *Slave) saveVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
 	dir, err := os.Open(c.dir) // while it is open, no other directory gets its inode
 	if err != nil {
-		return httpError(http.StatusNotFound, "the volume's directory is missing on this slave")
+		return reply.Error(http.StatusNotFound, "the volume's directory is missing on this slave")
 	}
 	defer dir.Close()
 	before, err := dir.Stat()

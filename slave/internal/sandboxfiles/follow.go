@@ -1,4 +1,4 @@
-package slave
+package sandboxfiles
 
 import (
 	"bytes"
@@ -13,7 +13,9 @@ import (
 
 	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/reply"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -24,9 +26,9 @@ const (
 	endHeader  = "Meros-End"  // "true" if the response reaches the current end of the output
 )
 
-// maxFollow is the most that one /files/follow returns. It is large so that a reader can keep up
+// MaxFollow is the most that one /files/follow returns. It is large so that a reader can keep up
 // with a task.
-const maxFollow = 1 << 20
+const MaxFollow = 1 << 20
 
 // A position is an offset in a task's rotated output. The zero position is the start of the oldest
 // file.
@@ -44,7 +46,7 @@ func parsePosition(text string) (position, error) {
 	file, rest, ok := strings.Cut(text, ":")
 	offset, err := strconv.ParseInt(rest, 10, 64)
 	if !ok || file == "" || err != nil || offset < 0 {
-		return position{}, httpError(http.StatusBadRequest, fmt.Sprintf("at %.100q (allowed: nothing, or what %s said)", text, nextHeader))
+		return position{}, reply.Error(http.StatusBadRequest, fmt.Sprintf("at %.100q (allowed: nothing, or what %s said)", text, nextHeader))
 	}
 	return position{file, offset}, nil
 }
@@ -56,12 +58,12 @@ type generation struct {
 	size int64
 }
 
-// fileFollow serves the output after a position, following it across rotations. The response is
+// ServeFollow serves the output after a position, following it across rotations. The response is
 // empty if there is no new output.
-func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
+func (s *Reader) ServeFollow(w http.ResponseWriter, r *http.Request) {
 	at, err := parsePosition(r.URL.Query().Get("at"))
 	if err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
 	list, err := s.openGenerations(r.URL.Query().Get("path"), at)
@@ -71,13 +73,13 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 		}
 	}()
 	if err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
 	needed, fromStart := list, at.file == ""
 	if at.file == "" && r.URL.Query().Has("tail") {
 		if at, err = tailPosition(list, r.URL.Query().Get("tail")); err != nil {
-			fail(w, err)
+			reply.Fail(w, err)
 			return
 		}
 		needed = list[:slices.IndexFunc(list, func(g generation) bool { return g.id == at.file })+1]
@@ -85,7 +87,7 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 	}
 	data, next, lost, err := readFrom(needed, at)
 	if err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
 	h := w.Header()
@@ -105,8 +107,8 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 }
 
 // hasLostOutput reports whether the beginning of an output has been discarded.
-func (s *Slave) hasLostOutput(path string) bool {
-	f, _, err := s.openRegular(path + jobvars.LostSuffix)
+func (s *Reader) hasLostOutput(path string) bool {
+	f, _, err := s.OpenRegular(path + jobvars.LostSuffix)
 	if err == nil {
 		_ = f.Close()
 	}
@@ -120,7 +122,7 @@ const maxTail = 16 << 20
 func tailPosition(list []generation, count string) (position, error) {
 	lines, err := strconv.Atoi(count)
 	if err != nil || lines < 0 {
-		return position{}, httpError(http.StatusBadRequest, fmt.Sprintf("tail %.40q (allowed: a number of lines from 0)", count))
+		return position{}, reply.Error(http.StatusBadRequest, fmt.Sprintf("tail %.40q (allowed: a number of lines from 0)", count))
 	}
 	at, scanned := position{list[0].id, list[0].size}, int64(0)
 	block := make([]byte, maxRead)
@@ -153,13 +155,13 @@ func tailPosition(list []generation, count string) (position, error) {
 // openGenerations opens the output files, newest first, up to the one that holds at, or all of
 // them. A concurrent rotation renames files to higher numbers, so none is missed; a file that is
 // found twice is skipped.
-func (s *Slave) openGenerations(path string, at position) (list []generation, err error) {
+func (s *Reader) openGenerations(path string, at position) (list []generation, err error) {
 	for i := 0; i <= offer.MaxOutputFiles; i++ {
 		name := path
 		if i > 0 {
 			name += "." + strconv.Itoa(i)
 		}
-		f, st, err := s.openRegular(name)
+		f, st, err := s.OpenRegular(name)
 		if err != nil {
 			if i == 0 && !isNotFound(err) {
 				return list, err
@@ -190,7 +192,7 @@ func isNotFound(err error) bool {
 	return errors.As(err, &b) && b.Status == http.StatusNotFound
 }
 
-// readFrom reads at most maxFollow bytes of one file, starting at a position. It moves on to the
+// readFrom reads at most MaxFollow bytes of one file, starting at a position. It moves on to the
 // next file at the end of a rotated one, which cannot grow.
 func readFrom(list []generation, at position) (data []byte, next position, lost bool, err error) {
 	i := len(list) - 1 // the oldest
@@ -205,7 +207,7 @@ func readFrom(list []generation, at position) (data []byte, next position, lost 
 		if at.offset > g.size { // it was truncated
 			lost, at.offset = true, 0
 		}
-		b := make([]byte, min(maxFollow, g.size-at.offset))
+		b := make([]byte, min(MaxFollow, g.size-at.offset))
 		n, err := g.file.ReadAt(b, at.offset)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, at, lost, err
@@ -216,4 +218,18 @@ func readFrom(list []generation, at position) (data []byte, next position, lost 
 		}
 		i--
 	}
+}
+
+// ReadOutputPart reads a part of a rotated stream, and reports whether there is earlier output.
+func (s *Reader) ReadOutputPart(part history.OutputPart) (data []byte, more bool, err error) {
+	list, err := s.openGenerations(part.Path, position{})
+	skip := max(part.Skip, 0)
+	for _, g := range list {
+		end := max(g.size-skip, 0)
+		b := make([]byte, min(end, int64(history.OutputChunk-len(data))))
+		_, failed := g.file.ReadAt(b, end-int64(len(b)))
+		err = errors.Join(err, failed, g.file.Close())
+		data, more, skip = slices.Concat(b, data), more || end > int64(len(b)), max(skip-g.size, 0)
+	}
+	return data, more, err
 }

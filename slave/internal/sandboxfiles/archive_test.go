@@ -1,4 +1,4 @@
-package slave
+package sandboxfiles
 
 import (
 	"net/http"
@@ -29,7 +29,7 @@ func TestSandboxArchive_OpensFixture(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		query := url.Values{"path": {"/frameworks/f-1/executors/worker/stderr"}, "ended": {c.ended}}
-		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/files/follow?"+query.Encode(), nil))
+		s.InSandboxOfTask(s.ServeFollow)(w, httptest.NewRequest(http.MethodGet, "/files/follow?"+query.Encode(), nil))
 		require.Equal(t, c.status, w.Code, c.ended)
 		require.Contains(t, w.Body.String(), c.text, c.ended)
 	}

@@ -1,7 +1,9 @@
-package slave
+// Package sandboxfiles reads the files of sandboxes by virtual paths, such as
+// /frameworks/F/tasks/T/stdout. It follows output across rotations, and finds an executor's earlier
+// sandboxes. Links never lead outside. Its callers check who may read.
+package sandboxfiles
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +17,8 @@ import (
 	"syscall"
 	"unicode/utf8"
 
-	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 // maxRead is the most that one /files/read returns. Mesos: 16 pages of 4 KiB.
@@ -25,16 +27,17 @@ const maxRead = 64 << 10
 // maxBrowse is the most entries that one /files/browse returns.
 const maxBrowse = 10_000
 
-// httpError is the answer to a request that cannot be served.
-func httpError(status int, text string) slavehttp.Error {
-	return slavehttp.Error{Status: status, Text: text}
+// A Reader reads the sandboxes of one slave. It is safe for concurrent use.
+type Reader struct {
+	// Dir returns the directory at which virtual paths begin, or "" while the slave is not registered.
+	Dir func() string
 }
 
-// splitVirtual returns the elements of a path like /frameworks/F/tasks/T/..., at least four.
-func splitVirtual(virtual string) ([]string, error) {
+// SplitVirtual returns the elements of a path like /frameworks/F/tasks/T/..., at least four.
+func SplitVirtual(virtual string) ([]string, error) {
 	elements := strings.Split(strings.Trim(path.Clean("/"+virtual), "/"), "/")
 	if elements[0] != "frameworks" || len(elements) < 4 {
-		return nil, httpError(http.StatusNotFound, fmt.Sprintf("path %q (allowed: /frameworks/FRAMEWORK/tasks/TASK/..., or executors)", virtual))
+		return nil, reply.Error(http.StatusNotFound, fmt.Sprintf("path %q (allowed: /frameworks/FRAMEWORK/tasks/TASK/..., or executors)", virtual))
 	}
 	return elements, nil
 }
@@ -42,16 +45,16 @@ func splitVirtual(virtual string) ([]string, error) {
 // openFile opens a file of a sandbox. It never leaves that sandbox, whatever links a task has made,
 // because the framework's other tasks may be other tenants'. It opens only regular files and
 // directories, because a pipe or device could block.
-func (s *Slave) openFile(virtual string) (*os.File, fs.FileInfo, error) {
-	id, dir := s.ID(), s.serving.Load()
-	if dir == nil || id == "" {
-		return nil, nil, httpError(http.StatusServiceUnavailable, "the slave is not registered yet")
+func (s *Reader) openFile(virtual string) (*os.File, fs.FileInfo, error) {
+	dir := s.Dir()
+	if dir == "" {
+		return nil, nil, reply.Error(http.StatusServiceUnavailable, "the slave is not registered yet")
 	}
-	elements, err := splitVirtual(virtual)
+	elements, err := SplitVirtual(virtual)
 	if err != nil {
 		return nil, nil, err
 	}
-	framework, err := os.OpenRoot(filepath.Join(*dir, "slaves", string(id), "frameworks", elements[1]))
+	framework, err := os.OpenRoot(filepath.Join(dir, "frameworks", elements[1]))
 	if err != nil {
 		return nil, nil, notFound(virtual)
 	}
@@ -76,27 +79,18 @@ func (s *Slave) openFile(virtual string) (*os.File, fs.FileInfo, error) {
 	return f, st, nil
 }
 
-// openRegular is like openFile, but refuses directories.
-func (s *Slave) openRegular(virtual string) (*os.File, fs.FileInfo, error) {
+// OpenRegular is like openFile, but refuses directories.
+func (s *Reader) OpenRegular(virtual string) (*os.File, fs.FileInfo, error) {
 	f, st, err := s.openFile(virtual)
 	if err == nil && st.IsDir() {
 		_ = f.Close()
-		return nil, nil, httpError(http.StatusBadRequest, "path is a directory (allowed: a file)")
+		return nil, nil, reply.Error(http.StatusBadRequest, "path is a directory (allowed: a file)")
 	}
 	return f, st, err
 }
 
 func notFound(virtual string) error {
-	return httpError(http.StatusNotFound, fmt.Sprintf("path %q: no such file", virtual))
-}
-
-func fail(w http.ResponseWriter, err error) {
-	var b slavehttp.Error
-	if !errors.As(err, &b) {
-		b = httpError(http.StatusInternalServerError, "the file cannot be read")
-	}
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	http.Error(w, b.Text, b.Status)
+	return reply.Error(http.StatusNotFound, fmt.Sprintf("path %q: no such file", virtual))
 }
 
 func queryInt(r *http.Request, name string, def int64) (int64, error) {
@@ -106,23 +100,23 @@ func queryInt(r *http.Request, name string, def int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < -1 {
-		return 0, httpError(http.StatusBadRequest, fmt.Sprintf("%s %q (allowed: a number from -1)", name, text))
+		return 0, reply.Error(http.StatusBadRequest, fmt.Sprintf("%s %q (allowed: a number from -1)", name, text))
 	}
 	return n, nil
 }
 
-// fileRead answers in Mesos' form: the data at an offset, or, with offset -1, the size as offset.
-func (s *Slave) fileRead(w http.ResponseWriter, r *http.Request) {
-	f, st, err := s.openRegular(r.URL.Query().Get("path"))
+// ServeRead answers in Mesos' form: the data at an offset, or, with offset -1, the size as offset.
+func (s *Reader) ServeRead(w http.ResponseWriter, r *http.Request) {
+	f, st, err := s.OpenRegular(r.URL.Query().Get("path"))
 	if err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
 	defer f.Close()
 	offset, err1 := queryInt(r, "offset", -1)
 	length, err2 := queryInt(r, "length", -1)
 	if err := errors.Join(err1, err2); err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
 	out := struct {
@@ -138,12 +132,12 @@ func (s *Slave) fileRead(w http.ResponseWriter, r *http.Request) {
 		b := make([]byte, length)
 		n, err := f.ReadAt(b, offset)
 		if err != nil && !errors.Is(err, io.EOF) {
-			fail(w, err)
+			reply.Fail(w, err)
 			return
 		}
 		out.Data = string(wholeRunes(b[:n]))
 	}
-	answer(w, out)
+	reply.JSON(w, out)
 }
 
 // wholeRunes drops an incomplete last character, so that the next read starts with it.
@@ -170,19 +164,19 @@ type fileInfo struct {
 	GID   string  `json:"gid"`
 }
 
-// listDir returns at most maxBrowse entries of a directory in a sandbox.
-func (s *Slave) listDir(virtual string) ([]fs.FileInfo, error) {
+// ListDir returns at most maxBrowse entries of a directory in a sandbox.
+func (s *Reader) ListDir(virtual string) ([]fs.FileInfo, error) {
 	f, st, err := s.openFile(virtual)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	if !st.IsDir() {
-		return nil, httpError(http.StatusBadRequest, "path is a file (allowed: a directory)")
+		return nil, reply.Error(http.StatusBadRequest, "path is a file (allowed: a directory)")
 	}
 	entries, err := f.ReadDir(maxBrowse)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, httpError(http.StatusInternalServerError, "the file cannot be read")
+		return nil, reply.Error(http.StatusInternalServerError, "the file cannot be read")
 	}
 	var out []fs.FileInfo
 	for _, e := range entries {
@@ -193,11 +187,12 @@ func (s *Slave) listDir(virtual string) ([]fs.FileInfo, error) {
 	return out, nil
 }
 
-func (s *Slave) fileBrowse(w http.ResponseWriter, r *http.Request) {
+// ServeBrowse answers with the entries of a directory.
+func (s *Reader) ServeBrowse(w http.ResponseWriter, r *http.Request) {
 	virtual := r.URL.Query().Get("path")
-	entries, err := s.listDir(virtual)
+	entries, err := s.ListDir(virtual)
 	if err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
 	out := []fileInfo{}
@@ -209,13 +204,14 @@ func (s *Slave) fileBrowse(w http.ResponseWriter, r *http.Request) {
 		}
 		out = append(out, info)
 	}
-	answer(w, out)
+	reply.JSON(w, out)
 }
 
-func (s *Slave) fileDownload(w http.ResponseWriter, r *http.Request) {
-	f, st, err := s.openRegular(r.URL.Query().Get("path"))
+// ServeDownload answers with a file, or with a range of it.
+func (s *Reader) ServeDownload(w http.ResponseWriter, r *http.Request) {
+	f, st, err := s.OpenRegular(r.URL.Query().Get("path"))
 	if err != nil {
-		fail(w, err)
+		reply.Fail(w, err)
 		return
 	}
 	defer f.Close()
@@ -224,10 +220,4 @@ func (s *Slave) fileDownload(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Disposition", "attachment")
 	http.ServeContent(w, r, "", st.ModTime(), f)
-}
-
-func answer(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_ = json.NewEncoder(w).Encode(v)
 }

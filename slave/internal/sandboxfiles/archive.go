@@ -1,9 +1,11 @@
-package slave
+package sandboxfiles
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path"
@@ -13,6 +15,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/slave/internal/reply"
+	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 // An executor that is started again gets the same path as before, and its earlier sandbox is moved
@@ -36,28 +40,28 @@ func archivedName(sandbox string, at time.Time) string {
 	return archivePrefix(filepath.Base(filepath.Dir(sandbox)), filepath.Base(sandbox)) + strconv.FormatInt(at.UnixNano(), 10)
 }
 
-// markWorkerStart lets readers tell that the sandbox of an earlier call is gone, and is not this one.
-func markWorkerStart(spec *isolation.Spec) error {
+// MarkWorkerStart lets readers tell that the sandbox of an earlier call is gone, and is not this one.
+func MarkWorkerStart(spec *isolation.Spec) error {
 	if spec.Executor == "" || spec.Function == "" {
 		return nil
 	}
 	return os.WriteFile(filepath.Join(spec.Sandbox, workerStartFile), []byte(time.Now().UTC().Format(time.RFC3339Nano)), 0o644)
 }
 
-// inSandboxOfTask wraps a handler of the parameter "path". With the parameter "ended", a path in an
+// InSandboxOfTask wraps a handler of the parameter "path". With the parameter "ended", a path in an
 // executor's sandbox means the sandbox that was in use at that time. The caller's right to read that
 // executor's sandbox has been checked.
-func (s *Slave) inSandboxOfTask(next http.HandlerFunc) http.HandlerFunc {
+func (s *Reader) InSandboxOfTask(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		query := r.URL.Query()
-		elements, err := splitVirtual(query.Get("path"))
+		elements, err := SplitVirtual(query.Get("path"))
 		if err != nil || elements[2] != "executors" || !query.Has("ended") {
 			next(w, r)
 			return
 		}
 		ended, err := time.Parse(time.RFC3339Nano, query.Get("ended"))
 		if err != nil {
-			fail(w, httpError(http.StatusBadRequest, fmt.Sprintf("ended %.80q (allowed: a time such as 2026-03-01T09:00:00Z)", query.Get("ended"))))
+			reply.Fail(w, reply.Error(http.StatusBadRequest, fmt.Sprintf("ended %.80q (allowed: a time such as 2026-03-01T09:00:00Z)", query.Get("ended"))))
 			return
 		}
 		sandbox := path.Join("/", path.Join(elements[:4]...))
@@ -67,7 +71,7 @@ func (s *Slave) inSandboxOfTask(next http.HandlerFunc) http.HandlerFunc {
 			}
 		}
 		if start, known := s.workerStart(sandbox); known && start.After(ended) {
-			fail(w, httpError(http.StatusNotFound, fmt.Sprintf("path %q: the sandbox of that time was deleted", query.Get("path"))))
+			reply.Fail(w, reply.Error(http.StatusNotFound, fmt.Sprintf("path %q: the sandbox of that time was deleted", query.Get("path"))))
 			return
 		}
 		query.Set("path", path.Join(sandbox, path.Join(elements[4:]...)))
@@ -77,8 +81,8 @@ func (s *Slave) inSandboxOfTask(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-func (s *Slave) workerStart(sandbox string) (start time.Time, known bool) {
-	f, _, err := s.openRegular(path.Join(sandbox, workerStartFile))
+func (s *Reader) workerStart(sandbox string) (start time.Time, known bool) {
+	f, _, err := s.OpenRegular(path.Join(sandbox, workerStartFile))
 	if err != nil {
 		return start, false
 	}
@@ -89,12 +93,12 @@ func (s *Slave) workerStart(sandbox string) (start time.Time, known bool) {
 }
 
 // archivedAfter returns the name of the executor's first sandbox that was moved after a time, or "".
-func (s *Slave) archivedAfter(framework, executor string, after time.Time) (name string) {
-	dir := s.serving.Load()
-	if dir == nil {
+func (s *Reader) archivedAfter(framework, executor string, after time.Time) (name string) {
+	dir := s.Dir()
+	if dir == "" {
 		return ""
 	}
-	entries, _ := os.ReadDir(filepath.Join(*dir, "slaves", string(s.ID()), "frameworks", framework, archivedSandboxes)) // there may be none
+	entries, _ := os.ReadDir(filepath.Join(dir, "frameworks", framework, archivedSandboxes)) // there may be none
 	prefix := archivePrefix("executors", executor)
 	for _, e := range entries { // sorted by name, and so by time
 		text, own := strings.CutPrefix(e.Name(), prefix)
@@ -103,4 +107,19 @@ func (s *Slave) archivedAfter(framework, executor string, after time.Time) (name
 		}
 	}
 	return ""
+}
+
+// ArchiveOld moves away the sandbox of an earlier container with the same task or executor ID.
+func ArchiveOld(spec *isolation.Spec) error {
+	if _, err := os.Lstat(spec.Sandbox); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if os.Remove(spec.Sandbox) == nil {
+		return nil // it was empty
+	}
+	old := filepath.Join(filepath.Dir(filepath.Dir(spec.Sandbox)), archivedSandboxes)
+	if err := workdir.MakeDirs(old); err != nil {
+		return err
+	}
+	return workdir.MoveDir(spec.Sandbox, filepath.Join(old, archivedName(spec.Sandbox, time.Now())))
 }

@@ -1,4 +1,4 @@
-package slave
+package sandboxfiles
 
 import (
 	"fmt"
@@ -16,18 +16,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/meros-project/meros/internal/proto/transport/memtransport"
-	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/internal/storage/history"
 )
 
-// followed is a slave that only serves files, and the sandbox of one of its tasks.
-func followed(t testing.TB) (*Slave, string) {
+// followed returns a Reader, and the sandbox of a task.
+func followed(t testing.TB) (*Reader, string) {
 	dir := t.TempDir()
-	s, err := New(Config{WorkDir: dir, Masters: []string{"master:5050"}})
-	require.NoError(t, err)
-	s.id.Store(offer.SlaveID("s-1"))
-	s.serving.Store(&dir)
-	sandbox := filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/t-1")
+	s := &Reader{Dir: func() string { return dir }}
+	sandbox := filepath.Join(dir, "frameworks/f-1/tasks/t-1")
 	require.NoError(t, os.MkdirAll(sandbox, 0o755))
 	return s, sandbox
 }
@@ -35,10 +31,10 @@ func followed(t testing.TB) (*Slave, string) {
 const stdoutPath = "/frameworks/f-1/tasks/t-1/stdout"
 
 // follow asks for what comes next.
-func follow(s *Slave, path, at string) (code int, data, next string, lost bool) {
+func follow(s *Reader, path, at string) (code int, data, next string, lost bool) {
 	w := httptest.NewRecorder()
 	query := url.Values{"path": {path}, "at": {at}}
-	s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/files/follow?"+query.Encode(), nil))
+	s.ServeFollow(w, httptest.NewRequest(http.MethodGet, "/files/follow?"+query.Encode(), nil))
 	body, _ := io.ReadAll(w.Result().Body)
 	return w.Code, string(body), w.Header().Get(nextHeader), w.Header().Get(lostHeader) == "true"
 }
@@ -160,48 +156,10 @@ func TestBadPositionsAndFilesAreRefused(t *testing.T) {
 	require.Equal(t, 404, code, "a link out of the slave's folder")
 }
 
-func TestOutputIsKeptToWhatTheSlaveAndTheTaskSay(t *testing.T) {
-	t.Parallel()
-	network := memtransport.New()
-	m := newMaster(t, network, "master:5050", 1)
-	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, OutputBytes: 10_000, OutputFiles: -1})
-	<-s.Ready()
-	m.send(launch(command("t-1", "seq 1 10000"))) // 48,894 bytes
-	m.state("t-1", offer.Running)
-	m.state("t-1", offer.Finished)
-	own := command("t-2", "seq 1 10000")
-	own.Streams = &offer.Streams{OutputBytes: 20_000, OutputFiles: 7}
-	m.send(launch(own))
-	m.state("t-2", offer.Running)
-	m.state("t-2", offer.Finished)
-	read := func(task string) string {
-		var all strings.Builder
-		for at := ""; ; {
-			code, data, next, lost := follow(s.Slave, "/frameworks/f-1/tasks/"+task+"/stdout", at)
-			require.Equal(t, 200, code)
-			require.Equal(t, task == "t-1" && at == "", lost, "only the beginning of t-1 was discarded")
-			all.WriteString(data)
-			if at = next; data == "" {
-				return all.String()
-			}
-		}
-	}
-	kept := read("t-1")
-	require.LessOrEqual(t, len(kept), 10_000)
-	require.True(t, strings.HasSuffix(kept, "\n9999\n10000\n"))
-	kept = read("t-2")
-	require.Len(t, kept, 48_894)
-	require.Equal(t, 10_000, strings.Count(kept, "\n"))
-	for _, cfg := range []Config{{OutputBytes: 1}, {OutputFiles: 101}} {
-		cfg.WorkDir, cfg.Masters = "x", []string{"master:5050"}
-		require.ErrorContains(t, cfg.Validate(), "Output")
-	}
-}
-
-func tail(s *Slave, lines string) (code int, all string) {
+func tail(s *Reader, lines string) (code int, all string) {
 	for query := (url.Values{"path": {stdoutPath}, "tail": {lines}}); ; {
 		w := httptest.NewRecorder()
-		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/files/follow?"+query.Encode(), nil))
+		s.ServeFollow(w, httptest.NewRequest(http.MethodGet, "/files/follow?"+query.Encode(), nil))
 		if all += w.Body.String(); w.Code != http.StatusOK || w.Header().Get(endHeader) == "true" {
 			return w.Code, all
 		}
@@ -237,4 +195,21 @@ func TestFollowTailIsBoundedWithoutLineEnds(t *testing.T) {
 	require.NoError(t, os.Truncate(path, 1<<30))
 	_, got := tail(s, "1")
 	require.Equal(t, maxTail, len(got))
+}
+
+func TestHistory_OutputIsReadBackwardsAcrossRotations(t *testing.T) {
+	s, dir := followed(t)
+	older, newer := strings.Repeat("o", history.OutputChunk), "newer"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout.1"), []byte(older), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout"), []byte(newer), 0o600))
+	_, path, _ := strings.Cut(dir, "/frameworks/")
+	part := history.OutputPart{Path: "/frameworks/" + path + "/stdout"}
+	last, more, err := s.ReadOutputPart(part)
+	require.NoError(t, err)
+	require.True(t, more)
+	part.Skip = int64(len(last))
+	first, more, err := s.ReadOutputPart(part)
+	require.NoError(t, err)
+	require.False(t, more)
+	require.True(t, older+newer == string(first)+string(last))
 }
