@@ -306,6 +306,8 @@ type Observer struct {
 // maxReady bounds Config.ReadySupervisors.
 const maxReady = 1000
 
+const maxFunctionLogRate = 100_000
+
 // The values of Config.Listen and Config.Fetch.Cache for none.
 const (
 	noListener = "none"

@@ -28,7 +28,7 @@ func (s *Slave) duties() []func(context.Context) {
 		s.watchListeners,
 		func(ctx context.Context) { s.sampler.Run(ctx, s.runners.useMeter(ctx), s.view) },
 		s.maintainHistory,
-		s.functionLogs.run,
+		s.functionLogs.Run,
 		s.answerHistoryQueries,
 		s.reportReach,
 		s.watchReclaim,

@@ -32,7 +32,7 @@ func (*sandboxes) Name() string { return "sandbox" }
 func (x *sandboxes) Recover(_ context.Context, running []isolation.Recovered) error {
 	for _, r := range running {
 		x.s.live.recordShared(r.Spec)
-		x.s.functionLogs.watch(r.Spec, true)
+		x.s.functionLogs.Watch(r.Spec, true)
 		x.s.live.recordUser(r.Spec.Container, r.Spec.Sandbox)
 	}
 	return nil
@@ -73,7 +73,7 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 		}
 	}
 	x.s.executors.mountSocket(spec, plan)
-	x.s.functionLogs.watch(spec, false)
+	x.s.functionLogs.Watch(spec, false)
 	return nil
 }
 
@@ -175,7 +175,7 @@ func (x *sandboxes) Attach(_ context.Context, container string, pid int) error {
 
 func (x *sandboxes) Cleanup(_ context.Context, container string) error {
 	x.s.live.graces.unlist(container)
-	x.s.functionLogs.finish(container)
+	x.s.functionLogs.Finish(container)
 	return nil
 }
 

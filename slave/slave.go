@@ -25,6 +25,7 @@ import (
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
+	"github.com/meros-project/meros/slave/internal/functionlog"
 	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -83,10 +84,10 @@ type Slave struct {
 	lending           lending
 	trials            trials
 	history           taskHistory
-	functionLogs      *functionLogs    // nil without Config.FunctionLog
-	images            *image.Isolator  // nil if tasks cannot have images
-	holder            *cgroup.Isolator // confines helper processes; nil without cgroups
-	lateGPUs          *gpu.Isolator    // nil unless it began without devices
+	functionLogs      *functionlog.Forwarder // nil without Config.FunctionLog
+	images            *image.Isolator        // nil if tasks cannot have images
+	holder            *cgroup.Isolator       // confines helper processes; nil without cgroups
+	lateGPUs          *gpu.Isolator          // nil unless it began without devices
 	probers           probers
 	listeners         listeners
 	discovery         discovery
@@ -112,7 +113,7 @@ func New(cfg Config) (*Slave, error) {
 	s.report = func(events ...slavecore.Event) { s.loop.Complete(events...) }
 	s.collector.init()
 	s.files = s.newFileReader()
-	s.functionLogs = newFunctionLogs(s)
+	s.functionLogs = functionlog.New(cfg.FunctionLog, cfg.FunctionLogRate, s.files)
 	s.sampler = metering.New()
 	s.tunnels = tunnel.NewListener()
 	s.executorAPI.handler = s.newExecutorHandler()

@@ -1,4 +1,4 @@
-package slave
+package functionlog
 
 import (
 	"log/slog"

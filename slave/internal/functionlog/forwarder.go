@@ -1,4 +1,5 @@
-package slave
+// Package functionlog forwards the output of functions and warm workers to slave.Config.FunctionLog.
+package functionlog
 
 import (
 	"bytes"
@@ -20,7 +21,6 @@ import (
 
 const (
 	defaultFunctionLogRate = 1000
-	maxFunctionLogRate     = 100_000
 	functionLogPoll        = 250 * time.Millisecond
 	// maxForwardedLine is where a line is cut.
 	maxForwardedLine = 16 << 10
@@ -30,11 +30,11 @@ const (
 	maxForwardedReads = offer.MaxOutputFiles + 8
 )
 
-// functionLogs forwards the output of functions and warm workers to Config.FunctionLog. It reads
-// their sandboxes' files, and a queue precedes the logger, so a slow logger holds up no task. Its
-// methods do nothing for nil.
-type functionLogs struct {
-	s       *Slave
+// A Forwarder reads the sandboxes' files, and a queue precedes the logger, so a slow logger holds up
+// no task. Its methods do nothing for nil.
+type Forwarder struct {
+	log     *slog.Logger
+	files   *sandboxfiles.Reader
 	rate    int
 	queue   chan forwardedLine
 	dropped atomic.Int64 // lines since the last warning
@@ -73,17 +73,18 @@ func (q *lineQuota) take(now time.Time, limit int) bool {
 	return q.used <= limit
 }
 
-func newFunctionLogs(s *Slave) *functionLogs {
-	if s.cfg.FunctionLog == nil {
+// New returns a Forwarder of at most rate lines a second, or 1,000 for zero. It returns nil if log is nil.
+func New(log *slog.Logger, rate int, files *sandboxfiles.Reader) *Forwarder {
+	if log == nil {
 		return nil
 	}
-	rate := cmp.Or(s.cfg.FunctionLogRate, defaultFunctionLogRate)
-	return &functionLogs{s: s, rate: rate, queue: make(chan forwardedLine, 2*rate), containers: map[string]*forwardedContainer{}}
+	rate = cmp.Or(rate, defaultFunctionLogRate)
+	return &Forwarder{log: log, files: files, rate: rate, queue: make(chan forwardedLine, 2*rate), containers: map[string]*forwardedContainer{}}
 }
 
-// watch begins to follow a container if it runs a function. Of a recovered one, an earlier run has
+// Watch begins to follow a container if it runs a function. Of a recovered one, an earlier run has
 // forwarded the beginning.
-func (l *functionLogs) watch(spec *isolation.Spec, recovered bool) {
+func (l *Forwarder) Watch(spec *isolation.Spec, recovered bool) {
 	if l == nil || spec.Function == "" {
 		return
 	}
@@ -104,8 +105,8 @@ func (l *functionLogs) watch(spec *isolation.Spec, recovered bool) {
 	l.containers[spec.Container] = c
 }
 
-// finish forwards the last lines of a container that has ended, before its sandbox can be moved.
-func (l *functionLogs) finish(container string) {
+// Finish forwards the last lines of a container that has ended, before its sandbox can be moved.
+func (l *Forwarder) Finish(container string) {
 	if l == nil {
 		return
 	}
@@ -118,8 +119,8 @@ func (l *functionLogs) finish(container string) {
 	}
 }
 
-// run forwards lines until ctx ends, and then those that are left.
-func (l *functionLogs) run(ctx context.Context) {
+// Run forwards lines until ctx ends, and then those that are left.
+func (l *Forwarder) Run(ctx context.Context) {
 	if l == nil {
 		return
 	}
@@ -129,7 +130,7 @@ func (l *functionLogs) run(ctx context.Context) {
 	for {
 		select {
 		case line := <-l.queue:
-			line.log(l.s.cfg.FunctionLog)
+			line.log(l.log)
 		case <-poll.C:
 			l.readAll()
 		case <-warn.C:
@@ -137,7 +138,7 @@ func (l *functionLogs) run(ctx context.Context) {
 		case <-ctx.Done():
 			l.readAll()
 			for len(l.queue) > 0 {
-				(<-l.queue).log(l.s.cfg.FunctionLog)
+				(<-l.queue).log(l.log)
 			}
 			l.warnOfLoss()
 			return
@@ -145,14 +146,14 @@ func (l *functionLogs) run(ctx context.Context) {
 	}
 }
 
-func (l *functionLogs) warnOfLoss() {
+func (l *Forwarder) warnOfLoss() {
 	if dropped, skipped := l.dropped.Swap(0), l.skipped.Swap(false); dropped > 0 || skipped {
-		l.s.cfg.FunctionLog.LogAttrs(context.Background(), slog.LevelWarn, "function output was not forwarded; it is still in the sandbox",
+		l.log.LogAttrs(context.Background(), slog.LevelWarn, "function output was not forwarded; it is still in the sandbox",
 			slog.Int64("lines", dropped), slog.Bool("more", skipped), slog.Int("lines_per_second", l.rate))
 	}
 }
 
-func (l *functionLogs) readAll() {
+func (l *Forwarder) readAll() {
 	l.mu.Lock()
 	all := slices.Collect(maps.Values(l.containers))
 	l.mu.Unlock()
@@ -162,7 +163,7 @@ func (l *functionLogs) readAll() {
 }
 
 // read forwards the new lines of a container, and with last also those without an end.
-func (l *functionLogs) read(c *forwardedContainer, last bool) {
+func (l *Forwarder) read(c *forwardedContainer, last bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.outputs {
@@ -178,14 +179,14 @@ func (l *functionLogs) read(c *forwardedContainer, last bool) {
 	}
 }
 
-func (l *functionLogs) readOutput(c *forwardedContainer, o *forwardedOutput) {
+func (l *Forwarder) readOutput(c *forwardedContainer, o *forwardedOutput) {
 	total := 0
 	for range maxForwardedReads {
 		if total > maxForwardedBytes {
 			o.ToEnd, o.partial = true, nil
 			l.skipped.Store(true)
 		}
-		data, lost := l.s.files.Next(&o.Cursor)
+		data, lost := l.files.Next(&o.Cursor)
 		if lost {
 			l.skipped.Store(true)
 		}
@@ -204,7 +205,7 @@ func (l *functionLogs) readOutput(c *forwardedContainer, o *forwardedOutput) {
 }
 
 // forward queues an output's partial line, if the limits allow it.
-func (l *functionLogs) forward(c *forwardedContainer, o *forwardedOutput) {
+func (l *Forwarder) forward(c *forwardedContainer, o *forwardedOutput) {
 	text := bytes.TrimSuffix(o.partial, []byte{'\r'})
 	o.partial = o.partial[:0]
 	if len(text) == 0 {
@@ -222,7 +223,7 @@ func (l *functionLogs) forward(c *forwardedContainer, o *forwardedOutput) {
 	}
 }
 
-func (l *functionLogs) takeQuota(now time.Time) bool {
+func (l *Forwarder) takeQuota(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.quota.take(now, l.rate)

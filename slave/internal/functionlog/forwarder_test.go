@@ -1,4 +1,4 @@
-package slave
+package functionlog
 
 import (
 	"fmt"
@@ -19,15 +19,13 @@ func forwardFiles(t *testing.T, contents ...string) (lines []string, skipped boo
 	dir := t.TempDir()
 	sandbox := filepath.Join(dir, "frameworks/f-1/tasks/t-1")
 	require.NoError(t, os.MkdirAll(sandbox, 0o755))
-	s := &Slave{files: &sandboxfiles.Reader{Dir: func() string { return dir }}}
-	s.cfg.FunctionLog = slog.New(slog.DiscardHandler)
-	l := newFunctionLogs(s)
-	l.watch(&isolation.Spec{Container: "c", Framework: "f-1", Task: "t-1", Function: "f"}, false)
+	l := New(slog.New(slog.DiscardHandler), 0, &sandboxfiles.Reader{Dir: func() string { return dir }})
+	l.Watch(&isolation.Spec{Container: "c", Framework: "f-1", Task: "t-1", Function: "f"}, false)
 	for i, text := range contents {
 		name := strings.TrimSuffix(fmt.Sprint("stdout.", i), ".0")
 		require.NoError(t, os.WriteFile(filepath.Join(sandbox, name), []byte(text), 0o644))
 	}
-	l.finish("c")
+	l.Finish("c")
 	for len(l.queue) > 0 {
 		lines = append(lines, (<-l.queue).text)
 	}
