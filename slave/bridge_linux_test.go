@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/bridge"
 	"github.com/meros-project/meros/isolation/image"
@@ -38,7 +39,7 @@ func TestATaskBehindItsMachineIsReachedAtThePortsThatLeadToIt(t *testing.T) {
 		require.Contains(t, string(out), "--- PASS: "+t.Name())
 		return
 	}
-	require.NoError(t, loopbackUp())
+	require.NoError(t, netns.LoopbackUp())
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir, layout := workDir(t), theImage(t)

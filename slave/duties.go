@@ -48,7 +48,7 @@ func (s *Slave) servers() []func(context.Context) error {
 
 // startDuties starts the journal's writer, the duties and the servers. cancel ends ctx.
 func (s *Slave) startDuties(ctx context.Context, cancel context.CancelCauseFunc) {
-	s.probers.init(ctx)
+	s.prober = s.newProber(ctx)
 	s.wg.Go(s.journal.Run)
 	for _, run := range s.duties() {
 		s.wg.Go(func() { run(ctx) })
@@ -68,6 +68,7 @@ func (s *Slave) stopDuties(cancel context.CancelCauseFunc) error {
 	cancel(nil)
 	s.fileStore.stop()
 	err := errors.Join(s.runners.close(), s.journal.Stop())
+	s.prober.Wait()
 	s.wg.Wait()
 	return err
 }

@@ -75,9 +75,9 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.fileStore.forget(e.Container)
 		s.runners.forget(e.Container)
 	case slavecore.Probe:
-		s.startProbe(&e)
+		s.prober.Start(&e)
 	case slavecore.EndProbe:
-		s.probers.end(e.Probe)
+		s.prober.End(e.Probe)
 	case slavecore.SendExecutor:
 		if _, ok := e.Message.(*message.ExecutorSubscribed); ok {
 			s.executors.setState(e.Conn, subscribed)

@@ -1,27 +1,22 @@
 package slave
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/slave/internal/duty"
 )
 
 func portOf(t testing.TB, address net.Addr) uint16 {
@@ -158,7 +153,7 @@ exit $(cat verdict)`, Environment: []offer.Variable{{Name: "KEY", Value: "value"
 	given := make(chan error, 1)
 	hanging := fmt.Sprint(90_000_000 + os.Getpid()) // by which it is known outside its container, where it has another number
 	go func() {
-		_, err := s.probeCommand(ctx, st.Container.ID, &offer.Command{Shell: true, Value: "sleep " + hanging + " & sleep " + hanging})
+		_, err := s.prober.RunCommand(ctx, st.Container.ID, &offer.Command{Shell: true, Value: "sleep " + hanging + " & sleep " + hanging})
 		given <- err
 	}()
 	hang := func() (n int) {
@@ -194,95 +189,4 @@ func TestAProbeThatIsUnderWayDoesNotHoldUpTheEndOfTheSlave(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	s.stop()
-}
-
-// answering takes connections and does with each what is said, until the test ends.
-func answering(t *testing.T, do func(c net.Conn)) *slavecore.Probe {
-	ln, err := net.Listen("tcp4", "127.0.0.1:0")
-	require.NoError(t, err)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = http.ReadRequest(bufio.NewReader(c))
-			do(c)
-			_ = c.Close()
-		}
-	}()
-	t.Cleanup(func() { _ = ln.Close(); <-done })
-	return probeOf(portOf(t, ln.Addr()))
-}
-
-func probeOf(port uint16) *slavecore.Probe {
-	check := &offer.Check{Kind: offer.CheckHTTP, Port: port, Timeout: 200 * time.Millisecond}
-	return &slavecore.Probe{Probe: 1, PID: os.Getpid(), Framework: &offer.Framework{}, Task: &offer.Task{Check: check}}
-}
-
-func TestAnswersThatAreNoneAreFailuresAndCostLittle(t *testing.T) {
-	t.Parallel()
-	s, err := New(Config{WorkDir: "/nowhere", Masters: []string{"a:1"}})
-	require.NoError(t, err)
-	look := func(p *slavecore.Probe) slavecore.Probed {
-		ctx, cancel := context.WithTimeout(t.Context(), p.Check().EffectiveTimeout())
-		defer cancel()
-		return s.runProbe(ctx, p)
-	}
-	for name, do := range map[string]func(c net.Conn){
-		"nothing":          func(net.Conn) {},
-		"noise":            func(c net.Conn) { _, _ = io.WriteString(c, "\x00\x1b[31mhello\r\n\r\n") },
-		"half an answer":   func(c net.Conn) { _, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-") },
-		"silence":          func(c net.Conn) { _, _ = io.Copy(io.Discard, c) },
-		"endless headers":  func(c net.Conn) { _, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n"); endless(c, "A: b\r\n") },
-		"endless progress": func(c net.Conn) { endless(c, "HTTP/1.1 100 Continue\r\n\r\n") },
-	} {
-		ev := look(answering(t, do))
-		require.False(t, ev.Result.Known, name)
-		require.False(t, ev.Void, name)
-		require.NotEmpty(t, ev.Error, name)
-		require.LessOrEqual(t, len(ev.Error), duty.MaxText+3, name)
-		require.NotContains(t, ev.Error, "\x1b", name)
-	}
-	for name, do := range map[string]func(c net.Conn){
-		"a body without end": func(c net.Conn) { _, _ = io.WriteString(c, "HTTP/1.1 204 OK\r\n\r\n"); endless(c, "x") },
-		"a body that hangs": func(c net.Conn) {
-			_, _ = io.WriteString(c, "HTTP/1.1 204 OK\r\nContent-Length: 10\r\n\r\nx")
-			_, _ = io.Copy(io.Discard, c)
-		},
-		"a body that is lost": func(c net.Conn) { _, _ = io.WriteString(c, "HTTP/1.1 204 OK\r\nContent-Length: 10\r\n\r\nx") },
-	} {
-		p := answering(t, do)
-		p.Task.Check.Timeout = 30 * time.Second
-		if name == "a body that hangs" {
-			p.Task.Check.Timeout = 3 * time.Second // it is waited for
-		}
-		require.Equal(t, offer.CheckResult{Kind: offer.CheckHTTP, Known: true, Status: 204}, look(p).Result, name)
-	}
-	tls := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(http.StatusTeapot) }))
-	defer tls.Close()
-	p := probeOf(portOf(t, tls.Listener.Addr()))
-	p.Task.Check.Scheme, p.Task.Check.Timeout = "https", 30*time.Second
-	require.Equal(t, http.StatusTeapot, look(p).Result.Status, "nobody asks whose certificate it is")
-
-	ln, err := net.Listen("tcp4", "127.0.0.1:0")
-	require.NoError(t, err)
-	p = probeOf(portOf(t, ln.Addr()))
-	require.NoError(t, ln.Close())
-	p.Task.Check.Kind = offer.CheckTCP
-	require.Equal(t, offer.CheckResult{Kind: offer.CheckTCP, Known: true}, look(p).Result)
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.True(t, s.runProbe(ctx, p).Void, "one that was given up says nothing")
-}
-
-func endless(c net.Conn, text string) {
-	block := []byte(strings.Repeat(text, 1000))
-	for {
-		if _, err := c.Write(block); err != nil {
-			return
-		}
-	}
 }

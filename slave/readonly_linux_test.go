@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/slave/internal/thread"
 )
 
 func TestDeleteSandbox_ReadOnlyWithoutRoot(t *testing.T) {
@@ -18,7 +19,7 @@ func TestDeleteSandbox_ReadOnlyWithoutRoot(t *testing.T) {
 	require.NoError(t, errors.Join(os.Chmod(filepath.Dir(dir), 0o711), os.Chmod(dir, 0o777)))
 	sandbox := filepath.Join(dir, "slaves/s/frameworks/f/tasks/t")
 	result := make(chan error, 1)
-	onDisposableThread(func() {
+	thread.Disposable(func() {
 		_ = unix.Setfsuid(54321) // takes root's rights over files from this thread
 		made := errors.Join(os.MkdirAll(sandbox+"/a/b/c", 0o700), os.Chmod(sandbox+"/a/b", 0), os.Chmod(sandbox+"/a", 0o500), os.Chmod(sandbox, 0o500))
 		_, err := l.deleteSandbox(t.Context(), sandbox)

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/slave/internal/thread"
 )
 
 // coverHostFile mounts source read-only at target in the container of a process, if the container
@@ -46,7 +47,7 @@ func coverHostFile(id process.ID, source, target string, host os.FileInfo) error
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		return fmt.Errorf("make %s read-only: %w", source, err)
 	}
-	onDisposableThread(func() {
+	thread.Disposable(func() {
 		err = errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(mounts.Fd()), unix.CLONE_NEWNS))
 		if err == nil {
 			err = unix.MoveMount(tree, "", int(at.Fd()), "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH)

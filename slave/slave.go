@@ -27,6 +27,7 @@ import (
 	"github.com/meros-project/meros/slave/internal/duty"
 	"github.com/meros-project/meros/slave/internal/functionlog"
 	"github.com/meros-project/meros/slave/internal/journal"
+	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
@@ -88,7 +89,7 @@ type Slave struct {
 	images            *image.Isolator        // nil if tasks cannot have images
 	holder            *cgroup.Isolator       // confines helper processes; nil without cgroups
 	lateGPUs          *gpu.Isolator          // nil unless it began without devices
-	probers           probers
+	prober            *probes.Prober
 	listeners         listeners
 	discovery         discovery
 	registered        bool

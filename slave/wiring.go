@@ -1,8 +1,10 @@
 package slave
 
 import (
+	"context"
 	"path/filepath"
 
+	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 )
 
@@ -16,4 +18,14 @@ func (s *Slave) newFileReader() *sandboxfiles.Reader {
 		}
 		return filepath.Join(*dir, "slaves", string(id))
 	}}
+}
+
+func (s *Slave) newProber(ctx context.Context) *probes.Prober {
+	return probes.New(ctx, probes.Options{
+		Log:             s.cfg.Logger,
+		Report:          s.report,
+		Runner:          s.runners.unwrapped,
+		CheckPort:       s.checkProbePort,
+		ReportListeners: s.reportListeners,
+	})
 }

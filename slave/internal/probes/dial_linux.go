@@ -1,4 +1,4 @@
-package slave
+package probes
 
 import (
 	"context"
@@ -6,10 +6,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/slave/internal/thread"
 )
 
 // dialWithin connects to an address in the network namespace of a process. A socket belongs to the
@@ -24,7 +25,7 @@ func dialWithin(ctx context.Context, pid int, address string) (net.Conn, error) 
 	}
 	defer network.Close()
 	var conn net.Conn
-	onDisposableThread(func() {
+	thread.Disposable(func() {
 		if err = unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err != nil {
 			err = fmt.Errorf("%w: enter the network of process %d: %w", errProbeNotRun, pid, err)
 			return
@@ -32,23 +33,6 @@ func dialWithin(ctx context.Context, pid int, address string) (net.Conn, error) 
 		conn, err = (&net.Dialer{}).DialContext(ctx, "tcp4", address) // one address: the socket is made on this thread
 	})
 	return conn, err
-}
-
-// onDisposableThread calls f on a thread that ends afterwards. It avoids the main thread, which
-// would not end, and whose namespaces others take for those of the process.
-func onDisposableThread(f func()) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-		if unix.Gettid() != unix.Getpid() {
-			f()
-			return
-		}
-		onDisposableThread(f)
-		runtime.UnlockOSThread()
-	}()
-	<-done
 }
 
 // networkOf opens the network namespace of a process, or returns nil if it is the slave's own. A

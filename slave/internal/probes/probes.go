@@ -1,4 +1,6 @@
-package slave
+// Package probes runs one TCP, HTTP or command check of a task. The core decides when, and what
+// follows from the result.
+package probes
 
 import (
 	"context"
@@ -6,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strconv"
@@ -22,39 +25,59 @@ import (
 // maxProbeBody limits the body that an HTTP check reads.
 const maxProbeBody = 64 << 10
 
-// probers tracks the probes in flight. Each has a goroutine that ends with Run. The core bounds
-// their number.
-type probers struct {
-	ctx context.Context // of Run
+// Options are what a Prober needs from the slave.
+type Options struct {
+	Log    *slog.Logger
+	Report duty.Reporter
+	// Runner returns a container's runner, with its optional interfaces.
+	Runner func(container string) isolation.Runner
+	// CheckPort returns an error if a container must not reach the port of its check.
+	CheckPort func(container string, check *offer.Check) error
+	// ReportListeners tells the core who listens on the slave's ports.
+	ReportListeners func()
+}
+
+// A Prober tracks the probes in flight. Each has a goroutine. The core bounds their number.
+type Prober struct {
+	o   Options
+	ctx context.Context
+	wg  sync.WaitGroup
 
 	mu   sync.Mutex
 	ends map[uint64]context.CancelFunc
 }
 
-func (p *probers) init(ctx context.Context) { p.ctx, p.ends = ctx, map[uint64]context.CancelFunc{} }
+// New returns a Prober whose probes end with ctx.
+func New(ctx context.Context, o Options) *Prober {
+	return &Prober{o: o, ctx: ctx, ends: map[uint64]context.CancelFunc{}}
+}
 
-// startProbe runs a probe on a new goroutine, and posts its result to the core.
-func (s *Slave) startProbe(e *slavecore.Probe) {
-	p, id := &s.probers, e.Probe
+// Wait returns when no probe is in flight.
+func (p *Prober) Wait() { p.wg.Wait() }
+
+// Start runs a probe on a new goroutine, and posts its result to the core.
+func (p *Prober) Start(e *slavecore.Probe) {
+	id := e.Probe
 	ctx, cancel := context.WithTimeout(p.ctx, e.Check().EffectiveTimeout())
 	p.mu.Lock()
 	p.ends[id] = cancel
 	p.mu.Unlock()
 	look := *e
-	s.wg.Go(func() {
-		ev := s.runProbe(ctx, &look)
+	p.wg.Go(func() {
+		ev := p.runProbe(ctx, &look)
 		if ev.Result.Known && len(look.Task.Resources.Ports()) > 0 { // another task may have answered
-			s.reportListeners()
+			p.o.ReportListeners()
 		}
 		cancel()
 		p.mu.Lock()
 		delete(p.ends, id)
 		p.mu.Unlock()
-		s.loop.Complete(ev)
+		p.o.Report(ev)
 	})
 }
 
-func (p *probers) end(id uint64) {
+// End cancels a probe.
+func (p *Prober) End(id uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if cancel := p.ends[id]; cancel != nil {
@@ -66,10 +89,10 @@ func (p *probers) end(id uint64) {
 var errProbeNotRun = errors.New("the check could not be made")
 
 // runProbe runs one probe and returns its result.
-func (s *Slave) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Probed {
+func (p *Prober) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Probed {
 	check := e.Check()
 	ev := slavecore.Probed{Probe: e.Probe, Result: offer.CheckResult{Kind: check.Kind}}
-	err := s.checkProbePort(e.Container, check)
+	err := p.o.CheckPort(e.Container, check)
 	switch {
 	case err != nil:
 	case check.Kind == offer.CheckHTTP:
@@ -77,7 +100,7 @@ func (s *Slave) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Prob
 	case check.Kind == offer.CheckTCP:
 		ev.Result.Succeeded, err = probeTCP(ctx, e.PID, check)
 	default:
-		ev.Result.ExitCode, err = s.probeCommand(ctx, e.Container, check.Command)
+		ev.Result.ExitCode, err = p.RunCommand(ctx, e.Container, check.Command)
 	}
 	switch {
 	case err == nil:
@@ -89,7 +112,7 @@ func (s *Slave) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Prob
 		ev.Error = duty.SanitizeText(err.Error())
 	}
 	if ev.Void {
-		s.cfg.Logger.Debug("failed to run a task's check", "framework", e.Framework.ID, "task", e.Task.ID, "err", err)
+		p.o.Log.Debug("failed to run a task's check", "framework", e.Framework.ID, "task", e.Task.ID, "err", err)
 	}
 	if ev.Error != "" {
 		ev.Result = offer.CheckResult{Kind: check.Kind}
@@ -147,10 +170,10 @@ func probeHTTP(ctx context.Context, pid int, check *offer.Check) (status int, er
 	return answer.StatusCode, nil
 }
 
-// probeCommand runs a command in the container. Death by a signal gives 128 plus its number, as in
+// RunCommand runs a command in the container. Death by a signal gives 128 plus its number, as in
 // a shell.
-func (s *Slave) probeCommand(ctx context.Context, container string, cmd *offer.Command) (code int, err error) {
-	execer, ok := s.runners.unwrapped(container).(isolation.Execer)
+func (p *Prober) RunCommand(ctx context.Context, container string, cmd *offer.Command) (code int, err error) {
+	execer, ok := p.o.Runner(container).(isolation.Execer)
 	if !ok {
 		return 0, errors.New("this slave runs no commands in its containers")
 	}
