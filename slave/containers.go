@@ -3,6 +3,7 @@ package slave
 import (
 	"cmp"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -36,7 +38,7 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 			spec.Group = &isolation.Group{ID: e.Group, Resources: e.Beside, Shared: t.ShareCgroups}
 		}
 		spec.Sandbox = s.sandbox(e.Framework.ID, "tasks", string(t.ID))
-		s.fileStore.expect(e.Container, spec.Sandbox, t.Files)
+		s.fileStore.Expect(e.Container, spec.Sandbox, t.Files)
 		s.live.graces.expect(e.Container, t.Kill.Duration())
 		spec.Lease = t.Lease
 		if t.Lease > 0 {
@@ -231,7 +233,7 @@ func (s *Slave) adopted(e *slavecore.Adopt) {
 	if e.Executor != "" {
 		kind, id = "executors", string(e.Executor)
 	}
-	s.fileStore.expect(e.Container, s.sandbox(e.Framework, kind, id), e.Files)
+	s.fileStore.Expect(e.Container, s.sandbox(e.Framework, kind, id), e.Files)
 	s.live.add(&isolation.Spec{Container: e.Container, Framework: e.Framework, Task: e.Task, Executor: e.Executor,
 		User: e.User, Sandbox: s.sandbox(e.Framework, kind, id)})
 }
@@ -314,4 +316,18 @@ func (l *liveContainers) uses(path string) bool {
 		}
 	}
 	return false
+}
+
+// fileVariables tells a function or a worker how to reach the file store.
+func (s *Slave) fileVariables(e *slavecore.Start, image *offer.Image) []offer.Variable {
+	tenant, socket := "", s.executors.path
+	for _, t := range []*offer.Task{e.Task, e.SecretsOf} {
+		if t != nil && t.Files != nil {
+			tenant = t.Files.Tenant
+		}
+	}
+	if image != nil {
+		socket = path.Join(executorsInImage, executorSocket)
+	}
+	return []offer.Variable{{Name: files.SocketVariable, Value: socket}, {Name: files.TokenVariable, Value: s.fileStore.Token(tenant)}}
 }

@@ -30,6 +30,12 @@ func (c *Config) minFree(d workdir.Space) uint64 {
 	return min(uint64(max(0, cmp.Or(c.MinFreeDisk, lowSpace))), d.Share(min(c.DiskHeadroom, 0.25)))
 }
 
+// space returns the room on the disk, and how many bytes of it must stay free.
+func (s *Slave) space() (space workdir.Space, minFree uint64) {
+	space = s.collector.space(s.workDir.Path)
+	return space, s.cfg.minFree(space)
+}
+
 func (s *Slave) reportSpace(d workdir.Space) {
 	s.measured(func(m *slavecore.Checked) {
 		// The collector frees no more than the headroom, and twice LowFree must be within its reach.
@@ -74,7 +80,7 @@ func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
 	c.reclaiming.Lock()
 	defer c.reclaiming.Unlock()
 	s.emptyTrash(ctx)
-	s.fileStore.cache.empty()
+	s.fileStore.EmptyCache()
 	var all []unusedSandbox
 	s.eachUnused(ctx, func(u unusedSandbox) { all = append(all, u) })
 	sortOldestFirst(all)

@@ -66,7 +66,7 @@ func (s *Slave) startDuties(ctx context.Context, cancel context.CancelCauseFunc)
 func (s *Slave) stopDuties(cancel context.CancelCauseFunc) error {
 	s.master.finish()
 	cancel(nil)
-	s.fileStore.stop()
+	s.fileStore.Stop()
 	err := errors.Join(s.runners.close(), s.journal.Stop())
 	s.prober.Wait()
 	s.wg.Wait()

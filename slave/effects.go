@@ -56,7 +56,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.adopted(&e)
 		s.runners.of(e.Container).Adopt(e.Container)
 	case slavecore.Kill:
-		s.fileStore.kill(e.Container)
+		s.fileStore.Kill(e.Container)
 		s.runners.of(e.Container).Kill(e.Container, e.Force)
 	case slavecore.Signal:
 		if runner, ok := s.runners.of(e.Container).(isolation.Signaler); ok {
@@ -72,7 +72,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.recordEnd(&e)
 	case slavecore.Forget:
 		s.live.remove(e.Container)
-		s.fileStore.forget(e.Container)
+		s.fileStore.Forget(e.Container)
 		s.runners.forget(e.Container)
 	case slavecore.Probe:
 		s.prober.Start(&e)
@@ -253,7 +253,7 @@ func (s *Slave) containerEvent(ctx context.Context, ev isolation.Event) {
 			s.assignBlame(ctx, &ev)
 			exited.Reason, exited.Message = ev.Reason, ev.Message
 		}
-		s.afterStoring(&exited, func() {
+		s.fileStore.AfterStoring(&exited, func() {
 			s.releaseSandbox(&ev)
 			s.loop.Complete(exited)
 		})

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path"
 	"path/filepath"
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/taskcred"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
@@ -234,7 +236,8 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 		}
 	})
 	web := mux.Listener(transport.HTTP)
-	wg.Go(func() { s.serveFunctionFiles(ctx, web) })
+	credentials := map[string]http.Handler{"POST " + taskcred.SlavePath: taskCredentials{s}}
+	wg.Go(func() { s.fileStore.Serve(ctx, web, credentials) })
 	return mux.Run(ctx)
 }
 

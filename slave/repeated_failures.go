@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/internal/base/streak"
-	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/image"
@@ -46,14 +45,6 @@ func (r *repeatedFailures) publish(connected bool, report func(offer.Problem)) {
 		Advice: "Check the image's name, and the slave's link to the registry. After a timeout, raise the slave's --image-pull-timeout."})
 	update(&r.fetches, "fetch a task's URIs", offer.Problem{Code: "slave-fetch-failing", Severity: offer.SeverityInfo,
 		Advice: "Check the URI, and the slave's link to its server. After a timeout, raise the slave's --fetch-timeout."})
-}
-
-// recordRequest counts the outcome of a request to the file store that a function repeats by itself.
-func (r *repeatedFailures) recordRequest(path string, err error) {
-	if !files.IsFailure(err) {
-		err = nil
-	}
-	r.transfers.Record(path, err)
 }
 
 // recordProvided counts the outcome of an isolator's Provide, unless the task was killed or refused.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/jobfiles"
 )
 
 func published(r *repeatedFailures, connected bool) (lines []string) {
@@ -21,29 +22,31 @@ func published(r *repeatedFailures, connected bool) (lines []string) {
 
 func TestRepeatedFailures_Transfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := new(Slave)
-		s.fileStore.route = files.NewRoute(func(context.Context) (string, error) { return "leader:1", nil },
+		var repeats repeatedFailures
+		route := files.NewRoute(func(context.Context) (string, error) { return "leader:1", nil },
 			func(context.Context, string) (net.Conn, error) {
 				time.Sleep(10 * time.Second)
 				return nil, errors.New("connection reset")
 			})
+		store := jobfiles.Open(jobfiles.Options{Dir: t.TempDir(), Route: route, Failures: &repeats.transfers})
+		defer store.Close()
 		ctx, kill := context.WithCancel(t.Context())
-		go func() { _, _ = s.fileClient("").PutBytes(ctx, files.KindFile, []byte("output")) }()
+		go func() { _, _ = store.Client("").PutBytes(ctx, files.KindFile, []byte("output")) }()
 		listed := []string{"slave-transfer-failing has failed to transfer a file to or from the file store 3 times in a row: connection reset"}
 		cleared := []string{"slave-transfer-failing "}
 
 		time.Sleep(25 * time.Second)
-		require.Empty(t, published(&s.repeats, true))
+		require.Empty(t, published(&repeats, true))
 		time.Sleep(10 * time.Second)
-		require.Equal(t, listed, published(&s.repeats, true))
-		require.Empty(t, published(&s.repeats, true), "nothing has changed")
-		require.Equal(t, cleared, published(&s.repeats, false), "failures without a leader do not count")
+		require.Equal(t, listed, published(&repeats, true))
+		require.Empty(t, published(&repeats, true), "nothing has changed")
+		require.Equal(t, cleared, published(&repeats, false), "failures without a leader do not count")
 
 		time.Sleep(30 * time.Second)
-		require.Equal(t, listed, published(&s.repeats, true))
+		require.Equal(t, listed, published(&repeats, true))
 		kill()
 		time.Sleep(time.Minute)
-		require.Equal(t, cleared, published(&s.repeats, true))
+		require.Equal(t, cleared, published(&repeats, true))
 	})
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
 	"github.com/meros-project/meros/slave/internal/functionlog"
+	"github.com/meros-project/meros/slave/internal/jobfiles"
 	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
@@ -70,7 +71,7 @@ type Slave struct {
 	executors         executorServer
 	executorAPI       executorAPI
 	live              liveContainers
-	fileStore         fileStore
+	fileStore         *jobfiles.Store
 	repeats           repeatedFailures
 	callers           callers
 	sessions          sessionCounts
@@ -240,7 +241,8 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		return closers, err
 	}
 	closers = append(closers, s.closeHistory)
-	closers = append(closers, s.openFileStore())
+	s.fileStore = s.openFileStore()
+	closers = append(closers, s.fileStore.Close)
 	closers = append(closers, s.lending.close)
 	close, err := s.recover(ctx)
 	closers = append(closers, close...)

@@ -25,7 +25,7 @@ const maxCredentialRequest = 16 << 10
 type taskCredentials struct{ s *Slave }
 
 func (c taskCredentials) sign(claim string) string {
-	mac := hmac.New(sha256.New, append([]byte("principals "), c.s.fileStore.key...))
+	mac := hmac.New(sha256.New, append([]byte("principals "), c.s.fileStore.Key()...))
 	mac.Write([]byte(claim))
 	return fmt.Sprintf("%s.%x", claim, mac.Sum(nil))
 }

@@ -2,8 +2,13 @@ package slave
 
 import (
 	"context"
+	"errors"
+	"net"
 	"path/filepath"
 
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/slave/internal/jobfiles"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
 )
@@ -27,5 +32,27 @@ func (s *Slave) newProber(ctx context.Context) *probes.Prober {
 		Runner:          s.runners.unwrapped,
 		CheckPort:       s.checkProbePort,
 		ReportListeners: s.reportListeners,
+	})
+}
+
+func (s *Slave) openFileStore() *jobfiles.Store {
+	return jobfiles.Open(jobfiles.Options{
+		Dir:      filepath.Join(s.workDir.Path, "meta"),
+		Log:      s.cfg.Logger,
+		Route:    s.leaderRoute(),
+		Failures: &s.repeats.transfers,
+		Space:    s.space,
+		MakeRoom: func(ctx context.Context, bytes uint64) { s.makeRoom(ctx, spaceNeed{bytes: bytes}) },
+	})
+}
+
+func (s *Slave) leaderRoute() *files.Route {
+	return files.NewRoute(func(context.Context) (string, error) {
+		if leader := s.masterAddress(); leader != "" {
+			return leader, nil
+		}
+		return "", errors.New("no master is known")
+	}, func(ctx context.Context, address string) (net.Conn, error) {
+		return s.dialer.Dial(ctx, address, transport.HTTP)
 	})
 }

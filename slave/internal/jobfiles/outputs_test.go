@@ -1,4 +1,4 @@
-package slave
+package jobfiles
 
 import (
 	"os"
@@ -23,7 +23,7 @@ func TestOutputs_PatternsSkipTheSlavesFiles(t *testing.T) {
 		require.NoError(t, root.WriteFile(name, nil, 0o600))
 	}
 	var selection files.Selection
-	require.NoError(t, new(Slave).selectOutputs(&taskFiles{Files: &offer.Files{Outputs: []string{"*"}}, killed: t.Context()}, &selection, root))
+	require.NoError(t, new(Store).selectOutputs(&taskFiles{Files: &offer.Files{Outputs: []string{"*"}}, killed: t.Context()}, &selection, root))
 	for name, want := range wanted {
 		require.Equal(t, want, selection.Has(name), name)
 	}
@@ -47,7 +47,7 @@ func TestOutputs_PatternsSkipUnchangedInputs(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, then, info.ModTime().UTC(), name)
 	}
-	task := r.s.fileStore.of(sandbox)
+	task := r.s.of(sandbox)
 	task.Outputs = []string{"*", "named"}
 	var selection files.Selection
 	require.ErrorContains(t, r.s.selectOutputs(task, &selection, root), "only inputs that are unchanged")

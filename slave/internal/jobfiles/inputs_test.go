@@ -1,4 +1,4 @@
-package slave
+package jobfiles
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/streak"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -27,7 +28,7 @@ import (
 // An inputRig is the part of a slave that provides inputs, with a leader that serves some files.
 type inputRig struct {
 	t *testing.T
-	s *Slave
+	s *Store
 
 	mu        sync.Mutex
 	content   map[string]string // by reference
@@ -35,7 +36,7 @@ type inputRig struct {
 }
 
 func newInputRig(t *testing.T) *inputRig {
-	r := &inputRig{t: t, s: &Slave{}, content: map[string]string{}, downloads: map[string]int{}}
+	r := &inputRig{t: t, content: map[string]string{}, downloads: map[string]int{}}
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -47,17 +48,19 @@ func newInputRig(t *testing.T) *inputRig {
 		}
 	}))
 	t.Cleanup(leader.Close)
-	s := r.s
-	s.cfg.Logger, s.workDir = slog.New(slog.DiscardHandler), &workdir.Dir{Path: t.TempDir()}
-	s.collector.space = func(string) workdir.Space { return workdir.Space{Free: 10 << 30, Total: 20 << 30} }
-	s.collector.recovered = make(chan struct{})
-	close(s.collector.recovered)
-	s.fileStore.ctx = t.Context()
-	s.fileStore.cache.dir, s.fileStore.cache.entries = t.TempDir(), map[offer.FileRef]*cachedInput{}
-	s.fileStore.route = files.NewRoute(func(context.Context) (string, error) { return leader.Listener.Addr().String(), nil },
+	route := files.NewRoute(func(context.Context) (string, error) { return leader.Listener.Addr().String(), nil },
 		func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		})
+	const free = 10 << 30
+	r.s = Open(Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Route: route, Failures: new(streak.Set),
+		Space: func() (workdir.Space, uint64) { return workdir.Space{Free: free, Total: 2 * free}, 0 },
+		MakeRoom: func(_ context.Context, bytes uint64) {
+			if bytes > free {
+				r.s.EmptyCache()
+			}
+		}})
+	t.Cleanup(r.s.Close)
 	return r
 }
 
@@ -77,7 +80,7 @@ func (r *inputRig) tree(entries ...files.Entry) offer.FileRef {
 
 func (r *inputRig) provide(tree offer.FileRef) (sandbox string, err error) {
 	sandbox = r.t.TempDir()
-	r.s.fileStore.expect(sandbox, sandbox, &offer.Files{Inputs: []offer.Input{{Ref: tree}}})
+	r.s.Expect(sandbox, sandbox, &offer.Files{Inputs: []offer.Input{{Ref: tree}}})
 	return sandbox, inputProvider{r.s}.Provide(r.t.Context(), &isolation.Spec{Container: sandbox, Sandbox: sandbox}, &isolation.Plan{})
 }
 
@@ -105,7 +108,7 @@ func TestInputs_WrongSizeFreesNoSpace(t *testing.T) {
 	ref.Size = 15 << 30
 	_, err = r.provide(r.tree(files.Entry{Path: "in", Ref: ref.Text()}))
 	require.ErrorContains(t, err, "403")
-	require.NotEmpty(t, r.s.fileStore.cache.entries, "making room would have emptied the cache")
+	require.NotEmpty(t, r.s.cache.entries, "making room would have emptied the cache")
 }
 
 func TestInputs_ImpliedDirectoriesCount(t *testing.T) {
@@ -123,7 +126,7 @@ func TestFunctionFiles_TenantsHaveTheirOwnLimit(t *testing.T) {
 	handler, entered, finish := r.s.functionFiles(), make(chan struct{}), make(chan struct{})
 	renew := func(tenant string, body io.Reader) int {
 		w, req := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, files.Path+"/renew", body)
-		req.Header.Set("Authorization", r.s.fileStore.token(tenant))
+		req.Header.Set("Authorization", r.s.Token(tenant))
 		handler.ServeHTTP(w, req)
 		return w.Code
 	}

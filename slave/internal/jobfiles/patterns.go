@@ -1,4 +1,4 @@
-package slave
+package jobfiles
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 
 // selectOutputs selects what the task's outputs name. A plain path is taken whole, and a pattern
 // without the inputs that the task has left unchanged.
-func (s *Slave) selectOutputs(t *taskFiles, selection *files.Selection, root *os.Root) error {
+func (s *Store) selectOutputs(t *taskFiles, selection *files.Selection, root *os.Root) error {
 	selection.Context = t.killed
 	plain := &outputSearch{ctx: t.killed, selection: selection, root: root}
 	var skipping *outputSearch

@@ -1,4 +1,4 @@
-package slave
+package jobfiles
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
@@ -24,90 +23,30 @@ import (
 // logsTimeout is how long the end of a failed task waits for an upload of its logs that makes no progress.
 const logsTimeout = 20 * time.Second
 
-// fileStore is the slave's side of the cluster's file store.
-type fileStore struct {
-	route *files.Route
-	cache inputCache
-	key   []byte // of the tokens of functions; see token
-
-	ctx     context.Context // ends with the slave
-	stop    context.CancelFunc
-	storing sync.WaitGroup
-	tasks   sync.Map // *taskFiles by container, for tasks with transfers
-}
-
-type taskFiles struct {
-	*offer.Files
-	sandbox string
-	killed  context.Context
-	kill    context.CancelFunc
-}
-
-func (s *Slave) openFileStore() (closer func()) {
-	f := &s.fileStore
-	f.route, f.key = s.leaderRoute(), s.fileTokenKey()
-	f.cache.dir, f.cache.entries = filepath.Join(s.workDir.Path, "meta", "inputs"), map[offer.FileRef]*cachedInput{}
-	_ = os.RemoveAll(f.cache.dir) // a crash may have left half a file, which a download would replace
-	f.ctx, f.stop = context.WithCancel(context.Background())
-	return func() {
-		f.stop()
-		f.storing.Wait()
-		f.route.CloseIdleConnections()
-	}
-}
-
-// expect records the files of a container that is started or adopted.
-func (f *fileStore) expect(container, sandbox string, wanted *offer.Files) {
-	if wanted.Transfers() {
-		t := &taskFiles{Files: wanted, sandbox: sandbox}
-		t.killed, t.kill = context.WithCancel(f.ctx)
-		f.tasks.Store(container, t)
-	}
-}
-
-func (f *fileStore) of(container string) *taskFiles {
-	v, _ := f.tasks.Load(container)
-	t, _ := v.(*taskFiles)
-	return t
-}
-
-// kill ends a container's wait for the store.
-func (f *fileStore) kill(container string) {
-	if t := f.of(container); t != nil {
-		t.kill()
-	}
-}
-
-func (f *fileStore) forget(container string) {
-	f.kill(container)
-	f.tasks.Delete(container)
-}
-
-// afterStoring calls report once what a task leaves is stored, which may be later and on another
+// AfterStoring calls report once what a task leaves is stored, which may be later and on another
 // goroutine. If the slave stops first, its next run adopts the container and comes here again.
-func (s *Slave) afterStoring(ev *slavecore.Exited, report func()) {
-	f := &s.fileStore
-	t := f.of(ev.Container)
+func (s *Store) AfterStoring(ev *slavecore.Exited, report func()) {
+	t := s.of(ev.Container)
 	if t == nil || len(t.Outputs) == 0 && !t.Logs {
 		report()
 		return
 	}
-	f.storing.Go(func() {
+	s.storing.Go(func() {
 		var stored offer.StoredFiles
 		var err error
 		if ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone {
 			err = s.storeSuccess(t, &stored)
 		}
 		if t.Logs && stored.Logs == "" {
-			ctx, cancel := silence.Limit(f.ctx, logsTimeout)
+			ctx, cancel := silence.Limit(s.ctx, logsTimeout)
 			defer cancel()
 			var failed error
-			if stored.Logs, failed = s.upload(ctx, t, selectLogs); failed != nil && f.ctx.Err() == nil {
-				s.cfg.Logger.Warn("failed to store a task's logs", "sandbox", t.sandbox, "err", failed)
+			if stored.Logs, failed = s.upload(ctx, t, selectLogs); failed != nil && s.ctx.Err() == nil {
+				s.o.Log.Warn("failed to store a task's logs", "sandbox", t.sandbox, "err", failed)
 			}
 		}
 		switch {
-		case f.ctx.Err() != nil:
+		case s.ctx.Err() != nil:
 			return
 		case err != nil && t.killed.Err() != nil:
 			ev.Known, ev.Message = false, "it was killed before its outputs were stored"
@@ -121,7 +60,7 @@ func (s *Slave) afterStoring(ev *slavecore.Exited, report func()) {
 	})
 }
 
-func (s *Slave) storeSuccess(t *taskFiles, stored *offer.StoredFiles) (err error) {
+func (s *Store) storeSuccess(t *taskFiles, stored *offer.StoredFiles) (err error) {
 	if t.Logs {
 		if stored.Logs, err = s.upload(t.killed, t, selectLogs); err != nil {
 			return fmt.Errorf("store the logs: %w", err)
@@ -137,7 +76,7 @@ func (s *Slave) storeSuccess(t *taskFiles, stored *offer.StoredFiles) (err error
 }
 
 // upload stores files of a sandbox. The task has chosen all that is in it, and the slave may be root.
-func (s *Slave) upload(ctx context.Context, t *taskFiles, choose func(*files.Selection, *os.Root) error) (offer.FileRef, error) {
+func (s *Store) upload(ctx context.Context, t *taskFiles, choose func(*files.Selection, *os.Root) error) (offer.FileRef, error) {
 	root, err := os.OpenRoot(t.sandbox)
 	if err != nil {
 		return "", err
@@ -162,7 +101,7 @@ func (s *Slave) upload(ctx context.Context, t *taskFiles, choose func(*files.Sel
 	if err := choose(selection, root); err != nil {
 		return "", err
 	}
-	return s.fileClient(t.Tenant).Upload(ctx, selection, nil)
+	return s.Client(t.Tenant).Upload(ctx, selection, nil)
 }
 
 // selectLogs selects the output files, with their rotated parts.

@@ -1,4 +1,4 @@
-package slave
+package jobfiles
 
 import (
 	"context"
@@ -58,8 +58,9 @@ func (c *inputCache) remove(ref offer.FileRef) {
 	delete(c.entries, ref)
 }
 
-// empty makes room on the disk.
-func (c *inputCache) empty() {
+// EmptyCache makes room on the disk.
+func (s *Store) EmptyCache() {
+	c := &s.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.shrink(0, 0)
@@ -67,10 +68,10 @@ func (c *inputCache) empty() {
 
 // openCached is a files.Cache. Tasks that want the same content share a download, unless the cache has
 // no room for it.
-func (s *Slave) openCached(ctx context.Context, key offer.FileRef, size int64, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
-	c := &s.fileStore.cache
+func (s *Store) openCached(ctx context.Context, key offer.FileRef, size int64, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
+	c := &s.cache
 	for {
-		space := s.collector.space(s.workDir.Path)
+		space, minFree := s.o.Space()
 		limit := int64(space.Share(cacheShare))
 		c.mu.Lock()
 		e := c.entries[key]
@@ -93,7 +94,7 @@ func (s *Slave) openCached(ctx context.Context, key offer.FileRef, size int64, o
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
-		case size > limit || space.Usable() < 2*uint64(size)+2*s.cfg.minFree(space):
+		case size > limit || space.Usable() < 2*uint64(size)+2*minFree:
 			c.mu.Unlock()
 			return open()
 		}

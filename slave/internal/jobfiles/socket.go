@@ -1,4 +1,4 @@
-package slave
+package jobfiles
 
 import (
 	"context"
@@ -11,14 +11,11 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/auth/taskcred"
 	"github.com/meros-project/meros/internal/base/httpclient"
-	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -28,36 +25,26 @@ import (
 // executors' socket. A token says against which tenant their files count.
 
 // fileTokenKey returns a key that outlives the slave's process, as functions do.
-func (s *Slave) fileTokenKey() []byte {
-	name := filepath.Join(s.workDir.Path, "meta", "files.key")
+func (s *Store) fileTokenKey() []byte {
+	name := filepath.Join(s.o.Dir, "files.key")
 	key, _ := os.ReadFile(name)
 	if len(key) < 32 {
 		key = []byte(rand.Text() + rand.Text())
 		if err := os.WriteFile(name, key, 0o600); err != nil { // a full disk must not keep the slave from starting
-			s.cfg.Logger.Warn("functions will lose the file store when this slave restarts", "err", err)
+			s.o.Log.Warn("functions will lose the file store when this slave restarts", "err", err)
 		}
 	}
 	return key
 }
 
-func (f *fileStore) token(tenant string) string {
-	mac := hmac.New(sha256.New, f.key)
+// Key returns the key that signs the tokens of the socket. The caller must not change it.
+func (s *Store) Key() []byte { return s.key }
+
+// Token returns the token of a tenant's functions.
+func (s *Store) Token(tenant string) string {
+	mac := hmac.New(sha256.New, s.key)
 	mac.Write([]byte(tenant))
 	return hex.EncodeToString([]byte(tenant)) + "." + hex.EncodeToString(mac.Sum(nil))
-}
-
-// fileVariables tells a function or a worker how to reach the file store.
-func (s *Slave) fileVariables(e *slavecore.Start, image *offer.Image) []offer.Variable {
-	tenant, socket := "", s.executors.path
-	for _, t := range []*offer.Task{e.Task, e.SecretsOf} {
-		if t != nil && t.Files != nil {
-			tenant = t.Files.Tenant
-		}
-	}
-	if image != nil {
-		socket = path.Join(executorsInImage, executorSocket)
-	}
-	return []offer.Variable{{Name: files.SocketVariable, Value: socket}, {Name: files.TokenVariable, Value: s.fileStore.token(tenant)}}
 }
 
 type pacedReader struct {
@@ -73,15 +60,19 @@ func (r pacedReader) Read(p []byte) (int, error) {
 // Limits of the socket. Functions repeat a request that is refused for them.
 const maxFileConns, maxTenantTransfers = 512, 128
 
-// serveFunctionFiles serves until ctx ends.
-func (s *Slave) serveFunctionFiles(ctx context.Context, ln net.Listener) {
+// Serve serves until ctx ends. others are the socket's further handlers, by pattern.
+func (s *Store) Serve(ctx context.Context, ln net.Listener, others map[string]http.Handler) {
+	mux := s.functionFiles()
+	for pattern, handler := range others {
+		mux.Handle(pattern, handler)
+	}
 	conns := transport.NewLimit(maxFileConns, maxFileConns)
-	_ = transport.ServeHTTP(ctx, ln, s.functionFiles(), nil, conns, s.cfg.Logger) // it fails only with the listener
+	_ = transport.ServeHTTP(ctx, ln, mux, nil, conns, s.o.Log) // it fails only with the listener
 }
 
 // functionFiles serves a part of the file store's API. It offers no search by digest, which would
 // turn a digest into a permission.
-func (s *Slave) functionFiles() http.Handler {
+func (s *Store) functionFiles() *http.ServeMux {
 	mux, transfers := http.NewServeMux(), transport.NewLimit(maxFileConns, maxTenantTransfers)
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -90,7 +81,7 @@ func (s *Slave) functionFiles() http.Handler {
 			token := r.Header.Get("Authorization")
 			name, _, _ := strings.Cut(token, ".")
 			tenant, _ := hex.DecodeString(name)
-			if !hmac.Equal([]byte(token), []byte(s.fileStore.token(string(tenant)))) {
+			if !hmac.Equal([]byte(token), []byte(s.Token(string(tenant)))) {
 				files.Reply(w, nil, files.Errorf(http.StatusForbidden, "the token is not one of this slave"))
 				return
 			}
@@ -101,13 +92,13 @@ func (s *Slave) functionFiles() http.Handler {
 				return
 			}
 			defer leave()
-			client := s.fileClient(string(tenant))
+			client := s.Client(string(tenant))
 			client.Patience = time.Nanosecond          // the function waits
 			w, stop := httpclient.ReportProgress(w, r) // the client bounds the leader's silence
 			defer stop()
 			answer, err := serve(w, r, client)
 			if r.Context().Err() == nil {
-				s.repeats.recordRequest(r.URL.Path, err)
+				s.recordRequest(r.URL.Path, err)
 			}
 			if answer != nil || err != nil {
 				stop()
@@ -142,6 +133,13 @@ func (s *Slave) functionFiles() http.Handler {
 		}
 		return struct{}{}, c.Renew(r.Context(), refs)
 	})
-	mux.Handle("POST "+taskcred.SlavePath, taskCredentials{s})
 	return mux
+}
+
+// recordRequest counts the outcome of a request to the file store that a function repeats by itself.
+func (s *Store) recordRequest(path string, err error) {
+	if !files.IsFailure(err) {
+		err = nil
+	}
+	s.o.Failures.Record(path, err)
 }

@@ -1,4 +1,4 @@
-package slave
+package jobfiles
 
 import (
 	"bytes"
@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
-	"net/http"
-	"net/url"
 	"os"
 	"path"
 	"regexp"
@@ -19,27 +16,9 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/proto/files"
-	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
-
-// fileClient returns a client of the file store that uploads for a tenant. It waits for the store.
-func (s *Slave) fileClient(tenant string) *files.Client {
-	return &files.Client{Transport: s.fileStore.route, Header: http.Header{files.TenantHeader: {url.PathEscape(tenant)}},
-		Failures: &s.repeats.transfers}
-}
-
-func (s *Slave) leaderRoute() *files.Route {
-	return files.NewRoute(func(context.Context) (string, error) {
-		if leader := s.masterAddress(); leader != "" {
-			return leader, nil
-		}
-		return "", errors.New("no master is known")
-	}, func(ctx context.Context, address string) (net.Conn, error) {
-		return s.dialer.Dial(ctx, address, transport.HTTP)
-	})
-}
 
 const (
 	// checkRoomEvery is how many bytes of small inputs share one check of the disk's free space.
@@ -48,9 +27,11 @@ const (
 	diskBlock = 4 << 10
 )
 
-// inputProvider is the isolator that puts a task's inputs into its sandbox. None of the task's code
+// Inputs returns the isolator that puts a task's inputs into its sandbox. None of the task's code
 // has run by then.
-type inputProvider struct{ s *Slave }
+func (s *Store) Inputs() isolation.Isolator { return inputProvider{s} }
+
+type inputProvider struct{ s *Store }
 
 func (inputProvider) Name() string                                                    { return "inputs" }
 func (inputProvider) Prepare(context.Context, *isolation.Spec, *isolation.Plan) error { return nil }
@@ -58,15 +39,15 @@ func (inputProvider) Attach(context.Context, string, int) error                 
 func (inputProvider) Cleanup(context.Context, string) error                           { return nil }
 
 func (p inputProvider) Provides(spec *isolation.Spec) bool {
-	return p.s.fileStore.of(spec.Container) != nil
+	return p.s.of(spec.Container) != nil
 }
 
 // reservedName matches the slave's own files in a sandbox.
 var reservedName = regexp.MustCompile(`^((std(out|err)(\.\d+|\.lost)?|\.meros-(var-)?tmp)(/|$)|\.meros-(result|progress|page)-)`)
 
 func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
-	wanted := p.s.fileStore.of(spec.Container).Files
-	client := p.s.fileClient(wanted.Tenant)
+	wanted := p.s.of(spec.Container).Files
+	client := p.s.Client(wanted.Tenant)
 	if len(wanted.Outputs) > 0 || wanted.Logs { // better to fail or to wait now than after the work
 		if err := client.Ready(ctx); err != nil {
 			return err
@@ -112,14 +93,15 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		needed := uint64(copying.Add(size))
 		if unchecked.Add(size+diskBlock) >= checkRoomEvery {
 			unchecked.Store(0)
-			p.s.makeRoom(ctx, spaceNeed{bytes: needed + checkRoomEvery + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.Path))})
+			_, minFree := p.s.o.Space()
+			p.s.o.MakeRoom(ctx, needed+checkRoomEvery+minFree)
 		}
 		return func() { copying.Add(-size) }
 	}
 	// Inputs without a time of their own get a whole second, by which keepsTime knows them.
 	began := time.Now().Truncate(time.Second).UnixNano()
 	timeOf := func(e files.Entry) time.Time { return time.Unix(0, cmp.Or(e.Modified, began)) }
-	err = p.s.fileClient("").Download(ctx, p.s.openCached, root, regular, func(ctx context.Context, t files.Target, from io.Reader) error {
+	err = p.s.Client("").Download(ctx, p.s.openCached, root, regular, func(ctx context.Context, t files.Target, from io.Reader) error {
 		defer reserve(t.Size())()
 		f, err := t.Dir.OpenFile(t.Name, files.CreateFlags, 0o600)
 		if errors.Is(err, fs.ErrExist) {
@@ -163,7 +145,7 @@ func inputDirectories(entries []files.Entry) (map[string]fs.FileMode, error) {
 }
 
 func (p inputProvider) readTree(ctx context.Context, ref offer.FileRef) (files.Tree, error) {
-	from, err := p.s.fileClient("").OpenCached(ctx, p.s.openCached, ref)
+	from, err := p.s.Client("").OpenCached(ctx, p.s.openCached, ref)
 	if err != nil {
 		return files.Tree{}, err
 	}
