@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/volumes"
 )
 
 func TestVolumes_PersistentVolumeOfAnotherTask(t *testing.T) {
@@ -22,7 +23,7 @@ func TestVolumes_PersistentVolumeOfAnotherTask(t *testing.T) {
 	defer s.stop()
 	<-s.Ready()
 	data := filepath.Join(cfg.WorkDir, "volumes", "roles", "db", "v-1")
-	require.NoError(t, makeVolume(data))
+	require.NoError(t, volumes.MakeDir(data))
 	run := func(id offer.TaskID, role, line string, readOnly bool) {
 		task := command(id, line)
 		task.Volumes = []offer.Volume{{ContainerPath: "data", Persistent: "v-1", ReadOnly: readOnly}}

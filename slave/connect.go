@@ -214,7 +214,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 			wg.Go(func() { s.learnPolicy(watchCtx) })
 		}
 		events = spareEvents.Room(events, len(envs))
-		guard := volumeGuard{s: s}
+		guard := s.volumes.NewGuard()
 		for _, env := range envs {
 			if m, ok := env.Message.(*message.SlaveRegistered); ok && m.PingLimit > 0 {
 				conn.ExpectWithin(m.PingLimit)
@@ -231,7 +231,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 				wg.Go(func() { s.dialBack(watchCtx, leader.Address, m) })
 				continue
 			}
-			events = guard.appendObjection(ctx, events, env.Message)
+			events = guard.AppendObjection(ctx, events, env.Message)
 			events = append(events, slavecore.FromMaster{Conn: n, Envelope: env})
 		}
 		if err = s.loop.PostAll(ctx, events); err != nil {

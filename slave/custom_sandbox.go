@@ -129,7 +129,7 @@ func (p *preparer) recover(spec *isolation.Spec) {
 	}
 	if uid, known := workdir.OwnerOf(st); known && uid != os.Geteuid() {
 		p.s.live.recordUser(spec.Container, spec.Sandbox)
-		p.s.runners.gate.admit(spec, uid)
+		p.s.runners.gate.Admit(spec, uid)
 	}
 }
 

@@ -97,7 +97,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 	case slavecore.WithdrawEndpoint:
 		s.discovery.server.Withdraw(e.Name, s.core.SlaveID(), e.Framework, e.Task)
 	case slavecore.MakeVolumes:
-		s.makeVolumes(e.Create, e.Destroy)
+		s.volumes.Apply(e.Create, e.Destroy)
 	case slavecore.Stop:
 		if e.Refusal != nil {
 			s.stopped = e.Refusal

@@ -68,14 +68,13 @@ func (s *Slave) runCollector(ctx context.Context) {
 	}
 }
 
-// Deletion is slow, so sandboxes and volumes are first renamed into these trash directories, which
+// Deletion is slow, so sandboxes and volumes are first renamed into trash directories, which
 // other users cannot read.
 func (s *Slave) deletedSandboxes() string { return filepath.Join(s.workDir.Path, "slaves", ".deleted") }
-func (s *Slave) deletedVolumes() string   { return filepath.Join(s.workDir.Path, "volumes", "deleted") }
 
 // emptyTrash empties the trash directories, including entries of earlier runs.
 func (s *Slave) emptyTrash(ctx context.Context) {
-	for _, dir := range []string{s.deletedVolumes(), s.deletedSandboxes()} {
+	for _, dir := range []string{s.volumes.Trash(), s.deletedSandboxes()} {
 		if err := disk.Empty(ctx, dir); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("failed to remove deleted sandboxes or volumes; will retry", "err", err)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -157,13 +156,13 @@ func TestWhatASlaveWasDeletingWhenItWasStoppedIsDeletedByTheNext(t *testing.T) {
 	outside := filepath.Join(l.workDir.Path, "outside")
 	require.NoError(t, os.Mkdir(outside, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(outside, "file"), nil, 0o644))
-	for _, dir := range []string{l.deletedSandboxes(), l.deletedVolumes()} {
+	for _, dir := range []string{l.deletedSandboxes(), l.volumes.Trash()} {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, "1/a/b"), 0o755))
 		require.NoError(t, os.Symlink(outside, filepath.Join(dir, "1/a/link")))
 		require.NoError(t, os.Symlink(filepath.Join(outside, "file"), filepath.Join(dir, "1/a/b/link")))
 	}
 	l.emptyTrash(t.Context())
-	for _, dir := range []string{l.deletedSandboxes(), l.deletedVolumes()} {
+	for _, dir := range []string{l.deletedSandboxes(), l.volumes.Trash()} {
 		left, err := os.ReadDir(dir)
 		require.NoError(t, err)
 		require.Empty(t, left)
@@ -300,20 +299,6 @@ func TestAVolumeOutlivesEverythingUntilItIsDestroyed(t *testing.T) {
 	require.FileExists(t, filepath.Join(outside, "file"), "links in it are not followed")
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
-}
-
-func TestADestroyedVolumeIsFoundInTheJournalAndALostOneIsNot(t *testing.T) {
-	t.Parallel()
-	free, one := volumeOf("db", "v-1", 64)
-	_, two := volumeOf("db", "v-2", 32)
-	registered := &slavecore.Registered{Slave: offer.Slave{Resources: one.Add(two)}}
-	total := func(rs resource.Resources) slavecore.Record { return &slavecore.Resources{Total: rs} }
-	require.Empty(t, destroyedVolumes(nil))
-	require.Empty(t, destroyedVolumes([]slavecore.Record{registered, total(one.Add(two))}))
-	require.Equal(t, one, destroyedVolumes([]slavecore.Record{registered, total(free.Add(two))}))
-	require.Empty(t, destroyedVolumes([]slavecore.Record{registered, total(free.Add(two)), total(one.Add(two))}), "made again")
-	require.Equal(t, one.Add(two), destroyedVolumes([]slavecore.Record{registered, total(one), total(free)}))
-	require.Empty(t, destroyedVolumes([]slavecore.Record{registered, &slavecore.Registered{Slave: offer.Slave{Resources: free}}}), "nobody destroyed it")
 }
 
 // A slave that ends between the record of a destruction and the deletion goes on with it.

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/bridge"
@@ -104,10 +103,9 @@ var isolatorFactories = []isolatorFactory{
 		if cfg.Dir == "" {
 			cfg.Dir = s.workDir.Path
 		}
-		cfg.Volume = func(r resource.Resource) (string, error) { return s.volumeDir(&r) }
-		s.fullVolumes.report = s.report.PassingProblem
+		cfg.Volume = func(r resource.Resource) (string, error) { return s.volumes.Dir(&r) }
 		cfg.VolumeMeasured = func(dir string, r resource.Resource, bytes uint64) {
-			s.fullVolumes.note(time.Now(), dir, r, bytes)
+			s.volumes.Measured(dir, r, bytes)
 			s.sampler.RecordVolume(r, bytes)
 		}
 		if cfg.Logger == nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
@@ -78,8 +77,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		s.report.SetProblem(*oversized)
 	}
 	s.live.init()
-	s.makeVolumes(nil, destroyedVolumes(records))                    // the last run may have ended before it had deleted them
-	_ = s.discardVolume(s.incomingVolumes())                         // or in the middle of a restore
+	s.volumes.Recover(records)
 	if cfg.Program.Host, err = s.runners.build(ctx, s); err != nil { // the core first reads it when it registers
 		return nil, err
 	}
@@ -128,44 +126,6 @@ func (s *Slave) journaledContainers(records []slavecore.Record) (containers []*i
 		}
 	}
 	return append(slices.Collect(maps.Values(tasks)), containers...) // an executor outranks the tasks in its container
-}
-
-// destroyedVolumes returns the volumes that the journal records as destroyed and not created again.
-// A volume that is merely unknown, as after the loss of the journal, is kept.
-func destroyedVolumes(records []slavecore.Record) resource.Resources {
-	had, gone := map[string]resource.Resource{}, map[string]resource.Resource{}
-	var order []string
-	name := func(r *resource.Resource) string { return r.Role() + "/" + r.Volume.ID }
-	total := func(rs resource.Resources, destroys bool) {
-		has := map[string]resource.Resource{}
-		for _, r := range rs.Volumes() {
-			has[name(&r)] = r
-			delete(gone, name(&r))
-		}
-		for id, r := range had {
-			if _, still := has[id]; !still && destroys {
-				gone[id] = r
-				order = append(order, id)
-			}
-		}
-		had = has
-	}
-	for _, r := range records {
-		switch r := r.(type) {
-		case *slavecore.Registered:
-			total(r.Slave.Resources, false)
-		case *slavecore.Resources:
-			total(r.Total, true)
-		}
-	}
-	slices.Sort(order)
-	var out resource.Resources
-	for _, id := range slices.Compact(order) {
-		if r, is := gone[id]; is {
-			out = append(out, r)
-		}
-	}
-	return out
 }
 
 func (s *Slave) coreConfig() (slavecore.Config, error) {

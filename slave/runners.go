@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/volumes"
 )
 
 // runners are a slave's own runner and its named ones. They know which of them has each container.
@@ -26,7 +27,7 @@ type runners struct {
 	assigned sync.Map // *customRunner by container, for those of named runners
 
 	events    func(isolation.Event)
-	gate      *volumeGate
+	gate      *volumes.Gate
 	fetcher   watchedFetcher
 	tryLaunch func() error // nil unless the own runner is the built-in one
 }
@@ -48,7 +49,7 @@ func (c Config) validateRunners() error {
 
 // build creates the runners, and returns which tasks they can run.
 func (r *runners) build(ctx context.Context, s *Slave) (support offer.Support, err error) {
-	r.gate = newVolumeGate(s)
+	r.gate = s.volumes.NewGate()
 	r.fetcher.failures = &s.repeats.fetches
 	if s.cfg.Runner == nil {
 		support, err = r.buildSupervisor(ctx, s)

@@ -5,16 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
+	"github.com/meros-project/meros/slave/internal/volumes"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -80,8 +79,8 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 // showBorrowed mounts a persistent volume that another task holds. Volumes are stored by role, so
 // the task finds only those of its own.
 func (x *sandboxes) showBorrowed(spec *isolation.Spec, plan *isolation.Plan, v offer.Volume) error {
-	r := borrowedVolume(spec, v)
-	dir, err := x.s.volumeDir(r)
+	r := volumes.Borrowed(spec, v)
+	dir, err := x.s.volumes.Dir(r)
 	if err == nil {
 		_, err = os.Stat(dir)
 	}
@@ -90,11 +89,6 @@ func (x *sandboxes) showBorrowed(spec *isolation.Spec, plan *isolation.Plan, v o
 			"volumes: persistent %.80q: is not on this slave (allowed: a volume that is reserved for role %q)", v.Persistent, spec.Role))
 	}
 	return x.attachVolume(spec, plan, r)
-}
-
-func borrowedVolume(spec *isolation.Spec, v offer.Volume) *resource.Resource {
-	return &resource.Resource{Reservations: []resource.Reservation{{Role: spec.Role}},
-		Volume: &resource.Volume{ID: v.Persistent, ContainerPath: v.ContainerPath, ReadOnly: v.ReadOnly}}
 }
 
 // create creates an empty sandbox.
@@ -119,7 +113,7 @@ func (x *sandboxes) attachVolume(spec *isolation.Spec, plan *isolation.Plan, r *
 	refuse := func(reason offer.Reason, why string) error {
 		return offer.Refuse(reason, fmt.Sprintf("%s: containerPath %.80q: %s", field, v.ContainerPath, why))
 	}
-	source, err := x.s.volumeDir(r)
+	source, err := x.s.volumes.Dir(r)
 	local := filepath.IsLocal(v.ContainerPath) && v.ContainerPath != "."
 	switch {
 	case err != nil:
@@ -127,10 +121,10 @@ func (x *sandboxes) attachVolume(spec *isolation.Spec, plan *isolation.Plan, r *
 	case filepath.Clean(v.ContainerPath) != v.ContainerPath || !local && !filepath.IsAbs(v.ContainerPath):
 		return refuse(offer.ReasonInvalidField, "is not plain (allowed: an absolute path, or one in the sandbox, without '.' and '..')")
 	}
-	if err := makeVolume(source); err != nil { // the disk may have been full when it was created
+	if err := volumes.MakeDir(source); err != nil { // the disk may have been full when it was created
 		return fmt.Errorf("%s: %w", field, err)
 	}
-	x.s.volumeCopies.noteLaunch(source)
+	x.s.volumes.NoteLaunch(source)
 	switch {
 	case x.mounts:
 		plan.Mounts = append(plan.Mounts, isolation.Mount{Field: field, Target: v.ContainerPath, Source: source, ReadOnly: v.ReadOnly})
@@ -177,81 +171,4 @@ func (x *sandboxes) Cleanup(_ context.Context, container string) error {
 	x.s.live.graces.unlist(container)
 	x.s.functionLogs.Finish(container)
 	return nil
-}
-
-// volumeDir returns the directory of a persistent volume.
-func (s *Slave) volumeDir(r *resource.Resource) (string, error) {
-	id := r.Volume.ID
-	if id == "" || id == "." || id == ".." || strings.ContainsAny(id, "/\\\x00") {
-		return "", fmt.Errorf("id %q is not a file name", id)
-	}
-	role := url.PathEscape(r.Role())
-	if role == "." || role == ".." {
-		return "", fmt.Errorf("role %q is not a file name", r.Role())
-	}
-	return filepath.Join(s.workDir.Path, "volumes", "roles", role, id), nil
-}
-
-// makeVolume creates the directory of a volume, unless it exists.
-func makeVolume(dir string) error {
-	if err := workdir.MakeDirs(filepath.Dir(filepath.Dir(dir))); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil { // see volumeGate
-		return err
-	}
-	// The reservation controls access to a volume, and the tasks of one role may have different
-	// users.
-	err := os.Mkdir(dir, 0o777)
-	if errors.Is(err, fs.ErrExist) {
-		return nil
-	}
-	if err == nil {
-		err = os.Chmod(dir, 0o777)
-	}
-	return err
-}
-
-// makeVolumes creates and destroys the directories of persistent volumes.
-func (s *Slave) makeVolumes(create, destroy resource.Resources) {
-	for _, r := range create {
-		if r.Volume == nil {
-			continue
-		}
-		dir, err := s.volumeDir(&r)
-		if err == nil {
-			err = makeVolume(dir)
-		}
-		if err != nil {
-			s.cfg.Logger.Error("failed to create a volume", "volume", r.Volume.ID, "err", err)
-		}
-	}
-	for _, r := range destroy {
-		if r.Volume == nil {
-			continue
-		}
-		dir, err := s.volumeDir(&r)
-		if err != nil {
-			continue
-		}
-		// Rename it now, so that a new volume with the same ID is empty.
-		if err := s.discardVolume(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.cfg.Logger.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)
-		}
-	}
-	if len(destroy) > 0 {
-		s.collector.wake()
-	}
-}
-
-// discardVolume moves a directory to the trash, which the collector empties.
-func (s *Slave) discardVolume(dir string) error {
-	if _, err := os.Lstat(dir); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(s.deletedVolumes(), 0o700); err != nil {
-		return err
-	}
-	s.fullVolumes.forget(time.Now(), dir)
-	return workdir.MoveDir(dir, filepath.Join(s.deletedVolumes(), fmt.Sprint(time.Now().UnixNano())))
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
+	"github.com/meros-project/meros/slave/internal/volumes"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -51,6 +52,7 @@ type Slave struct {
 	queries     chan func() // queries for the loop; see askCore
 	report      duty.Reporter
 	files       *sandboxfiles.Reader
+	volumes     *volumes.Set
 
 	// Run initializes the fields below.
 	workDir           *workdir.Dir
@@ -75,8 +77,6 @@ type Slave struct {
 	repeats           repeatedFailures
 	callers           callers
 	sessions          sessionCounts
-	volumeCopies      volumeCopies
-	fullVolumes       fullVolumes
 	sandboxes         sandboxRoot
 	running           runningTime
 	skew              skewWatch
@@ -115,6 +115,7 @@ func New(cfg Config) (*Slave, error) {
 	s.report = func(events ...slavecore.Event) { s.loop.Complete(events...) }
 	s.collector.init()
 	s.files = s.newFileReader()
+	s.volumes = s.newVolumes()
 	s.functionLogs = functionlog.New(cfg.FunctionLog, cfg.FunctionLogRate, s.files)
 	s.sampler = metering.New()
 	s.tunnels = tunnel.NewListener()

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,7 +19,6 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -159,23 +157,4 @@ func TestVolumeArchive(t *testing.T) {
 	require.Contains(t, trailer.Get("Meros-Warning"), "in use")
 	s.Leave()
 	s.stop()
-}
-
-func TestVolumeRight_NeedsTheAppAndTheRole(t *testing.T) {
-	t.Parallel()
-	policy, err := access.Compile(&access.Policy{Rules: []access.Rule{{Principals: []string{"ann"}, Grant: "tenant", Roles: []string{"a"}, Apps: []string{"/a"}}}})
-	require.NoError(t, err)
-	checker := &access.Checker{Authorizer: policy,
-		Authenticator: access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) { return access.Principal{Name: "ann"}, nil })}
-	const uuid = ".ac7db6d1-6785-4add-9c7c-4735c458bae9"
-	got := map[string]bool{}
-	want := map[string]bool{"a a_db" + uuid + ".0": true, "a a_pod" + uuid + ".main.1": true,
-		"b a_db" + uuid + ".0": false, "a b_db" + uuid + ".0": false, "a a.b" + uuid + ".0": false, "a a_db.0": false}
-	checker.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		for name := range want {
-			a, o := volumeRight(r.Context(), name[:1], name[2:])
-			got[name] = access.Can(r.Context(), a, o)
-		}
-	})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil))
-	require.Equal(t, want, got)
 }

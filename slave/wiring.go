@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/slave/internal/jobfiles"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
+	"github.com/meros-project/meros/slave/internal/volumes"
 )
 
 // The packages below internal know neither Slave nor Config. This file gives each what it needs.
@@ -54,5 +55,17 @@ func (s *Slave) leaderRoute() *files.Route {
 		return "", errors.New("no master is known")
 	}, func(ctx context.Context, address string) (net.Conn, error) {
 		return s.dialer.Dial(ctx, address, transport.HTTP)
+	})
+}
+
+func (s *Slave) newVolumes() *volumes.Set {
+	return volumes.New(volumes.Options{
+		Log:      s.cfg.Logger,
+		Report:   s.report,
+		WorkDir:  func() string { return s.workDir.Path },
+		View:     s.view,
+		Space:    s.space,
+		Collect:  s.collector.wake,
+		Launches: &s.live.deleting,
 	})
 }

@@ -1,4 +1,4 @@
-package slave
+package volumes
 
 import (
 	"context"
@@ -21,14 +21,17 @@ import (
 // messages, pings among them, must not overtake an operation.
 const volumeInspection = 2 * time.Second
 
-// A volumeGuard inspects the volumes of the operations in one batch.
-type volumeGuard struct {
-	s        *Slave
+// A Guard inspects the volumes of the operations in one batch.
+type Guard struct {
+	s        *Set
 	deadline time.Time // zero before the first measurement
 }
 
-// appendObjection adds an event if m would harm the content of a volume, or if that is unknown.
-func (g *volumeGuard) appendObjection(ctx context.Context, events []slavecore.Event, m message.Message) []slavecore.Event {
+// NewGuard returns the Guard for a batch.
+func (s *Set) NewGuard() Guard { return Guard{s: s} }
+
+// AppendObjection adds an event if m would harm the content of a volume, or if that is unknown.
+func (g *Guard) AppendObjection(ctx context.Context, events []slavecore.Event, m message.Message) []slavecore.Event {
 	apply := slavecore.Guarded(m)
 	if apply == nil {
 		return events
@@ -42,12 +45,12 @@ func (g *volumeGuard) appendObjection(ctx context.Context, events []slavecore.Ev
 	return events
 }
 
-func (g *volumeGuard) inspect(ctx context.Context, kind offer.OperationKind, volume *resource.Resource) error {
-	dir, err := g.s.volumeDir(volume)
+func (g *Guard) inspect(ctx context.Context, kind offer.OperationKind, volume *resource.Resource) error {
+	dir, err := g.s.Dir(volume)
 	if err != nil {
 		return err
 	}
-	if g.s.volumeCopies.restoring(dir) {
+	if g.s.copies.restoring(dir) {
 		return errors.New("is being restored")
 	}
 	switch empty, err := isEmptyVolume(dir); {

@@ -1,4 +1,4 @@
-package slave
+package volumes
 
 import (
 	"archive/tar"
@@ -18,18 +18,18 @@ import (
 	"github.com/meros-project/meros/slave/internal/reply"
 )
 
-func (s *Slave) incomingVolumes() string { return filepath.Join(s.workDir.Path, "volumes", "incoming") }
+func (s *Set) incomingVolumes() string { return filepath.Join(s.o.WorkDir(), "volumes", "incoming") }
 
 // restoreVolume replaces a volume's content with a tar archive. The archive is unpacked where no task
 // can reach it, and takes the volume's place in one step once it is on disk. With the parameter
 // "numeric-owner" the names of owners are ignored.
-func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
+func (s *Set) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
 	refuse := func(status int, err error) error {
 		return reply.Error(status, fmt.Sprintf("the volume is unchanged: %v", err))
 	}
 	var before os.FileInfo
 	var incoming string
-	err := errors.Join(makeVolume(c.dir), os.MkdirAll(s.incomingVolumes(), 0o700))
+	err := errors.Join(MakeDir(c.dir), os.MkdirAll(s.incomingVolumes(), 0o700))
 	if err == nil {
 		before, err = os.Lstat(c.dir)
 	}
@@ -41,7 +41,7 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 	}
 	defer func() {
 		_ = s.discardVolume(incoming) // otherwise at the next start
-		s.collector.wake()
+		s.o.Collect()
 	}()
 	conn, fresh := patientConn{w, r}, filepath.Join(incoming, "volume")
 	var omitted volumetar.Omitted
@@ -52,7 +52,7 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 	if err := errors.Join(syncTree(fresh), conn.extend(time.Now().Add(volumeSilence))); err != nil {
 		return refuse(http.StatusInternalServerError, err)
 	}
-	s.live.deleting.Lock() // no container is given the volume meanwhile
+	s.o.Launches.Lock() // no container is given the volume meanwhile
 	if now, gone := os.Lstat(c.dir); gone != nil || !os.SameFile(before, now) {
 		err = errors.New("it was deleted meanwhile")
 	} else if c.launched.Load() {
@@ -60,17 +60,17 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 	} else {
 		err = replaceDir(fresh, c.dir)
 	}
-	s.live.deleting.Unlock()
+	s.o.Launches.Unlock()
 	if err != nil {
 		return refuse(http.StatusConflict, err)
 	}
 	// A move destroys the source after this answer. The parents may be as new as the volume.
-	for dir := filepath.Dir(c.dir); len(dir) > len(s.workDir.Path); dir = filepath.Dir(dir) {
+	for dir := filepath.Dir(c.dir); len(dir) > len(s.o.WorkDir()); dir = filepath.Dir(dir) {
 		if err := osfile.SyncDir(dir); err != nil {
 			return reply.Error(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", err))
 		}
 	}
-	s.fullVolumes.forget(time.Now(), c.dir)
+	s.full.forget(time.Now(), c.dir)
 	if warning := omitted.Warning(); warning != "" {
 		w.Header().Set("Meros-Warning", warning)
 	}
@@ -78,8 +78,8 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 	return nil
 }
 
-func (s *Slave) unpackVolume(conn patientConn, dir string, size int64, omitted *volumetar.Omitted) error {
-	if err := makeVolume(dir); err != nil {
+func (s *Set) unpackVolume(conn patientConn, dir string, size int64, omitted *volumetar.Omitted) error {
+	if err := MakeDir(dir); err != nil {
 		return err
 	}
 	root, err := os.OpenRoot(dir)
@@ -92,7 +92,7 @@ func (s *Slave) unpackVolume(conn patientConn, dir string, size int64, omitted *
 		written += n
 		if written > checked {
 			checked = written + 4<<20
-			if d := s.collector.space(s.workDir.Path); d.Usable() < s.cfg.minFree(d) {
+			if space, minFree := s.o.Space(); space.Usable() < minFree {
 				return errors.New("the slave's disk is full: a restore needs room beside the old data")
 			}
 		}

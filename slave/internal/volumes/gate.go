@@ -1,4 +1,4 @@
-package slave
+package volumes
 
 import (
 	"context"
@@ -16,13 +16,13 @@ import (
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
-// A volumeGate keeps the host's other accounts out of persistent volumes. A volume itself is open,
+// A Gate keeps the host's other accounts out of persistent volumes. A volume itself is open,
 // because a role's tasks may have different users, so the role's directory above it is closed.
 //
 // A mount bypasses that directory, but a symbolic link leads through it. The users of containers with
 // such links are therefore let through by an ACL. The gate follows the isolators that choose the user.
-type volumeGate struct {
-	s *Slave
+type Gate struct {
+	s *Set
 
 	mu      sync.Mutex
 	passes  map[string]volumePass // by container
@@ -35,14 +35,15 @@ type volumePass struct {
 	dirs []string
 }
 
-func newVolumeGate(s *Slave) *volumeGate {
-	return &volumeGate{s: s, passes: map[string]volumePass{}, exposed: map[string]error{}}
+// NewGate returns a Gate that has issued no pass.
+func (s *Set) NewGate() *Gate {
+	return &Gate{s: s, passes: map[string]volumePass{}, exposed: map[string]error{}}
 }
 
-func (*volumeGate) Name() string { return "volume-gate" }
+func (*Gate) Name() string { return "volume-gate" }
 
 // Recover closes the directories that earlier releases left open, except to the running containers.
-func (g *volumeGate) Recover(_ context.Context, running []isolation.Recovered) error {
+func (g *Gate) Recover(_ context.Context, running []isolation.Recovered) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, r := range running {
@@ -52,7 +53,7 @@ func (g *volumeGate) Recover(_ context.Context, running []isolation.Recovered) e
 			}
 		}
 	}
-	top := filepath.Join(g.s.workDir.Path, "volumes", "roles")
+	top := filepath.Join(g.s.o.WorkDir(), "volumes", "roles")
 	roles, _ := os.ReadDir(top) // it is missing until the first volume
 	for _, role := range roles {
 		g.enforce(filepath.Join(top, role.Name()))
@@ -60,7 +61,7 @@ func (g *volumeGate) Recover(_ context.Context, running []isolation.Recovered) e
 	return nil
 }
 
-func (g *volumeGate) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+func (g *Gate) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	if plan.User == nil {
 		return nil
 	}
@@ -73,16 +74,16 @@ func (g *volumeGate) Prepare(_ context.Context, spec *isolation.Spec, plan *isol
 	return nil
 }
 
-// admit gives a pass to a recovered container of a custom runner. It must precede Recover.
-func (g *volumeGate) admit(spec *isolation.Spec, uid int) {
+// Admit gives a pass to a recovered container of a custom runner. It must precede Recover.
+func (g *Gate) Admit(spec *isolation.Spec, uid int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.issuePass(spec, uid)
 }
 
-func (*volumeGate) Attach(context.Context, string, int) error { return nil }
+func (*Gate) Attach(context.Context, string, int) error { return nil }
 
-func (g *volumeGate) Cleanup(_ context.Context, container string) error {
+func (g *Gate) Cleanup(_ context.Context, container string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pass := g.passes[container]
@@ -94,19 +95,19 @@ func (g *volumeGate) Cleanup(_ context.Context, container string) error {
 }
 
 // issuePass gives a container a pass if it reaches a volume through a link in its sandbox.
-func (g *volumeGate) issuePass(spec *isolation.Spec, uid int) {
+func (g *Gate) issuePass(spec *isolation.Spec, uid int) {
 	if uid == os.Geteuid() {
 		return
 	}
 	volumes := slices.Clone(spec.Resources.Volumes())
 	for _, v := range spec.Volumes {
 		if v.Persistent != "" {
-			volumes = append(volumes, *borrowedVolume(spec, v))
+			volumes = append(volumes, *Borrowed(spec, v))
 		}
 	}
 	pass := volumePass{uid: uid}
 	for _, r := range volumes {
-		if dir, err := g.s.volumeDir(&r); err == nil && isLinked(spec, r.Volume) {
+		if dir, err := g.s.Dir(&r); err == nil && isLinked(spec, r.Volume) {
 			pass.dirs = append(pass.dirs, filepath.Dir(dir))
 		}
 	}
@@ -121,7 +122,7 @@ func isLinked(spec *isolation.Spec, v *resource.Volume) bool {
 }
 
 // enforce closes a role's directory to all who have no pass. Without ACLs it is open while anyone has.
-func (g *volumeGate) enforce(dir string) {
+func (g *Gate) enforce(dir string) {
 	users := map[int]bool{}
 	for _, pass := range g.passes {
 		if slices.Contains(pass.dirs, dir) {
@@ -139,10 +140,10 @@ func (g *volumeGate) enforce(dir string) {
 	delete(g.exposed, dir)
 	if err != nil {
 		g.exposed[dir] = err
-		g.s.report.SetProblem(offer.Problem{Code: exposedCode, Severity: offer.SeverityWarning,
+		g.s.o.Report.SetProblem(offer.Problem{Code: exposedCode, Severity: offer.SeverityWarning,
 			Message: fmt.Sprintf("cannot keep other accounts of its host out of persistent volumes: %v", err),
 			Advice:  "Use the namespace isolator, or put the work directory on a file system with POSIX ACLs."})
 	} else if wasExposed && len(g.exposed) == 0 {
-		g.s.report.ClearProblem(exposedCode)
+		g.s.o.Report.ClearProblem(exposedCode)
 	}
 }

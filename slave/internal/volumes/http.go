@@ -1,4 +1,4 @@
-package slave
+package volumes
 
 import (
 	"context"
@@ -59,7 +59,9 @@ func (c *volumeCopies) remove(v *volumeCopy) {
 	c.open = slices.DeleteFunc(c.open, func(o *volumeCopy) bool { return o == v })
 }
 
-func (c *volumeCopies) noteLaunch(dir string) {
+// NoteLaunch tells the copies in progress that a container is given the volume in dir.
+func (s *Set) NoteLaunch(dir string) {
+	c := &s.copies
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, v := range c.open {
@@ -105,16 +107,16 @@ func isVolume(r *resource.Resource, role, id string) bool {
 	return r.Volume != nil && r.Volume.ID == id && r.Role() == role
 }
 
-// listVolumes answers with the volumes that the caller may copy, or with the one that the parameter
+// ServeList answers with the volumes that the caller may copy, or with the one that the parameter
 // "id" names. The bytes in a volume's files are left out if there was no time to add them up.
-func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
+func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 	type row struct {
 		ID    string       `json:"id"`
 		Role  string       `json:"role"`
 		Task  offer.TaskID `json:"task,omitempty"`
 		Bytes *int64       `json:"bytes,omitempty"`
 	}
-	v := s.view(r.Context())
+	v := s.o.View(r.Context())
 	if v == nil {
 		reply.Fail(w, errNoView)
 		return
@@ -130,10 +132,10 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 		if only != "" && only != out.ID || !asksAsFramework && !access.Can(r.Context(), a, o) {
 			continue
 		}
-		if dir, err := s.volumeDir(&volume); err == nil {
-			s.volumeCopies.measuring.Lock() // not around the checks above, which may ask a master
+		if dir, err := s.Dir(&volume); err == nil {
+			s.copies.measuring.Lock() // not around the checks above, which may ask a master
 			sum, err := measureVolume(ctx, dir)
-			s.volumeCopies.measuring.Unlock()
+			s.copies.measuring.Unlock()
 			if err == nil {
 				out.Bytes = &sum
 			}
@@ -143,34 +145,40 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 	reply.JSON(w, map[string]any{"volumes": rows, "keeps_attributes": volumetar.KeepsAttributes})
 }
 
+// SaveHandler serves a volume as a tar archive.
+func (s *Set) SaveHandler() http.HandlerFunc { return s.copiesVolume(s.saveVolume) }
+
+// RestoreHandler replaces a volume's content with a tar archive.
+func (s *Set) RestoreHandler() http.HandlerFunc { return s.copiesVolume(s.restoreVolume) }
+
 // copiesVolume serves a request about the volume that the parameters "role" and "id" name.
-func (s *Slave) copiesVolume(serve func(http.ResponseWriter, *http.Request, *volumeCopy) error) http.HandlerFunc {
+func (s *Set) copiesVolume(serve func(http.ResponseWriter, *http.Request, *volumeCopy) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		role, id := r.URL.Query().Get("role"), r.URL.Query().Get("id")
 		if a, o := volumeRight(r.Context(), role, id); !access.Allow(w, r, a, o) {
 			return
 		}
 		access.Annotate(r.Context(), "volume", fmt.Sprintf("%.255s", id))
-		release, err := s.volumeCopies.callers.Take(r.Context(), "copies of volumes", maxVolumeCopies)
+		release, err := s.copies.callers.Take(r.Context(), "copies of volumes", maxVolumeCopies)
 		if err != nil {
 			reply.Fail(w, reply.Error(http.StatusTooManyRequests, err.Error()))
 			return
 		}
 		defer release()
 		missing := reply.Error(http.StatusNotFound, fmt.Sprintf("volume %.255q of role %.255q is not on this slave", id, role))
-		dir, err := s.volumeDir(&resource.Resource{Reservations: []resource.Reservation{{Role: role}}, Volume: &resource.Volume{ID: id}})
+		dir, err := s.Dir(&resource.Resource{Reservations: []resource.Reservation{{Role: role}}, Volume: &resource.Volume{ID: id}})
 		if err != nil {
 			reply.Fail(w, missing)
 			return
 		}
 		// Watch for launches before asking the core, so that none falls between the two.
 		c := &volumeCopy{dir: dir, restore: r.Method == http.MethodPut}
-		if !s.volumeCopies.add(c) {
+		if !s.copies.add(c) {
 			reply.Fail(w, reply.Error(http.StatusConflict, "another restore of this volume is in progress"))
 			return
 		}
-		defer s.volumeCopies.remove(c)
-		v := s.view(r.Context())
+		defer s.copies.remove(c)
+		v := s.o.View(r.Context())
 		if v == nil {
 			reply.Fail(w, errNoView)
 			return

@@ -1,4 +1,4 @@
-package slave
+package volumes
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package slave
+package volumes
 
 import (
 	"archive/tar"
@@ -147,7 +147,7 @@ func (a *volumeArchive) add(parent *os.Root, name string, info fs.FileInfo) (err
 
 // saveVolume sends a volume as tar. After a failure the archive lacks its end marker, and the trailer
 // Meros-Error says why. With the parameter "idle" it is a failure if a task has the volume at any time.
-func (s *Slave) saveVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
+func (s *Set) saveVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
 	dir, err := os.Open(c.dir) // while it is open, no other directory gets its inode
 	if err != nil {
 		return reply.Error(http.StatusNotFound, "the volume's directory is missing on this slave")

@@ -1,4 +1,4 @@
-package slave
+package volumes
 
 import (
 	"cmp"
@@ -34,7 +34,11 @@ type fullVolume struct {
 	measured time.Time
 }
 
-// note records how many bytes a volume holds.
+// Measured records how many bytes the volume in dir holds.
+func (s *Set) Measured(dir string, volume resource.Resource, bytes uint64) {
+	s.full.note(time.Now(), dir, volume, bytes)
+}
+
 func (f *fullVolumes) note(now time.Time, dir string, volume resource.Resource, bytes uint64) {
 	percent := int(100 * float64(bytes) / (volume.Scalar.Float() * (1 << 20)))
 	if percent < fullVolumePercent {

@@ -1,0 +1,184 @@
+// Package volumes keeps the directories of persistent volumes. It creates, destroys, saves and
+// restores them, decides who may copy one and which accounts reach it, objects to operations that
+// would harm its content, and reports one that is nearly full.
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/duty"
+	"github.com/meros-project/meros/slave/internal/workdir"
+)
+
+// Options are what a Set needs from the slave.
+type Options struct {
+	Log    *slog.Logger
+	Report duty.Reporter
+	// WorkDir returns the work directory, which is known once the slave runs.
+	WorkDir func() string
+	// View returns the core's state, or nil if the core does not answer.
+	View func(context.Context) *slavecore.View
+	// Space returns the room on the disk, and how many bytes of it must stay free.
+	Space func() (space workdir.Space, minFree uint64)
+	// Collect has the Trash emptied soon.
+	Collect func()
+	// While Launches is locked, no container is given a volume.
+	Launches sync.Locker
+}
+
+// A Set is the persistent volumes of a slave. It is safe for concurrent use.
+type Set struct {
+	o      Options
+	copies volumeCopies
+	full   fullVolumes
+}
+
+// New returns a Set, and does no I/O.
+func New(o Options) *Set {
+	return &Set{o: o, full: fullVolumes{report: o.Report.PassingProblem}}
+}
+
+// Recover discards what the slave's last run has left, given the records of its journal.
+func (s *Set) Recover(records []slavecore.Record) {
+	s.Apply(nil, destroyedVolumes(records))  // that run may have ended before it had deleted them
+	_ = s.discardVolume(s.incomingVolumes()) // or in the middle of a restore
+}
+
+// Trash returns the directory to which destroyed volumes are moved.
+func (s *Set) Trash() string { return filepath.Join(s.o.WorkDir(), "volumes", "deleted") }
+
+// Borrowed returns the volume of its role that a container mounts without holding it.
+func Borrowed(spec *isolation.Spec, v offer.Volume) *resource.Resource {
+	return &resource.Resource{Reservations: []resource.Reservation{{Role: spec.Role}},
+		Volume: &resource.Volume{ID: v.Persistent, ContainerPath: v.ContainerPath, ReadOnly: v.ReadOnly}}
+}
+
+// Dir returns the directory of a persistent volume.
+func (s *Set) Dir(r *resource.Resource) (string, error) {
+	id := r.Volume.ID
+	if id == "" || id == "." || id == ".." || strings.ContainsAny(id, "/\\\x00") {
+		return "", fmt.Errorf("id %q is not a file name", id)
+	}
+	role := url.PathEscape(r.Role())
+	if role == "." || role == ".." {
+		return "", fmt.Errorf("role %q is not a file name", r.Role())
+	}
+	return filepath.Join(s.o.WorkDir(), "volumes", "roles", role, id), nil
+}
+
+// MakeDir creates the directory of a volume, unless it exists.
+func MakeDir(dir string) error {
+	if err := workdir.MakeDirs(filepath.Dir(filepath.Dir(dir))); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil { // see Gate
+		return err
+	}
+	// The reservation controls access to a volume, and the tasks of one role may have different
+	// users.
+	err := os.Mkdir(dir, 0o777)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err == nil {
+		err = os.Chmod(dir, 0o777)
+	}
+	return err
+}
+
+// Apply creates and destroys the directories of persistent volumes.
+func (s *Set) Apply(create, destroy resource.Resources) {
+	for _, r := range create {
+		if r.Volume == nil {
+			continue
+		}
+		dir, err := s.Dir(&r)
+		if err == nil {
+			err = MakeDir(dir)
+		}
+		if err != nil {
+			s.o.Log.Error("failed to create a volume", "volume", r.Volume.ID, "err", err)
+		}
+	}
+	for _, r := range destroy {
+		if r.Volume == nil {
+			continue
+		}
+		dir, err := s.Dir(&r)
+		if err != nil {
+			continue
+		}
+		// Rename it now, so that a new volume with the same ID is empty.
+		if err := s.discardVolume(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.o.Log.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)
+		}
+	}
+	if len(destroy) > 0 {
+		s.o.Collect()
+	}
+}
+
+// discardVolume moves a directory to the trash, which the collector empties.
+func (s *Set) discardVolume(dir string) error {
+	if _, err := os.Lstat(dir); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.Trash(), 0o700); err != nil {
+		return err
+	}
+	s.full.forget(time.Now(), dir)
+	return workdir.MoveDir(dir, filepath.Join(s.Trash(), fmt.Sprint(time.Now().UnixNano())))
+}
+
+// destroyedVolumes returns the volumes that the journal records as destroyed and not created again.
+// A volume that is merely unknown, as after the loss of the journal, is kept.
+func destroyedVolumes(records []slavecore.Record) resource.Resources {
+	had, gone := map[string]resource.Resource{}, map[string]resource.Resource{}
+	var order []string
+	name := func(r *resource.Resource) string { return r.Role() + "/" + r.Volume.ID }
+	total := func(rs resource.Resources, destroys bool) {
+		has := map[string]resource.Resource{}
+		for _, r := range rs.Volumes() {
+			has[name(&r)] = r
+			delete(gone, name(&r))
+		}
+		for id, r := range had {
+			if _, still := has[id]; !still && destroys {
+				gone[id] = r
+				order = append(order, id)
+			}
+		}
+		had = has
+	}
+	for _, r := range records {
+		switch r := r.(type) {
+		case *slavecore.Registered:
+			total(r.Slave.Resources, false)
+		case *slavecore.Resources:
+			total(r.Total, true)
+		}
+	}
+	slices.Sort(order)
+	var out resource.Resources
+	for _, id := range slices.Compact(order) {
+		if r, is := gone[id]; is {
+			out = append(out, r)
+		}
+	}
+	return out
+}
