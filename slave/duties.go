@@ -17,15 +17,17 @@ func (s *Slave) duties() []func(context.Context) {
 		s.watchSpace,
 		s.watchWrites,
 		s.probeDisk,
-		s.watchFirewall,
+		s.network.WatchFirewall,
 		s.watchGPUs,
 		func(ctx context.Context) { s.lending.run(ctx, s.report) },
-		s.watchResolvConf,
+		s.network.WatchResolvConf,
 		s.repeatTrials,
 		s.watchSupervisors,
 		s.watchProgress,
-		s.watchBridge,
-		s.watchListeners,
+		s.network.WatchBridge,
+		s.network.WatchListeners,
+		s.network.ServeNames,
+		s.network.RunFilter,
 		func(ctx context.Context) { s.sampler.Run(ctx, s.runners.useMeter(ctx), s.view) },
 		s.maintainHistory,
 		s.functionLogs.Run,
@@ -37,7 +39,7 @@ func (s *Slave) duties() []func(context.Context) {
 
 // servers lists the duties whose failure ends the slave.
 func (s *Slave) servers() []func(context.Context) error {
-	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveTunnels, s.serveExecutors, s.serveNames}
+	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveTunnels, s.serveExecutors}
 	for _, ln := range s.executorAPI.listeners {
 		servers = append(servers, func(ctx context.Context) error {
 			return transport.ServeHTTP(ctx, ln, s.executorAPI.handler, nil, nil, s.cfg.Logger)

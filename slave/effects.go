@@ -91,11 +91,11 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.flushOut()
 		s.executors.closeConn(e.Conn, e.Refusal)
 	case slavecore.ServicesOffered:
-		s.servicesOffered(e)
+		s.network.ServicesOffered(e)
 	case slavecore.UpdateServices:
-		s.updateServices(e.Services)
+		s.network.UpdateServices(e.Services)
 	case slavecore.WithdrawEndpoint:
-		s.discovery.server.Withdraw(e.Name, s.core.SlaveID(), e.Framework, e.Task)
+		s.network.Withdraw(s.core.SlaveID(), e)
 	case slavecore.MakeVolumes:
 		s.volumes.Apply(e.Create, e.Destroy)
 	case slavecore.Stop:

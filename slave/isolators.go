@@ -144,18 +144,13 @@ func (s *Slave) buildChain(ctx context.Context) (isolation.Chain, error) {
 		}
 	}
 	first := &sandboxes{s: s}
-	chain = slices.Concat(isolation.Chain{first}, s.withFilter(s.withResolver(chain)), s.cfg.ExtraIsolators)
+	chain = slices.Concat(isolation.Chain{first}, s.network.WithIsolators(chain), s.cfg.ExtraIsolators)
 	first.mounts = slices.Contains(chain.Enforces(), isolation.FeatureVolumes)
 	var names []string
 	for _, iso := range chain[1:] {
 		names = append(names, iso.Name())
-		if restorer, ok := iso.(ruleRestorer); ok {
-			s.bridge = restorer
-		}
-		if finder, ok := iso.(*ports.Isolator); ok {
-			s.listeners.ports = finder
-		}
 	}
+	s.network.FindIsolators(chain)
 	missing = append(missing, chain.Lacks()...)
 	if s.cfg.Isolation != nil && !slices.Contains(names, "cgroup") {
 		missing = append(missing, "cpu and memory limits: Config.Isolation replaces the built-in isolators (Config.ExtraIsolators adds to them)")

@@ -11,7 +11,7 @@ import (
 // program describes the host program's features, functions and build to the master.
 func (s *Slave) program() *message.Program {
 	features := message.AllFeatures
-	if s.discovery.filter == nil {
+	if !s.network.Filters() {
 		features &^= message.FeatureFilter
 	}
 	if !s.offersTunnels() {

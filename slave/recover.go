@@ -148,7 +148,7 @@ func (s *Slave) coreConfig() (slavecore.Config, error) {
 		Program: s.program(), BootID: process.BootID(), Seed: binary.BigEndian.Uint64(random[:]), Nonce: offer.UUID(random[8:]),
 		PingTimeout: c.PingTimeout, ExecutorRegistrationTimeout: c.ExecutorRegistrationTimeout,
 		ExecutorReregistrationTimeout: c.ExecutorReregistrationTimeout, ExecutorShutdownGrace: c.ExecutorShutdownGrace,
-		StopTimeout: c.StopTimeout, MaxTasks: c.MaxTasks, MaxProbes: c.MaxProbes, ServesNames: s.discovery.server != nil,
+		StopTimeout: c.StopTimeout, MaxTasks: c.MaxTasks, MaxProbes: c.MaxProbes, ServesNames: s.network.ServesNames(),
 		KeepsHistory: true, LendHistory: c.lendHistory(),
 	}, nil
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
+	"github.com/meros-project/meros/slave/internal/tasknet"
 	"github.com/meros-project/meros/slave/internal/volumes"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
@@ -61,7 +62,6 @@ type Slave struct {
 	core              stateMachine
 	loop              runloop.Runner[slavecore.Event]
 	runners           runners
-	bridge            ruleRestorer // nil if it has no bridge
 	metering          sync.Mutex
 	listener          net.Listener
 	port              string // the port of a wildcard listener, if Advertise is empty
@@ -91,8 +91,7 @@ type Slave struct {
 	holder            *cgroup.Isolator       // confines helper processes; nil without cgroups
 	lateGPUs          *gpu.Isolator          // nil unless it began without devices
 	prober            *probes.Prober
-	listeners         listeners
-	discovery         discovery
+	network           tasknet.Network
 	registered        bool
 	warnUnreachable   sync.Once      // warns once that the listener is unreachable
 	compactionsQueued uint64         // the journal's compaction count once those queued are done
@@ -233,10 +232,10 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		s.dialer.Network = own.Network()
 		closers = append(closers, func() { _ = own.Close() })
 	}
-	if err := s.openDiscovery(ctx); err != nil {
+	if err := s.openNetwork(ctx); err != nil {
 		return closers, err
 	}
-	closers = append(closers, s.closeDiscovery)
+	closers = append(closers, s.closeNetwork)
 	s.running.open(s.workDir.RunningTime(), s.collector.now)
 	if err := s.openHistory(); err != nil {
 		return closers, err

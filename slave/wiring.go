@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/slave/internal/jobfiles"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
+	"github.com/meros-project/meros/slave/internal/tasknet"
 	"github.com/meros-project/meros/slave/internal/volumes"
 )
 
@@ -31,8 +32,8 @@ func (s *Slave) newProber(ctx context.Context) *probes.Prober {
 		Log:             s.cfg.Logger,
 		Report:          s.report,
 		Runner:          s.runners.unwrapped,
-		CheckPort:       s.checkProbePort,
-		ReportListeners: s.reportListeners,
+		CheckPort:       s.network.CheckProbePort,
+		ReportListeners: s.network.ReportListeners,
 	})
 }
 
@@ -68,4 +69,26 @@ func (s *Slave) newVolumes() *volumes.Set {
 		Collect:  s.collector.wake,
 		Launches: &s.live.deleting,
 	})
+}
+
+func (s *Slave) openNetwork(ctx context.Context) error {
+	services := s.cfg.discovery()
+	services.Standby = supervising.Load()
+	return s.network.Open(ctx, tasknet.Options{
+		WorkDir:      s.workDir.Path,
+		Log:          s.cfg.Logger,
+		Report:       s.report,
+		SlaveID:      s.ID,
+		Ports:        s.cfg.Resources.Ports(),
+		Enabled:      s.cfg.Discovery.Enabled,
+		Optional:     s.cfg.Discovery.Optional,
+		Services:     services,
+		BridgeName:   s.cfg.Bridge.Name,
+		CustomRunner: s.cfg.Runner != nil,
+	})
+}
+
+func (s *Slave) closeNetwork() {
+	leaving := s.cfg.Leave || s.leaving.Load()
+	s.network.Close(leaving, len(s.live.all("")) > 0)
 }

@@ -1,4 +1,4 @@
-package slave
+package tasknet
 
 import (
 	"context"
@@ -35,22 +35,23 @@ type socketHolder struct {
 	tries     int
 }
 
-func (s *Slave) watchListeners(ctx context.Context) {
+// WatchListeners reports who listens until ctx ends.
+func (n *Network) WatchListeners(ctx context.Context) {
 	for ; ctx.Err() == nil; retry.Sleep(ctx, listenersEvery) {
-		s.reportListeners()
+		n.ReportListeners()
 	}
 }
 
-// reportListeners tells the core who listens, unless it has just done so.
-func (s *Slave) reportListeners() {
-	l := &s.listeners
+// ReportListeners tells the core who listens, unless it has just done so.
+func (n *Network) ReportListeners() {
+	l := &n.listeners
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ports == nil || time.Since(l.at) < listenersFresh {
 		return
 	}
-	offered := s.cfg.Resources.Ports()
-	anyPrivate := s.discovery.filter != nil && s.discovery.filter.HasPrivate()
+	offered := n.o.Ports
+	anyPrivate := n.discovery.filter != nil && n.discovery.filter.HasPrivate()
 	sockets := slices.DeleteFunc(procnet.Listeners(), func(x procnet.Listener) bool {
 		return !offered.Has(uint64(x.Address.Port())) && (x.UDP || !anyPrivate)
 	})
@@ -75,7 +76,7 @@ func (s *Slave) reportListeners() {
 		ev.Sockets = append(ev.Sockets, one)
 	}
 	if len(sockets) > 0 || l.reported {
-		s.loop.Complete(ev)
+		n.o.Report(ev)
 	}
 	l.at, l.holders, l.reported = time.Now(), holders, len(sockets) > 0
 }

@@ -1,4 +1,4 @@
-package slave
+package tasknet
 
 import (
 	"context"
@@ -13,11 +13,11 @@ import (
 
 const firewallCheckEvery = 15 * time.Second
 
-// watchFirewall lists a problem while the host's firewall blocks service ports or the bridge. It
+// WatchFirewall lists a problem while the host's firewall blocks service ports or the bridge. It
 // keeps looking, because Docker may start after the slave.
-func (s *Slave) watchFirewall(ctx context.Context) {
-	server := s.discovery.server
-	bridge, _ := s.bridge.(isolation.Lacker)
+func (n *Network) WatchFirewall(ctx context.Context) {
+	server := n.discovery.server
+	bridge, _ := n.bridge.(isolation.Lacker)
 	for last := ""; ctx.Err() == nil && (server != nil || bridge != nil); {
 		var commands []string
 		wait := time.Second
@@ -38,14 +38,14 @@ func (s *Slave) watchFirewall(ctx context.Context) {
 		switch fix {
 		case last:
 		case "":
-			s.report.ClearProblem("slave-firewall")
+			n.o.Report.ClearProblem("slave-firewall")
 		default:
-			s.cfg.Logger.Warn("the host's firewall drops forwarded packets of service ports or the bridge", "fix", fix)
+			n.o.Log.Warn("the host's firewall drops forwarded packets of service ports or the bridge", "fix", fix)
 			advice := "On its host, run: " + fix
 			if len(advice) > offer.MaxProblemText { // a part of a command could open too much
 				advice = "Run the commands in its log."
 			}
-			s.report.SetProblem(offer.Problem{Code: "slave-firewall", Severity: offer.SeverityWarning,
+			n.o.Report.SetProblem(offer.Problem{Code: "slave-firewall", Severity: offer.SeverityWarning,
 				Message: "has a firewall that drops forwarded packets, which blocks its service ports or its bridge",
 				Advice:  advice})
 		}

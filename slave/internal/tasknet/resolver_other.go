@@ -1,6 +1,6 @@
 //go:build !linux
 
-package slave
+package tasknet
 
 import (
 	"errors"

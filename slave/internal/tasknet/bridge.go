@@ -1,4 +1,4 @@
-package slave
+package tasknet
 
 import (
 	"context"
@@ -14,18 +14,18 @@ type ruleRestorer interface {
 	RestoreRules(context.Context) (restored bool, err error)
 }
 
-// watchBridge restores the bridge's rules whenever another program has removed them, until ctx ends.
+// WatchBridge restores the bridge's rules whenever another program has removed them, until ctx ends.
 // Without them the containers pass their health checks, but no other host reaches them.
-func (s *Slave) watchBridge(ctx context.Context) {
-	for s.bridge != nil {
+func (n *Network) WatchBridge(ctx context.Context) {
+	for n.bridge != nil {
 		retry.Sleep(ctx, bridgeCheckEvery)
-		switch restored, err := s.bridge.RestoreRules(ctx); {
+		switch restored, err := n.bridge.RestoreRules(ctx); {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			s.cfg.Logger.Error("failed to restore the bridge's nftables rules", "err", err)
+			n.o.Log.Error("failed to restore the bridge's nftables rules", "err", err)
 		case restored:
-			s.cfg.Logger.Warn("restored the bridge's nftables rules, which another program had removed")
+			n.o.Log.Warn("restored the bridge's nftables rules, which another program had removed")
 		}
 	}
 }

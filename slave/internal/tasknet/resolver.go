@@ -1,4 +1,4 @@
-package slave
+package tasknet
 
 import (
 	"context"
@@ -87,11 +87,11 @@ func (r *resolver) Recover(_ context.Context, running []isolation.Recovered) err
 	return nil
 }
 
-// watchResolvConf repairs the containers' resolv.conf until ctx ends. When the host renames a new
+// WatchResolvConf repairs the containers' resolv.conf until ctx ends. When the host renames a new
 // file over its own, the kernel removes the mounts on the old one in all namespaces.
-func (s *Slave) watchResolvConf(ctx context.Context) {
+func (n *Network) WatchResolvConf(ctx context.Context) {
 	failure := ""
-	for r := s.discovery.resolver; r != nil && r.mounts && ctx.Err() == nil; retry.Sleep(ctx, resolvCheckEvery) {
+	for r := n.discovery.resolver; r != nil && r.mounts && ctx.Err() == nil; retry.Sleep(ctx, resolvCheckEvery) {
 		target, _ := filepath.EvalSymlinks(resolvConf)
 		host, err := os.Stat(target)
 		if err != nil {
@@ -106,7 +106,7 @@ func (s *Slave) watchResolvConf(ctx context.Context) {
 				m.covered = host
 			} else if err.Error() != failure {
 				failure = err.Error()
-				s.cfg.Logger.Warn("failed to restore a task's resolv.conf; it resolves no cluster names", "container", container, "err", err)
+				n.o.Log.Warn("failed to restore a task's resolv.conf; it resolves no cluster names", "container", container, "err", err)
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-package slave
+package tasknet
 
 import (
 	"context"
@@ -18,57 +18,64 @@ import (
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
-func (s *Slave) filterConfig() services.FilterConfig {
-	cfg := services.FilterConfig{Name: workdir.PathName(s.workDir.Path), File: filepath.Join(s.workDir.Path, "private-ports.json"), Logger: s.cfg.Logger}
-	if s.cfg.Bridge.Subnet.IsValid() {
+func (n *Network) filterConfig() services.FilterConfig {
+	cfg := services.FilterConfig{Name: workdir.PathName(n.o.WorkDir), File: filepath.Join(n.o.WorkDir, "private-ports.json"), Logger: n.o.Log}
+	if n.o.Services.Bridge.IsValid() {
 		cfg.Bridge = "mb-" + cfg.Name
-		if s.cfg.Bridge.Name != "" {
-			cfg.Bridge = "mb-" + s.cfg.Bridge.Name
+		if n.o.BridgeName != "" {
+			cfg.Bridge = "mb-" + n.o.BridgeName
 		}
 	}
 	return cfg
 }
 
 // openFilter lets a slave that serves names run and reach private tasks, if its host can.
-func (s *Slave) openFilter(ctx context.Context) {
-	if s.cfg.Runner != nil { // its containers pass no isolator
+func (n *Network) openFilter(ctx context.Context) {
+	if n.o.CustomRunner { // its containers pass no isolator
 		return
 	}
-	cfg := s.filterConfig()
-	cfg.Send = func(m message.FollowServices) { s.loop.Complete(slavecore.Follow{Names: m}) }
-	cfg.Publisher = s.discovery.server.Publisher
+	cfg := n.filterConfig()
+	cfg.Send = func(m message.FollowServices) { n.o.Report(slavecore.Follow{Names: m}) }
+	cfg.Publisher = n.discovery.server.Publisher
 	cfg.Restored = func() {
-		s.cfg.Logger.Warn("restored the nftables rules of private services, which another program had removed")
-		s.report.PassingProblem(offer.Problem{Code: "slave-filter-flushed", Severity: offer.SeverityWarning,
+		n.o.Log.Warn("restored the nftables rules of private services, which another program had removed")
+		n.o.Report.PassingProblem(offer.Problem{Code: "slave-filter-flushed", Severity: offer.SeverityWarning,
 			Message: "has restored the rules of private services, which another program had removed; they were open for a moment",
 			Advice:  "Keep the host's firewall from running `nft flush ruleset`."})
 	}
 	cfg.Failing = func(err error) {
 		if err == nil {
-			s.report.ClearProblem("slave-filter-failed")
+			n.o.Report.ClearProblem("slave-filter-failed")
 			return
 		}
-		s.cfg.Logger.Error("failed to update the rules of private services", "err", err)
-		s.report.SetProblem(offer.Problem{Code: "slave-filter-failed", Severity: offer.SeverityCritical,
+		n.o.Log.Error("failed to update the rules of private services", "err", err)
+		n.o.Report.SetProblem(offer.Problem{Code: "slave-filter-failed", Severity: offer.SeverityCritical,
 			Message: "cannot update the rules of private services: " + duty.SanitizeText(err.Error()), Advice: "Read its log, and check nftables and its disk."})
 	}
 	var err error
-	if s.discovery.filter, err = services.OpenFilter(ctx, cfg); err != nil {
-		s.cfg.Logger.Warn("this slave runs no private services, and its tasks reach none", "err", err)
+	if n.discovery.filter, err = services.OpenFilter(ctx, cfg); err != nil {
+		n.o.Log.Warn("this slave runs no private services, and its tasks reach none", "err", err)
+	}
+}
+
+// RunFilter keeps the rules of private tasks up to date until ctx ends.
+func (n *Network) RunFilter(ctx context.Context) {
+	if n.discovery.filter != nil {
+		n.discovery.filter.Run(ctx)
 	}
 }
 
 // withFilter appends the isolator that tells the filter of containers. It follows the bridge.
-func (s *Slave) withFilter(chain isolation.Chain) isolation.Chain {
-	if _, err := os.Stat(s.filterConfig().File); err != nil && s.discovery.filter == nil {
+func (n *Network) withFilter(chain isolation.Chain) isolation.Chain {
+	if _, err := os.Stat(n.filterConfig().File); err != nil && n.discovery.filter == nil {
 		return chain
 	}
-	return append(slices.Clip(chain), &privateIsolator{s: s, filter: s.discovery.filter})
+	return append(slices.Clip(chain), &privateIsolator{n: n, filter: n.discovery.filter})
 }
 
 // privateIsolator enforces offer.ServiceAccess. Without a filter it only removes an earlier run's.
 type privateIsolator struct {
-	s        *Slave
+	n        *Network
 	filter   *services.Filter
 	prepared isolation.Held[services.Container]
 }
@@ -86,7 +93,7 @@ func containerOf(spec *isolation.Spec) services.Container {
 }
 
 func (p *privateIsolator) onBridge(container string) (ip netip.Addr, veth string) {
-	if bridge := p.s.discovery.bridge; bridge != nil {
+	if bridge := p.n.discovery.bridge; bridge != nil {
 		return bridge.Link(container)
 	}
 	return netip.Addr{}, ""
@@ -111,7 +118,7 @@ func (p *privateIsolator) Attach(ctx context.Context, container string, pid int)
 		c.Cgroup, err = p.filter.EnsureCgroup(container, pid)
 	}
 	if err = errors.Join(err, p.filter.Add(ctx, container, *c)); err != nil && !c.Access.Private() {
-		p.s.cfg.Logger.Warn("a task may be unable to reach private services", "container", container, "err", err)
+		p.n.o.Log.Warn("a task may be unable to reach private services", "container", container, "err", err)
 		return nil
 	}
 	return err
@@ -142,30 +149,31 @@ func (p *privateIsolator) Recover(ctx context.Context, running []isolation.Recov
 		all[id] = c
 	}
 	if p.filter == nil {
-		return services.RemoveFilter(ctx, p.s.filterConfig())
+		return services.RemoveFilter(ctx, p.n.filterConfig())
 	}
 	p.filter.Recover(all)
 	p.filter.SweepCgroups()
 	return nil
 }
 
-// servicesOffered asks a new master for the endpoints and the private ports of the cluster.
-func (s *Slave) servicesOffered(e slavecore.ServicesOffered) {
-	if f := s.discovery.filter; f != nil {
+// ServicesOffered asks a new master for the endpoints and the private ports of the cluster.
+func (n *Network) ServicesOffered(e slavecore.ServicesOffered) {
+	if f := n.discovery.filter; f != nil {
 		f.Connected(e.IP, e.Digests)
 	}
-	s.discovery.server.Connected()
+	n.discovery.server.Connected()
 }
 
-func (s *Slave) updateServices(m *message.Services) {
-	if f := s.discovery.filter; f == nil || !f.Update(m) {
-		s.discovery.server.Update(m)
+// UpdateServices applies the master's changes of endpoints and private ports.
+func (n *Network) UpdateServices(m *message.Services) {
+	if f := n.discovery.filter; f == nil || !f.Update(m) {
+		n.discovery.server.Update(m)
 	}
 }
 
-// checkProbePort keeps a task from reaching another's private port through the slave, which is root.
-func (s *Slave) checkProbePort(container string, check *offer.Check) error {
-	if f := s.discovery.filter; f != nil && f.Refuses(container, check.Port) {
+// CheckProbePort keeps a task from reaching another's private port through the slave, which is root.
+func (n *Network) CheckProbePort(container string, check *offer.Check) error {
+	if f := n.discovery.filter; f != nil && f.Refuses(container, check.Port) {
 		return fmt.Errorf("port %d is that of another tenant's private service", check.Port)
 	}
 	return nil

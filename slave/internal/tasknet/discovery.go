@@ -1,0 +1,140 @@
+package tasknet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/meros-project/meros/internal/base/procnet"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/services"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/workdir"
+)
+
+// discovery is the slave's link to its services.Server.
+type discovery struct {
+	server   *services.Server // nil if the slave serves no names
+	filter   *services.Filter // nil if it does not filter connections to private tasks
+	bridge   portMapper       // nil if it has no bridge
+	resolver *resolver        // nil without server
+	address  atomic.Pointer[string]
+}
+
+// A portMapper is the bridge isolator.
+type portMapper interface {
+	Mapped(hostPort uint16, udp bool) (netip.AddrPort, bool)
+	Link(container string) (ip netip.Addr, veth string)
+}
+
+func (n *Network) discoveryDir() string { return filepath.Join(n.o.WorkDir, "discovery") }
+
+// Open starts listening, or removes what an earlier run has left if discovery is off.
+func (n *Network) Open(ctx context.Context, o Options) error {
+	n.o = o
+	if !o.Enabled {
+		if _, err := os.Stat(n.discoveryDir()); err != nil {
+			return nil
+		}
+		return n.removeDiscovery()
+	}
+	cfg := o.Services
+	cfg.Name, cfg.Dir = workdir.PathName(n.o.WorkDir), n.discoveryDir()
+	cfg.Follow = func(m message.FollowServices) { n.o.Report(slavecore.Follow{Names: m}) }
+	cfg.Offered = func(port uint16) bool { return o.Ports.Has(uint64(port)) }
+	cfg.Listeners = hostListeners
+	cfg.Container = func(slave offer.SlaveID, p offer.EndpointPort) (netip.AddrPort, bool) {
+		if n.discovery.bridge == nil || slave != n.o.SlaveID() {
+			return netip.AddrPort{}, false
+		}
+		return n.discovery.bridge.Mapped(p.Number, p.UDP)
+	}
+	cfg.Private = func(a netip.AddrPort) bool { return n.discovery.filter != nil && n.discovery.filter.Guards(a) }
+	server, err := services.Open(ctx, cfg)
+	if err == nil {
+		n.discovery.server = server
+		n.discovery.address.Store(new(server.DNS()))
+		n.o.Log.Info("serving the names of services", "dns", server.DNS())
+		n.openFilter(ctx)
+		return nil
+	}
+	if _, stored := os.Stat(filepath.Join(cfg.Dir, "resolv.conf")); stored != nil { // else tasks may use the last run's rules
+		_ = n.removeDiscovery() // err is the more useful error
+	}
+	if o.Optional && !errors.Is(err, syscall.EADDRINUSE) {
+		n.o.Log.Warn("tasks on this slave cannot reach services by name", "err", err)
+		return nil
+	}
+	return fmt.Errorf("slave: %w", err)
+}
+
+func hostListeners(yield func(port uint16, udp bool) bool) {
+	for _, l := range procnet.Listeners() {
+		if !yield(l.Address.Port(), l.UDP) {
+			return
+		}
+	}
+}
+
+func (n *Network) removeDiscovery() error {
+	if err := services.Remove(context.Background(), workdir.PathName(n.o.WorkDir)); err != nil {
+		return fmt.Errorf("slave: %w", err)
+	}
+	return os.RemoveAll(n.discoveryDir())
+}
+
+// Close leaves the rules and the DNS standby in place for the tasks, unless those have
+// left with the slave.
+func (n *Network) Close(leaving, hasContainers bool) {
+	if n.discovery.server == nil {
+		return
+	}
+	n.discovery.address.Store(nil)
+	if !leaving && hasContainers {
+		n.discovery.server.KeepAnswering()
+	}
+	n.discovery.server.Close()
+	if leaving {
+		err := n.removeDiscovery()
+		if n.discovery.filter != nil && !hasContainers {
+			err = errors.Join(err, services.RemoveFilter(context.Background(), n.filterConfig()))
+		}
+		if err != nil {
+			n.o.Log.Warn("failed to remove the rules of service discovery", "err", err)
+		}
+	}
+}
+
+// ServeNames answers queries, and keeps the rules of services up to date, until ctx ends.
+func (n *Network) ServeNames(ctx context.Context) {
+	if n.discovery.server != nil {
+		n.discovery.server.Run(ctx)
+	}
+}
+
+// Withdraw takes a task of this slave out of a name's endpoints.
+func (n *Network) Withdraw(slave offer.SlaveID, e slavecore.WithdrawEndpoint) {
+	n.discovery.server.Withdraw(e.Name, slave, e.Framework, e.Task)
+}
+
+// withResolver appends the isolator that makes tasks use the slave's DNS server.
+func (n *Network) withResolver(chain isolation.Chain) isolation.Chain {
+	if n.discovery.server == nil {
+		return chain
+	}
+	for _, iso := range chain {
+		if bridge, ok := iso.(portMapper); ok {
+			n.discovery.bridge = bridge
+		}
+	}
+	n.discovery.resolver = &resolver{file: n.discovery.server.ResolvConf(), mounts: slices.Contains(chain.Enforces(), isolation.FeatureVolumes)}
+	return append(slices.Clip(chain), n.discovery.resolver)
+}

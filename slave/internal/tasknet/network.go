@@ -1,0 +1,70 @@
+// Package tasknet connects a slave's tasks to the cluster's services. It serves their names, filters
+// connections to private tasks, finds who listens on the slave's ports, and repairs or reports what
+// the host does to resolv.conf and the firewall.
+package tasknet
+
+import (
+	"log/slog"
+
+	"github.com/meros-project/meros/internal/host/services"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/ports"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/duty"
+)
+
+// Options are what a Network needs from the slave.
+type Options struct {
+	WorkDir string
+	Log     *slog.Logger
+	Report  duty.Reporter
+	SlaveID func() offer.SlaveID
+	Ports   resource.Ranges // that the slave offers
+
+	// Enabled and Optional are those of slave.DiscoveryConfig, and Services has its other settings.
+	Enabled, Optional bool
+	Services          services.Config
+	BridgeName        string // "" for the default
+	CustomRunner      bool   // the slave's own runner is a user's
+}
+
+// A Network is the network of a slave's tasks. Its zero value serves no names. Open, WithIsolators
+// and FindIsolators come first, in this order; afterwards it is safe for concurrent use.
+type Network struct {
+	o         Options
+	discovery discovery
+	bridge    ruleRestorer // nil if the slave has no bridge
+	listeners listeners
+}
+
+// DNS returns the address of the DNS server, or "" while there is none. It may be called at any time.
+func (n *Network) DNS() string {
+	if address := n.discovery.address.Load(); address != nil {
+		return *address
+	}
+	return ""
+}
+
+// ServesNames reports whether tasks can reach services by name.
+func (n *Network) ServesNames() bool { return n.discovery.server != nil }
+
+// Filters reports whether connections to private tasks are filtered.
+func (n *Network) Filters() bool { return n.discovery.filter != nil }
+
+// WithIsolators returns chain with the isolators of names and of private tasks, as far as they are needed.
+func (n *Network) WithIsolators(chain isolation.Chain) isolation.Chain {
+	return n.withFilter(n.withResolver(chain))
+}
+
+// FindIsolators takes the bridge and the ports isolator from the slave's whole chain.
+func (n *Network) FindIsolators(chain isolation.Chain) {
+	for _, iso := range chain {
+		if restorer, ok := iso.(ruleRestorer); ok {
+			n.bridge = restorer
+		}
+		if finder, ok := iso.(*ports.Isolator); ok {
+			n.listeners.ports = finder
+		}
+	}
+}
