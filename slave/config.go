@@ -29,6 +29,7 @@ import (
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/reclaim"
 )
 
 // A Network opens listeners and connections. Packages master, slave and framework declare the same
@@ -349,7 +350,7 @@ func (c Config) Validate() error {
 		return bad("WorkDir", "is empty (allowed: a directory)")
 	case len(c.Masters) == 0 && c.Detector == nil:
 		return bad("Masters", "is empty and there is no Detector (allowed: at least one host:port)")
-	case !validNoticeAddress(c.ReclaimNotice):
+	case !reclaim.ValidAddress(c.ReclaimNotice):
 		return bad("ReclaimNotice", "is %.200q (allowed: an http or https URL, or an absolute path)", c.ReclaimNotice)
 	case c.Runner != nil && c.Isolation != nil:
 		return bad("Isolation", "is set, but so is Runner, which would not use it")

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/slave/internal/reclaim"
 )
 
 // duties lists what runs beside the loop, each on a goroutine until its context ends. A duty passes
@@ -33,7 +34,7 @@ func (s *Slave) duties() []func(context.Context) {
 		s.functionLogs.Run,
 		s.answerHistoryQueries,
 		s.reportReach,
-		s.watchReclaim,
+		func(ctx context.Context) { reclaim.Watch(ctx, s.cfg.ReclaimNotice, s.cfg.Logger, s.report) },
 	}
 }
 

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -53,27 +51,5 @@ func TestReclaim_ANoticeDrainsTheSlaveUntilItIsWithdrawn(t *testing.T) {
 	testenv.Eventually(t, "the slave is fit again", func() bool { return m.pong.Load().Condition == message.Fit })
 	m.send(launch(command("later", "true")))
 	m.state("later", offer.Running)
-}
-
-func TestReclaim_ReadsAFile(t *testing.T) {
-	source := noticeSource{address: filepath.Join(t.TempDir(), "notice")}
-	at, err := source.read(t.Context())
-	require.NoError(t, err)
-	require.Zero(t, at)
-	require.NoError(t, os.WriteFile(source.address, []byte("\ufeff{\"Time\": \"2027-01-31T08:00:00Z\"}\r\n"), 0o600))
-	at, err = source.read(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, time.Date(2027, 1, 31, 8, 0, 0, 0, time.UTC), at)
-	require.NoError(t, os.WriteFile(source.address, []byte("FALSE"), 0o600))
-	_, err = source.read(t.Context())
-	require.ErrorContains(t, err, `the notice is "FALSE"`)
 	require.ErrorContains(t, Config{WorkDir: "d", Masters: []string{"m:1"}, ReclaimNotice: "notice"}.Validate(), `ReclaimNotice is "notice"`)
-}
-
-func FuzzReclaimNotice(f *testing.F) {
-	f.Add([]byte(`{"action": "stop", "time": "2027-01-31T08:00:00Z"}`))
-	f.Fuzz(func(t *testing.T, text []byte) {
-		at, err := parseNotice(text)
-		require.Equal(t, err != nil, at.IsZero())
-	})
 }

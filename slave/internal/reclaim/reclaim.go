@@ -1,4 +1,5 @@
-package slave
+// Package reclaim reads the notice with which a cloud announces that it will take the machine back.
+package reclaim
 
 import (
 	"bytes"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
@@ -18,6 +20,7 @@ import (
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/slave/internal/duty"
 )
 
 const (
@@ -27,21 +30,22 @@ const (
 	maxNotice   = 4 << 10
 )
 
-func validNoticeAddress(address string) bool {
+// ValidAddress reports whether address is empty, an absolute path, or an http or https URL.
+func ValidAddress(address string) bool {
 	u, err := url.Parse(address)
 	return address == "" || filepath.IsAbs(address) || err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
 }
 
-// watchReclaim passes changes of the reclaim notice to the core until ctx ends.
-func (s *Slave) watchReclaim(ctx context.Context) {
-	source := noticeSource{address: s.cfg.ReclaimNotice, client: httpclient.New(httpclient.Options{Timeout: 3 * time.Second})}
+// Watch passes changes of the notice at address to the core until ctx ends. Without one it returns.
+func Watch(ctx context.Context, address string, log *slog.Logger, report duty.Reporter) {
+	source := noticeSource{address: address, client: httpclient.New(httpclient.Options{Timeout: 3 * time.Second})}
 	var failures transport.Complaint
 	var known time.Time
 	for ; source.address != "" && ctx.Err() == nil; retry.Sleep(ctx, reclaimPoll) {
 		at, err := source.read(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
-				failures.Failed(s.cfg.Logger, "failed to read the reclaim notice; will retry", err.Error())
+				failures.Failed(log, "failed to read the reclaim notice; will retry", err.Error())
 			}
 			continue
 		}
@@ -51,7 +55,7 @@ func (s *Slave) watchReclaim(ctx context.Context) {
 		}
 		if !at.Equal(known) {
 			known = at
-			s.loop.Complete(slavecore.Reclaim{Left: time.Until(at), Withdrawn: at.IsZero()})
+			report(slavecore.Reclaim{Left: time.Until(at), Withdrawn: at.IsZero()})
 		}
 	}
 }
