@@ -224,7 +224,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 				continue
 			}
 			if m, ok := env.Message.(*message.HistoryQuery); ok {
-				s.queueHistoryQuery(conn, env, m)
+				s.history.QueueQuery(conn, env, m)
 				continue
 			}
 			if m, ok := env.Message.(*message.DialBack); ok {

@@ -30,9 +30,9 @@ func (s *Slave) duties() []func(context.Context) {
 		s.network.ServeNames,
 		s.network.RunFilter,
 		func(ctx context.Context) { s.sampler.Run(ctx, s.runners.useMeter(ctx), s.view) },
-		s.maintainHistory,
+		s.history.Maintain,
 		s.functionLogs.Run,
-		s.answerHistoryQueries,
+		s.history.AnswerQueries,
 		s.reportReach,
 		func(ctx context.Context) { reclaim.Watch(ctx, s.cfg.ReclaimNotice, s.cfg.Logger, s.report) },
 	}

@@ -69,7 +69,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 	case slavecore.Renew:
 		s.runners.of(e.Container).Renew(e.Container, s.leases.until(e.Seq, e.Lease))
 	case slavecore.Ended:
-		s.recordEnd(&e)
+		s.history.RecordEnd(&e)
 	case slavecore.Forget:
 		s.live.remove(e.Container)
 		s.fileStore.Forget(e.Container)

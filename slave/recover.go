@@ -51,7 +51,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	j.OnFlushed = backup.Update
 	j.BeforeWrite = func() {
 		s.self.mark(&s.self.journal, true)
-		s.flushHistory()
+		s.history.Flush()
 	}
 	registered := journaledTotal(records)
 	var oversized *offer.Problem

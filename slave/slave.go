@@ -30,6 +30,7 @@ import (
 	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
+	"github.com/meros-project/meros/slave/internal/taskhistory"
 	"github.com/meros-project/meros/slave/internal/tasknet"
 	"github.com/meros-project/meros/slave/internal/volumes"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -85,7 +86,7 @@ type Slave struct {
 	self              selfCheck
 	lending           lending
 	trials            trials
-	history           taskHistory
+	history           *taskhistory.History
 	functionLogs      *functionlog.Forwarder // nil without Config.FunctionLog
 	images            *image.Isolator        // nil if tasks cannot have images
 	holder            *cgroup.Isolator       // confines helper processes; nil without cgroups
@@ -237,10 +238,10 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 	}
 	closers = append(closers, s.closeNetwork)
 	s.running.open(s.workDir.RunningTime(), s.collector.now)
-	if err := s.openHistory(); err != nil {
+	if s.history, err = s.openHistory(); err != nil {
 		return closers, err
 	}
-	closers = append(closers, s.closeHistory)
+	closers = append(closers, s.history.Close)
 	s.fileStore = s.openFileStore()
 	closers = append(closers, s.fileStore.Close)
 	closers = append(closers, s.lending.close)

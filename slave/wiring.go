@@ -6,11 +6,15 @@ import (
 	"net"
 	"path/filepath"
 
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/jobfiles"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
+	"github.com/meros-project/meros/slave/internal/taskhistory"
 	"github.com/meros-project/meros/slave/internal/tasknet"
 	"github.com/meros-project/meros/slave/internal/volumes"
 )
@@ -91,4 +95,19 @@ func (s *Slave) openNetwork(ctx context.Context) error {
 func (s *Slave) closeNetwork() {
 	leaving := s.cfg.Leave || s.leaving.Load()
 	s.network.Close(leaving, len(s.live.all("")) > 0)
+}
+
+func (s *Slave) openHistory() (*taskhistory.History, error) {
+	return taskhistory.Open(taskhistory.Options{
+		Dir:     s.workDir.History(),
+		Limits:  history.Limits{Count: s.cfg.MaxSandboxes, Age: s.cfg.SandboxAge},
+		Log:     s.cfg.Logger,
+		Files:   s.files,
+		SlaveID: s.ID,
+		Cutoff:  s.running.cutoff,
+		Live: func(ctx context.Context, framework offer.FrameworkID, id offer.TaskID) *slavecore.Run {
+			run, _ := askCore(ctx, s, func(c *slavecore.Core) *slavecore.Run { return c.Live(framework, id) })
+			return run
+		},
+	})
 }
