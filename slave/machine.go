@@ -103,8 +103,8 @@ func runtimeDir(work string) string {
 	return filepath.Join("/tmp", "meros-"+strconv.Itoa(os.Geteuid())+"-"+hex.EncodeToString(sum[:8]))
 }
 
-// tightenRuntimeDir is workdir.Dir.tightenModes for RuntimeDir. One outside WorkDir is left alone, since
-// other programs may use it.
+// tightenRuntimeDir narrows the modes in RuntimeDir, as workdir.Open does in WorkDir. One outside
+// WorkDir is left alone, since other programs may use it.
 func (c Config) tightenRuntimeDir() {
 	if !strings.HasPrefix(c.RuntimeDir, c.WorkDir+sep) {
 		return

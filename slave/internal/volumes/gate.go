@@ -40,6 +40,7 @@ func (s *Set) NewGate() *Gate {
 	return &Gate{s: s, passes: map[string]volumePass{}, exposed: map[string]error{}}
 }
 
+// Name implements isolation.Isolator.
 func (*Gate) Name() string { return "volume-gate" }
 
 // Recover closes the directories that earlier releases left open, except to the running containers.
@@ -61,6 +62,7 @@ func (g *Gate) Recover(_ context.Context, running []isolation.Recovered) error {
 	return nil
 }
 
+// Prepare lets the container's user through to its linked volumes.
 func (g *Gate) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	if plan.User == nil {
 		return nil
@@ -81,8 +83,10 @@ func (g *Gate) Admit(spec *isolation.Spec, uid int) {
 	g.issuePass(spec, uid)
 }
 
+// Attach does nothing.
 func (*Gate) Attach(context.Context, string, int) error { return nil }
 
+// Cleanup takes back the container's pass.
 func (g *Gate) Cleanup(_ context.Context, container string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -123,12 +123,16 @@ func takeLock(ctx context.Context, f *os.File) error {
 	return osfile.ErrLocked
 }
 
+// Journal returns the journal's path.
 func (d *Dir) Journal() string { return filepath.Join(d.Path, "meta", "journal") }
 
+// Reservations returns the path of the backup of reservations.
 func (d *Dir) Reservations() string { return filepath.Join(d.Path, "meta", "reservations") }
 
+// History returns the directory with the records of ended tasks.
 func (d *Dir) History() string { return filepath.Join(d.Path, "meta", "history") }
 
+// RunningTime returns the path of the file that counts how long slaves have run.
 func (d *Dir) RunningTime() string { return filepath.Join(d.Path, "meta", "running-time") }
 
 // Close unlocks the directory. The lock file stays, because another process may have opened it.
