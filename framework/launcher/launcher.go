@@ -197,6 +197,9 @@ type Config struct {
 	// results, until [Launcher.Resume]. A Resume is stored, and holds until a snapshot is restored or
 	// an instance leads without Paused. Defaults to false.
 	Paused bool
+	// FailUnknownFunctions fails every call whose function no slave has, as a launcher without a Store
+	// does. Defaults to false: a call waits if its function has run before, or another build stored it.
+	FailUnknownFunctions bool
 	// Access authenticates and authorizes the requests of [Launcher.Handler]. Defaults to the checker of
 	// the server that calls the handler, such as a node's, or else to trusting local callers.
 	Access *access.Checker

@@ -95,7 +95,8 @@ func (ld *leader) restore(entries *queue.Outline, storeLimit int64) {
 		Core: cfg.Core, Paused: cfg.Paused, OnHold: onHold, ErrFull: errFull, Crontab: ld.crontab,
 		KeepFor: cfg.KeepFor, KeepFailedFor: cfg.KeepFailedFor, KeepAtLeast: cfg.KeepAtLeast,
 		KeepCount: cfg.KeepCount, KeepBytes: cfg.KeepBytes, HotBytes: hot, StoreLimit: storeLimit,
-		Foreign: reflect.TypeOf(cfg.Store) != reflect.TypeOf(store.InCluster()),
+		FailUnknownFunctions: cfg.FailUnknownFunctions,
+		Foreign:              reflect.TypeOf(cfg.Store) != reflect.TypeOf(store.InCluster()),
 	})
 	effects, err := q.LoadOutline(ld.l.now(), entries, ld.session.LeaderEpoch(), nil)
 	if err != nil {
@@ -197,6 +198,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			ld.reportPeriodics(e)
 		case queue.Pauses:
 			ld.reportPauses(e)
+		case queue.Stalled:
+			ld.reportStalled(e)
 		case queue.Jobless:
 			ld.reportJobless(e)
 		case queue.Paced:

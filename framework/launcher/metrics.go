@@ -3,6 +3,8 @@ package launcher
 import (
 	"maps"
 	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
@@ -88,6 +90,7 @@ func (f figureList) addName(s *queue.NameStats) {
 	}
 	f.with("state", string(job.Waiting)).gauge("oldest_job_age_seconds", oldestHelp, s.OldestWaiting.Seconds())
 	f.with("state", string(job.Running)).gauge("oldest_job_age_seconds", oldestHelp, s.OldestRunning.Seconds())
+	f.addCalls(s)
 	f.counter("jobs_submitted", "Jobs that were added under this leader, with children and periodic ones.", s.Submitted)
 	f.with("outcome", string(job.Succeeded)).counter("jobs_ended", endedHelp, s.Succeeded)
 	f.with("outcome", string(job.Failed)).counter("jobs_ended", endedHelp, s.Failed)
@@ -95,6 +98,18 @@ func (f figureList) addName(s *queue.NameStats) {
 	f.counter("retries", "Attempts that failed or were lost, and were followed by another.", s.Retries)
 	f.histogram("wait_seconds", "Time from when an attempt could start until its launch.", &s.Wait)
 	f.histogram("run_seconds", "Time from the launch of an attempt until its end.", &s.Run)
+}
+
+// maxVersionSeries bounds the versions of one function. The oldest say when a branch can go.
+const maxVersionSeries = 16
+
+func (f figureList) addCalls(s *queue.NameStats) {
+	f.gauge("parked_calls", "Calls that the deployed code cannot continue.", float64(s.Parked))
+	f.gauge("calls_without_worker", "Calls that wait because no slave's program has their function.", float64(s.NoWorker))
+	versions := slices.Sorted(maps.Keys(s.Versions))
+	for _, v := range versions[:min(len(versions), maxVersionSeries)] {
+		f.with("version", strconv.Itoa(v)).gauge("open_workflows", "Open calls that have stored a child, a wait or a clean-up.", float64(s.Versions[v]))
+	}
 }
 
 func (f figureList) addSchedule(s *job.PeriodicStatus) {

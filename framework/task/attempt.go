@@ -41,6 +41,7 @@ type attempt struct {
 	reporter reporter
 	family   *family         // nil until the function starts a child or waits
 	final    map[string]bool // the IDs of failed children and dependencies
+	reached  map[storedID]bool
 
 	pager pager
 }
@@ -112,6 +113,10 @@ func (a *attempt) run(given, input []byte) {
 		r = failf(envelope.BadInput, "%v", err)
 		return
 	}
+	if r = a.checkProgram(); r != nil {
+		return
+	}
+	a.announceProgram()
 	a.startWatchdog()
 	if result, err = a.invoke(input); err != nil {
 		r = reportOf(err)
@@ -133,6 +138,9 @@ func (a *attempt) finish(result []byte, r *envelope.Report) bool {
 		}
 	}
 	r = a.verdict(r)
+	if r != nil && (r.Fault != "" || a.given.Version() > 0) {
+		r.Program = a.program()
+	}
 	a.mu.Unlock()
 	a.cancel()
 	a.host.end(a, result, r)
@@ -142,6 +150,9 @@ func (a *attempt) finish(result []byte, r *envelope.Report) bool {
 // verdict decides how the attempt has ended, given the function's own report, which is nil after a
 // success. What has ended the function's context comes before what the function made of that.
 func (a *attempt) verdict(r *envelope.Report) *envelope.Report {
+	if fault := a.faultVerdict(r); fault != nil {
+		return fault
+	}
 	f := a.family
 	switch {
 	case a.hung:

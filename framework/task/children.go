@@ -32,7 +32,8 @@ type family struct {
 	started    map[string]uint32            // the digests that this attempt has given
 	cancel     []string                     // keys that the launcher does not have yet
 	pause                                   // if suspended
-	compare    bool                         // fresh has a child that exists, with another input
+	changed    []envelope.Child             // those of fresh that exist, with another function or input
+	fault      string                       // why the call is parked; suspended is then set too
 	unfinished int
 	suspended  bool
 	refused    error // of the first Start that failed
@@ -131,6 +132,8 @@ func (a *attempt) adopt(key string, digest uint32, task []byte) (*envelope.Outco
 	switch {
 	case f.suspended || a.ended: // the input may be made of results that the function does not have
 		return nil, ErrSuspended
+	case again && first != digest && a.hasForeignHistory():
+		return nil, a.parkLocked(fmt.Sprintf("step %q is started twice, with different functions or inputs", key))
 	case again && first != digest:
 		return nil, Permanent(fmt.Errorf("%w: child %q was started with another function or input; give each child an ID of its own, "+
 			"and make its input the same in every attempt", launcher.ErrIDReused, key))
@@ -138,7 +141,9 @@ func (a *attempt) adopt(key string, digest uint32, task []byte) (*envelope.Outco
 	case known != nil && (known.Digest == digest || slices.Contains(known.Alike, digest)):
 		return known, nil
 	case known != nil: // only the launcher has the first input, so the child is pending until it has compared them
-		f.compare = true
+		if task != nil {
+			f.changed = append(f.changed, envelope.Child{Key: key, Task: task})
+		}
 	case a.given.Depth >= MaxDepth:
 		return nil, Permanent(fmt.Errorf("its parent has %d ancestors (allowed: children nest at most %d deep); start it from a call nearer the top",
 			a.given.Depth, MaxDepth))
@@ -180,14 +185,17 @@ func (a *attempt) refuse(err error) {
 
 // suspension returns the report of an attempt that waits for its children.
 func (a *attempt) suspension() *envelope.Report {
+	if a.def.version > 0 && !a.given.HasHistory() {
+		return a.versionSuspension()
+	}
 	f := a.family
 	r := &envelope.Report{Kind: envelope.Suspended, Text: fmt.Sprintf("suspended until its children have ended (%d left)", f.unfinished),
 		Progress: a.reporter.latest, Failures: a.failuresRead(),
-		Cancel: f.cancel[:min(len(f.cancel), envelope.MaxCancel)], Cleanup: f.cleanup}
+		Cancel: f.cancel[:min(len(f.cancel), envelope.MaxCancel)], Cleanup: f.cleanup, Program: a.program()}
 	if err := r.SetChildren(f.fresh); err != nil {
 		return reportOf(Permanent(err))
 	}
-	r.More = r.More || f.compare || len(f.cancel) > len(r.Cancel)
+	r.More = r.More || len(f.changed) > 0 || len(f.cancel) > len(r.Cancel)
 	if f.again {
 		r.More, r.Text = true, "suspended to store a clean-up, or the children of a race"
 	}
@@ -324,5 +332,6 @@ func decodeOutcome[Out any](ctx context.Context, function, id string, o *envelop
 		var none Out
 		return none, fmt.Errorf("task: call %q of %s: %w", id, function, err)
 	}
-	return decodeResult[Out](function, &r)
+	out, err := decodeResult[Out](function, &r)
+	return out, attemptOf(ctx).checkDecoded(o.Key, err)
 }

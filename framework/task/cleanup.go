@@ -39,6 +39,7 @@ func addCleanup(ctx context.Context, def *definition, key string, makeTask taskM
 		return errors.New("only a running function can name a clean-up")
 	}
 	if slices.Contains(a.given.Cleanups, key) {
+		a.noteReached(storedID{cleanup: true, id: key})
 		return nil
 	}
 	encoded, err := a.encodeCleanup(ctx, key, makeTask)

@@ -43,7 +43,7 @@ type scene struct {
 func init() { script = task.Func("script", play) }
 
 func featureFunctions() []task.AnyFunction {
-	return []task.AnyFunction{square, length, double, header, script, flow, filler, grown, refund, fastest, review, trip, reserveRoom, releaseRoom}
+	return []task.AnyFunction{square, length, double, header, script, flow, filler, grown, refund, fastest, review, trip, stay, panicsOnce, reserveRoom, releaseRoom}
 }
 
 func play(ctx context.Context, s scene) (string, error) {

@@ -38,6 +38,9 @@ type Function[In, Out any] struct {
 type definition struct {
 	name string
 	run  func(ctx context.Context, input []byte) ([]byte, error)
+
+	version     int
+	parkOnPanic bool
 }
 
 // Func defines a function. The name identifies it across machines and releases of the program: 1 to
@@ -61,7 +64,7 @@ func Func[In, Out any](name string, f func(ctx context.Context, in In) (Out, err
 		}
 		var in In
 		if err := cmp.Or(jsonvalue.CheckTarget(input, &in), jsonvalue.Unmarshal(input, &in)); err != nil {
-			return nil, errorf(envelope.BadInput, "cannot decode the input as %T: %v; the caller and the slave must use compatible types", in, err)
+			return nil, attemptOf(ctx).undecodableInput(in, err)
 		}
 		out, err := f(ctx, in)
 		if err != nil {

@@ -119,7 +119,7 @@ type inlineJob struct {
 func (run *Inline) call(ctx context.Context, id string, t launcher.Task, depth int) *InlineCall {
 	c := &InlineCall{Function: t.Task.Name, Headers: t.Headers}
 	j := &inlineJob{inline: run, record: c, ended: make(chan offer.Status, 1),
-		given:   envelope.Attempt{Job: id, Depth: depth, Headers: t.Headers, Heartbeat: t.Heartbeat, Level: envelope.Level},
+		given:   envelope.Attempt{Job: id, Depth: depth, Headers: t.Headers, Heartbeat: t.Heartbeat, Level: envelope.Level, NoParking: true},
 		signals: slices.Clone(run.Signals[id])}
 	st := j.run(ctx, t)
 	c.result = launcher.Result{ID: id, Done: true, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Attempts: c.Attempts}

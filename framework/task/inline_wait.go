@@ -14,7 +14,7 @@ import (
 // answer ends a wait at once. All children have ended by then, in the order of their starts. In a
 // race a signal comes first, so that a test can choose the winner.
 func (j *inlineJob) answer(w *envelope.Wait) error {
-	a := envelope.Answer{ID: w.ID, Signal: w.Signal}
+	a := envelope.Answer{ID: w.ID, Signal: w.Signal, Race: w.IsRace()}
 	if i := slices.IndexFunc(j.given.Children, func(o envelope.Outcome) bool { return slices.Contains(w.Any, o.Key) }); i >= 0 {
 		a.Child = j.given.Children[i].Key
 	}
@@ -29,7 +29,7 @@ func (j *inlineJob) answer(w *envelope.Wait) error {
 		if len(s.Payload) == 0 {
 			a.Received.Payload = []byte("null")
 		}
-	case a.Child != "":
+	case a.Child != "", envelope.VersionOf(w.ID) > 0:
 	case w.Signal != "" && w.For == 0:
 		return fmt.Errorf("wait %q would never end; add the signal %q to Inline.Signals[%q]", w.ID, w.Signal, j.given.Job)
 	default:

@@ -28,10 +28,11 @@ const hungGrace = offer.DefaultKillGrace
 
 // A reporter holds an attempt's progress until it is time to send it.
 type reporter struct {
-	latest *envelope.Progress // nil until the function reports some
-	read   *envelope.Read     // nil unless the function waits for a page
-	sent   time.Time
-	timer  *time.Timer // not nil while a report is due
+	latest  *envelope.Progress // nil until the function reports some
+	read    *envelope.Read     // nil unless the function waits for a page
+	program string             // empty unless the call was parked
+	sent    time.Time
+	timer   *time.Timer // not nil while a report is due
 }
 
 // Progress says that done of total units of work are done, with a note for people that is cut to 256
@@ -121,7 +122,7 @@ func (a *attempt) report(gap time.Duration, change func(*envelope.Progress)) {
 
 func (a *attempt) sendProgress() {
 	a.reporter.sent = time.Now()
-	a.host.progress(a, envelope.Report{Kind: envelope.Running, Progress: a.reporter.latest, Read: a.reporter.read})
+	a.host.progress(a, envelope.Report{Kind: envelope.Running, Progress: a.reporter.latest, Read: a.reporter.read, Program: a.reporter.program})
 }
 
 func (a *attempt) beat() {

@@ -115,9 +115,9 @@ func await(ctx context.Context, w envelope.Wait) (*envelope.Answer, error) {
 		return nil, a.beginWait(&w)
 	}
 	answer := &a.given.Answers[i]
-	needsChild := answer.Child != "" || len(w.Any) > 0 && !w.IsRace()
-	if answer.Signal != w.Signal || needsChild && !slices.Contains(w.Any, answer.Child) {
-		return nil, refuseWait(ctx, w.ID, errors.New("the ID was used to wait for something else; give each wait an ID of its own"))
+	a.noteReached(storedID{id: w.ID})
+	if err := a.checkAnswer(&w, answer); err != nil {
+		return nil, err
 	}
 	return answer, nil
 }

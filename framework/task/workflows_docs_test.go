@@ -76,6 +76,13 @@ var trip = task.Func("trip", func(ctx context.Context, guest string) (string, er
 	return room, err
 })
 
+var stay = task.Func("stay", func(ctx context.Context, guest string) (string, error) {
+	if task.Version(ctx) < 1 {
+		return reserveRoom.Start(ctx, "room", guest).Wait()
+	}
+	return reserveRoom.Start(ctx, "suite", "suite for "+guest).Wait()
+}).WithVersion(1)
+
 var (
 	reserveRoom = task.Func("reserve-room", func(_ context.Context, guest string) (string, error) { return "room of " + guest, nil })
 	releaseRoom = task.Func("release-room", func(_ context.Context, guest string) (string, error) {
@@ -156,6 +163,9 @@ func TestDocsSnippetsOfWorkflowsRun(t *testing.T) {
 	out, err := refund.Wait(ctx, jobs, "refund-17")
 	require.NoError(t, err)
 	require.Equal(t, "order 17 approved by ann", out)
+	out, err = stay.Call(ctx, jobs, "", "ann")
+	require.NoError(t, err)
+	require.Equal(t, "room of suite for ann", out)
 
 	page, err := os.ReadFile("../../docs/workflows.md")
 	require.NoError(t, err)

@@ -34,3 +34,16 @@ func Find(name string) Runner {
 	run, _ := found.(Runner)
 	return run
 }
+
+type programKey struct{}
+
+// WithProgram returns a context in which a Runner acts as the program with this digest.
+func WithProgram(ctx context.Context, digest string) context.Context {
+	return context.WithValue(ctx, programKey{}, digest)
+}
+
+// Program returns the digest of WithProgram, or "".
+func Program(ctx context.Context) string {
+	digest, _ := ctx.Value(programKey{}).(string)
+	return digest
+}

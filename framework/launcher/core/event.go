@@ -64,6 +64,8 @@ type (
 		Gated bool
 		// Wrap is for the next attempt; nil leaves the task's Data as it is.
 		Wrap Wrap
+		// Avoid has slaves whose programs could not run the task. The next attempt prefers others.
+		Avoid []offer.SlaveID
 	}
 	// Parked takes a gated task or group out of the queue until it is Released. It does nothing if
 	// an attempt has begun.
@@ -75,6 +77,7 @@ type (
 		ID        string
 		Wrap      Wrap
 		Seniority Seniority
+		Avoid     []offer.SlaveID // as in Restored
 	}
 	// Killed ends a task or a group. It is answered with a Refused effect if there is none of that id.
 	Killed struct {
@@ -251,4 +254,7 @@ type Outcome struct {
 	Progress *Progress `json:",omitempty"`
 	// MemoryRetries counts the retries with more memory so far; see Retry.MaxMemory.
 	MemoryRetries int `json:",omitempty"`
+	// Build is the offer.Offer.Build of the attempt's slave, for a function call of a launcher with a
+	// store. It is empty if another instance has launched the attempt.
+	Build string `json:",omitempty"`
 }

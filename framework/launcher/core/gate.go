@@ -54,6 +54,7 @@ func (c *Core) unpark(ev Released) {
 	if u := c.unitOf(ev.ID); u != nil && u.parked {
 		u.parked, u.wrap = false, ev.Wrap
 		c.setSeniority(u, ev.Seniority)
+		c.preferOthers(u, ev.Avoid)
 		c.enqueue(u, c.sharedBackoffUntil(u), u.backoffReason)
 	}
 }

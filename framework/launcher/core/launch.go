@@ -30,6 +30,9 @@ func (c *Core) accept(s *slot) {
 		}
 		m.at.Ports = slices.Collect(l.ports.Values())
 		m.beginAttempt()
+		if u.gated && m.class.function != "" {
+			m.build = s.build
+		}
 		c.indexAttempt(m)
 		launching := m.outcome(Launching)
 		launching.Why = l.sizesKept

@@ -91,6 +91,13 @@ func (c *Core) recordFailure(m *member, record *slaveRecord) (firstThere bool) {
 	return firstThere
 }
 
+// preferOthers has a unit's next attempt avoid some slaves for a while, without blaming them.
+func (c *Core) preferOthers(u *unit, slaves []offer.SlaveID) {
+	if len(slaves) > 0 {
+		u.history = &history{last: c.now, excluded: slaves, preferFor: preferFirst}
+	}
+}
+
 // beginPreference starts the time for which a unit that joins the queue waits for another slave.
 func (c *Core) beginPreference(u *unit) {
 	if h := u.history; h != nil && h.excluded != nil {

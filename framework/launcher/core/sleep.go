@@ -69,7 +69,9 @@ func (c *Core) decideSleep(u *unit, r *envelope.Report) (again bool, until time.
 func (u *unit) wake() {
 	u.asleep = false
 	if u.carried != nil {
-		u.wrap = u.carried.Wrap
+		given := *u.carried
+		given.NoParking = true
+		u.wrap = given.Wrap
 	}
 }
 

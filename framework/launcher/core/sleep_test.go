@@ -68,7 +68,7 @@ func TestSleep_OutlastsATakeoverAndALoss(t *testing.T) {
 	require.NoError(t, json.Unmarshal(fixture, &stored))
 	require.Equal(t, stored.NotBefore, outcome.Progress.NotBefore)
 
-	want := &envelope.Attempt{Job: "call", Level: envelope.Level, Checkpoint: []byte("7"), Answers: []envelope.Answer{{ID: "nap"}}}
+	want := &envelope.Attempt{Job: "call", Level: envelope.Level, NoParking: true, Checkpoint: []byte("7"), Answers: []envelope.Answer{{ID: "nap"}}}
 	for _, s := range []*sleeper{first, newSleeper(t, *outcome.Progress), newSleeper(t, stored)} {
 		s.c.Step(s.now, Forgiven{Backoff: "shared"}, nil)
 		require.Nil(t, s.launchAfter(59*time.Minute))

@@ -82,6 +82,7 @@ type member struct {
 	setIndex int // its position in set.placed plus 1; zero if it is not placed
 
 	at               Placed     // the current or last attempt
+	build            string     // see Outcome.Build
 	lastUUID         offer.UUID // the last status applied, to ignore repeats
 	state            offer.State
 	hasStatus        bool              // a status other than TASK_UNKNOWN has arrived
@@ -233,7 +234,7 @@ func (c *Core) dequeue(u *unit) {
 // outcome returns an outcome with the fields that every kind has.
 func (m *member) outcome(k Kind) Outcome {
 	o := Outcome{Kind: k, Task: m.task.Task.ID, Placed: m.at, Failures: m.unit.failures, Losses: m.unit.losses,
-		MemoryRetries: m.unit.memoryRetries}
+		MemoryRetries: m.unit.memoryRetries, Build: m.build}
 	if m.unit.group {
 		o.Group = m.unit.id
 	}

@@ -28,6 +28,8 @@ const (
 	ReasonInfeasible Reason = "infeasible" // it would not fit the empty cluster, or its role's quota
 	ReasonRequeued   Reason = "requeued"   // its attempt is being killed, and another follows
 	ReasonWait       Reason = "wait"       // its function sleeps, or waits for a named signal
+	ReasonParked     Reason = "parked"     // the deployed code cannot continue it
+	ReasonNoWorker   Reason = "no_worker"  // no slave's program has its function
 )
 
 // The reasons of a job that has ended or not.

@@ -89,6 +89,8 @@ type Job struct {
 	Priority int  `json:"priority,omitempty"`
 	// Timeout is the time limit of each attempt that the job asks for.
 	Timeout Duration `json:"timeout,omitempty"`
+	// Version is the one that a function call has stored; see task.Version.
+	Version int `json:"version,omitempty"`
 
 	// A list leaves the following fields empty.
 
@@ -123,7 +125,7 @@ type Job struct {
 	Logs    offer.FileRef `json:"logs,omitempty"`
 	// Inputs are the files that it takes, as submitted. Over HTTP they are for the same callers.
 	Inputs []offer.Input `json:"inputs,omitempty"`
-	// Stack is that of a panic with which the job failed.
+	// Stack is that of a panic with which the job failed or is parked.
 	Stack string `json:"stack,omitempty"`
 	// Deadline is when the job fails unless it has ended.
 	Deadline time.Time `json:"deadline,omitzero"`
@@ -239,6 +241,10 @@ type Count struct {
 	Name   string        `json:"name"`
 	Paused bool          `json:"paused,omitempty"`
 	States map[State]int `json:"states"`
+	// Parked counts the calls among them that the deployed code cannot continue.
+	Parked int `json:"parked,omitempty"`
+	// Versions counts the open calls that have stored a child, a wait or a clean-up, by their versions.
+	Versions map[int]int `json:"versions,omitempty"`
 }
 
 // An Overlap keeps the jobs of a Periodic from being in progress together. A job that waits, backs off

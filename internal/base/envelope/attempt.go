@@ -55,6 +55,16 @@ type Attempt struct {
 	// InlineResult is the size above which a child's result belongs in the file store, if there is one.
 	// Zero means the usual limit.
 	InlineResult int `json:"inline_result,omitempty"`
+
+	// Program is the digest of the program that has written the job's history, and ParentProgram that of
+	// its parent's. Either may be MixedPrograms, or empty after an earlier release.
+	Program       string `json:"program,omitempty"`
+	ParentProgram string `json:"parent_program,omitempty"`
+	// Unable has the programs that have parked the job. They run its function only with TryAgain.
+	Unable   []string `json:"unable,omitempty"`
+	TryAgain bool     `json:"try_again,omitempty"`
+	// NoParking has faults fail the job, because no queue would show and wake it.
+	NoParking bool `json:"no_parking,omitempty"`
 }
 
 // An Outcome is the state of a child or a dependency.
@@ -135,15 +145,18 @@ func (a *Attempt) Wrap(data []byte, build string) []byte {
 	if a == nil {
 		return data
 	}
-	needed := len(a.Checkpoint)+len(a.Children)+len(a.Answers)+len(a.Cleanups) > 0
+	needed := a.HasHistory() || len(a.Checkpoint)+len(a.Unable) > 0
 	if !understands(build) && (build != "" || !needed) {
 		return data
 	}
 	if !needed && a.Job == "" && a.Depth == 0 && a.Heartbeat == 0 && len(a.Headers) == 0 && len(a.After) == 0 {
 		return data
 	}
-	head := a.Encode()
-	return slices.Concat([]byte(magic), head, []byte{'\n'}, data)
+	prefix := magic
+	if a.Version() > 0 {
+		prefix += versionGuard
+	}
+	return slices.Concat([]byte(prefix), a.Encode(), []byte{'\n'}, data)
 }
 
 // Encode returns what ParseAttempt reads, within MaxAttempt.
@@ -191,7 +204,7 @@ func ParseAttempt(data []byte) (Attempt, error) {
 		return Attempt{}, nil
 	}
 	var a Attempt
-	if err := json.Unmarshal(data, &a); err != nil {
+	if err := json.Unmarshal(bytes.TrimPrefix(data, []byte(versionGuard)), &a); err != nil {
 		return Attempt{}, fmt.Errorf("decode the attempt's envelope: %w", err)
 	}
 	return a, nil

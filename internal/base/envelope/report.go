@@ -62,6 +62,12 @@ type Report struct {
 	Permanent bool `json:"permanent,omitempty"`
 	// After is the delay of a Postponed attempt.
 	After time.Duration `json:"after,omitempty"`
+	// Fault makes a Postponed attempt one that parks its job; see FaultChanged.
+	Fault string `json:"fault,omitempty"`
+	// Program is the digest of the function's program. It comes with each suspension and Fault,
+	// with the failure of a job that has a version, and the progress of one that was parked. Earlier
+	// releases send none.
+	Program string `json:"program,omitempty"`
 	// Progress is the function's latest, or nil if this attempt has reported none.
 	Progress *Progress `json:"progress,omitempty"`
 
@@ -122,7 +128,7 @@ func ParseReport(data []byte) *Report {
 		return nil
 	}
 	r := new(Report)
-	if json.Unmarshal(data, r) != nil || r.Kind == "" || r.After < 0 {
+	if json.Unmarshal(data, r) != nil || r.Kind == "" || r.After < 0 || len(r.Program) > maxProgram {
 		return nil
 	}
 	if p := r.Progress; p != nil && (len(p.Checkpoint) > MaxCheckpoint || len(p.Note) > MaxNote) {

@@ -11,8 +11,10 @@ const (
 	WaitLevel = 1
 	// RaceLevel adds Report.Cleanup, and a Wait that is a race.
 	RaceLevel = 2
+	// ParkLevel adds Report.Fault and Answer.Race.
+	ParkLevel = 3
 	// Level is this release's.
-	Level = RaceLevel
+	Level = ParkLevel
 )
 
 // Limits of waits.
@@ -73,6 +75,8 @@ type Answer struct {
 	// Signal is that of the Wait. Received is nil if the wait has ended otherwise.
 	Signal   string  `json:"signal,omitempty"`
 	Received *Signal `json:"received,omitempty"`
+	// Race is Wait.IsRace.
+	Race bool `json:"race,omitempty"`
 }
 
 // A Signal is a message that was sent to a job.

@@ -85,9 +85,10 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 		case old != nil && old.opts().parent == parent.id && old.needsInput(it.Task):
 			old.keepHot, cold = true, true
 			q.need(old)
-		case old == nil || old.opts().parent != parent.id || !old.acceptInput(it.Task):
-			return fmt.Errorf("child %q: %w: it was started with another function or input; give each child an ID of its own, "+
-				"and keep the values of its input the same in every attempt", c.Key, ErrIDReused)
+		case old == nil || old.opts().parent != parent.id:
+			return reusedChild(c.Key)
+		case !old.acceptInput(it.Task):
+			return old.changedTo(c.Key, it.Task)
 		}
 	}
 	if n := q.childrenOf(parent.id).count(allStates) + len(fresh); n > envelope.MaxChildren {
@@ -103,6 +104,11 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 		q.addChild(parent, &fresh[i], true)
 	}
 	return nil
+}
+
+func reusedChild(key string) error {
+	return fmt.Errorf("child %q: %w: it was started with another function or input; give each child an ID of its own, "+
+		"and keep the values of its input the same in every attempt", key, ErrIDReused)
 }
 
 // checkParent says why a job cannot have children.
@@ -235,6 +241,7 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 	}
 	a := &envelope.Attempt{Job: j.id, Depth: o.depth, Headers: labelMap(o.headers), Heartbeat: s.Task.Heartbeat,
 		Level: envelope.Level, Answers: j.flow().answers(), Cleanups: j.cleanupIDs()}
+	q.describePrograms(j, a)
 	if o.depth > 0 {
 		a.InlineResult = envelope.InlineResult(q.childrenOf(o.parent).count(allStates))
 	}

@@ -2,7 +2,11 @@ package queue
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -47,10 +51,40 @@ func (q *Queue) enforceDeadlines() {
 		if due := q.firstDeadline(); due == 0 || due > q.now {
 			return
 		}
-		if j, _ := q.deadlines.PopMin(); !j.ending() && !j.refused {
+		switch j, _ := q.deadlines.PopMin(); {
+		case j.ending() || j.refused:
+		case j.hasDefaultDeadline() && q.awaitsSlave(j):
+			q.extendCleanup(j, time.Duration(q.now-j.extras().Due)+envelope.CleanupDeadline)
+			q.write(j)
+		default:
 			j.options.extra.Expired = true
 			q.cancel(j, nil)
 		}
+	}
+}
+
+// hasDefaultDeadline reports whether a job is a clean-up whose deadline excludes the wait for a slave.
+func (j *record) hasDefaultDeadline() bool {
+	return j.isCleanup() && j.extras().Deadline == envelope.CleanupDeadline
+}
+
+// awaitsSlave reports whether a job, or a step that it waits for, lacks only a slave that can run it.
+func (q *Queue) awaitsSlave(j *record) bool {
+	switch q.reason(j) {
+	case job.ReasonResources, job.ReasonNoWorker, job.ReasonParked:
+		return true
+	}
+	isProbe := j.isParked() || q.missingWorker(j) != nil
+	return isProbe || slices.ContainsFunc(q.childrenIn(j, openStates), q.awaitsSlave)
+}
+
+// extendCleanup postpones a default deadline, at most to its full length from now.
+func (q *Queue) extendCleanup(j *record, by time.Duration) {
+	if j.hasDefaultDeadline() {
+		q.forgetDeadline(j)
+		x := j.options.extra
+		x.Due = min(x.Due+int64(by), q.now+int64(x.Deadline))
+		q.deadlines.Set(j)
 	}
 }
 

@@ -59,7 +59,7 @@ func (q *Queue) leaveClass(shape uint64) {
 
 // passGates takes a waiting job as far towards the placement core as it may go.
 func (q *Queue) passGates(j *record) {
-	if q.hold.active || j.extras().Held || q.holdIfPaused(j) {
+	if q.hold.active || j.extras().Held || q.holdIfPaused(j) || q.holdIfNoWorker(j) {
 		return
 	}
 	if k := q.keyOf(j); k != nil {
@@ -155,6 +155,7 @@ func (q *Queue) handOver(j *record) {
 	}
 	if !j.launched() {
 		ev.Wrap = q.wrapFor(j)
+		ev.Avoid = q.avoidedBy(j)
 	}
 	j.placed = true
 	q.place(ev)
@@ -219,7 +220,7 @@ func (q *Queue) setPaused(name string, pause bool) error {
 	return nil
 }
 
-// recall takes the waiting jobs of a name that was just paused back behind the first gate.
+// recall takes the waiting jobs of a name that was just paused, or has no worker, back behind the first gate.
 func (q *Queue) recall(name string) {
 	s := newSelector(&job.Filter{Names: []string{name}, States: []job.State{job.Waiting}})
 	jobs, _ := q.find(s, &job.Query{Limit: len(q.jobs) + 1, OldestFirst: true})

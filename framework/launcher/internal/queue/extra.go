@@ -26,6 +26,10 @@ type extra struct {
 	Flow *flow
 	// FailedSteps is nil until the job is suspended or retried while it has one.
 	FailedSteps *failedSteps
+	// Program is envelope.Attempt.Program, and Build that of the slave on which it first suspended the job.
+	Program, Build string
+	// Parked is nil unless the job's last attempt has parked it.
+	Parked *parking
 
 	// Newer makes release 3 refuse the record of a job whose template has fields that it would ignore.
 	Newer bool

@@ -184,7 +184,7 @@ func (q *Queue) enterCore(j *record) {
 		q.values.entering = append(q.values.entering, j)
 	case j.entering:
 	case j.placed:
-		q.place(core.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j)})
+		q.place(core.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j), Avoid: q.avoidedBy(j)})
 	default:
 		q.handOver(j)
 	}
@@ -251,11 +251,11 @@ func (q *Queue) answerResult(j *record, r *Request) {
 	q.answer(r, Answer{Result: j.result()}, nil)
 }
 
-// evict takes a parked job out of the placement core, which holds its input, if it is suspended, or
-// backs off while memory is short. One with an attempt that may still return has to stay.
+// evict takes a parked job out of the placement core, which holds its input, if it is suspended or
+// stalled, or backs off while memory is short. One with an attempt that may still return has to stay.
 func (q *Queue) evict(j *record) {
 	short := q.cfg.HotBytes > 0 && q.values.hot > q.cfg.HotBytes && j.hasLargeInput()
-	idle := j.state == suspended || j.state == backingOff && short
+	idle := j.state == suspended || j.state == backingOff && short || q.isStalled(j)
 	mayReturn := slices.ContainsFunc(j.run.past, func(a attempt) bool { return mayStillRun(a.state, a.message) })
 	if idle && j.placed && !j.template.group && !mayReturn {
 		j.placed = false

@@ -24,6 +24,8 @@ func (q *Queue) register(j *record) {
 	}
 	q.joinKey(j)
 	q.watchDeadline(j)
+	q.joinStall(j)
+	q.countVersion(j)
 }
 
 func (q *Queue) unregister(j *record) {
@@ -34,6 +36,8 @@ func (q *Queue) unregister(j *record) {
 	}
 	q.leaveKey(j)
 	q.forgetDeadline(j)
+	q.leaveStall(j)
+	q.uncountVersion(j)
 }
 
 // dependency returns a job that j waits for. It is nil if that job succeeded and has expired; a failed
@@ -89,6 +93,9 @@ func (q *Queue) advance(j *record) {
 	case start > q.now:
 		q.setState(j, scheduled)
 		q.timers.push(j, start)
+	case j.isParked() && !j.run.woken:
+		q.setState(j, backingOff)
+		j.run.stall.held.push(j, q.now)
 	case notBefore > q.now:
 		q.setState(j, backingOff)
 		q.timers.push(j, notBefore)
@@ -193,6 +200,7 @@ func (j *record) setEnd(i int, e end) {
 // finish makes the job's result final, after its clean-ups. Nobody learns of it before it is stored.
 func (q *Queue) finish(j *record) {
 	q.withdraw(j)
+	q.unpark(j)
 	if q.unwind(j) {
 		return
 	}

@@ -55,8 +55,11 @@ func (q *Queue) stageOf(j *record) stage {
 	return resuming
 }
 
-// resumes reports whether the job's last attempt that has ended was suspended.
+// resumes reports whether the job's last attempt that has ended was suspended or parked.
 func (j *record) resumes() bool {
+	if j.isParked() && j.run.counted { // it has a history
+		return true
+	}
 	return j.run != nil && len(j.run.past) > 0 && j.run.past[len(j.run.past)-1].state == envelope.Suspended
 }
 

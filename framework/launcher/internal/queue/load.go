@@ -151,6 +151,8 @@ func (q *Queue) decodeSetting(e keyvalue.Entry, templates map[uint64]*template) 
 		err = json.Unmarshal(e.Value, &q.hold.stored)
 	case strings.HasPrefix(key, pausePrefix):
 		q.dispatch.paused.Set(key[len(pausePrefix):], new(heap))
+	case strings.HasPrefix(key, servedPrefix):
+		q.stalls.served.Set(strings.Clone(key[len(servedPrefix):]), true)
 	case strings.HasPrefix(key, periodicPrefix):
 		err = q.loadPeriodic(e.Value)
 	case strings.HasPrefix(key, ratePrefix):

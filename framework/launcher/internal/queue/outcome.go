@@ -56,7 +56,7 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 		return false
 	}
 	r := j.history()
-	r.attempts, r.failures, r.losses = max(r.attempts, o.Placed.Attempt), o.Failures, o.Losses
+	r.attempts = max(r.attempts, o.Placed.Attempt)
 	if o.MemoryRetries > 0 {
 		j.editExtra().MemoryRetries = o.MemoryRetries
 	}
@@ -65,6 +65,13 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 		report = envelope.ParseReport(o.Status.Data)
 	}
 	checkpointed := q.noteProgress(j, report)
+	if j.template.function {
+		q.observeProgram(j, o, report)
+		if q.stallAttempt(j, o, report) {
+			return true
+		}
+	}
+	r.failures, r.losses = o.Failures, o.Losses
 	switch o.Kind {
 	case core.Launching, core.Returned:
 		q.attemptBegan(j, i, o)
@@ -88,6 +95,7 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 		if i == last {
 			j.placed = false
 			q.countAttempt(j, false)
+			q.endParking(j, o, report)
 			if r.cancelled && !r.group {
 				q.finishCancelled(j)
 			} else {
@@ -127,6 +135,7 @@ func (q *Queue) attemptBegan(j *record, i int, o *core.Outcome) {
 			r.started, r.past = r.past[n-1].started, r.past[:n-1]
 		}
 		q.countLaunch(j, o)
+		q.extendCleanup(j, time.Duration(q.now-j.since))
 		q.markRunning(j, o.Kind == core.Launching)
 		q.refillArrayOf(j)
 	}
@@ -178,7 +187,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	}
 	if report != nil && report.Kind == envelope.Suspended {
 		q.withdraw(j) // a child may need the parent's place under a limit
-		switch err := q.enterSuspension(j, report); {
+		switch err := q.suspendOrPark(j, o, report); {
 		case errors.Is(err, errNoRoom):
 			r.notBefore = q.now + int64(roomRetry)
 		case err != nil:
@@ -188,6 +197,8 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 		}
 		r.suspended = !report.More
 		j.interruptForRestart()
+	} else {
+		q.endParking(j, o, report)
 	}
 	q.advance(j)
 	q.evict(j)

@@ -183,6 +183,8 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold bool) {
 				w.settle()
 				w.step(Withdrawn{r, true})
 			}
+		case n < 7 && len(w.running) > 0:
+			w.stallAtRandom(slices.Sorted(maps.Keys(w.running))[0], random)
 		case n < 13 && len(w.running) > 0:
 			endOne(7)
 		case n == 13:
@@ -247,6 +249,11 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold bool) {
 		w.now = w.now.Add(w.cfg.KeepFailedFor)
 		w.pass(time.Second)
 	}
+	for _, name := range w.q.stalls.served.Keys() {
+		delete(w.store, servedPrefix+name)
+	}
+	require.Zero(t, w.q.probeDue())
+	require.Empty(t, w.q.versions)
 	require.Equal(t, []string{clockKey, expiredKey, leadershipKey, sequenceKey}, slices.Sorted(maps.Keys(w.store)))
 	require.Zero(t, w.q.journal.inputBytes)
 	require.Zero(t, w.q.values.hot)

@@ -25,6 +25,8 @@ type Config struct {
 	StoreLimit int64
 	// Paused is as in launcher.Config. Defaults to false.
 	Paused bool
+	// FailUnknownFunctions is as in launcher.Config. Defaults to false.
+	FailUnknownFunctions bool
 	// OnHold says that the cluster is on hold until a Resumed. Defaults to false.
 	OnHold bool
 	// Window is how many waiting jobs of a class the placement core gets. Defaults to 4,096.
@@ -71,6 +73,8 @@ type Queue struct {
 	requests  requests
 	backlog   backlog
 	hold      hold
+	stalls    stalls
+	versions  map[string]map[int]int // the open calls with a history, by name and version
 	stats     stats
 	troubled  *TroubledPeriodics // the last one; nil before the first
 	pauses    *Pauses            // likewise
@@ -94,6 +98,8 @@ func New(cfg Config) *Queue {
 		templates: templates{byText: map[string]*template{}},
 		index:     index{terms: map[termKey]*term{}, names: ordered.NewMap[string, *term]()},
 		dispatch:  dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}, paused: ordered.NewMap[string, *heap]()},
+		stalls:    newStalls(),
+		versions:  map[string]map[int]int{},
 		periodics: ordered.NewMap[string, *periodic](),
 		limits:    limits{keys: map[string]*limitKey{}, due: ordered.NewTree(dueBefore)},
 		requests:  requests{throttledIDs: map[string]int{}},
@@ -171,7 +177,7 @@ func (q *Queue) Deadline() time.Time {
 			at = t
 		}
 	}
-	for _, due := range [...]int64{q.timers.firstRank(), q.limits.firstDue(), q.periodicDue, q.throttleDue(), q.firstDeadline()} {
+	for _, due := range [...]int64{q.timers.firstRank(), q.limits.firstDue(), q.periodicDue, q.throttleDue(), q.firstDeadline(), q.probeDue()} {
 		if due == 0 {
 			continue
 		}
@@ -191,6 +197,7 @@ func (q *Queue) tick() {
 		q.advance(q.timers.pop())
 	}
 	q.wakeDueKeys()
+	q.sendProbes()
 	q.firePeriodics()
 	q.tickJournal()
 	if q.passed(q.values.retryAt) {
@@ -213,6 +220,7 @@ func (q *Queue) tick() {
 		q.reportJobless()
 		q.reportPeriodics()
 		q.reportPauses()
+		q.reportStalled()
 		q.forgetIdleNames()
 	}
 }

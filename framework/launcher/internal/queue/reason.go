@@ -26,6 +26,10 @@ func (q *Queue) reason(j *record) job.Reason {
 		return ""
 	case j.extras().Held:
 		return job.ReasonHeld
+	case j.state == backingOff && j.isParked():
+		return job.ReasonParked
+	case q.lacksWorker(j):
+		return job.ReasonNoWorker
 	case j.state == suspended && j.waits() && len(j.flow().Wait.Any) == 0:
 		return job.ReasonWait
 	case j.state != waiting:

@@ -146,6 +146,11 @@ type run struct {
 	failedBytes int         // of its members that did not succeed
 	unreachable bool        // the latest status of the present attempt says so
 	ran         bool        // the present attempt has reported TASK_RUNNING
+	woken       bool        // it is parked, and may make an attempt
+	counted     bool        // in Queue.versions
+	countedAs   int32       // the version there
+	stall       *stall      // nil unless it is parked
+	missed      *stall      // the last one in which a slave has lacked its function
 	failure     string      // why the job fails as soon as the placement core has let go of it
 }
 

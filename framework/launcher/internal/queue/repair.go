@@ -85,6 +85,7 @@ func (q *Queue) retry(j *record, allSteps bool) (changed bool, err error) {
 	if err := q.checkRetry(j); err != nil || j.ending() {
 		return false, err
 	}
+	j.retryParked()
 	settled := j.settled()
 	if settled {
 		q.reopen(j)

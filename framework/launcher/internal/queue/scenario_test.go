@@ -180,6 +180,8 @@ func (p *player) play(fields []string) {
 			Cron: strings.ReplaceAll(p.args["cron"], "_", " "), Overlap: job.Overlap(p.args["overlap"]), Task: p.task("")}}})
 	case "send":
 		ask(Action{Admin: &Admin{Op: Send, ID: id, Signal: p.signal()}, Share: p.share()})
+	case "park", "refuse":
+		p.playStall(verb, offer.TaskID(id))
 	case "read":
 		p.read(offer.TaskID(id))
 	case "finish", "fail", "progress", "postpone", "suspend":

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -54,6 +55,9 @@ type NameStats struct {
 	// OldestWaiting and OldestRunning are the longest times for which a job has been in that state.
 	// Held jobs and arrays themselves do not count.
 	OldestWaiting, OldestRunning time.Duration
+	// Parked and NoWorker count stalled calls. Versions is as in job.Count, and nil for OtherNames.
+	Parked, NoWorker int
+	Versions         map[int]int
 }
 
 // A StateCount is a number of jobs in one state.
@@ -179,7 +183,24 @@ func (q *Queue) Stats(now time.Time) Stats {
 		isOther := func(j *record) bool { return q.stats.byName[j.name()] == nil }
 		out.Names = append(out.Names, describeName(OtherNames, &q.stats.other.Totals, rest, &q.index.all, now, isOther))
 	}
+	stalled := q.stalled()
+	for i := range out.Names {
+		n := &out.Names[i]
+		n.Parked = q.stats.callsUnder(n.Name, stalled.Parked)
+		n.NoWorker = q.stats.callsUnder(n.Name, stalled.NoWorker)
+		n.Versions = maps.Clone(q.versions[n.Name])
+	}
 	return out
+}
+
+// callsUnder sums the calls that are shown under a name, which may be OtherNames.
+func (s *stats) callsUnder(name string, functions []StalledFunction) (n int) {
+	for _, f := range functions {
+		if f.Name == name || name == OtherNames && s.byName[f.Name] == nil {
+			n += f.Calls
+		}
+	}
+	return n
 }
 
 func describeName(name string, totals *Totals, counts [stateCount]int, jobs *term, now time.Time, belongs func(*record) bool) NameStats {

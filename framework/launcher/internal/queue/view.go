@@ -134,6 +134,9 @@ func (j *record) nextAttempt() time.Time {
 	case scheduled:
 		return timeOf(j.opts().start)
 	case backingOff:
+		if j.isParked() {
+			return timeOf(j.run.stall.probeAt)
+		}
 		return timeOf(j.run.notBefore)
 	}
 	return time.Time{}
@@ -156,6 +159,7 @@ func (q *Queue) summary(j *record) job.Job {
 		return v
 	}
 	v.Attempts, v.Started, v.Hosts = r.attempts, timeOf(r.started), r.hosts()
+	v.Version = j.version()
 	if p := r.progress; p != nil {
 		v.Progress = &job.Progress{Done: p.Done, Total: p.Total, Note: p.Note, Time: timeOf(p.at)}
 	}
@@ -316,6 +320,9 @@ func (j *record) describeRun(v *job.Job) {
 		}
 		v.History = append(v.History, shown)
 	}
+	if j.isParked() {
+		v.Stack = j.parking().Stack
+	}
 	if r.progress != nil {
 		v.Checkpoint = r.progress.Checkpoint
 	}
@@ -370,6 +377,10 @@ func (q *Queue) why(j *record) string {
 		return j.whyBlocked()
 	case j.state == scheduled:
 		return "starts at " + j.nextAttempt().Format(time.RFC3339)
+	case j.state == backingOff && j.isParked():
+		return "is parked until another build can continue it: " + j.parking().Why
+	case q.lacksWorker(j):
+		return noWorkerText
 	case j.state == backingOff:
 		return "backs off until " + j.nextAttempt().Format(time.RFC3339)
 	case j.state == suspended && q.awaitsKilledSteps(j):
@@ -464,7 +475,7 @@ func (q *Queue) count(f *job.Filter, from string) *Details {
 		if states == nil {
 			states = map[job.State]int{}
 		}
-		out.Counts = append(out.Counts, job.Count{Name: name, Paused: paused, States: states})
+		out.Counts = append(out.Counts, q.countCalls(job.Count{Name: name, Paused: paused, States: states}, s))
 		return true
 	})
 	return out

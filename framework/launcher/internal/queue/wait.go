@@ -178,7 +178,7 @@ func (f *flow) answers() (list []envelope.Answer) {
 		return nil
 	}
 	for _, a := range f.Answers {
-		given := envelope.Answer{ID: a.ID, Child: a.Child, Signal: a.Signal}
+		given := envelope.Answer{ID: a.ID, Child: a.Child, Signal: a.Signal, Race: a.Race}
 		if a.Received > 0 {
 			s := &f.Signals[a.Received-1]
 			given.Received = &envelope.Signal{ID: s.ID, Sender: s.Sender, Payload: s.Payload, Time: timeOf(s.At)}

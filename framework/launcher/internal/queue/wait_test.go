@@ -19,9 +19,10 @@ import (
 
 var writeExtraFixture = flag.String("write-extra-fixture", "", "write the records of TestExtra_OpensFixture to this new file")
 
-// withWait adds the options wait, any, signal, for, cancel, cleanup and more to a suspension.
+// withWait adds the options wait, any, signal, for, cancel, cleanup, program and more to a suspension.
 func (p *player) withWait(data []byte) []byte {
 	r := envelope.ParseReport(data)
+	r.Program = p.args["program"]
 	r.Cancel, r.More = p.list("cancel"), r.More || p.args["more"] != ""
 	r.Failures = p.failuresRead()
 	if id := p.args["cleanup"]; id != "" {

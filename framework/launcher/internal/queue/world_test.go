@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -48,7 +49,8 @@ type world struct {
 	running  map[offer.TaskID]offer.Task
 	unacked  []offer.Status // final statuses that the slave would send again
 	statuses int
-	silent   bool // kills have no effect
+	build    string // of the slave, after a deploy
+	silent   bool   // kills have no effect
 	onLaunch func(offer.Task)
 
 	q        *Queue
@@ -233,6 +235,9 @@ func (w *world) report(id offer.TaskID, state offer.State, data []byte) {
 	if state == offer.Failed {
 		st.Message = "exited with status 1"
 	}
+	if r := envelope.ParseReport(data); r != nil && r.Kind == envelope.Unknown {
+		st.Reason = offer.ReasonFunctionUnknown
+	}
 	if state.Terminal() {
 		delete(w.running, id)
 		w.cpus++
@@ -312,7 +317,7 @@ func (w *world) settle() {
 		case !offered && w.cpus > 0:
 			w.statuses++
 			w.stepCore(core.Offered{Offers: []offer.Offer{{ID: offer.OfferID(fmt.Sprint(w.statuses)), SlaveID: "s", Hostname: "host",
-				Role: "*", Build: "0123456789ab" + envelope.BuildSuffix, Resources: resource.Must(fmt.Sprint("cpus:", w.cpus))}}})
+				Role: "*", Build: cmp.Or(w.build, "0123456789ab") + envelope.BuildSuffix, Resources: resource.Must(fmt.Sprint("cpus:", w.cpus))}}})
 			offered = true
 			continue
 		default:

@@ -1,0 +1,149 @@
+package queue
+
+import (
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// servedPrefix is followed by the name of a function that a slave has run.
+	servedPrefix = Prefix + "served/"
+	maxServed    = 4096
+
+	noWorkerText = "waits for a slave whose program has its function"
+)
+
+// wasServed reports whether a status shows that its slave has the call's function.
+func wasServed(st *offer.Status, report *envelope.Report) bool {
+	if report != nil {
+		return report.Kind != envelope.Unknown
+	}
+	return st.State == offer.Running || st.State == offer.Finished
+}
+
+// noteServed remembers a function, and lets the calls go on that have waited for a worker.
+func (q *Queue) noteServed(name string) {
+	q.storeServed(name)
+	s, missed := q.stalls.noWorker.Get(name)
+	if !missed {
+		return
+	}
+	q.dropStall(q.stalls.noWorker, s)
+	var inOrder heap
+	for s.held.len() > 0 {
+		inOrder.pushByPriority(s.held.pop())
+	}
+	for inOrder.len() > 0 {
+		q.passGates(inOrder.pop())
+	}
+}
+
+func (q *Queue) storeServed(name string) {
+	served := q.stalls.served
+	if _, known := served.Get(name); known || q.journal.full || len(name) > offer.MaxID {
+		return
+	}
+	if served.Len() >= maxServed {
+		old := q.leastNeededServed()
+		served.Delete(old)
+		q.writeSetting(servedPrefix+old, nil)
+	}
+	served.Set(name, true)
+	q.writeSetting(servedPrefix+name, []byte("{}"))
+}
+
+// leastNeededServed returns a function without jobs, or else any.
+func (q *Queue) leastNeededServed() (found string) {
+	q.stalls.served.Scan(func(name string, _ bool) bool {
+		_, hasJobs := q.index.names.Get(name)
+		found = name
+		return hasJobs
+	})
+	return found
+}
+
+// awaitsWorker reports whether a call waits, instead of failing, after a slave of this build has
+// lacked its function.
+func (q *Queue) awaitsWorker(j *record, build string) bool {
+	if q.cfg.FailUnknownFunctions {
+		return false
+	}
+	_, served := q.stalls.served.Get(j.name())
+	named, _ := q.index.names.Get(j.name())
+	hasSucceeded := named.counts[succeeded] > 0 // perhaps under an earlier release, which stored no names
+	if served || hasSucceeded || q.historySize(j) > 0 {
+		q.storeServed(j.name())
+		return true
+	}
+	parent := q.parentOf(j)
+	if parent == nil || parent.isArray() {
+		return false
+	}
+	return !parent.hasOneAuthor() || parent.extras().Build != build
+}
+
+// missWorker follows the end of an attempt. The caller advances the job.
+func (q *Queue) missWorker(j *record, slave offer.SlaveID) {
+	q.unpark(j)
+	q.noteStalled(j, noWorkerText)
+	s := q.ensureStall(q.stalls.noWorker, j.name(), j.name())
+	s.avoid(slave)
+	j.run.missed = s
+	if s.probe != j {
+		return
+	}
+	// A probe prefers other slaves, so it is not just one slave that lacks the function.
+	s.probe = nil
+	if _, served := q.stalls.served.Get(s.name); served && !s.closed[j.template.shape] {
+		if s.closed == nil {
+			s.closed = map[uint64]bool{}
+		}
+		s.closed[j.template.shape] = true
+		q.recall(s.name)
+	}
+}
+
+// missingWorker returns the stall of a job's function, or nil if that has a worker.
+func (q *Queue) missingWorker(j *record) *stall {
+	if q.stalls.noWorker.Len() == 0 || j.template == nil || !j.template.function {
+		return nil
+	}
+	s, _ := q.stalls.noWorker.Get(j.name())
+	return s
+}
+
+func (q *Queue) lacksWorker(j *record) bool {
+	s := q.missingWorker(j)
+	return s != nil && j.heap == &s.held
+}
+
+func (q *Queue) holdIfNoWorker(j *record) bool {
+	s := q.missingWorker(j)
+	if s == nil || s.probe == j {
+		return false
+	}
+	refused := j.run != nil && j.run.missed == s
+	if !refused && !s.closed[j.template.shape] {
+		return false
+	}
+	s.held.push(j, q.now)
+	return true
+}
+
+// probeForWorker sends the next call, or drops a stall that has none left.
+func (q *Queue) probeForWorker(s *stall) {
+	switch {
+	case s.held.len() > 0:
+		s.probe = s.held.pop()
+		q.passGates(s.probe)
+	case s.callsWithoutWorker() == 0:
+		q.dropStall(q.stalls.noWorker, s)
+	}
+}
+
+func (s *stall) callsWithoutWorker() int {
+	if j := s.probe; j != nil && !j.finished() && !j.refused {
+		return s.held.len() + 1
+	}
+	return s.held.len()
+}

@@ -1,0 +1,181 @@
+package queue
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// wakeFactor is how many parked calls are woken by each one that gets through. All soon run after a
+	// rollback, and few run in vain while the faulty build is still around.
+	wakeFactor = 16
+	// maxParkDelay is the longest time before a program may run a call again that it has parked. The
+	// cause may have been its configuration.
+	maxParkDelay = 5 * time.Minute
+
+	maxUnable    = 8
+	maxParkText  = 300
+	maxParkStack = 2 << 10
+	// earlierRelease stands for the digest of a program that reports none.
+	earlierRelease = "-"
+)
+
+// A parking is the stored state of a call that a program could not continue. It lasts until an attempt
+// ends in any other way.
+type parking struct {
+	Why, Stack string
+	// Unable has the digests of the programs that have parked the call, the latest last.
+	Unable []string
+	// Those run the function again from TryAt on, unless one has Panicked.
+	Since, TryAt int64
+	Panicked     bool
+}
+
+// key is the same for the calls that the same programs have parked.
+func (p *parking) key(name string) string {
+	return name + "\x00" + strings.Join(slices.Sorted(slices.Values(p.Unable)), " ")
+}
+
+func (j *record) isParked() bool { return j.run != nil && j.run.stall != nil }
+
+// parking is for a job that is parked.
+func (j *record) parking() *parking { return j.options.extra.Parked }
+
+// faultOf returns the report that parks a job, or nil.
+func (j *record) faultOf(report *envelope.Report) *envelope.Report {
+	switch {
+	case report == nil:
+	case report.Kind == envelope.Postponed && report.Fault != "":
+		return report
+	case report.Kind == envelope.BadInput && report.Program == "" && j.version() > 0:
+		return &envelope.Report{Fault: envelope.FaultChanged,
+			Text: fmt.Sprintf("the call has version %d, and this build is of a release without versions", j.version())}
+	}
+	return nil
+}
+
+// A changedStep is the error for a child that exists with another function or input.
+type changedStep struct {
+	error
+	difference string
+}
+
+func (j *record) changedTo(key string, t *core.Task) changedStep {
+	return changedStep{reusedChild(key), envelope.StepChange(key, j.name(), NameOf(t), j.input(), inputOf(&t.Task, t.Task.Data))}
+}
+
+// park follows the end of an attempt. The caller advances the job.
+func (q *Queue) park(j *record, slave offer.SlaveID, fault *envelope.Report) {
+	program := cmp.Or(fault.Program, earlierRelease)
+	q.noteProgram(j, program, slave)
+	x := j.editExtra()
+	if x.Parked == nil {
+		x.Parked = &parking{Since: q.now}
+	}
+	p := x.Parked
+	if !slices.Contains(p.Unable, program) {
+		p.Unable = append(p.Unable[max(len(p.Unable)+1-maxUnable, 0):], program)
+	}
+	if fault.Fault != envelope.FaultKnown || p.Why == "" {
+		p.Why = envelope.Truncate(fault.Text, maxParkText)
+		p.Stack = envelope.Truncate(fault.Stack, maxParkStack)
+		p.Panicked = p.Panicked || fault.Fault == envelope.FaultPanic
+		p.TryAt = q.now + min(max(q.now-p.Since, int64(probeEvery)), int64(maxParkDelay))
+	}
+	q.joinStall(j)
+	j.run.stall.avoid(slave)
+	q.noteStalled(j, "parked: "+p.Why)
+}
+
+// joinStall puts a job in the stall that its stored parking names, if it has one.
+func (q *Queue) joinStall(j *record) {
+	p := j.extras().Parked
+	if p == nil || j.run == nil {
+		return
+	}
+	s := q.ensureStall(q.stalls.parked, p.key(j.name()), j.name())
+	s.parked++
+	s.why = p.Why
+	q.leaveStall(j)
+	j.run.stall = s
+}
+
+func (q *Queue) leaveStall(j *record) {
+	if !j.isParked() {
+		return
+	}
+	s := j.run.stall
+	j.run.stall, j.run.woken = nil, false
+	s.parked--
+	if s.parked == 0 {
+		q.dropStall(q.stalls.parked, s)
+	}
+}
+
+func (q *Queue) unpark(j *record) {
+	q.leaveStall(j)
+	if x := j.opts().extra; x != nil {
+		x.Parked = nil
+	}
+}
+
+func (q *Queue) wakeParked(j *record) {
+	j.run.woken = true
+	q.advance(j)
+}
+
+// retryParked has any program run the job's next attempt, even one that has panicked.
+func (j *record) retryParked() {
+	if j.isParked() {
+		j.run.woken = true
+		j.parking().TryAt, j.parking().Panicked = 0, false
+	}
+}
+
+// noteProgram follows a report of the program that runs a job.
+func (q *Queue) noteProgram(j *record, program string, slave offer.SlaveID) {
+	if j.isParked() && !slices.Contains(j.parking().Unable, program) {
+		q.gotThrough(j, slave)
+	}
+}
+
+// gotThrough wakes more calls of a stall, after one has reached a new program or has gone on.
+func (q *Queue) gotThrough(j *record, slave offer.SlaveID) {
+	if !j.isParked() {
+		return
+	}
+	s := j.run.stall
+	s.stopAvoiding(slave)
+	for n := 0; n < wakeFactor && s.held.len() > 0; n++ {
+		next := s.held.pop()
+		next.parking().TryAt = 0
+		q.wakeParked(next)
+	}
+	q.leaveStall(j)
+}
+
+// endParking follows an attempt that has not parked its job.
+func (q *Queue) endParking(j *record, o *core.Outcome, report *envelope.Report) {
+	if o.Status.State == offer.Finished || report != nil && report.Kind != envelope.Killed {
+		q.gotThrough(j, o.Placed.Slave)
+	}
+	q.unpark(j)
+}
+
+// parkedCalls counts those of a function.
+func (q *Queue) parkedCalls(name string) (n int) {
+	q.stalls.parked.Ascend(name, func(_ string, s *stall) bool {
+		if s.name == name {
+			n += s.parked
+		}
+		return s.name == name
+	})
+	return n
+}

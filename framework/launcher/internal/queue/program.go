@@ -1,0 +1,93 @@
+package queue
+
+import (
+	"errors"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// historySize counts the children, waits and clean-ups that a function call has stored.
+func (q *Queue) historySize(j *record) int {
+	if j.run == nil || !j.template.function || j.isArray() {
+		return 0
+	}
+	n := q.childrenOf(j.id).count(allStates)
+	if f := j.flow(); f != nil {
+		n += len(f.Answers) + len(f.Cleanups)
+	}
+	if j.waits() {
+		n++
+	}
+	return n
+}
+
+// suspendOrPark is enterSuspension, but parks a job whose steps another program has stored
+// differently. It records which program has written to the history.
+func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Report) error {
+	before := q.historySize(j)
+	foreign := before > 0 && envelope.IsForeign(j.extras().Program, report.Program)
+	err := q.enterSuspension(j, report)
+	if step, changed := errors.AsType[changedStep](err); changed && foreign {
+		q.park(j, o.Placed.Slave, &envelope.Report{Fault: envelope.FaultChanged, Text: step.difference, Program: report.Program})
+		return nil
+	}
+	if !errors.Is(err, errNoRoom) { // otherwise its steps may not have been compared yet
+		q.endParking(j, o, report)
+	}
+	mayRestartSteps := err == nil && len(report.Batch) > 0
+	switch {
+	case q.historySize(j) == before && !mayRestartSteps:
+	case foreign:
+		j.editExtra().Program = envelope.MixedPrograms
+	case report.Program != "" && j.extras().Build == "":
+		x := j.editExtra()
+		x.Program, x.Build = report.Program, o.Build
+	}
+	q.countVersion(j)
+	return err
+}
+
+// noteStepBuild follows the launch of a job. The result of a step is part of its parent's history, and
+// does not name the program that has made it.
+func (q *Queue) noteStepBuild(j *record, build string) {
+	if j.opts().depth == 0 || build == "" {
+		return
+	}
+	if parent := q.parentOf(j); parent != nil && !parent.finished() && parent.hasOneAuthor() && parent.extras().Build != build {
+		parent.editExtra().Program = envelope.MixedPrograms
+		q.write(parent)
+	}
+}
+
+// hasOneAuthor reports whether one known program has written all of a job's history.
+func (j *record) hasOneAuthor() bool {
+	program := j.extras().Program
+	return program != "" && program != envelope.MixedPrograms
+}
+
+// describePrograms gives an attempt what it needs to choose between parking and failing.
+func (q *Queue) describePrograms(j *record, a *envelope.Attempt) {
+	x := j.extras()
+	a.Program = x.Program
+	if parent := q.parentOf(j); parent != nil {
+		a.ParentProgram = parent.extras().Program
+	}
+	if p := x.Parked; p != nil {
+		a.Unable = p.Unable
+		a.TryAgain = !p.Panicked && p.TryAt <= q.now
+	}
+}
+
+// observeProgram learns from an outcome of a function call which programs are deployed.
+func (q *Queue) observeProgram(j *record, o *core.Outcome, report *envelope.Report) {
+	switch {
+	case o.Kind == core.Launching:
+		q.noteStepBuild(j, o.Build)
+	case wasServed(&o.Status, report):
+		q.noteServed(j.name())
+	}
+	if o.Kind == core.Changed && report != nil && report.Program != "" {
+		q.noteProgram(j, report.Program, o.Placed.Slave)
+	}
+}

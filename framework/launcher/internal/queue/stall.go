@@ -1,0 +1,190 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/offer"
+)
+
+// A call is stalled while no deployed program can run it: it is parked (park.go), or its function has no
+// worker (no_worker.go). Nothing tells a launcher of a deploy, so it sends one stalled call at a time as
+// a probe, and wakes the others when that gets through. The cost does not depend on their number.
+
+const (
+	firstProbe = time.Second
+	probeEvery = 5 * time.Second
+	// maxAvoided bounds the slaves that a stall remembers.
+	maxAvoided = 64
+)
+
+// A stall is the calls of one function that wait for the same change.
+type stall struct {
+	key     string
+	name    string          // of the function
+	held    heap            // the calls that have not been woken; the next probe is first
+	slaves  []offer.SlaveID // that could not run one of them, the latest first; replaced, never changed
+	probeAt int64
+	probe   *record // the last one; may be nil
+
+	parked int    // calls, including those that are woken and have not got through
+	why    string // of the latest that was parked
+
+	closed map[uint64]bool // without a worker: the shapes whose calls are held without an attempt
+}
+
+type stalls struct {
+	parked   ordered.Map[string, *stall] // by parking.key
+	noWorker ordered.Map[string, *stall] // by name
+	due      ordered.Tree[*stall]
+	served   ordered.Map[string, bool] // the names under servedPrefix
+	reported *Stalled                  // nil before the first
+}
+
+func newStalls() stalls {
+	before := func(a, b *stall) bool { return a.probeAt < b.probeAt || a.probeAt == b.probeAt && a.key < b.key }
+	return stalls{parked: ordered.NewMap[string, *stall](), noWorker: ordered.NewMap[string, *stall](),
+		due: ordered.NewTree(before), served: ordered.NewMap[string, bool]()}
+}
+
+func (q *Queue) ensureStall(in ordered.Map[string, *stall], key, name string) *stall {
+	s, known := in.Get(key)
+	if !known {
+		s = &stall{key: key, name: name, probeAt: q.now + int64(firstProbe)}
+		in.Set(key, s)
+		q.stalls.due.Set(s)
+	}
+	return s
+}
+
+func (q *Queue) dropStall(from ordered.Map[string, *stall], s *stall) {
+	from.Delete(s.key)
+	q.stalls.due.Delete(s)
+}
+
+// avoid puts a slave first. If all slaves are listed, the master picks the last, so probes take turns.
+func (s *stall) avoid(slave offer.SlaveID) {
+	if slave != "" {
+		s.stopAvoiding(slave)
+		s.slaves = slices.Insert(s.slaves[:min(len(s.slaves), maxAvoided-1)], 0, slave)
+	}
+}
+
+func (s *stall) stopAvoiding(slave offer.SlaveID) {
+	s.slaves = slices.DeleteFunc(slices.Clone(s.slaves), func(id offer.SlaveID) bool { return id == slave })
+}
+
+// avoidedBy returns the slaves that a job's next attempt should not go to.
+func (q *Queue) avoidedBy(j *record) []offer.SlaveID {
+	if s := q.missingWorker(j); s != nil {
+		return s.slaves
+	}
+	if j.isParked() {
+		return j.run.stall.slaves
+	}
+	return nil
+}
+
+// probeDue returns 0 if no probe is due.
+func (q *Queue) probeDue() int64 {
+	if s, ok := q.stalls.due.Min(); ok && !q.hold.active {
+		return s.probeAt
+	}
+	return 0
+}
+
+func (q *Queue) sendProbes() {
+	for range maxWork {
+		if due := q.probeDue(); due == 0 || due > q.now {
+			return
+		}
+		s, _ := q.stalls.due.PopMin()
+		s.probeAt = q.now + int64(probeEvery)
+		q.stalls.due.Set(s)
+		if s.parked == 0 {
+			q.probeForWorker(s)
+		} else if s.held.len() > 0 {
+			q.wakeParked(s.held.pop())
+		}
+	}
+}
+
+// stallAttempt reports whether an attempt has ended because its slave's program cannot run the call,
+// and stalls the call if so. That overrules the placement core, which may have counted a failure.
+func (q *Queue) stallAttempt(j *record, o *core.Outcome, report *envelope.Report) bool {
+	over := o.Kind == core.Retrying || o.Kind == core.Ended
+	if !over || !j.launched() || j.run.cancelled {
+		return false
+	}
+	fault := j.faultOf(report)
+	noWorker := o.Status.Reason == offer.ReasonFunctionUnknown && q.awaitsWorker(j, o.Build)
+	if fault == nil && !noWorker {
+		return false
+	}
+	r := j.run
+	r.remember(new(endOf(o)), q.now)
+	r.at, r.ends, r.ran = nil, nil, false
+	j.placed = o.Kind == core.Retrying
+	j.dropWait() // one is left if the attempt was adopted
+	if noWorker {
+		q.missWorker(j, o.Placed.Slave)
+	} else {
+		q.park(j, o.Placed.Slave, fault)
+	}
+	q.advance(j)
+	q.evict(j)
+	q.write(j)
+	return true
+}
+
+// noteStalled describes the attempt that has just ended. Probes replace each other, or they would
+// push out all other attempts.
+func (q *Queue) noteStalled(j *record, message string) {
+	r := j.run
+	n := len(r.past)
+	last := &r.past[n-1]
+	last.state, last.reason, last.message = envelope.Postponed, "", message
+	if n > 1 && r.past[n-2].message == message {
+		r.past = slices.Delete(r.past, n-2, n-1)
+	}
+	q.extendCleanup(j, envelope.CleanupDeadline)
+}
+
+// isStalled reports whether a stall holds the job.
+func (q *Queue) isStalled(j *record) bool { return j.isParked() && !j.run.woken || q.lacksWorker(j) }
+
+// Stalled is the effect that lists the functions with stalled calls, whenever that list changes.
+type Stalled struct{ Parked, NoWorker []StalledFunction }
+
+// A StalledFunction counts the stalled calls of a function. Why is the fault of one that is parked.
+type StalledFunction struct {
+	Name, Why string
+	Calls     int
+}
+
+func (Stalled) effect() {}
+
+func (q *Queue) stalled() (now Stalled) {
+	for _, s := range q.stalls.parked.Values() {
+		if n := len(now.Parked); n == 0 || now.Parked[n-1].Name != s.name {
+			now.Parked = append(now.Parked, StalledFunction{Name: s.name, Why: s.why, Calls: q.parkedCalls(s.name)})
+		}
+	}
+	for _, s := range q.stalls.noWorker.Values() {
+		if n := s.callsWithoutWorker(); n > 0 {
+			now.NoWorker = append(now.NoWorker, StalledFunction{Name: s.name, Calls: n})
+		}
+	}
+	return now
+}
+
+func (q *Queue) reportStalled() {
+	now, last := q.stalled(), q.stalls.reported
+	if last == nil || !slices.Equal(now.Parked, last.Parked) || !slices.Equal(now.NoWorker, last.NoWorker) {
+		q.stalls.reported = &now
+		q.effect(now)
+	}
+}

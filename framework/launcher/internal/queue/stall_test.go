@@ -1,0 +1,211 @@
+package queue
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
+)
+
+var writeParkedFixture = flag.String("write-parked-fixture", "", "write the records of TestPark_OpensFixture to this new file")
+
+// playStall plays the verbs park and refuse.
+func (p *player) playStall(verb string, id offer.TaskID) {
+	r := envelope.Report{Kind: envelope.Unknown}
+	if verb == "park" {
+		r = envelope.Report{Kind: envelope.Postponed, Fault: cmp.Or(p.args["fault"], envelope.FaultChanged), Text: "it differs", Program: p.args["program"]}
+	}
+	p.report(id, offer.Failed, r.Encode())
+}
+
+// stallAtRandom has the random histories cover both causes.
+func (w *world) stallAtRandom(id offer.TaskID, random *rand.Rand) {
+	p := &player{world: w, args: map[string]string{"program": fmt.Sprint(random.IntN(2))}}
+	p.playStall([]string{"park", "refuse"}[random.IntN(2)], id)
+}
+
+func (p *player) given(id offer.TaskID) envelope.Attempt {
+	require.Contains(p.t, p.running, id)
+	head, _ := envelope.Split(p.running[id].Data)
+	a, err := envelope.ParseAttempt(head)
+	require.NoError(p.t, err)
+	return a
+}
+
+// answerAll ends every attempt in the same way for some seconds, and counts them.
+func (p *player) answerAll(seconds int, how string) (attempts int) {
+	for range seconds {
+		p.pass(time.Second)
+		for ; len(p.running) > 0; attempts++ {
+			p.run(how + " " + string(p.runningIDs()[0]))
+		}
+	}
+	return attempts
+}
+
+func (p *player) submitMany(n int) {
+	for i := range n {
+		p.run(fmt.Sprint("submit j", i))
+	}
+}
+
+const (
+	oldHistory = "start\nsubmit a deadline=2h\nsuspend a cleanup=undo program=old\n" +
+		`suspend a.2 children=pay input={"N":1} program=old` + "\nfinish a:pay\n"
+	changeInput = `suspend a.3 children=more,pay input={"N":2} program=`
+)
+
+func TestPark_ChangedStep(t *testing.T) {
+	p := newPlayer(t)
+	p.run(oldHistory + changeInput + "new\ntakeover")
+	require.Equal(t, "a: backing_off parked\na:pay: succeeded\n", p.run("reasons"))
+	require.Equal(t, []StalledFunction{{"f", `step "pay" was stored with another input, which differs at ".N"`, 1}}, p.q.stalled().Parked)
+	p.run("pass for=5s")
+	require.Equal(t, "old", p.given("a.4").Program, "an attempt that parks writes nothing")
+	require.Contains(t, p.run("finish a.4\nlookup a"), "succeeded")
+	require.Empty(t, p.q.stalled().Parked)
+}
+
+func TestPark_OnlyAfterAnotherProgram(t *testing.T) {
+	require.Contains(t, newPlayer(t).run(oldHistory+changeInput+"old"), "launch a:undo~cleanup")
+	for name, history := range map[string]string{
+		"earlier release": strings.ReplaceAll(oldHistory, "program=old", ""),
+		"two programs":    strings.Replace(oldHistory, "program=old", "program=older", 1),
+	} {
+		require.Contains(t, newPlayer(t).run(history+changeInput+"old\nreasons"), "a: backing_off parked", name)
+	}
+
+	p := newPlayer(t)
+	p.run("start\npause step\nsubmit a\nsuspend a children=c name=step program=old")
+	p.build = "ba9876543210"
+	p.run("unpause step\nfinish a:c")
+	require.Equal(t, envelope.MixedPrograms, p.given("a.2").Program, "another build has made the step's result")
+}
+
+func TestPark_CancellingAndDeadlinesWork(t *testing.T) {
+	for _, ending := range []string{"cancel a", "hold a\npass for=2h"} {
+		p := newPlayer(t)
+		p.run(oldHistory + "park a.3 program=new\n" + ending)
+		require.Equal(t, []offer.TaskID{"a:undo~cleanup"}, p.runningIDs())
+		require.Empty(t, p.q.stalled().Parked)
+	}
+}
+
+func TestPark_OneProbeWakesAll(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start")
+	p.submitMany(100)
+	p.answerAll(1, "park program=new")
+	require.Equal(t, 12, p.answerAll(60, "park program=new"))
+	require.Equal(t, 100, p.q.Stats(p.now).Names[0].Parked)
+	require.Less(t, p.answerAll(10, "park program=newer"), 105, "a build that is no better gets each call once")
+	require.Equal(t, 100, p.answerAll(5, "finish"))
+}
+
+func TestPark_PanicIsNotRepeated(t *testing.T) {
+	for fault, again := range map[string]bool{envelope.FaultChanged: true, envelope.FaultPanic: false} {
+		p := newPlayer(t)
+		p.run("start\nsubmit a\npark a program=new fault=" + fault + "\npass for=1s")
+		require.False(t, p.given("a.2").TryAgain)
+		p.run("park a.2 program=new fault=known\npass for=5s")
+		require.Equal(t, again, p.given("a.3").TryAgain)
+		p.run("park a.3 program=new fault=known\nretry a")
+		require.True(t, p.given("a.4").TryAgain)
+		require.Len(t, p.q.jobs["a"].run.past, 1)
+	}
+}
+
+func TestNoWorker_CallsOfAServedFunctionWait(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start\nsubmit first\nfinish first\nforget first\ntakeover\nsubmit a")
+	p.answerAll(2, "refuse")
+	p.submitMany(100)
+	require.Equal(t, 12, p.answerAll(60, "refuse"))
+	require.Equal(t, []StalledFunction{{Name: "f", Calls: 101}}, p.q.stalled().NoWorker)
+	require.Contains(t, p.run("reasons"), "j7: waiting no_worker")
+	require.Equal(t, 101, p.answerAll(5, "finish"))
+	require.Empty(t, p.q.stalled().NoWorker)
+}
+
+func TestNoWorker_WhichCallsFail(t *testing.T) {
+	const step = "start\nsubmit a\nsuspend a children=c name=step wait=w signal=s"
+	for name, c := range map[string]struct {
+		script, build string
+		option, fails bool
+	}{
+		"never served":          {script: "start\nsubmit a:c", fails: true},
+		"option":                {script: "start\nsubmit b\nfinish b\nsubmit a:c", option: true, fails: true},
+		"step of this build":    {script: step + " program=old", fails: true},
+		"step of another build": {script: step + " program=old", build: "ba9876543210"},
+		"step of release 6":     {script: step},
+	} {
+		p := newPlayer(t)
+		p.cfg.FailUnknownFunctions = c.option
+		p.run(c.script)
+		p.build = c.build
+		p.answerAll(60, "refuse")
+		require.Equal(t, c.fails, p.q.jobs["a:c"].state == failed, name)
+	}
+}
+
+func TestNoWorker_CleanupOutlastsItsDefaultDeadline(t *testing.T) {
+	const id = "a:undo~cleanup"
+	p := newPlayer(t)
+	p.run(oldHistory + "cancel a\nrefuse " + id)
+	p.cpus = 0
+	p.pass(179 * time.Minute)
+	p.cpus = 1
+	p.pass(59 * time.Minute)
+	require.Equal(t, running, p.q.jobs[id].state)
+	p.run("progress " + id + ".2")
+	p.pass(2 * time.Minute)
+	require.Equal(t, failed, p.q.jobs[id].state, "the time for which it runs counts")
+}
+
+func TestVersion_ProgramOfEarlierReleaseParks(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start\nsubmit a\nsuspend a wait=meros-version-2 program=new")
+	head, _ := envelope.Split(p.running["a.2"].Data)
+	require.False(t, json.Valid(head), "release 6 must not decode it")
+	p.report("a.2", offer.Failed, envelope.Report{Kind: envelope.BadInput}.Encode())
+	p.settle()
+	require.Equal(t, "a: backing_off parked\n", p.run("reasons"))
+}
+
+func TestPark_OpensFixture(t *testing.T) {
+	p := newPlayer(t)
+	if *writeParkedFixture != "" {
+		p.run(oldHistory + "park a.3 program=new fault=panic\nsubmit g name=g\nfinish g\nforget g\n" +
+			"submit b\nsuspend b wait=meros-version-2 program=new\nsuspend b.2 wait=w signal=s program=new")
+		text, _ := json.MarshalIndent(p.store, "", " ")
+		require.NoError(t, os.WriteFile(*writeParkedFixture, append(text, '\n'), 0o644))
+		p = newPlayer(t)
+	}
+	text, err := os.ReadFile("testdata/records/parked.json")
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &p.store))
+	require.Contains(t, p.run("start\nsubmit g name=g\nrefuse g\nreasons"), "g: waiting no_worker")
+
+	count := func(states ...job.State) job.Count { return p.q.count(&job.Filter{States: states}, "").Counts[0] }
+	require.Equal(t, 1, count().Parked)
+	require.Equal(t, map[int]int{0: 1, 2: 1}, count().Versions)
+	require.Zero(t, count(job.Suspended).Parked)
+	require.Equal(t, map[int]int{2: 1}, count(job.Suspended).Versions)
+
+	p.run("pass for=1s")
+	require.Equal(t, "old", p.given("a.4").Program)
+	require.Equal(t, []string{"new"}, p.given("a.4").Unable)
+	p.run("finish a.4")
+	require.Equal(t, map[int]int{2: 1}, count().Versions)
+}

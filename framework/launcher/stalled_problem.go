@@ -1,0 +1,31 @@
+package launcher
+
+import (
+	"fmt"
+
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/base/shellword"
+	"github.com/meros-project/meros/offer"
+)
+
+// maxStalledProblems applies to each of the two codes, and leaves room for the framework's other problems.
+const maxStalledProblems = offer.MaxProblems / 8
+
+func (ld *leader) reportStalled(e queue.Stalled) {
+	ld.l.note("report problems", ld.session.SetProblems("stalled calls", stalledProblems(e, launcherFlag(ld.l.name()))))
+}
+
+// stalledProblems has one problem for each function and cause. Flag names the launcher in commands.
+func stalledProblems(e queue.Stalled, flag string) (list []offer.Problem) {
+	for _, f := range e.Parked[:min(len(e.Parked), maxStalledProblems)] {
+		list = append(list, offer.Problem{Code: "calls-parked", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name,
+			Message: fmt.Sprintf("has calls that the deployed code cannot continue: %s; parked: %d", f.Why, f.Calls),
+			Advice:  "Roll back or deploy a fix, and they go on. To list them, run: meros batch --name " + shellword.Quote(f.Name) + flag})
+	}
+	for _, f := range e.NoWorker[:min(len(e.NoWorker), maxStalledProblems)] {
+		list = append(list, offer.Problem{Code: "calls-without-worker", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name,
+			Message: fmt.Sprintf("has calls, but no slave's program has this function; waiting: %d", f.Calls),
+			Advice:  "Start a node that has the function, or cancel the calls. To list them, run: meros batch --name " + shellword.Quote(f.Name) + flag})
+	}
+	return list
+}

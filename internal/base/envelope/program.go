@@ -1,0 +1,63 @@
+package envelope
+
+import (
+	"strconv"
+	"strings"
+)
+
+// MixedPrograms stands in for a program's digest if several programs have written to a history, or
+// if a program cannot read its own file.
+const MixedPrograms = "*"
+
+// maxProgram bounds a program's digest.
+const maxProgram = 64
+
+// The values of Report.Fault.
+const (
+	// FaultChanged means that the program does not fit the call's history or input.
+	FaultChanged = "changed"
+	FaultPanic   = "panic"
+	// FaultKnown means that the program is among Attempt.Unable, so the function has not run.
+	FaultKnown = "known"
+)
+
+// IsForeign reports whether another program than own has written to a history with this author.
+func IsForeign(author, own string) bool { return author != own || author == MixedPrograms }
+
+// HasHistory reports whether the job has stored a child, a wait or a clean-up.
+func (a *Attempt) HasHistory() bool { return len(a.Children)+len(a.Answers)+len(a.Cleanups) > 0 }
+
+// MaxVersion is the highest version of a function.
+const MaxVersion = 1_000_000
+
+// A version above 0 is stored as the call's first wait, a sleep of no length. A launcher of an earlier
+// release keeps that, whereas it would drop a field that it does not know.
+const versionPrefix = "meros-version-"
+
+// versionGuard precedes the Attempt of a call with a version. A program of an earlier release then
+// fails to decode the Attempt, and does not run its older code.
+const versionGuard = "v"
+
+// VersionWait returns the wait that stores a version.
+func VersionWait(version int) *Wait { return &Wait{ID: versionPrefix + strconv.Itoa(version)} }
+
+// VersionOf returns the version that a wait of this ID stores, or 0 for any other wait.
+func VersionOf(waitID string) int {
+	digits, found := strings.CutPrefix(waitID, versionPrefix)
+	if !found {
+		return 0
+	}
+	version, err := strconv.Atoi(digits)
+	if err != nil || version < 0 || version > MaxVersion {
+		return 0
+	}
+	return version
+}
+
+// Version returns the job's stored version, or 0.
+func (a *Attempt) Version() int {
+	if len(a.Answers) == 0 {
+		return 0
+	}
+	return VersionOf(a.Answers[0].ID)
+}
