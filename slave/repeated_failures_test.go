@@ -28,7 +28,7 @@ func TestRepeatedFailures_Transfer(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				return nil, errors.New("connection reset")
 			})
-		store := jobfiles.Open(jobfiles.Options{Dir: t.TempDir(), Route: route, Failures: &repeats.transfers})
+		store := jobfiles.Open(jobfiles.Env{Dir: t.TempDir(), Route: route, Failures: &repeats.transfers})
 		defer store.Close()
 		ctx, kill := context.WithCancel(t.Context())
 		go func() { _, _ = store.Client("").PutBytes(ctx, files.KindFile, []byte("output")) }()

@@ -32,7 +32,7 @@ func (s *Slave) newFileReader() *sandboxfiles.Reader {
 }
 
 func (s *Slave) newProber(ctx context.Context) *probes.Prober {
-	return probes.New(ctx, probes.Options{
+	return probes.New(ctx, probes.Env{
 		Log:             s.cfg.Logger,
 		Report:          s.report,
 		Runner:          s.runners.unwrapped,
@@ -42,7 +42,7 @@ func (s *Slave) newProber(ctx context.Context) *probes.Prober {
 }
 
 func (s *Slave) openFileStore() *jobfiles.Store {
-	return jobfiles.Open(jobfiles.Options{
+	return jobfiles.Open(jobfiles.Env{
 		Dir:      filepath.Join(s.workDir.Path, "meta"),
 		Log:      s.cfg.Logger,
 		Route:    s.leaderRoute(),
@@ -64,7 +64,7 @@ func (s *Slave) leaderRoute() *files.Route {
 }
 
 func (s *Slave) newVolumes() *volumes.Set {
-	return volumes.New(volumes.Options{
+	return volumes.New(volumes.Env{
 		Log:      s.cfg.Logger,
 		Report:   s.report,
 		WorkDir:  func() string { return s.workDir.Path },
@@ -78,7 +78,7 @@ func (s *Slave) newVolumes() *volumes.Set {
 func (s *Slave) openNetwork(ctx context.Context) error {
 	services := s.cfg.discovery()
 	services.Standby = supervising.Load()
-	return s.network.Open(ctx, tasknet.Options{
+	return s.network.Open(ctx, tasknet.Env{
 		WorkDir:      s.workDir.Path,
 		Log:          s.cfg.Logger,
 		Report:       s.report,
@@ -98,7 +98,7 @@ func (s *Slave) closeNetwork() {
 }
 
 func (s *Slave) openHistory() (*taskhistory.History, error) {
-	return taskhistory.Open(taskhistory.Options{
+	return taskhistory.Open(taskhistory.Env{
 		Dir:     s.workDir.History(),
 		Limits:  history.Limits{Count: s.cfg.MaxSandboxes, Age: s.cfg.SandboxAge},
 		Log:     s.cfg.Logger,

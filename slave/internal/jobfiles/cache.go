@@ -71,7 +71,7 @@ func (s *Store) EmptyCache() {
 func (s *Store) openCached(ctx context.Context, key offer.FileRef, size int64, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
 	c := &s.cache
 	for {
-		space, minFree := s.o.Space()
+		space, minFree := s.env.Space()
 		limit := int64(space.Share(cacheShare))
 		c.mu.Lock()
 		e := c.entries[key]

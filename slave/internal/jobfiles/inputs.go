@@ -93,8 +93,8 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		needed := uint64(copying.Add(size))
 		if unchecked.Add(size+diskBlock) >= checkRoomEvery {
 			unchecked.Store(0)
-			_, minFree := p.s.o.Space()
-			p.s.o.MakeRoom(ctx, needed+checkRoomEvery+minFree)
+			_, minFree := p.s.env.Space()
+			p.s.env.MakeRoom(ctx, needed+checkRoomEvery+minFree)
 		}
 		return func() { copying.Add(-size) }
 	}

@@ -53,7 +53,7 @@ func newInputRig(t *testing.T) *inputRig {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		})
 	const free = 10 << 30
-	r.s = Open(Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Route: route, Failures: new(streak.Set),
+	r.s = Open(Env{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Route: route, Failures: new(streak.Set),
 		Space: func() (workdir.Space, uint64) { return workdir.Space{Free: free, Total: 2 * free}, 0 },
 		MakeRoom: func(_ context.Context, bytes uint64) {
 			if bytes > free {

@@ -42,7 +42,7 @@ func (s *Store) AfterStoring(ev *slavecore.Exited, report func()) {
 			defer cancel()
 			var failed error
 			if stored.Logs, failed = s.upload(ctx, t, selectLogs); failed != nil && s.ctx.Err() == nil {
-				s.o.Log.Warn("failed to store a task's logs", "sandbox", t.sandbox, "err", failed)
+				s.env.Log.Warn("failed to store a task's logs", "sandbox", t.sandbox, "err", failed)
 			}
 		}
 		switch {

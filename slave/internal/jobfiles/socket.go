@@ -26,12 +26,12 @@ import (
 
 // fileTokenKey returns a key that outlives the slave's process, as functions do.
 func (s *Store) fileTokenKey() []byte {
-	name := filepath.Join(s.o.Dir, "files.key")
+	name := filepath.Join(s.env.Dir, "files.key")
 	key, _ := os.ReadFile(name)
 	if len(key) < 32 {
 		key = []byte(rand.Text() + rand.Text())
 		if err := os.WriteFile(name, key, 0o600); err != nil { // a full disk must not keep the slave from starting
-			s.o.Log.Warn("functions will lose the file store when this slave restarts", "err", err)
+			s.env.Log.Warn("functions will lose the file store when this slave restarts", "err", err)
 		}
 	}
 	return key
@@ -67,7 +67,7 @@ func (s *Store) Serve(ctx context.Context, ln net.Listener, others map[string]ht
 		mux.Handle(pattern, handler)
 	}
 	conns := transport.NewLimit(maxFileConns, maxFileConns)
-	_ = transport.ServeHTTP(ctx, ln, mux, nil, conns, s.o.Log) // it fails only with the listener
+	_ = transport.ServeHTTP(ctx, ln, mux, nil, conns, s.env.Log) // it fails only with the listener
 }
 
 // functionFiles serves a part of the file store's API. It offers no search by digest, which would
@@ -141,5 +141,5 @@ func (s *Store) recordRequest(path string, err error) {
 	if !files.IsFailure(err) {
 		err = nil
 	}
-	s.o.Failures.Record(path, err)
+	s.env.Failures.Record(path, err)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
-// Options are what a Store needs from the slave.
-type Options struct {
+// Env is what a Store needs from the slave.
+type Env struct {
 	Dir      string // holds the cache and the key
 	Log      *slog.Logger
 	Route    *files.Route // to the leader
@@ -31,7 +31,7 @@ type Options struct {
 
 // A Store transfers the files of a slave's tasks. It is safe for concurrent use.
 type Store struct {
-	o     Options
+	env   Env
 	cache inputCache
 	key   []byte // of the tokens of functions; see Token
 
@@ -49,10 +49,10 @@ type taskFiles struct {
 }
 
 // Open returns a Store with an empty cache. The caller must close it.
-func Open(o Options) *Store {
-	s := &Store{o: o}
+func Open(env Env) *Store {
+	s := &Store{env: env}
 	s.key = s.fileTokenKey()
-	s.cache.dir, s.cache.entries = filepath.Join(o.Dir, "inputs"), map[offer.FileRef]*cachedInput{}
+	s.cache.dir, s.cache.entries = filepath.Join(env.Dir, "inputs"), map[offer.FileRef]*cachedInput{}
 	_ = os.RemoveAll(s.cache.dir) // a crash may have left half a file, which a download would replace
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
@@ -65,13 +65,13 @@ func (s *Store) Stop() { s.stop() }
 func (s *Store) Close() {
 	s.stop()
 	s.storing.Wait()
-	s.o.Route.CloseIdleConnections()
+	s.env.Route.CloseIdleConnections()
 }
 
 // Client returns a client of the file store that uploads for a tenant. It waits for the store.
 func (s *Store) Client(tenant string) *files.Client {
-	return &files.Client{Transport: s.o.Route, Header: http.Header{files.TenantHeader: {url.PathEscape(tenant)}},
-		Failures: s.o.Failures}
+	return &files.Client{Transport: s.env.Route, Header: http.Header{files.TenantHeader: {url.PathEscape(tenant)}},
+		Failures: s.env.Failures}
 }
 
 // Expect records the files of a container that is started or adopted.

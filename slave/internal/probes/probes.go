@@ -25,8 +25,8 @@ import (
 // maxProbeBody limits the body that an HTTP check reads.
 const maxProbeBody = 64 << 10
 
-// Options are what a Prober needs from the slave.
-type Options struct {
+// Env is what a Prober needs from the slave.
+type Env struct {
 	Log    *slog.Logger
 	Report duty.Reporter
 	// Runner returns a container's runner, with its optional interfaces.
@@ -39,7 +39,7 @@ type Options struct {
 
 // A Prober tracks the probes in flight. Each has a goroutine. The core bounds their number.
 type Prober struct {
-	o   Options
+	env Env
 	ctx context.Context
 	wg  sync.WaitGroup
 
@@ -48,8 +48,8 @@ type Prober struct {
 }
 
 // New returns a Prober whose probes end with ctx.
-func New(ctx context.Context, o Options) *Prober {
-	return &Prober{o: o, ctx: ctx, ends: map[uint64]context.CancelFunc{}}
+func New(ctx context.Context, env Env) *Prober {
+	return &Prober{env: env, ctx: ctx, ends: map[uint64]context.CancelFunc{}}
 }
 
 // Wait returns when no probe is in flight.
@@ -66,13 +66,13 @@ func (p *Prober) Start(e *slavecore.Probe) {
 	p.wg.Go(func() {
 		ev := p.runProbe(ctx, &look)
 		if ev.Result.Known && len(look.Task.Resources.Ports()) > 0 { // another task may have answered
-			p.o.ReportListeners()
+			p.env.ReportListeners()
 		}
 		cancel()
 		p.mu.Lock()
 		delete(p.ends, id)
 		p.mu.Unlock()
-		p.o.Report(ev)
+		p.env.Report(ev)
 	})
 }
 
@@ -92,7 +92,7 @@ var errProbeNotRun = errors.New("the check could not be made")
 func (p *Prober) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Probed {
 	check := e.Check()
 	ev := slavecore.Probed{Probe: e.Probe, Result: offer.CheckResult{Kind: check.Kind}}
-	err := p.o.CheckPort(e.Container, check)
+	err := p.env.CheckPort(e.Container, check)
 	switch {
 	case err != nil:
 	case check.Kind == offer.CheckHTTP:
@@ -112,7 +112,7 @@ func (p *Prober) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Pro
 		ev.Error = duty.SanitizeText(err.Error())
 	}
 	if ev.Void {
-		p.o.Log.Debug("failed to run a task's check", "framework", e.Framework.ID, "task", e.Task.ID, "err", err)
+		p.env.Log.Debug("failed to run a task's check", "framework", e.Framework.ID, "task", e.Task.ID, "err", err)
 	}
 	if ev.Error != "" {
 		ev.Result = offer.CheckResult{Kind: check.Kind}
@@ -173,7 +173,7 @@ func probeHTTP(ctx context.Context, pid int, check *offer.Check) (status int, er
 // RunCommand runs a command in the container. Death by a signal gives 128 plus its number, as in
 // a shell.
 func (p *Prober) RunCommand(ctx context.Context, container string, cmd *offer.Command) (code int, err error) {
-	execer, ok := p.o.Runner(container).(isolation.Execer)
+	execer, ok := p.env.Runner(container).(isolation.Execer)
 	if !ok {
 		return 0, errors.New("this slave runs no commands in its containers")
 	}

@@ -50,7 +50,7 @@ func probeOf(port uint16) *slavecore.Probe {
 
 func TestAnswersThatAreNoneAreFailuresAndCostLittle(t *testing.T) {
 	t.Parallel()
-	s := New(t.Context(), Options{Log: slog.New(slog.DiscardHandler), CheckPort: func(string, *offer.Check) error { return nil }})
+	s := New(t.Context(), Env{Log: slog.New(slog.DiscardHandler), CheckPort: func(string, *offer.Check) error { return nil }})
 	look := func(p *slavecore.Probe) slavecore.Probed {
 		ctx, cancel := context.WithTimeout(t.Context(), p.Check().EffectiveTimeout())
 		defer cancel()

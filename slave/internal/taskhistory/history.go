@@ -26,8 +26,8 @@ const (
 	maxHistoryQueries = 512
 )
 
-// Options are what a History needs from the slave.
-type Options struct {
+// Env is what a History needs from the slave.
+type Env struct {
 	Dir     string
 	Limits  history.Limits
 	Log     *slog.Logger
@@ -41,7 +41,7 @@ type Options struct {
 
 // A History is the slave's record of its ended tasks.
 type History struct {
-	o       Options
+	env     Env
 	store   *history.Store
 	queries chan historyQuery
 }
@@ -52,19 +52,19 @@ type historyQuery struct {
 	envelope message.Envelope
 }
 
-// Open reads or creates the records in o.Dir.
-func Open(o Options) (*History, error) {
-	store, err := history.Open(o.Dir, o.Limits, o.Log)
+// Open reads or creates the records in env.Dir.
+func Open(env Env) (*History, error) {
+	store, err := history.Open(env.Dir, env.Limits, env.Log)
 	if err != nil {
 		return nil, fmt.Errorf("slave: history of ended tasks: %w", err)
 	}
-	return &History{o: o, store: store, queries: make(chan historyQuery, maxHistoryQueries)}, nil
+	return &History{env: env, store: store, queries: make(chan historyQuery, maxHistoryQueries)}, nil
 }
 
 // Close writes the last records.
 func (h *History) Close() {
 	if err := h.store.Close(); err != nil {
-		h.o.Log.Warn("failed to write the history of ended tasks", "err", err)
+		h.env.Log.Warn("failed to write the history of ended tasks", "err", err)
 	}
 }
 
@@ -76,9 +76,9 @@ func (h *History) Flush() { _ = h.store.Flush() }
 func (h *History) Maintain(ctx context.Context) {
 	var failures transport.Complaint
 	for retry.Sleep(ctx, historySyncEvery); ctx.Err() == nil; retry.Sleep(ctx, historySyncEvery) {
-		asOf := h.o.Cutoff(h.o.Limits.Age).Add(h.o.Limits.Age) // earlier than now after an absence
+		asOf := h.env.Cutoff(h.env.Limits.Age).Add(h.env.Limits.Age) // earlier than now after an absence
 		if err := errors.Join(h.store.Expire(asOf), h.store.Sync()); err != nil {
-			failures.Failed(h.o.Log, "failed to write the history of ended tasks; will retry", err.Error())
+			failures.Failed(h.env.Log, "failed to write the history of ended tasks; will retry", err.Error())
 		} else {
 			failures.Over()
 		}
@@ -120,7 +120,7 @@ func (h *History) QueueQuery(conn *transport.Conn, env message.Envelope, m *mess
 // most.
 func (h *History) AnswerQueries(ctx context.Context) {
 	live := func(framework offer.FrameworkID, id offer.TaskID) *history.Record {
-		run := h.o.Live(ctx, framework, id)
+		run := h.env.Live(ctx, framework, id)
 		if run == nil {
 			return nil
 		}
@@ -131,7 +131,7 @@ func (h *History) AnswerQueries(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case q := <-h.queries:
-			q.envelope.Message = h.store.Answer(ctx, h.o.SlaveID(), q.envelope.Message.(*message.HistoryQuery), live, h.o.Files.ReadOutputPart)
+			q.envelope.Message = h.store.Answer(ctx, h.env.SlaveID(), q.envelope.Message.(*message.HistoryQuery), live, h.env.Files.ReadOutputPart)
 			_ = q.conn.Send(q.envelope) // the reader handles a closed connection
 		}
 	}

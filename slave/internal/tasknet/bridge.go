@@ -23,9 +23,9 @@ func (n *Network) WatchBridge(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			n.o.Log.Error("failed to restore the bridge's nftables rules", "err", err)
+			n.env.Log.Error("failed to restore the bridge's nftables rules", "err", err)
 		case restored:
-			n.o.Log.Warn("restored the bridge's nftables rules, which another program had removed")
+			n.env.Log.Warn("restored the bridge's nftables rules, which another program had removed")
 		}
 	}
 }

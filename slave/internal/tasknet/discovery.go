@@ -35,24 +35,24 @@ type portMapper interface {
 	Link(container string) (ip netip.Addr, veth string)
 }
 
-func (n *Network) discoveryDir() string { return filepath.Join(n.o.WorkDir, "discovery") }
+func (n *Network) discoveryDir() string { return filepath.Join(n.env.WorkDir, "discovery") }
 
 // Open starts listening, or removes what an earlier run has left if discovery is off.
-func (n *Network) Open(ctx context.Context, o Options) error {
-	n.o = o
-	if !o.Enabled {
+func (n *Network) Open(ctx context.Context, env Env) error {
+	n.env = env
+	if !env.Enabled {
 		if _, err := os.Stat(n.discoveryDir()); err != nil {
 			return nil
 		}
 		return n.removeDiscovery()
 	}
-	cfg := o.Services
-	cfg.Name, cfg.Dir = workdir.PathName(n.o.WorkDir), n.discoveryDir()
-	cfg.Follow = func(m message.FollowServices) { n.o.Report(slavecore.Follow{Names: m}) }
-	cfg.Offered = func(port uint16) bool { return o.Ports.Has(uint64(port)) }
+	cfg := env.Services
+	cfg.Name, cfg.Dir = workdir.PathName(n.env.WorkDir), n.discoveryDir()
+	cfg.Follow = func(m message.FollowServices) { n.env.Report(slavecore.Follow{Names: m}) }
+	cfg.Offered = func(port uint16) bool { return env.Ports.Has(uint64(port)) }
 	cfg.Listeners = hostListeners
 	cfg.Container = func(slave offer.SlaveID, p offer.EndpointPort) (netip.AddrPort, bool) {
-		if n.discovery.bridge == nil || slave != n.o.SlaveID() {
+		if n.discovery.bridge == nil || slave != n.env.SlaveID() {
 			return netip.AddrPort{}, false
 		}
 		return n.discovery.bridge.Mapped(p.Number, p.UDP)
@@ -62,15 +62,15 @@ func (n *Network) Open(ctx context.Context, o Options) error {
 	if err == nil {
 		n.discovery.server = server
 		n.discovery.address.Store(new(server.DNS()))
-		n.o.Log.Info("serving the names of services", "dns", server.DNS())
+		n.env.Log.Info("serving the names of services", "dns", server.DNS())
 		n.openFilter(ctx)
 		return nil
 	}
 	if _, stored := os.Stat(filepath.Join(cfg.Dir, "resolv.conf")); stored != nil { // else tasks may use the last run's rules
 		_ = n.removeDiscovery() // err is the more useful error
 	}
-	if o.Optional && !errors.Is(err, syscall.EADDRINUSE) {
-		n.o.Log.Warn("tasks on this slave cannot reach services by name", "err", err)
+	if env.Optional && !errors.Is(err, syscall.EADDRINUSE) {
+		n.env.Log.Warn("tasks on this slave cannot reach services by name", "err", err)
 		return nil
 	}
 	return fmt.Errorf("slave: %w", err)
@@ -85,7 +85,7 @@ func hostListeners(yield func(port uint16, udp bool) bool) {
 }
 
 func (n *Network) removeDiscovery() error {
-	if err := services.Remove(context.Background(), workdir.PathName(n.o.WorkDir)); err != nil {
+	if err := services.Remove(context.Background(), workdir.PathName(n.env.WorkDir)); err != nil {
 		return fmt.Errorf("slave: %w", err)
 	}
 	return os.RemoveAll(n.discoveryDir())
@@ -108,7 +108,7 @@ func (n *Network) Close(leaving, hasContainers bool) {
 			err = errors.Join(err, services.RemoveFilter(context.Background(), n.filterConfig()))
 		}
 		if err != nil {
-			n.o.Log.Warn("failed to remove the rules of service discovery", "err", err)
+			n.env.Log.Warn("failed to remove the rules of service discovery", "err", err)
 		}
 	}
 }

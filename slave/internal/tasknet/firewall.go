@@ -38,14 +38,14 @@ func (n *Network) WatchFirewall(ctx context.Context) {
 		switch fix {
 		case last:
 		case "":
-			n.o.Report.ClearProblem("slave-firewall")
+			n.env.Report.ClearProblem("slave-firewall")
 		default:
-			n.o.Log.Warn("the host's firewall drops forwarded packets of service ports or the bridge", "fix", fix)
+			n.env.Log.Warn("the host's firewall drops forwarded packets of service ports or the bridge", "fix", fix)
 			advice := "On its host, run: " + fix
 			if len(advice) > offer.MaxProblemText { // a part of a command could open too much
 				advice = "Run the commands in its log."
 			}
-			n.o.Report.SetProblem(offer.Problem{Code: "slave-firewall", Severity: offer.SeverityWarning,
+			n.env.Report.SetProblem(offer.Problem{Code: "slave-firewall", Severity: offer.SeverityWarning,
 				Message: "has a firewall that drops forwarded packets, which blocks its service ports or its bridge",
 				Advice:  advice})
 		}

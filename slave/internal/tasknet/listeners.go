@@ -50,7 +50,7 @@ func (n *Network) ReportListeners() {
 	if l.ports == nil || time.Since(l.at) < listenersFresh {
 		return
 	}
-	offered := n.o.Ports
+	offered := n.env.Ports
 	anyPrivate := n.discovery.filter != nil && n.discovery.filter.HasPrivate()
 	sockets := slices.DeleteFunc(procnet.Listeners(), func(x procnet.Listener) bool {
 		return !offered.Has(uint64(x.Address.Port())) && (x.UDP || !anyPrivate)
@@ -76,7 +76,7 @@ func (n *Network) ReportListeners() {
 		ev.Sockets = append(ev.Sockets, one)
 	}
 	if len(sockets) > 0 || l.reported {
-		n.o.Report(ev)
+		n.env.Report(ev)
 	}
 	l.at, l.holders, l.reported = time.Now(), holders, len(sockets) > 0
 }

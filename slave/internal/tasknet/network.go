@@ -14,8 +14,8 @@ import (
 	"github.com/meros-project/meros/slave/internal/duty"
 )
 
-// Options are what a Network needs from the slave.
-type Options struct {
+// Env is what a Network needs from the slave.
+type Env struct {
 	WorkDir string
 	Log     *slog.Logger
 	Report  duty.Reporter
@@ -32,7 +32,7 @@ type Options struct {
 // A Network is the network of a slave's tasks. Its zero value serves no names. Open, WithIsolators
 // and FindIsolators come first, in this order; afterwards it is safe for concurrent use.
 type Network struct {
-	o         Options
+	env       Env
 	discovery discovery
 	bridge    ruleRestorer // nil if the slave has no bridge
 	listeners listeners

@@ -19,11 +19,11 @@ import (
 )
 
 func (n *Network) filterConfig() services.FilterConfig {
-	cfg := services.FilterConfig{Name: workdir.PathName(n.o.WorkDir), File: filepath.Join(n.o.WorkDir, "private-ports.json"), Logger: n.o.Log}
-	if n.o.Services.Bridge.IsValid() {
+	cfg := services.FilterConfig{Name: workdir.PathName(n.env.WorkDir), File: filepath.Join(n.env.WorkDir, "private-ports.json"), Logger: n.env.Log}
+	if n.env.Services.Bridge.IsValid() {
 		cfg.Bridge = "mb-" + cfg.Name
-		if n.o.BridgeName != "" {
-			cfg.Bridge = "mb-" + n.o.BridgeName
+		if n.env.BridgeName != "" {
+			cfg.Bridge = "mb-" + n.env.BridgeName
 		}
 	}
 	return cfg
@@ -31,30 +31,30 @@ func (n *Network) filterConfig() services.FilterConfig {
 
 // openFilter lets a slave that serves names run and reach private tasks, if its host can.
 func (n *Network) openFilter(ctx context.Context) {
-	if n.o.CustomRunner { // its containers pass no isolator
+	if n.env.CustomRunner { // its containers pass no isolator
 		return
 	}
 	cfg := n.filterConfig()
-	cfg.Send = func(m message.FollowServices) { n.o.Report(slavecore.Follow{Names: m}) }
+	cfg.Send = func(m message.FollowServices) { n.env.Report(slavecore.Follow{Names: m}) }
 	cfg.Publisher = n.discovery.server.Publisher
 	cfg.Restored = func() {
-		n.o.Log.Warn("restored the nftables rules of private services, which another program had removed")
-		n.o.Report.PassingProblem(offer.Problem{Code: "slave-filter-flushed", Severity: offer.SeverityWarning,
+		n.env.Log.Warn("restored the nftables rules of private services, which another program had removed")
+		n.env.Report.PassingProblem(offer.Problem{Code: "slave-filter-flushed", Severity: offer.SeverityWarning,
 			Message: "has restored the rules of private services, which another program had removed; they were open for a moment",
 			Advice:  "Keep the host's firewall from running `nft flush ruleset`."})
 	}
 	cfg.Failing = func(err error) {
 		if err == nil {
-			n.o.Report.ClearProblem("slave-filter-failed")
+			n.env.Report.ClearProblem("slave-filter-failed")
 			return
 		}
-		n.o.Log.Error("failed to update the rules of private services", "err", err)
-		n.o.Report.SetProblem(offer.Problem{Code: "slave-filter-failed", Severity: offer.SeverityCritical,
+		n.env.Log.Error("failed to update the rules of private services", "err", err)
+		n.env.Report.SetProblem(offer.Problem{Code: "slave-filter-failed", Severity: offer.SeverityCritical,
 			Message: "cannot update the rules of private services: " + duty.SanitizeText(err.Error()), Advice: "Read its log, and check nftables and its disk."})
 	}
 	var err error
 	if n.discovery.filter, err = services.OpenFilter(ctx, cfg); err != nil {
-		n.o.Log.Warn("this slave runs no private services, and its tasks reach none", "err", err)
+		n.env.Log.Warn("this slave runs no private services, and its tasks reach none", "err", err)
 	}
 }
 
@@ -118,7 +118,7 @@ func (p *privateIsolator) Attach(ctx context.Context, container string, pid int)
 		c.Cgroup, err = p.filter.EnsureCgroup(container, pid)
 	}
 	if err = errors.Join(err, p.filter.Add(ctx, container, *c)); err != nil && !c.Access.Private() {
-		p.n.o.Log.Warn("a task may be unable to reach private services", "container", container, "err", err)
+		p.n.env.Log.Warn("a task may be unable to reach private services", "container", container, "err", err)
 		return nil
 	}
 	return err

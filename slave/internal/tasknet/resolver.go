@@ -106,7 +106,7 @@ func (n *Network) WatchResolvConf(ctx context.Context) {
 				m.covered = host
 			} else if err.Error() != failure {
 				failure = err.Error()
-				n.o.Log.Warn("failed to restore a task's resolv.conf; it resolves no cluster names", "container", container, "err", err)
+				n.env.Log.Warn("failed to restore a task's resolv.conf; it resolves no cluster names", "container", container, "err", err)
 			}
 		}
 	}

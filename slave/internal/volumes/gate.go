@@ -54,7 +54,7 @@ func (g *Gate) Recover(_ context.Context, running []isolation.Recovered) error {
 			}
 		}
 	}
-	top := filepath.Join(g.s.o.WorkDir(), "volumes", "roles")
+	top := filepath.Join(g.s.env.WorkDir(), "volumes", "roles")
 	roles, _ := os.ReadDir(top) // it is missing until the first volume
 	for _, role := range roles {
 		g.enforce(filepath.Join(top, role.Name()))
@@ -144,10 +144,10 @@ func (g *Gate) enforce(dir string) {
 	delete(g.exposed, dir)
 	if err != nil {
 		g.exposed[dir] = err
-		g.s.o.Report.SetProblem(offer.Problem{Code: exposedCode, Severity: offer.SeverityWarning,
+		g.s.env.Report.SetProblem(offer.Problem{Code: exposedCode, Severity: offer.SeverityWarning,
 			Message: fmt.Sprintf("cannot keep other accounts of its host out of persistent volumes: %v", err),
 			Advice:  "Use the namespace isolator, or put the work directory on a file system with POSIX ACLs."})
 	} else if wasExposed && len(g.exposed) == 0 {
-		g.s.o.Report.ClearProblem(exposedCode)
+		g.s.env.Report.ClearProblem(exposedCode)
 	}
 }

@@ -116,7 +116,7 @@ func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 		Task  offer.TaskID `json:"task,omitempty"`
 		Bytes *int64       `json:"bytes,omitempty"`
 	}
-	v := s.o.View(r.Context())
+	v := s.env.View(r.Context())
 	if v == nil {
 		reply.Fail(w, errNoView)
 		return
@@ -178,7 +178,7 @@ func (s *Set) copiesVolume(serve func(http.ResponseWriter, *http.Request, *volum
 			return
 		}
 		defer s.copies.remove(c)
-		v := s.o.View(r.Context())
+		v := s.env.View(r.Context())
 		if v == nil {
 			reply.Fail(w, errNoView)
 			return

@@ -19,7 +19,7 @@ func TestListVolumes_AuthorizesWithoutTheLock(t *testing.T) {
 	dir := t.TempDir()
 	_, volume := volumeOf("db", "v-1", 64)
 	view := &slavecore.View{Slave: offer.Slave{Resources: volume}}
-	s := New(Options{WorkDir: func() string { return dir }, View: func(context.Context) *slavecore.View { return view }})
+	s := New(Env{WorkDir: func() string { return dir }, View: func(context.Context) *slavecore.View { return view }})
 	s.Apply(volume, nil)
 
 	asked := false

@@ -18,7 +18,7 @@ import (
 	"github.com/meros-project/meros/slave/internal/reply"
 )
 
-func (s *Set) incomingVolumes() string { return filepath.Join(s.o.WorkDir(), "volumes", "incoming") }
+func (s *Set) incomingVolumes() string { return filepath.Join(s.env.WorkDir(), "volumes", "incoming") }
 
 // restoreVolume replaces a volume's content with a tar archive. The archive is unpacked where no task
 // can reach it, and takes the volume's place in one step once it is on disk. With the parameter
@@ -41,7 +41,7 @@ func (s *Set) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCop
 	}
 	defer func() {
 		_ = s.discardVolume(incoming) // otherwise at the next start
-		s.o.Collect()
+		s.env.Collect()
 	}()
 	conn, fresh := patientConn{w, r}, filepath.Join(incoming, "volume")
 	var omitted volumetar.Omitted
@@ -52,7 +52,7 @@ func (s *Set) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCop
 	if err := errors.Join(syncTree(fresh), conn.extend(time.Now().Add(volumeSilence))); err != nil {
 		return refuse(http.StatusInternalServerError, err)
 	}
-	s.o.Launches.Lock() // no container is given the volume meanwhile
+	s.env.Launches.Lock() // no container is given the volume meanwhile
 	if now, gone := os.Lstat(c.dir); gone != nil || !os.SameFile(before, now) {
 		err = errors.New("it was deleted meanwhile")
 	} else if c.launched.Load() {
@@ -60,12 +60,12 @@ func (s *Set) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCop
 	} else {
 		err = replaceDir(fresh, c.dir)
 	}
-	s.o.Launches.Unlock()
+	s.env.Launches.Unlock()
 	if err != nil {
 		return refuse(http.StatusConflict, err)
 	}
 	// A move destroys the source after this answer. The parents may be as new as the volume.
-	for dir := filepath.Dir(c.dir); len(dir) > len(s.o.WorkDir()); dir = filepath.Dir(dir) {
+	for dir := filepath.Dir(c.dir); len(dir) > len(s.env.WorkDir()); dir = filepath.Dir(dir) {
 		if err := osfile.SyncDir(dir); err != nil {
 			return reply.Error(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", err))
 		}
@@ -92,7 +92,7 @@ func (s *Set) unpackVolume(conn patientConn, dir string, size int64, omitted *vo
 		written += n
 		if written > checked {
 			checked = written + 4<<20
-			if space, minFree := s.o.Space(); space.Usable() < minFree {
+			if space, minFree := s.env.Space(); space.Usable() < minFree {
 				return errors.New("the slave's disk is full: a restore needs room beside the old data")
 			}
 		}

@@ -25,8 +25,8 @@ import (
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
-// Options are what a Set needs from the slave.
-type Options struct {
+// Env is what a Set needs from the slave.
+type Env struct {
 	Log    *slog.Logger
 	Report duty.Reporter
 	// WorkDir returns the work directory, which is known once the slave runs.
@@ -43,14 +43,14 @@ type Options struct {
 
 // A Set is the persistent volumes of a slave. It is safe for concurrent use.
 type Set struct {
-	o      Options
+	env    Env
 	copies volumeCopies
 	full   fullVolumes
 }
 
 // New returns a Set, and does no I/O.
-func New(o Options) *Set {
-	return &Set{o: o, full: fullVolumes{report: o.Report.PassingProblem}}
+func New(env Env) *Set {
+	return &Set{env: env, full: fullVolumes{report: env.Report.PassingProblem}}
 }
 
 // Recover discards what the slave's last run has left, given the records of its journal.
@@ -60,7 +60,7 @@ func (s *Set) Recover(records []slavecore.Record) {
 }
 
 // Trash returns the directory to which destroyed volumes are moved.
-func (s *Set) Trash() string { return filepath.Join(s.o.WorkDir(), "volumes", "deleted") }
+func (s *Set) Trash() string { return filepath.Join(s.env.WorkDir(), "volumes", "deleted") }
 
 // Borrowed returns the volume of its role that a container mounts without holding it.
 func Borrowed(spec *isolation.Spec, v offer.Volume) *resource.Resource {
@@ -78,7 +78,7 @@ func (s *Set) Dir(r *resource.Resource) (string, error) {
 	if role == "." || role == ".." {
 		return "", fmt.Errorf("role %q is not a file name", r.Role())
 	}
-	return filepath.Join(s.o.WorkDir(), "volumes", "roles", role, id), nil
+	return filepath.Join(s.env.WorkDir(), "volumes", "roles", role, id), nil
 }
 
 // MakeDir creates the directory of a volume, unless it exists.
@@ -112,7 +112,7 @@ func (s *Set) Apply(create, destroy resource.Resources) {
 			err = MakeDir(dir)
 		}
 		if err != nil {
-			s.o.Log.Error("failed to create a volume", "volume", r.Volume.ID, "err", err)
+			s.env.Log.Error("failed to create a volume", "volume", r.Volume.ID, "err", err)
 		}
 	}
 	for _, r := range destroy {
@@ -125,11 +125,11 @@ func (s *Set) Apply(create, destroy resource.Resources) {
 		}
 		// Rename it now, so that a new volume with the same ID is empty.
 		if err := s.discardVolume(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.o.Log.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)
+			s.env.Log.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)
 		}
 	}
 	if len(destroy) > 0 {
-		s.o.Collect()
+		s.env.Collect()
 	}
 }
 
