@@ -111,6 +111,7 @@ var spareEvents transport.Spare[slavecore.Event]
 // connect keeps a connection to the leader until ctx ends. An error ends the slave.
 func (s *Slave) connect(ctx context.Context) error {
 	pauses := 0
+	backoff := retry.Backoff{First: minPause, Max: maxPause}
 	var last election.Peer
 	var outage transport.Complaint
 	for ctx.Err() == nil {
@@ -126,6 +127,7 @@ func (s *Slave) connect(ctx context.Context) error {
 			answered, err = s.followLeader(ctx, leader)
 			if answered {
 				pauses = 0
+				backoff.Reset()
 				outage.Over()
 			}
 		}
@@ -138,8 +140,9 @@ func (s *Slave) connect(ctx context.Context) error {
 		outage.Failed(s.cfg.Logger, "not connected to the leader", fmt.Sprint(err), "leader", leader.Address)
 		if leader != last { // it may have just been elected, and not be ready yet
 			pauses, last = 0, leader
+			backoff.Reset()
 		}
-		limit := min(minPause<<min(pauses, 8), maxPause)
+		limit := backoff.Next()
 		switch {
 		case errors.Is(err, &offer.Refusal{Reason: offer.ReasonWrongCluster}):
 			limit = 50 * maxPause // retrying soon will not help
