@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/bench/plainraft"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
@@ -123,7 +124,7 @@ func writesPerSecond(ctx context.Context, proposers int, d time.Duration, write 
 			for n := 0; time.Since(begun) < d; n++ {
 				err := write(ctx, i, n)
 				for ; err != nil && ctx.Err() == nil; err = write(ctx, i, n) {
-					sleep(ctx, proposePause)
+					retry.Sleep(ctx, proposePause)
 				}
 				if err != nil {
 					err = fmt.Errorf("%w: %w", context.Cause(ctx), err)

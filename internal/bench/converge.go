@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election/discovery"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
@@ -309,7 +310,7 @@ func (o *convergeOptions) run(ctx context.Context, r *report) (err error) {
 func (c *convergence) rest(ctx context.Context, r *report) {
 	suspected, failed := c.counts()
 	cpu, begun := cpuTime(), time.Now()
-	sleep(ctx, c.o.quiet)
+	retry.Sleep(ctx, c.o.quiet)
 	used, took := cpuTime()-cpu, time.Since(begun)
 	s, f := c.counts()
 	r.print("at rest: %.2f ms of CPU a second for each of %d members; %d false suspicions, %d wrongly given up in %v",

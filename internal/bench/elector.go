@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/election/zookeeper"
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 // A tally is the state machine of an elector that is measured by itself: it counts reigns and entries.
@@ -114,6 +115,6 @@ func writeWhile(ctx context.Context, term election.Term, wrote func(reign uint64
 			first = false
 			wrote(term.Reign())
 		}
-		sleep(ctx, writeEvery)
+		retry.Sleep(ctx, writeEvery)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -221,7 +222,7 @@ func (w *everything) settle(ctx context.Context) error {
 
 // await polls until nothing is pending.
 func (w *everything) await(ctx context.Context, pending func() string) error {
-	for began, said := time.Now(), time.Now(); ; sleep(ctx, 50*time.Millisecond) {
+	for began, said := time.Now(), time.Now(); ; retry.Sleep(ctx, 50*time.Millisecond) {
 		if err := errors.Join(w.masters.poll(), context.Cause(ctx)); err != nil {
 			return err
 		}
@@ -240,7 +241,7 @@ func (w *everything) await(ctx context.Context, pending func() string) error {
 
 // retry repeats a request that fails during an election, or while its framework is busy.
 func (w *everything) retry(ctx context.Context, request func() error) error {
-	for began := time.Now(); ; sleep(ctx, 100*time.Millisecond) {
+	for began := time.Now(); ; retry.Sleep(ctx, 100*time.Millisecond) {
 		if err := request(); err == nil || ctx.Err() != nil || time.Since(began) > w.options.limit/4 {
 			return err
 		}

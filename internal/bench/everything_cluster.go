@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -92,7 +93,7 @@ func (w *everything) keep(name string, run func() error) {
 
 func (w *everything) every(ctx context.Context, d time.Duration, do func()) {
 	w.parts.Go(func() {
-		for ; ctx.Err() == nil; sleep(ctx, d) {
+		for ; ctx.Err() == nil; retry.Sleep(ctx, d) {
 			do()
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -178,7 +179,7 @@ func (o *failoverOptions) run(ctx context.Context, r *report) error {
 	rnd := rand.New(rand.NewPCG(o.seed, 1))
 	var toOffer, toElected, after []time.Duration
 	for i := range o.rounds {
-		sleep(ctx, time.Duration(rnd.Int64N(int64(300*time.Millisecond)))) // so that no round meets the same phase of heartbeats
+		retry.Sleep(ctx, time.Duration(rnd.Int64N(int64(300*time.Millisecond)))) // so that no round meets the same phase of heartbeats
 		f, err := w.failover(ctx)
 		if err != nil {
 			return joined([]error{fmt.Errorf("round %d: %w", i+1, err), w.close()})
@@ -219,13 +220,4 @@ func burn(ctx context.Context, d time.Duration) {
 		}
 	}
 	runtime.KeepAlive(x) // so that the work is not optimised away
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

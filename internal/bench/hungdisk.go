@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/bench/plainraft"
 )
 
@@ -182,7 +183,7 @@ func hangRaft(ctx context.Context, r *report, d *disks, name string) (took time.
 	if err != nil {
 		return 0, err
 	}
-	sleep(ctx, time.Second) // both followers have heard from it
+	retry.Sleep(ctx, time.Second) // both followers have heard from it
 	for len(wrote) > 0 {
 		leader = <-wrote
 	}
@@ -231,12 +232,12 @@ func (o *takeoverOptions) hangPlain(ctx context.Context, d *disks) (recovered bo
 	}
 	leader := -1
 	for ; ctx.Err() == nil && (leader < 0 || nodes[leader].Apply([]byte("write")) != nil); leader = leads(-1) {
-		sleep(ctx, writeEvery)
+		retry.Sleep(ctx, writeEvery)
 	}
 	if ctx.Err() != nil {
 		return false, 0, errors.Join(ctx.Err(), plainraft.Stop(nodes))
 	}
-	sleep(ctx, time.Second)
+	retry.Sleep(ctx, time.Second)
 	hung := time.Now()
 	if err := d.hang(leader); err != nil {
 		return false, 0, errors.Join(err, plainraft.Stop(nodes))
@@ -250,7 +251,7 @@ func (o *takeoverOptions) hangPlain(ctx context.Context, d *disks) (recovered bo
 		if i := leads(leader); i >= 0 && nodes[i].Apply([]byte("write")) == nil {
 			recovered, after = true, time.Since(hung)
 		}
-		sleep(ctx, writeEvery)
+		retry.Sleep(ctx, writeEvery)
 	}
 	err = d.answer(leader)
 	<-write

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
@@ -117,7 +118,7 @@ func (o *takeoverOptions) kills(ctx context.Context, r *report, what, ensemble s
 	}
 	rnd := rand.New(rand.NewPCG(o.seed, 2))
 	for i := range rounds {
-		sleep(ctx, time.Duration(rnd.Int64N(int64(300*time.Millisecond)))) // so that no round meets the same phase of heartbeats
+		retry.Sleep(ctx, time.Duration(rnd.Int64N(int64(300*time.Millisecond)))) // so that no round meets the same phase of heartbeats
 		if err := c.poll(); err != nil {
 			return nil, err
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -176,7 +177,7 @@ func (o *uiOptions) startTenants(ctx context.Context, masters []string, start fu
 
 // submitJSON posts a definition, and waits while the framework does not lead yet.
 func submitJSON(ctx context.Context, server *httptest.Server, path, body string) error {
-	for ; ctx.Err() == nil; sleep(ctx, 20*time.Millisecond) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, 20*time.Millisecond) {
 		answer, err := server.Client().Post(server.URL+path, "application/json", strings.NewReader(body))
 		if err != nil {
 			return err
@@ -223,7 +224,7 @@ func (o *uiOptions) measurePages(ctx context.Context, r *report, client *http.Cl
 			case len(took) > 0 || time.Now().After(deadline):
 				return fmt.Errorf("page %q: %s, without %q: %v", p.path, answer.Status, p.want, err)
 			default: // the master has not heard of everything yet
-				sleep(ctx, 50*time.Millisecond)
+				retry.Sleep(ctx, 50*time.Millisecond)
 			}
 		}
 		r.print("%-45s p50 %6.1f ms  p99 %6.1f ms  %4d KiB", "/ui/"+p.path, milliseconds(median(took)), milliseconds(quantile(took, 0.99)), size>>10)
@@ -269,13 +270,13 @@ func (o *uiOptions) measureOffers(ctx context.Context, r *report, t *turner, wat
 		return took
 	}
 	for len(take()) == 0 && ctx.Err() == nil {
-		sleep(ctx, 100*time.Millisecond)
+		retry.Sleep(ctx, 100*time.Millisecond)
 	}
 	var without, with []time.Duration
 	var refreshes atomic.Int64
 	for range o.rounds {
 		take()
-		sleep(ctx, o.phase)
+		retry.Sleep(ctx, o.phase)
 		without = append(without, take()...)
 		phase, cancel := context.WithTimeout(ctx, o.phase)
 		errs := make([]error, o.consoles)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/top"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -124,7 +125,7 @@ func (o *useOptions) measureTotals(ctx context.Context, r *report, c *client.Cli
 		failure = errors.Join(failure, errBefore, errAfter)
 		return (after - before).Seconds()
 	}
-	wait := func() { sleep(ctx, o.phase) }
+	wait := func() { retry.Sleep(ctx, o.phase) }
 	read := func() {
 		var sums top.Result
 		if err := c.Do(ctx, http.MethodGet, "/top?by=roles", nil, &sums); err != nil {
