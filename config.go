@@ -296,6 +296,7 @@ func (c Config) slave(dir, address string) slave.Config {
 	if s.WorkDir == "" {
 		s.WorkDir = filepath.Join(dir, "slave")
 		s.Leave = s.Leave || c.Dir == "" // nothing could take the tasks over
+		s.Ephemeral = s.Ephemeral || c.Dir == ""
 	}
 	if own, err := filepath.Abs(cmp.Or(c.Raft.Dir, filepath.Join(dir, "master"))); err == nil && c.usesRaft() && os.Geteuid() != 0 {
 		s.Namespace.Hidden = append(slices.Clip(s.Namespace.Hidden), own) // tasks have this program's user

@@ -127,6 +127,12 @@ type Config struct {
 	// SmallClusterHold is that time with fewer than five slaves, of which one can take work. Defaults
 	// to 45 s, and is at most UnreachableHold. If it is negative, such clusters never wait.
 	SmallClusterHold time.Duration
+	// PruneAge is how long an unreachable or gone slave stays listed. An unreachable one with volumes,
+	// or of a pool, stays until it is marked gone. Defaults to 14 days.
+	PruneAge time.Duration
+	// EphemeralPruneAge is that time for an unreachable ephemeral slave that is not drained, and is
+	// known to have no reservations. Defaults to an hour, and is at most PruneAge.
+	EphemeralPruneAge time.Duration
 	// TakeoverDelay is how long the leading instance of a framework has to reconnect, after its
 	// connection closed or after an election, before a standby takes over. Defaults to 1 s; after
 	// an election that grows with the fleet as PingInterval does.
@@ -267,7 +273,7 @@ func (c Config) Validate() error {
 	}{{"PingInterval", c.PingInterval}, {"ReregisterTimeout", c.ReregisterTimeout}, {"HeartbeatInterval", c.HeartbeatInterval},
 		{"RestartTimeout", c.RestartTimeout}, {"TakeoverDelay", c.TakeoverDelay}, {"TakeoverSilence", c.TakeoverSilence},
 		{"UnreachableHold", c.UnreachableHold}, {"FairShareHalfLife", c.FairShareHalfLife}, {"ResumeAfter", c.ResumeAfter},
-		{"MaxPreemptGrace", c.MaxPreemptGrace}} {
+		{"MaxPreemptGrace", c.MaxPreemptGrace}, {"PruneAge", c.PruneAge}, {"EphemeralPruneAge", c.EphemeralPruneAge}} {
 		if f.value < 0 {
 			return bad(f.name, f.value, "must not be negative")
 		}

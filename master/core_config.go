@@ -51,6 +51,7 @@ func (c *Config) withTimeouts(core mastercore.Config) mastercore.Config {
 	core.PingInterval, core.PingMisses, core.RestartTimeout = c.PingInterval, c.MaxMissedPings, c.RestartTimeout
 	core.ReregisterTimeout, core.ReconnectTimeout = c.ReregisterTimeout, c.ReregisterTimeout
 	core.BrakeHold, core.SmallHold = c.UnreachableHold, c.SmallClusterHold
+	core.PruneAge, core.EphemeralPruneAge = c.PruneAge, c.EphemeralPruneAge
 	core.StandByGrace, core.ReturnGrace, core.SilenceLimit = c.TakeoverDelay, c.TakeoverDelay, c.TakeoverSilence
 	if c.MesosCompat {
 		core.PingInterval = cmp.Or(core.PingInterval, mastercore.MesosPingInterval)

@@ -230,6 +230,10 @@ type Config struct {
 	// unregisters. Defaults to false: tasks keep running, and the next run on the same WorkDir
 	// recovers them.
 	Leave bool
+	// Ephemeral declares that the slave is not expected to return once it is lost, as in an autoscaling
+	// group. Unless it has volumes or reservations, its loss is then only a notice, and the masters forget
+	// it after an hour. Defaults to false; a meros.Node without a directory sets it.
+	Ephemeral bool
 	// TasksEndWithNode says that tasks cannot outlive this process, as in a container. When Run's
 	// context ends, the slave withdraws their endpoints, kills them, and reports each as TASK_GONE once
 	// it has died, so that it is replaced at once. It keeps its identity and volumes, unless it leaves.

@@ -144,7 +144,7 @@ func (s *Slave) coreConfig() (slavecore.Config, error) {
 	}
 	return slavecore.Config{
 		Slave: offer.Slave{Hostname: c.Hostname, Address: address, Resources: c.Resources, Attributes: c.Attributes, Domain: c.Domain,
-			Version: c.Version},
+			Version: c.Version, Ephemeral: c.Ephemeral},
 		Program: s.program(), BootID: process.BootID(), Seed: binary.BigEndian.Uint64(random[:]), Nonce: offer.UUID(random[8:]),
 		PingTimeout: c.PingTimeout, ExecutorRegistrationTimeout: c.ExecutorRegistrationTimeout,
 		ExecutorReregistrationTimeout: c.ExecutorReregistrationTimeout, ExecutorShutdownGrace: c.ExecutorShutdownGrace,

@@ -65,6 +65,7 @@ type slaveFlags struct {
 	outputSize     int64
 	outputKeep     int
 	leave          bool
+	ephemeral      bool
 	tasksEnd       bool
 	stopTimeout    time.Duration
 	reclaimNotice  string
@@ -129,6 +130,7 @@ limits, with at least one cpu.`,
 	flags.Int64Var(&f.outputSize, "output-size", 10, "`MB` at which a task's stdout and stderr are rotated to stdout.1 and stderr.1")
 	flags.IntVar(&f.outputKeep, "output-files", 1, "rotated files to keep of stdout and of stderr; 0 to 100")
 	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "report Mesos' version and honour jsonp, so that the web pages of Mesos and Marathon show logs;\nany other web page can then read them too; off by default")
+	flags.BoolVar(&f.ephemeral, "ephemeral", false, "declare that this slave will not return once it is lost, as in an autoscaling group;\nby default its loss is a warning for 14 days")
 	flags.BoolVar(&f.leave, "leave", false, "at SIGTERM or SIGINT, kill all tasks and leave the cluster; by default tasks keep running")
 	flags.BoolVar(&f.tasksEnd, "tasks-end-with-node", os.Getpid() == 1, "at SIGTERM or SIGINT, stop all tasks and report them as lost, but keep the slave's identity and volumes;\nfor containers, and by default on only if the slave is process 1")
 	flags.DurationVar(&f.stopTimeout, "stop-timeout", 0, "how long a stop waits for tasks; by default 1m with --leave, else 8s with --tasks-end-with-node")
@@ -217,7 +219,7 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 
 func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	cfg := slave.Config{Masters: f.masters, Listen: f.listen, Advertise: f.advertise, WorkDir: f.workDir, Hostname: f.hostname, Insecure: f.tls.Insecure, TLSDomain: f.tls.Domain,
-		Version: cmdutil.Version(), MesosCompat: f.mesosCompat, Leave: f.leave, ReclaimNotice: f.reclaimNotice, Logger: log,
+		Version: cmdutil.Version(), MesosCompat: f.mesosCompat, Leave: f.leave, Ephemeral: f.ephemeral, ReclaimNotice: f.reclaimNotice, Logger: log,
 		TasksEndWithNode: f.tasksEnd, StopTimeout: f.stopTimeout}
 	if f.stopTimeout < 0 {
 		return cfg, cmdutil.BadFlag("stop-timeout", f.stopTimeout.String(), "must be more than zero, as in 25s")
