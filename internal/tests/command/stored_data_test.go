@@ -21,9 +21,9 @@ import (
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
-// The archives in testdata/v1 to v5 were written by builds of the releasedCommits, with
+// The archives in testdata/v1 to v6 were written by builds of the releasedCommits, with
 //
-//	go test -tags integration ./internal/tests/command -run StoredData/ -binary BUILD -write-fixtures testdata/v5
+//	go test -tags integration ./internal/tests/command -run 'Stored(Data|Loan)' -binary BUILD -write-fixtures testdata/v6
 //
 // They are never written again. A new format gets a directory of its own.
 var writeFixtures = flag.String("write-fixtures", "", "write the fixtures of stored data to this `directory`")
@@ -131,22 +131,31 @@ func (c *storedCluster) write(archive string) {
 	c.writeFormat3()
 	c.writeFormat4()
 	c.writeFormat5()
-	if c.kind == "raft" { // enough entries for a Raft snapshot
-		for i := range 8300 {
-			status, answer := web{url: "http://" + c.seeds}.call(http.MethodPost, "/api/v1",
-				fmt.Sprintf(`{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{"role":"web","weight":%d}]}}`, 2+i%2))
-			require.Equal(t, 200, status, answer)
-		}
-		testenv.Eventually(t, "Raft takes a snapshot", func() bool {
-			found, _ := filepath.Glob(c.path("master/snapshots/*[0-9]/meta.json"))
-			return len(found) > 0
-		})
+	if c.kind == "raft" {
+		c.writeUntilSnapshot()
 	}
 	c.operate("weight", "web", "2.5")
 	if c.kind == "raft" {
 		_, errs, code := meros(t, "snapshot", "save", c.path("saved"), "--master", c.seeds)
 		require.Zero(t, code, errs)
 	}
+	c.cutPowerAndArchive(archive)
+}
+
+// writeUntilSnapshot replaces a large job until Raft's log has enough bytes for a snapshot.
+func (c *storedCluster) writeUntilSnapshot() {
+	for i := 0; ; i++ {
+		if found, _ := filepath.Glob(c.path("master/snapshots/*[0-9]/meta.json")); len(found) > 0 {
+			return
+		}
+		require.Less(c.t, i, 10_000, "Raft takes no snapshot")
+		job := fmt.Sprintf(`{"name":"filler","schedule":"R/2999-01-01T03:00:00Z/P1D","command":"echo %d %s"}`, i, strings.Repeat("x", 30_000))
+		status, answer := c.jobs.call(http.MethodPost, "/v1/scheduler/iso8601", job)
+		require.Equal(c.t, 204, status, answer)
+	}
+}
+
+func (c *storedCluster) cutPowerAndArchive(archive string) {
 	for _, n := range c.nodes {
 		n.kill()
 	}
@@ -158,7 +167,7 @@ func (c *storedCluster) write(archive string) {
 	}
 	out, err := exec.Command("tar", "-czf", archive, "-C", c.dir, "--numeric-owner", "--exclude=*.log", "--exclude=zk-1/log",
 		"--exclude=*.cfg", "--exclude=slave/run", "--exclude=slave/slaves/*/data", ".").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	require.NoError(c.t, err, "%s", out)
 }
 
 // output repeats a command, which may have a subcommand, until it succeeds and prints want.
@@ -296,7 +305,7 @@ func TestStoredData(t *testing.T) {
 
 // forEachFormat runs test for one format version after the other: their masters share an address.
 func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
-	for _, version := range []string{"v1", "v2", "v3", "v4", "v5"} {
+	for _, version := range []string{"v1", "v2", "v3", "v4", "v5", "v6"} {
 		t.Run(version, func(t *testing.T) { test(t, version) })
 	}
 }

@@ -19,7 +19,7 @@ const repository = "../../../"
 var parallelTests int
 
 func TestMain(m *testing.M) {
-	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, releaseRoom))
+	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, holdRoom, releaseRoom))
 	if plan := os.Getenv(crashVariable); plan != "" {
 		runCrashingReplica(plan)
 	}

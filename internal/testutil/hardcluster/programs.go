@@ -15,7 +15,7 @@ import (
 )
 
 // lastRelease is the commit that one slave runs.
-const lastRelease = "12a62d2a"
+const lastRelease = "04bd9242"
 
 // The names of the programs in DIR/bin.
 const (
