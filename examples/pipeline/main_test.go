@@ -42,7 +42,7 @@ func TestPoster(t *testing.T) {
 	require.Equal(t, whole, string(picture))
 	require.Contains(t, whole, "####")
 	require.Len(t, inline.Calls, 4, "the poster and three strips")
-	require.Len(t, inline.Calls["p:rows-4"].Progress, 4)
+	require.Len(t, inline.Calls["p:rows-3"].Progress, 3)
 
 	_, err = poster.RunInline(t.Context(), &inline, "rejected", p)
 	require.ErrorContains(t, err, `"ann" has rejected the proof`)
@@ -61,7 +61,7 @@ func TestCanary(t *testing.T) {
 func TestCommand(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, run(t.Context(), []string{"north", "south"}, &out))
-	require.Contains(t, out.String(), "poster-south: suspended, 6 strips done "+proofNote)
+	require.Contains(t, out.String(), "poster-south: suspended, 8 strips done "+proofNote)
 	require.Contains(t, out.String(), "####")
-	require.Contains(t, out.String(), "strip map[succeeded:12]")
+	require.Contains(t, out.String(), "strip map[succeeded:16]")
 }

@@ -36,7 +36,6 @@ type Approval struct{ Approved bool }
 var houseStyle string
 
 const (
-	stripRows   = 4
 	maxSide     = 200
 	usualShades = "  ..::-=+*%#"
 	proofNote   = "the proof waits for its approval"
@@ -50,7 +49,7 @@ var options = task.Options{
 }
 
 var (
-	poster = task.Func("poster", makePoster).With(options)
+	poster = task.Func("poster", makePoster).WithVersion(1).With(options)
 	// However many posters a customer orders, two of that customer's strips run at a time.
 	strip = task.Func("strip", renderStrip).With(options).
 		LimitBy(func(s Strip) string { return s.Customer }, launcher.Limit{Running: 2})
@@ -61,6 +60,11 @@ var (
 func makePoster(ctx context.Context, p Poster) (task.File, error) {
 	if p.Width < 1 || p.Height < 1 || p.Width > maxSide || p.Height > maxSide {
 		return task.File{}, task.Permanent(fmt.Errorf("the poster is %d by %d (allowed: 1 to %d each)", p.Width, p.Height, maxSide))
+	}
+	// Smaller strips change the IDs and inputs of steps, so posters in progress keep their size.
+	stripRows := 3
+	if task.Version(ctx) < 1 {
+		stripRows = 4
 	}
 	var children []*task.Child[string]
 	for row := 0; row < p.Height; row += stripRows {

@@ -48,6 +48,7 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"GET /v1/counts":                  a.count,
 		"POST /v1/jobs":                   a.submit,
 		"GET /v1/jobs/{id}":               a.inspectWithFiles,
+		"GET /v1/jobs/{id}/history":       a.history,
 		"DELETE /v1/jobs/{id}":            a.change(l.Forget),
 		"POST /v1/jobs/{id}/retry":        a.retry,
 		"POST /v1/jobs/{id}/cancel":       a.change(l.Cancel),

@@ -88,6 +88,9 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 	if len(f.after) > 0 {
 		return nil, Permanent(fmt.Errorf("it is to run after %q (allowed: no After for a child); wait in the parent, and then start it", f.after[0]))
 	}
+	if run, ok := a.host.(*inlineJob); ok {
+		run.inline.define(f.def)
+	}
 	data, err := f.storeInput(ctx, nil, &in, MaxChildInput)
 	if errors.Is(err, ErrBadInput) {
 		return nil, Permanent(err)
@@ -115,9 +118,6 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 		}
 		return err
 	})
-	if run, ok := a.host.(*inlineJob); ok {
-		run.inline.define(f.def)
-	}
 	return outcome, err
 }
 

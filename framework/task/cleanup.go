@@ -38,6 +38,9 @@ func addCleanup(ctx context.Context, def *definition, key string, makeTask taskM
 	if a == nil {
 		return errors.New("only a running function can name a clean-up")
 	}
+	if run, ok := a.host.(*inlineJob); ok {
+		run.inline.define(def)
+	}
 	if slices.Contains(a.given.Cleanups, key) {
 		a.noteReached(storedID{cleanup: true, id: key})
 		return nil
@@ -46,9 +49,6 @@ func addCleanup(ctx context.Context, def *definition, key string, makeTask taskM
 	if err != nil {
 		a.refuse(err)
 		return err
-	}
-	if run, ok := a.host.(*inlineJob); ok {
-		run.inline.define(def)
 	}
 	a.suspend(pause{again: true, cleanup: &envelope.Child{Key: key, Task: encoded}})
 	return ErrSuspended

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/inlinecall"
+	"github.com/meros-project/meros/framework/internal/savedcall"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -28,10 +29,14 @@ type Inline struct {
 	Calls map[string]*InlineCall
 	// Signals has what the calls receive with WaitSignal, by their IDs. A wait that finds none times out.
 	Signals map[string][]job.Signal
+	// History is nil, or what launcher.Launcher.History or "meros batch history JOB" has saved. RunInline
+	// then continues that call, and ignores its own id and input. See [ErrHistoryMismatch].
+	History []byte
 
 	mu        sync.Mutex
 	functions map[string]*definition
 	files     inlineFiles
+	abort     context.CancelCauseFunc // ends a run from History
 }
 
 // An InlineCall is the record of a call in an Inline.
@@ -64,23 +69,39 @@ func (f *Function[In, Out]) RunInline(ctx context.Context, run *Inline, id strin
 	ctx = run.WithFiles(ctx)
 	id = cmp.Or(id, f.def.name)
 	var none Out
-	t, err := f.storedTask(ctx, nil, id, in)
+	run.define(f.def)
+	call, err := f.callInline(ctx, run, id, in)
 	if err != nil {
 		return none, err
-	}
-	run.define(f.def)
-	var call *InlineCall
-	if err := submit(ctx, &t, func(ctx context.Context) error {
-		call = run.call(ctx, id, t, 0)
-		return context.Cause(ctx)
-	}); err != nil {
-		return none, f.wrap(id, err)
 	}
 	r := call.result
 	if err := loadResult(ctx, nil, &r); err != nil {
 		return none, f.wrap(id, err)
 	}
 	return f.Result(r)
+}
+
+func (f *Function[In, Out]) callInline(ctx context.Context, run *Inline, id string, in In) (call *InlineCall, err error) {
+	if run.History != nil {
+		call, err = run.continueHistory(ctx, f.def.name)
+		return call, f.wrap(id, err)
+	}
+	t, err := f.storedTask(ctx, nil, id, in)
+	if err != nil {
+		return nil, err
+	}
+	err = submit(ctx, &t, func(ctx context.Context) error {
+		call = run.call(ctx, id, t, 0, nil)
+		return context.Cause(ctx)
+	})
+	return call, f.wrap(id, err)
+}
+
+// defined returns nil for a function that the run has not come to.
+func (run *Inline) defined(name string) *definition {
+	run.mu.Lock()
+	defer run.mu.Unlock()
+	return run.functions[name]
 }
 
 func (run *Inline) define(d *definition) {
@@ -114,19 +135,25 @@ type inlineJob struct {
 	cleanups []launcher.Task
 	asked    *envelope.Read
 	asker    offer.TaskID
+	replay
 }
 
-func (run *Inline) call(ctx context.Context, id string, t launcher.Task, depth int) *InlineCall {
+// call runs a new call, or continues one if saved is not nil.
+func (run *Inline) call(ctx context.Context, id string, t launcher.Task, depth int, saved *savedcall.Call) *InlineCall {
 	c := &InlineCall{Function: t.Task.Name, Headers: t.Headers}
 	j := &inlineJob{inline: run, record: c, ended: make(chan offer.Status, 1),
 		given:   envelope.Attempt{Job: id, Depth: depth, Headers: t.Headers, Heartbeat: t.Heartbeat, Level: envelope.Level, NoParking: true},
 		signals: slices.Clone(run.Signals[id])}
+	j.saved = saved
 	st := j.run(ctx, t)
+	mayCleanUp := j.checkReached(ctx)
 	c.result = launcher.Result{ID: id, Done: true, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Attempts: c.Attempts}
 	if st.State != offer.Finished {
 		c.Err = newError(c.Function, &c.result, decodeFailure(&c.result))
-		for _, cleanup := range slices.Backward(j.cleanups) {
-			run.call(context.WithoutCancel(ctx), string(cleanup.Task.ID), cleanup, depth+1)
+	}
+	if c.Err != nil && mayCleanUp {
+		for i, cleanup := range slices.Backward(j.cleanups) {
+			run.call(context.WithoutCancel(ctx), string(cleanup.Task.ID), cleanup, depth+1, j.savedCleanup(i))
 		}
 	}
 	if run.Calls == nil {
@@ -138,6 +165,9 @@ func (run *Inline) call(ctx context.Context, id string, t launcher.Task, depth i
 
 // run makes attempts until one is the last, and returns its status.
 func (j *inlineJob) run(ctx context.Context, t launcher.Task) offer.Status {
+	if err := j.restore(); err != nil {
+		return statusOf("", nil, reportOf(err))
+	}
 	for _, id := range t.After {
 		before := j.inline.Calls[id]
 		if before == nil || before.Err != nil {
@@ -157,6 +187,8 @@ func (j *inlineJob) run(ctx context.Context, t launcher.Task) offer.Status {
 		switch {
 		case r == nil || ctx.Err() != nil:
 			return st
+		case r.Fault != "" && j.saved != nil:
+			return statusOf("", nil, reportOf(j.mismatch(r.Text)))
 		case r.Kind == envelope.Suspended:
 			if err := j.runChildren(ctx, r); err != nil {
 				return statusOf("", nil, reportOf(err))
@@ -182,9 +214,8 @@ func inputOf(t *launcher.Task) []byte {
 
 func (j *inlineJob) attempt(ctx context.Context, t launcher.Task) offer.Status {
 	j.record.Attempts++
-	j.inline.mu.Lock()
-	a := &attempt{def: j.inline.functions[t.Task.Name], id: offer.TaskID(j.given.Job), host: j}
-	j.inline.mu.Unlock()
+	a := &attempt{def: j.inline.defined(t.Task.Name), id: offer.TaskID(j.given.Job), host: j}
+	defer j.noteUnreached(a)
 	if j.record.Attempts > 1 {
 		a.id += offer.TaskID(fmt.Sprint(".", j.record.Attempts))
 	}
@@ -203,15 +234,21 @@ func (j *inlineJob) runChildren(ctx context.Context, r *envelope.Report) error {
 		if err := json.Unmarshal(child.Task, &t); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(j.given.Children, func(o envelope.Outcome) bool { return o.Key == child.Key }) { // there is no deploy
-			return fmt.Errorf("child %q was started with another function or input; give each child an ID of its own", child.Key)
+		if i := slices.IndexFunc(j.given.Children, func(o envelope.Outcome) bool { return o.Key == child.Key }); i >= 0 {
+			if err := j.compareStep(ctx, i, &t); err != nil {
+				return err
+			}
+			continue
 		}
 		o := envelope.Outcome{Key: child.Key, State: int(offer.Killed)}
 		if !slices.Contains(r.Cancel, child.Key) {
-			o = j.inline.call(ctx, envelope.ChildID(j.given.Job, child.Key), t, j.given.Depth+1).outcome(child.Key)
+			o = j.inline.call(ctx, envelope.ChildID(j.given.Job, child.Key), t, j.given.Depth+1, nil).outcome(child.Key)
 		}
 		o.Digest = envelope.Digest(t.Task.Name, inputOf(&t))
 		j.given.Children = append(j.given.Children, o)
+	}
+	if err := j.runOpenSteps(ctx, r); err != nil {
+		return err
 	}
 	if c := r.Cleanup; c != nil {
 		var t launcher.Task

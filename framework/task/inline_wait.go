@@ -47,7 +47,7 @@ func (j *inlineJob) receive(context.Context) []byte {
 	}
 	for _, o := range list {
 		if slices.Contains(j.asked.Keys, o.Key) && len(page.Outcomes) < envelope.MaxPage/MaxResult {
-			if page.Inputs { // there is no deploy, so no other input is accepted
+			if page.Inputs { // compareStep decides about other inputs
 				o = envelope.Outcome{Key: o.Key, Omitted: true}
 			}
 			page.Outcomes = append(page.Outcomes, o)

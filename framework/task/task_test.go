@@ -93,7 +93,8 @@ func explode(text string) { panic(text) }
 var unencodable = task.Func("unencodable", func(context.Context, int) (chan int, error) { return make(chan int), nil })
 
 func TestMain(m *testing.M) {
-	functions := append(featureFunctions(), obey, unencodable, shout, shoutInChild, repeat, fields, otherFields, redeployed, wordCount, release, totalWords, copyRows)
+	functions := append(featureFunctions(), obey, unencodable, shout, shoutInChild, repeat, fields, otherFields, redeployed, wordCount, release, totalWords, copyRows,
+		journey, journeyLeg)
 	task.Use(pathMiddleware)
 	if isNewRelease() {
 		functions = append(functions, added)

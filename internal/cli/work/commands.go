@@ -13,7 +13,7 @@ func Commands() map[string]func() *cobra.Command {
 		"roles": newRoles, "events": newEvents, "top": newTop,
 		"batch": func() *cobra.Command {
 			batch := newBatch()
-			batch.AddCommand(newBatchSend())
+			batch.AddCommand(newBatchSend(), newBatchHistory())
 			return batch
 		},
 	}

@@ -115,6 +115,8 @@ func TestHTTP(t *testing.T) {
 		b GET /v1/counts => 200 !a-x
 		b GET /v1/jobs/1 => 403 !a-x
 		b POST /v1/jobs/1/cancel => 403
+		b GET /v1/jobs/1/history => 403
+		viewer GET /v1/jobs/1/history => 403
 		b POST /v1/jobs/1/send {"name":"s"} => 403
 		viewer POST /v1/jobs/1/send {"name":"s"} => 403
 		b POST /v1/jobs/1/retry => 403

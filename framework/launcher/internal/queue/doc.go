@@ -42,6 +42,7 @@
 //	lifecycle.go           start times, dependencies, finishing and settling
 //	dependency.go          what a job needs of each dependency
 //	singleton.go           the dependencies that concurrent calls of sbatch miss
+//	saved_call.go          a job's part of a saved history
 //	control.go             hold, update, requeue and Unix signals
 //	reason.go              reason codes
 //	outcome.go             what the placement core reports

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/framework/internal/savedcall"
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -71,6 +72,7 @@ type Admin struct {
 	ID         string        `json:",omitempty"`
 	Revision   uint32        `json:",omitempty"`
 	Peek       bool          `json:",omitempty"` // an Inspect does not count as reading the result
+	History    bool          `json:",omitempty"` // an Inspect is answered with Details.History
 	AllSteps   bool          `json:",omitempty"` // a Retry includes the failed steps that were handled
 	Query      job.Query     `json:",omitzero"`
 	Periodic   *job.Periodic `json:",omitempty"`
@@ -88,11 +90,12 @@ type Answer struct {
 // Details answer an Admin. RetryAll and CancelAll do a part of their work, and set Changed and, if
 // there is more, Next.
 type Details struct {
-	Jobs      []job.Job      `json:",omitempty"`
-	Next      string         `json:",omitempty"`
-	Counts    []job.Count    `json:",omitempty"`
-	Changed   int            `json:",omitempty"`
-	Periodics []job.Periodic `json:",omitempty"`
+	History   *savedcall.Call `json:",omitempty"`
+	Jobs      []job.Job       `json:",omitempty"`
+	Next      string          `json:",omitempty"`
+	Counts    []job.Count     `json:",omitempty"`
+	Changed   int             `json:",omitempty"`
+	Periodics []job.Periodic  `json:",omitempty"`
 }
 
 // A Request is one call on its way. A Queue may keep it until it is answered or withdrawn.

@@ -254,6 +254,10 @@ func (q *Queue) answerInspect(j *record, r *Request) {
 		q.setAside(r)
 		return
 	}
+	if r.Admin != nil && r.Admin.History {
+		q.answer(r, Answer{Details: &Details{History: q.savedCall(j)}}, nil)
+		return
+	}
 	v, o := q.summary(j), j.opts()
 	v.Revision, v.Why, v.Headers = q.revision(j), q.why(j), labelMap(o.headers)
 	v.After, v.AfterAny, v.AfterFailure = j.dependenciesByNeed()

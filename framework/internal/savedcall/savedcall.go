@@ -1,0 +1,66 @@
+// Package savedcall defines the file in which a launcher saves the history of a function call, and
+// from which a test continues it. Users keep these files, so a field never changes its name or meaning.
+package savedcall
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// MaxBytes bounds the calls of a history together.
+const MaxBytes = envelope.MaxRead
+
+const format = 1
+
+type file struct {
+	Format int `json:"meros_history"`
+	*Call
+}
+
+// A Call is a function call. One that has ended has only the fields up to Outcome.
+type Call struct {
+	ID       string           `json:"id"`
+	Function string           `json:"function"`
+	Input    string           `json:"input"`
+	Outcome  envelope.Outcome `json:"outcome"`
+
+	Headers    map[string]string `json:"headers,omitempty"`
+	Checkpoint []byte            `json:"checkpoint,omitempty"`
+	// Retries is the call's Retry.Failures.
+	Retries int `json:"retries,omitempty"`
+	// Wait is the wait that has no answer yet, and Signals are those that no wait has taken.
+	Wait    *envelope.Wait    `json:"wait,omitempty"`
+	Answers []envelope.Answer `json:"answers,omitempty"`
+	Signals []Signal          `json:"signals,omitempty"`
+	// Cleanups have not begun, and their IDs are those given to OnFailure.
+	Cleanups []Call `json:"cleanups,omitempty"`
+	Steps    []Call `json:"steps,omitempty"`
+	After    []Call `json:"after,omitempty"`
+}
+
+// A Signal waits to be received.
+type Signal struct {
+	Name string `json:"name"`
+	envelope.Signal
+}
+
+// Encode returns the content of a file.
+func (c *Call) Encode() []byte {
+	data, _ := json.MarshalIndent(file{format, c}, "", "  ") // every field encodes
+	return data
+}
+
+// Parse decodes the content of a file.
+func Parse(data []byte) (*Call, error) {
+	f := file{Call: new(Call)}
+	if err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\uFEFF")), &f); err != nil {
+		return nil, fmt.Errorf("decode the history: %w (allowed: the output of meros batch history JOB, in UTF-8)", err)
+	}
+	if f.Format != format {
+		return nil, fmt.Errorf("the history's field meros_history is %d (allowed: %d, as written by meros batch history JOB)", f.Format, format)
+	}
+	return f.Call, nil
+}

@@ -1,0 +1,60 @@
+package queue
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/meros-project/meros/framework/internal/savedcall"
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// savedCall returns a job's part of a history. Its steps and dependencies have only their IDs,
+// because their values may be cold, and together exceed a message.
+func (q *Queue) savedCall(j *record) *savedcall.Call {
+	c := &savedcall.Call{ID: j.id, Function: j.taskName(), Outcome: j.outcome(j.key())}
+	if j.template == nil || !j.template.function {
+		return c
+	}
+	c.Input = string(j.input())
+	if j.settled() {
+		return c
+	}
+	c.Headers = labelMap(j.opts().headers)
+	if s, err := j.template.shared(); err == nil && s.Task.Retry != nil {
+		c.Retries = s.Task.Retry.Failures
+	}
+	if j.run != nil && j.run.progress != nil {
+		c.Checkpoint = j.run.progress.Checkpoint
+	}
+	marked := q.markedSteps(j)
+	for _, child := range q.childrenIn(j, allStates) {
+		if _, restarts := marked[child]; !restarts {
+			c.Steps = append(c.Steps, savedcall.Call{ID: child.id})
+		}
+	}
+	for _, id := range j.opts().after {
+		c.After = append(c.After, savedcall.Call{ID: id})
+	}
+	if f := j.flow(); f != nil {
+		f.save(c)
+	}
+	return c
+}
+
+func (f *flow) save(c *savedcall.Call) {
+	c.Wait = f.Wait
+	c.Answers = f.answers()
+	for i, s := range f.Signals {
+		if !slices.ContainsFunc(f.Answers, func(a answer) bool { return a.Received == i+1 }) {
+			signal := envelope.Signal{ID: s.ID, Sender: s.Sender, Payload: s.Payload, Time: timeOf(s.At)}
+			c.Signals = append(c.Signals, savedcall.Signal{Name: s.Name, Signal: signal})
+		}
+	}
+	for _, stored := range f.Cleanups {
+		var t core.Task
+		_ = json.Unmarshal([]byte(stored.Task), &t) // addCleanup has encoded it
+		input := inputOf(&t.Task, t.Task.Data)
+		c.Cleanups = append(c.Cleanups, savedcall.Call{ID: stored.ID, Function: t.Task.Name, Input: string(input)})
+	}
+}
