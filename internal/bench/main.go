@@ -34,7 +34,7 @@ func benchmarks() []benchmark {
 		slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(), useBenchmark(),
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), controllerBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
-		backupBenchmark(), traceBenchmark(), gpuBenchmark(), lendBenchmark(), planBenchmark(), poolBenchmark(),
+		backupBenchmark(), traceBenchmark(), gpuBenchmark(), lendBenchmark(), planBenchmark(), churnBenchmark(), poolBenchmark(),
 	}, partialBenchmarks(), slowBenchmarks(), floorBenchmarks(), allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
 }
 

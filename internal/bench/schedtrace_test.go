@@ -42,3 +42,9 @@ func TestSchedPlan_Small(t *testing.T) {
 	require.Positive(t, f["step_p99_ms"])
 	require.GreaterOrEqual(t, f["step_max_ms"], f["step_p99_ms"])
 }
+
+func TestSchedChurn_Small(t *testing.T) {
+	f := figures(t, "sched/churn", "-departed", "2500", "-calls", "16")
+	require.Equal(t, 2500.0, f["departed"])
+	require.Positive(t, f["cost_ratio"])
+}
