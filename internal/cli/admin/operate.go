@@ -106,42 +106,6 @@ func confirmRemoval(cmd *cobra.Command, typed, id, name, what string) error {
 	return cmdutil.ConfirmDeletion(cmd, typed, id, what)
 }
 
-func newGone() *cobra.Command {
-	cmd := cmdutil.ClientCommand("gone SLAVE", "Remove a slave permanently", func(cmd *cobra.Command, c *client.Client, args []string) error {
-		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
-		if errors.Is(err, client.ErrNotFound) {
-			return markForgottenGone(cmd, c, offer.SlaveID(args[0]), err)
-		}
-		if err == nil {
-			err = confirmGone(cmd, c, args[0], id)
-		}
-		if err != nil {
-			return err
-		}
-		return c.MarkGone(cmd.Context(), id)
-	})
-	cmd.Long = `Remove a slave permanently. Frameworks are told that its tasks are gone and may start replacements,
-so first make sure that none of them still runs. SLAVE is an id or a host name. A slave that the masters
-no longer list needs its id, which meros volumes shows.`
-	cmdutil.AddYes(cmd)
-	return cmd
-}
-
-// markForgottenGone gives up a slave that the masters no longer list. A framework may still wait for it.
-func markForgottenGone(cmd *cobra.Command, c *client.Client, id offer.SlaveID, notFound error) error {
-	if _, isID := registry.SlaveNumber(id); !isID {
-		return fmt.Errorf("%w; one that has been away for two weeks needs its id, which meros volumes shows", notFound)
-	}
-	if err := confirmGone(cmd, c, string(id), id); err != nil {
-		return err
-	}
-	err := c.MarkGone(cmd.Context(), id)
-	if errors.Is(err, client.ErrNotFound) {
-		return notFound
-	}
-	return err
-}
-
 func newWeight() *cobra.Command {
 	cmd := cmdutil.ClientCommand("weight ROLE NUMBER", "Set a role's share relative to other roles", func(cmd *cobra.Command, c *client.Client, args []string) error {
 		n, err := cmdutil.ParseAmount(args[1])

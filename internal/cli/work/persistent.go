@@ -244,9 +244,8 @@ func (v *volume) String() string {
 	return fmt.Sprintf("volume %s of %s (%v MiB on %s)", v.ID, v.Owner, v.Size, v.Hostname)
 }
 
-// NameVolumes prints a line for each persistent volume of a slave, and returns their number. It is
-// for a command made by cmdutil.ClientCommand that drains the slave or, with gone, gives it up.
-func NameVolumes(cmd *cobra.Command, c *client.Client, slave offer.SlaveID, gone bool) (n int) {
+// surveyVolumes asks the master and the frameworks, for a command made by cmdutil.ClientCommand.
+func surveyVolumes(cmd *cobra.Command, c *client.Client) *volumeList {
 	s := &restSession{flags: *cmd.Flag("context").Value.(*cmdutil.ContextFlag).Target, master: c, addresses: map[string]*string{marathonName: new("")}}
 	defer func() {
 		for _, c := range s.opened {
@@ -255,11 +254,31 @@ func NameVolumes(cmd *cobra.Command, c *client.Client, slave offer.SlaveID, gone
 	}()
 	ctx, cancel := silence.Limit(cmd.Context(), 5*time.Second)
 	defer cancel()
-	out := cmd.ErrOrStderr()
 	inv, err := findVolumes(ctx, cmd, s)
 	if err != nil {
 		inv = &volumeList{unasked: err}
 	}
+	return inv
+}
+
+// SlavesWithVolumes returns the slaves for which NameVolumes would name any.
+func SlavesWithVolumes(cmd *cobra.Command, c *client.Client) map[offer.SlaveID]bool {
+	inv, slaves := surveyVolumes(cmd, c), map[offer.SlaveID]bool{}
+	for _, v := range inv.volumes {
+		if v.State != "deleting" {
+			slaves[v.Slave] = true
+		}
+	}
+	if inv.unasked != nil {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: further slaves may have volumes: %s", cmdutil.OneLine(inv.unasked))
+	}
+	return slaves
+}
+
+// NameVolumes prints a line for each persistent volume of a slave, and returns their number. It is
+// for a command made by cmdutil.ClientCommand that drains the slave or, with gone, gives it up.
+func NameVolumes(cmd *cobra.Command, c *client.Client, slave offer.SlaveID, gone bool) (n int) {
+	inv, out := surveyVolumes(cmd, c), cmd.ErrOrStderr()
 	for _, v := range inv.volumes {
 		switch {
 		case v.Slave != slave || v.State == "deleting":

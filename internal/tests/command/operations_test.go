@@ -99,7 +99,7 @@ func TestTheOperationsPageRuns(t *testing.T) {
 			t.Errorf("nothing is known about this command: %s", line)
 		}
 	}
-	require.Equal(t, []string{"members", "members --token", "master --token", "members --transfer", "members --remove", "drain", "reactivate", "gone", "quota", "weight", "curl",
+	require.Equal(t, []string{"members", "members --token", "master --token", "members --transfer", "members --remove", "drain", "reactivate", "gone", "quota", "weight", "gone", "curl",
 		"verify", "master --refill-from", "recover-quorum"}, ran)
 	release()
 }
