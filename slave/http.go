@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/mesosjson"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 // routes returns the handlers by pattern. Those without a check here authorize each call or object.
@@ -34,8 +35,8 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 		"GET /files/download":     s.needsPath(s.files.InSandboxOfTask(s.files.ServeDownload)),
 		"GET /files/follow":       s.needsPath(s.files.InSandboxOfTask(s.files.ServeFollow)),
 		"GET /volumes":            needs(access.ViewCluster, s.volumes.ServeList),
-		"GET /volumes/archive":    s.volumes.SaveHandler(),
-		"PUT /volumes/archive":    s.volumes.RestoreHandler(),
+		"GET /volumes/archive":    s.whileRunning(s.volumes.SaveHandler()),
+		"PUT /volumes/archive":    s.whileRunning(s.volumes.RestoreHandler()),
 		"GET /containers":         needs(access.ViewCluster, s.containers),
 		"GET /monitor/statistics": needs(access.ViewCluster, s.containers),
 		"GET /state":              needs(access.ViewCluster, shown),
@@ -49,6 +50,17 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 		routes["GET "+question] = needs(access.ViewCluster, s.redirectToLeader)
 	}
 	return routes
+}
+
+// whileRunning wraps a handler that needs the work directory, which only Run opens.
+func (s *Slave) whileRunning(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.serving.Load() == nil {
+			reply.Fail(w, errNotRunning)
+			return
+		}
+		next(w, r)
+	}
 }
 
 // serveReady does not follow the connection: an election must not make every slave unready.

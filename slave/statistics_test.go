@@ -78,7 +78,7 @@ func TestASlaveThatDoesNotRunTellsNothing(t *testing.T) {
 	t.Parallel()
 	s, err := New(Config{WorkDir: t.TempDir(), Masters: []string{"a:1"}})
 	require.NoError(t, err)
-	for _, path := range []string{"/monitor/statistics", "/slave(1)/monitor/statistics", "/state", "/slave(1)/state"} {
+	for _, path := range []string{"/monitor/statistics", "/slave(1)/monitor/statistics", "/state", "/slave(1)/state", "/volumes/archive?role=db&id=v"} {
 		w := httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 		require.Equal(t, http.StatusServiceUnavailable, w.Code, path)
