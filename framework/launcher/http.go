@@ -61,7 +61,7 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"POST " + job.OwnPath:             a.own,
 		"POST /v1/retry":                  a.changeAll(l.RetryAll),
 		"POST /v1/cancel":                 a.changeAll(l.CancelAll),
-		"POST /v1/names/{name}/pause":     a.changeName(l.PauseName),
+		"POST /v1/names/{name}/pause":     a.changeName(a.pauseName),
 		"POST /v1/names/{name}/resume":    a.changeName(l.ResumeName),
 		"POST /v1/resume":                 a.resume,
 		"GET /v1/periodic":                a.periodics,
@@ -367,6 +367,20 @@ func (a *api) changeName(do func(context.Context, string) error) func(*http.Requ
 		}
 		return struct{}{}, do(r.Context(), name)
 	}
+}
+
+// pauseName keeps a tenant to its share of the pauses.
+func (a *api) pauseName(ctx context.Context, name string) error {
+	terms, err := access.TermsOf(ctx)
+	if err != nil {
+		return err
+	}
+	action := queue.Action{Admin: &queue.Admin{Op: queue.Pause, ID: name}}
+	if terms.Capped() {
+		action.Share = &queue.Share{Names: terms.Jobs()}
+	}
+	_, err = a.l.await(ctx, action, nil)
+	return err
 }
 
 func (a *api) resume(r *http.Request) (any, error) {

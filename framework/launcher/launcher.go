@@ -190,8 +190,9 @@ type Config struct {
 	// Defaults to DefaultKeepCount and DefaultKeepBytes.
 	KeepCount, KeepBytes int
 	// MemoryBudget is the bytes that this process may use. With store.InCluster, large inputs and results
-	// beyond a 32nd of it, or 64 MiB, stay only in the store. Submissions are refused before the jobs
-	// outgrow it. Defaults as master.Config.MemoryBudget does.
+	// beyond a 32nd of it, or 64 MiB, stay only in the store. Before the jobs outgrow it, ended ones
+	// expire early, submissions are paced or refused, and accepted jobs wait for others to end.
+	// Defaults as master.Config.MemoryBudget does.
 	MemoryBudget int64
 	// Paused makes a launcher with a Store serve requests, but launch and kill nothing and collect no
 	// results, until [Launcher.Resume]. A Resume is stored, and holds until a snapshot is restored or

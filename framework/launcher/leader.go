@@ -25,10 +25,6 @@ import (
 // reportWait is how long the master gets to list the tasks that slaves have reported.
 const reportWait = time.Second
 
-var errFull = fmt.Errorf("launcher: nothing was submitted: %w; wait for tasks to end, Forget ended ones, "+
-	"lower Config.KeepCount or KeepBytes, or raise the store's limit (meros master --store-limit MIB, master.Config.MaxStore); "+
-	"meros status shows if memory or disk is short instead", store.ErrFull)
-
 // A leader drives the queue of the leading instance for one session. It performs the queue's effects
 // on the store, the placement core and the callers. Launcher.mu guards it.
 type leader struct {
@@ -42,7 +38,6 @@ type leader struct {
 	peers    map[framework.Instance]*peer
 	replying bool // a timer will send the peers' replies
 
-	memoryShort      bool   // the last submission was refused for that
 	stopCleanupTimer func() // see reportFailedCleanup; nil before its first call
 }
 
@@ -91,13 +86,16 @@ func (ld *leader) restore(entries *queue.Outline, storeLimit int64) {
 		hot = max(ld.l.budget.Hot(), 1)
 	}
 	cfg, onHold := &ld.l.cfg, ld.session.OnHold()
+	_, memory := ld.l.budget.Heap()
 	q := queue.New(queue.Config{
-		Core: cfg.Core, Paused: cfg.Paused, OnHold: onHold, ErrFull: errFull, Crontab: ld.crontab,
+		Core: cfg.Core, Paused: cfg.Paused, OnHold: onHold, Crontab: ld.crontab,
+		Memory: memory, ErrFull: errFull, ErrMemory: errMemory, ErrDisk: errDisk,
 		KeepFor: cfg.KeepFor, KeepFailedFor: cfg.KeepFailedFor, KeepAtLeast: cfg.KeepAtLeast,
 		KeepCount: cfg.KeepCount, KeepBytes: cfg.KeepBytes, HotBytes: hot, StoreLimit: storeLimit,
 		FailUnknownFunctions: cfg.FailUnknownFunctions,
 		Foreign:              reflect.TypeOf(cfg.Store) != reflect.TypeOf(store.InCluster()),
 	})
+	count := entries.Len()
 	effects, err := q.LoadOutline(ld.l.now(), entries, ld.session.LeaderEpoch(), nil)
 	if err != nil {
 		ld.fail("load the stored tasks", err)
@@ -110,7 +108,7 @@ func (ld *leader) restore(entries *queue.Outline, storeLimit int64) {
 			return nil
 		})
 	}
-	ld.l.log.Info("loaded the stored tasks", "entries", entries.Len())
+	ld.l.log.Info("loaded the stored tasks", "entries", count)
 	ld.perform(effects)
 	ld.serve(ld.pending())
 	ld.sweepPeers()
@@ -177,6 +175,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			ld.reader.readLimit()
 		case queue.Shortened:
 			ld.reportShortened(e)
+		case queue.MemoryLow:
+			ld.reportMemory(e)
 		case queue.Confirm:
 			store.Confirm(l.cfg.Store,
 				ld.storeEvent("confirm the leadership", func(r queue.StoreResult) queue.Event { return queue.Confirmed{Result: r} }))

@@ -25,6 +25,12 @@ func (l *Launcher) figures() []metrics.Figure {
 	stats, leading := l.stats()
 	list := figureList{labels: map[string]string{"launcher": strings.ToValidUTF8(l.name(), "?")}, out: new([]metrics.Figure)}
 	list.gauge("leading", "1 if this instance leads, else 0.", metrics.One(leading))
+	if leading {
+		const help = "Memory that jobs take, by the launcher's own count."
+		list.with("jobs", "open").gauge("memory_bytes", help, float64(stats.OpenBytes))
+		list.with("jobs", "ended").gauge("memory_bytes", help, float64(stats.EndedBytes))
+		list.gauge("memory_limit_bytes", "Memory of open jobs at which submissions are refused.", float64(stats.SubmitBytes))
+	}
 	for i := range stats.Names {
 		list.with("function", stats.Names[i].Name).addName(&stats.Names[i])
 	}

@@ -24,7 +24,7 @@ const (
 type excerptStore interface {
 	Outline(prefix string, add func(keyvalue.Excerpt), done func(error))
 	Fetch(places []keyvalue.Place, done func([]keyvalue.Excerpt, error))
-	Limit(done func(int64))
+	Limits(done func(keyvalue.Excerpts))
 }
 
 // A storeReader reads an excerptStore for a leader. Launcher.mu guards it.
@@ -36,8 +36,8 @@ type storeReader struct {
 
 // load reads the store, and restores the queue. The limit comes first, so that it holds for the first request.
 func (r *storeReader) load() {
-	r.store.Limit(func(limit int64) {
-		r.ld.fromStore(func(error) { r.loadOutline(limit) })(nil)
+	r.store.Limits(func(page keyvalue.Excerpts) {
+		r.ld.fromStore(func(error) { r.loadOutline(page.Limit) })(nil)
 	})
 }
 
@@ -86,39 +86,9 @@ func (r *storeReader) refreshLimit() {
 
 func (r *storeReader) readLimit() {
 	r.askedAt = r.ld.session.Now()
-	r.store.Limit(func(limit int64) {
-		r.ld.fromStore(func(error) { r.ld.step(queue.Resized{Limit: limit}) })(nil)
+	r.store.Limits(func(page keyvalue.Excerpts) {
+		r.ld.fromStore(func(error) { r.ld.step(queue.Resized{Limit: page.Limit}) })(nil)
 	})
-}
-
-func (ld *leader) commit(e queue.Commit) {
-	done := ld.storeEvent("store tasks", func(r queue.StoreResult) queue.Event { return queue.Committed{Result: r} })
-	short := e.Submits && ld.l.budget.Exceeded(e.Memory)
-	if e.Submits && short != ld.memoryShort {
-		ld.memoryShort = short
-		ld.reportMemory()
-	}
-	switch {
-	case short:
-		ld.after(0, func() { ld.step(queue.Committed{Result: queue.Full}) })
-	case e.Submits:
-		ld.reserve.Define(e.Changes, e.Reserve, done)
-	case e.Reserve > 0:
-		ld.reserve.Extend(e.Changes, e.Reserve, done)
-	default:
-		ld.reserve.Commit(e.Changes, done)
-	}
-}
-
-func (ld *leader) reportMemory() {
-	const code = "launcher-memory-low"
-	var problems []offer.Problem
-	if s := ld.session; ld.memoryShort {
-		problems = []offer.Problem{{Code: code, Severity: offer.SeverityWarning, Kind: "framework", Subject: string(s.ID()), Since: s.Now(),
-			Message: fmt.Sprintf("has refused the last submission, because it is near its memory budget of %d MiB", ld.l.budget>>20),
-			Advice:  "Let jobs end, or give the process more memory. A Go program should call meros.LimitMemory."}}
-	}
-	ld.l.note("report problems", ld.session.SetProblems(code, problems))
 }
 
 func (ld *leader) reportShortened(e queue.Shortened) {

@@ -90,9 +90,9 @@ func (c *cluster) outlineFromLog(q keyvalue.Query, add func(keyvalue.Excerpt), d
 	})
 }
 
-// Limit reads the size in bytes to which the store may grow now; zero if the master does not say.
-func (c *cluster) Limit(done func(int64)) {
-	c.view(keyvalue.Query{Prefix: confirmKey}, func(page keyvalue.Excerpts, _ offer.Reason) { done(page.Limit) })
+// Limits reads a page without values, for what it says of the store's room. It is zero after a failure.
+func (c *cluster) Limits(done func(keyvalue.Excerpts)) {
+	c.view(keyvalue.Query{Prefix: confirmKey}, func(page keyvalue.Excerpts, _ offer.Reason) { done(page) })
 }
 
 func (c *cluster) view(q keyvalue.Query, done func(keyvalue.Excerpts, offer.Reason)) {

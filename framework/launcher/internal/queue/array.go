@@ -19,7 +19,8 @@ import (
 const (
 	// arrayAhead is how many tasks an array keeps in idle members. Those that run do not count, so that
 	// a large cluster can fill up.
-	arrayAhead = 1000
+	arrayAhead  = 1000
+	memberBytes = recordBytes + optionsBytes + tableBytes
 
 	idleStates         = openStates &^ (1 << running)
 	unsuccessfulStates = 1<<failed | 1<<cancelled
@@ -38,7 +39,12 @@ func (q *Queue) advanceArray(j *record) {
 	}
 	unmade := func() bool { return r.made < size && !r.cancelled && r.failure == "" }
 	tasks := j.template.size
+	var lacking memoryShortage
 	for unmade() && q.childrenOf(j.id).count(idleStates)*tasks < arrayAhead && q.hasRoom(tasks) {
+		if !q.childrenFit(j, memberBytes) {
+			lacking = memberBytes
+			break
+		}
 		q.addMember(j)
 	}
 	switch unsuccessful := q.childrenOf(j.id).count(unsuccessfulStates); {
@@ -46,6 +52,7 @@ func (q *Queue) advanceArray(j *record) {
 	case unmade():
 		r.notBefore = q.now + int64(roomRetry)
 		q.advance(j)
+		q.awaitMemory(j, lacking)
 	case r.failure != "":
 		q.finishUnlaunched(j, offer.Failed, r.failure)
 	case unsuccessful == 0 && r.made == size:

@@ -97,6 +97,9 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 	if n := len(fresh) + len(restarted); cold || n > 0 && !q.hasRoom(n) { // the parent reports them again
 		return errNoRoom
 	}
+	if need := q.newFootprint(fresh); !q.childrenFit(parent, need) {
+		return memoryShortage(need)
+	}
 	for _, it := range restarted {
 		q.restartStep(parent, marked[q.jobs[it.ID()]], &it)
 	}
@@ -274,7 +277,9 @@ func (j *record) outcome(key string) envelope.Outcome {
 	if !j.settled() {
 		return envelope.Outcome{Key: key, Pending: true, Cancelled: j.ending()}
 	}
-	j.mustHaveResult()
+	if j.hasColdResult() { // see givenResults
+		return envelope.Outcome{Key: key, Omitted: true}
+	}
 	st := j.run.decisive().status()
 	if j.state == succeeded {
 		return envelope.Outcome{Key: key, Data: st.Data}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unsafe"
 
 	"github.com/stretchr/testify/require"
 
@@ -69,7 +68,7 @@ func (w *world) checkValues() {
 	for _, j := range w.q.jobs {
 		hot += int64(j.weight)
 		if j.offered {
-			inputs += int64(j.data.len())
+			inputs += int64(j.carried)
 		}
 		if j.isCold() && (j.placed || j.launched()) {
 			w.t.Fatalf("%s is dispatched without its input", j.id)
@@ -163,18 +162,21 @@ func TestCold_EndedJobsLeaveRoomForWaitingOnes(t *testing.T) {
 }
 
 func TestCold_TakeoverKeepsNoPages(t *testing.T) {
-	w := newColdWorld(t, 0)
-	w.submitCold(1)
+	w := newColdWorld(t, 2)
+	w.must(Action{}, function("small", "f", "1"), largeCall("large"))
+	w.endAll(offer.Finished, []byte(largeValue("result")))
 	o := w.outline()
-	q := New(w.cfg)
-	_, err := q.LoadOutline(w.now, o, 1, nil)
-	require.NoError(t, err)
-	require.Len(t, q.jobs, 1)
-	for _, e := range o.entries {
-		if id, is := strings.CutPrefix(e.Key, jobPrefix); is {
-			require.NotSame(t, unsafe.StringData(id), unsafe.StringData(q.jobs[id].id))
+	require.Len(t, o.records, 2)
+	for _, s := range o.records {
+		require.True(t, s.job.hasColdResult(), s.job.id)
+		if s.job.id == "small" {
+			clear(w.store[jobPrefix+"small"])
+			require.Equal(t, "1", string(s.job.data.hot))
 		}
 	}
+	delete(w.store, jobPrefix+"small")
+	w.lead()
+	require.Equal(t, largeValue("result"), string(w.must(Action{Wait: "large"}).Result.Data))
 }
 
 func TestCold_FailedReadsAreRetried(t *testing.T) {
@@ -294,16 +296,19 @@ func TestFullStore_Drains(t *testing.T) {
 	}
 }
 
-func TestFullStore_SubmissionsExpireNothing(t *testing.T) {
+func TestFullStore_OnlyOldRecordsGiveWayToSubmissions(t *testing.T) {
 	w := newColdWorld(t, 1)
 	w.must(Action{}, largeCall("ended"))
 	w.report("ended", offer.Finished, nil)
-	w.pass(2 * w.cfg.KeepAtLeast)
-	w.limit = w.storedBytes()
+	w.must(Action{Wait: "ended"})
+	w.limit = w.storedBytes() + minCold
 	_, failure := w.ask(Action{}, largeCall("new"))
 	require.ErrorIs(t, *failure, w.cfg.ErrFull)
-	w.pass(time.Second)
+	w.pass(w.cfg.KeepAtLeast)
 	require.Contains(t, w.store, jobPrefix+"ended")
+
+	w.must(Action{}, largeCall("new"))
+	require.NotContains(t, w.store, jobPrefix+"ended")
 }
 
 func TestFullStore_CancelNeedsNoRoom(t *testing.T) {

@@ -11,14 +11,14 @@ import (
 
 const (
 	defaultWindow = 4096
+	// memoryPerPlace is the Config.Memory that a place in the default window takes.
+	memoryPerPlace = 64 << 10
 	// Once the windows of all classes together hold sharedWindows times Config.Window, each class may
 	// fill only a smallWindows-th of its own.
 	sharedWindows = 8
 	smallWindows  = 64
 	// The same holds once their templates have windowBytes, since each is decoded for the core.
 	windowBytes = 16 << 20
-
-	maxPausedNames = 1000
 )
 
 // dispatch holds the waiting jobs, except those at the limit of their key.
@@ -28,7 +28,7 @@ type dispatch struct {
 	offered   int                        // jobs in the windows of all classes
 	templates map[*template]int          // how many of these jobs have each
 	bytes     int                        // of these templates
-	inputs    int64                      // the bytes of these jobs' inputs
+	inputs    int64                      // the bytes of these jobs' inputs, with the results that they are given
 }
 
 // A class is the jobs that fit the same slaves and have the same priority.
@@ -87,13 +87,17 @@ func (q *Queue) enterClass(j *record) {
 func (q *Queue) fillWindow(c *class) {
 	for c.ready.len() > 0 {
 		size := q.cfg.Window
-		if q.dispatch.offered >= sharedWindows*size || q.dispatch.bytes >= windowBytes {
+		crowded := q.dispatch.offered >= sharedWindows*size || q.dispatch.bytes >= windowBytes
+		if crowded || q.load() > q.bytesAt(beginMark) {
 			size = max(size/smallWindows, 1)
 		}
 		if c.offered >= size || q.windowIsHeavy(c) {
 			return
 		}
 		j := c.ready.pop()
+		if q.holdIfMemoryIsLow(j) {
+			continue
+		}
 		q.countInWindow(j, 1)
 		q.enterCore(j)
 	}
@@ -120,7 +124,11 @@ func (q *Queue) countInWindow(j *record, n int) {
 		delete(d.templates, t)
 	}
 	j.offered, j.entering = n > 0, false
-	c, input := j.class(), int64(n*j.data.len())
+	if n > 0 {
+		_, results := q.givenResults(j)
+		j.carried = int32(j.data.len() + results)
+	}
+	c, input := j.class(), int64(n)*int64(j.carried)
 	c.offered += n
 	c.inputs += input
 	d.inputs += input
@@ -158,6 +166,7 @@ func (q *Queue) handOver(j *record) {
 		ev.Avoid = q.avoidedBy(j)
 	}
 	j.placed = true
+	q.recount(j)
 	q.place(ev)
 }
 
@@ -198,7 +207,7 @@ func (q *Queue) withdraw(j *record) {
 }
 
 // setPaused pauses or resumes the jobs of a name. Attempts that have begun go on.
-func (q *Queue) setPaused(name string, pause bool) error {
+func (q *Queue) setPaused(name string, pause bool, share *Share) error {
 	held, paused := q.dispatch.paused.Get(name)
 	switch {
 	case pause == paused:
@@ -208,11 +217,12 @@ func (q *Queue) setPaused(name string, pause bool) error {
 		for held.len() > 0 {
 			q.passGates(held.pop())
 		}
-	case q.dispatch.paused.Len() >= maxPausedNames:
-		return invalid("pause %q: %d names are paused (allowed: at most %d); resume some first", name, maxPausedNames, maxPausedNames)
 	case q.journal.full:
 		return q.cfg.ErrFull
 	default:
+		if err := q.checkPause(name, share); err != nil {
+			return err
+		}
 		q.dispatch.paused.Set(name, new(heap))
 		q.writeSetting(pausePrefix+name, []byte("{}"))
 		q.recall(name)

@@ -34,9 +34,9 @@
 //	queue.go, event.go     Step, Deadline, events and effects
 //	request.go, submit.go  checking and serving requests; idempotent submission; backpressure
 //	backlog.go             how a burst of large submissions shares the store with launches and results
-//	pacing.go              how fast jobs are admitted while unread results take too much room
+//	pacing.go              how fast jobs are admitted while young records take too much room
 //	input_retention.go     which records keep their input
-//	share.go               a tenant's share of the store
+//	share.go               a tenant's share of the store and of memory
 //	spec.go                what was submitted, and the templates that jobs share
 //	transfer.go            specs in messages between instances
 //	lifecycle.go           start times, dependencies, finishing and settling
@@ -64,13 +64,17 @@
 //	array.go               the members of arrays
 //	periodic.go            periodic jobs; overlap.go keeps their runs apart
 //	periodic_status.go     their pauses, failures and skipped times
-//	pauses.go              the report of paused names and periodics
+//	pauses.go              the limit and the report of paused names and periodics
 //	memory_retry.go        the size of a job that is retried with more memory
 //	stats.go               what the metrics show
 //	journal.go             group commit, and a full store
 //	room.go                what gives way in a full store; shortened.go reports early expiry
+//	account.go             the memory that jobs take
+//	memory_marks.go        at how much of it each kind of work stops
+//	memory_lines.go        accepted jobs that wait for memory, and the reserve
+//	eviction.go            which ended records give way to memory, and to submissions
 //	payload.go, fetch.go   inputs and results that are cold: only the store has them
-//	outline.go             taking over without reading inputs
+//	outline.go             taking over without keeping inputs and results
 //	record_change.go       later writes of a record leave out its input
 //	number.go              the numbers of jobs, and their own tokens
 //	retention.go           expiry

@@ -62,6 +62,9 @@ const (
 	Full
 	Busy
 	Conflict
+	// LowMemory and LowDisk are Full for a commit that Submits, with its cause.
+	LowMemory
+	LowDisk
 )
 
 // An Effect is something that a Queue wants done.

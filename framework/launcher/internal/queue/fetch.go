@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -35,7 +36,8 @@ type values struct {
 	inFlight []*record
 	retryAt  time.Time
 	failing  bool
-	fetched  []*record // they stay hot until nothing is wanted, since a waiter may need several
+	answered int // how many of the wanted have left inFlight
+	fetched  []arrival
 
 	entering   []*record // have their place in a window
 	requests   []*Request
@@ -43,6 +45,13 @@ type values struct {
 	pages      []pageRead
 	reports    []offer.Status // of a Reported, if endsHold
 	endsHold   bool
+}
+
+// An arrival is the jobs of one Fetched. A waiter may need several, so they stay hot until all that
+// was wanted by then is answered.
+type arrival struct {
+	jobs  []*record
+	until int // a value of values.answered
 }
 
 // need asks for the cold values of a job, and reports whether it has none.
@@ -56,6 +65,7 @@ func (q *Queue) need(j *record) bool {
 
 // reweigh counts a job's large values again, and drops them if there are too many and it can do without.
 func (q *Queue) reweigh(j *record) {
+	defer q.recount(j)
 	if q.cfg.HotBytes == 0 || q.jobs[j.id] != j {
 		return
 	}
@@ -116,6 +126,7 @@ func (q *Queue) fetched(found []keyvalue.Excerpt) {
 	v := &q.values
 	asked := v.inFlight
 	v.inFlight = nil
+	v.answered += len(asked)
 	var failed *record
 	for i, j := range asked {
 		j.wanted = false
@@ -123,7 +134,6 @@ func (q *Queue) fetched(found []keyvalue.Excerpt) {
 		case q.jobs[j.id] != j || !j.isCold():
 		case i < len(found) && j.warm(found[i].Head):
 			q.setWeight(j, j.hotBytes())
-			v.fetched = append(v.fetched, j)
 		default:
 			failed = j
 			q.need(j)
@@ -137,6 +147,7 @@ func (q *Queue) fetched(found []keyvalue.Excerpt) {
 	}
 	v.failing = failed != nil
 	q.resumeWaiters()
+	v.fetched = append(v.fetched, arrival{asked, v.answered + len(v.wanted)})
 }
 
 func (q *Queue) resumeWaiters() {
@@ -164,14 +175,12 @@ func (q *Queue) resumeWaiters() {
 // coolFetched follows the commit of a step, which may have used fetched inputs.
 func (q *Queue) coolFetched() {
 	v := &q.values
-	if len(v.wanted)+len(v.inFlight) > 0 {
-		v.fetched = slices.DeleteFunc(v.fetched, func(j *record) bool { return j.placed }) // their commits see to them
-		return
+	for len(v.fetched) > 0 && v.fetched[0].until <= v.answered {
+		for _, j := range v.fetched[0].jobs {
+			q.reweigh(j)
+		}
+		v.fetched = slices.Delete(v.fetched, 0, 1)
 	}
-	for _, j := range v.fetched {
-		q.reweigh(j)
-	}
-	v.fetched = nil
 }
 
 // enterCore lets the placement core begin the next attempt of a job in a window, once it has the
@@ -192,19 +201,35 @@ func (q *Queue) enterCore(j *record) {
 
 func (q *Queue) needForAttempt(j *record) bool {
 	ready := q.need(j)
-	if q.cfg.HotBytes == 0 || !j.template.function {
-		return ready
-	}
-	sources := q.childrenIn(j, 1<<succeeded)
-	for _, id := range j.opts().after {
-		sources = append(sources, q.dependency(j, id))
-	}
+	sources, _ := q.givenResults(j)
 	for _, source := range sources {
-		if source != nil && source.hasColdResult() {
+		if source.hasColdResult() {
 			ready = q.need(source) && ready
 		}
 	}
 	return ready
+}
+
+// givenResults returns the children and dependencies whose results fit the envelope of a job's next
+// attempt, and the size of these results. The function reads the larger ones in pages.
+func (q *Queue) givenResults(j *record) (sources []*record, bytes int) {
+	if q.cfg.HotBytes == 0 || !j.template.function {
+		return nil, 0
+	}
+	sources = q.childrenIn(j, 1<<succeeded)
+	for _, id := range j.opts().after {
+		if dep := q.dependency(j, id); dep != nil && dep.state == succeeded {
+			sources = append(sources, dep)
+		}
+	}
+	slices.SortStableFunc(sources, func(a, b *record) int { return a.resultLen() - b.resultLen() })
+	for i, source := range sources {
+		if bytes+source.resultLen() > envelope.MaxAttempt/4*3 { // JSON makes data a third longer
+			return sources[:i], bytes
+		}
+		bytes += source.resultLen()
+	}
+	return sources, bytes
 }
 
 // awaitValues sets a request aside if it repeats the submission of a job with a cold input, or must
@@ -254,17 +279,12 @@ func (q *Queue) answerResult(j *record, r *Request) {
 // evict takes a parked job out of the placement core, which holds its input, if it is suspended or
 // stalled, or backs off while memory is short. One with an attempt that may still return has to stay.
 func (q *Queue) evict(j *record) {
-	short := q.cfg.HotBytes > 0 && q.values.hot > q.cfg.HotBytes && j.hasLargeInput()
+	inputMustGo := q.cfg.HotBytes > 0 && q.values.hot > q.cfg.HotBytes && j.hasLargeInput()
+	short := inputMustGo || q.account.open() > q.bytesAt(evictMark)/2
 	idle := j.state == suspended || j.state == backingOff && short || q.isStalled(j)
 	mayReturn := slices.ContainsFunc(j.run.past, func(a attempt) bool { return mayStillRun(a.state, a.message) })
 	if idle && j.placed && !j.template.group && !mayReturn {
 		j.placed = false
 		q.place(core.Evicted{ID: j.id})
 	}
-}
-
-// memoryUse estimates what the jobs take.
-func (q *Queue) memoryUse() int64 {
-	const perJob = 500
-	return int64(len(q.jobs))*perJob + q.values.hot + q.templates.bytes
 }

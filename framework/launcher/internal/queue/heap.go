@@ -32,8 +32,10 @@ func (h *heap) push(j *record, rank int64) {
 // pushByPriority adds a record behind those of a higher priority, and of earlier workflows.
 func (h *heap) pushByPriority(j *record) { h.push(j, j.rank()) }
 
+func (h *heap) first() *record { return h.entries[0].Value }
+
 func (h *heap) pop() *record {
-	j := h.entries[0].Value
+	j := h.first()
 	j.leaveHeap()
 	return j
 }

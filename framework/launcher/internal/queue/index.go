@@ -44,6 +44,8 @@ type term struct {
 	nested *[stateCount]int
 	// bytes is the room that the open jobs of a name take in the store; see Share.
 	bytes int64
+	// memory is their part of the account.
+	memory int64
 }
 
 type block struct {

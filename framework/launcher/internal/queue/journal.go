@@ -49,6 +49,9 @@ type journal struct {
 	warned   bool      // that nothing can give way
 	reserved int       // tasks; it only grows, so that the padding is not rewritten all the time
 
+	evicted    bool        // records have given way to the submissions that wait
+	refusedFor StoreResult // see refusal
+
 	awaitsInput bool      // an entry cannot be written until the next Fetched
 	wholeUntil  time.Time // until then, no write leaves out an input
 }
@@ -194,7 +197,8 @@ func (q *Queue) commit() {
 		b.leadership = q.hold.wanted
 		b.changes = append(b.changes, keyvalue.Change{Key: leadershipKey, Value: sparse.Encode(&b.leadership)})
 	}
-	if !w.full || b.deletions == 0 { // in a full store, deletions go first and alone
+	deletionsFirst := w.full || w.evicted
+	if !deletionsFirst || b.deletions == 0 {
 		q.takeEntries(b)
 		q.takeRates(b)
 	}
@@ -203,7 +207,7 @@ func (q *Queue) commit() {
 		q.committed(OK)
 	case b.fresh:
 		w.reserved = min(max(w.reserved, q.open, 1), maxReserved)
-		q.effect(Commit{Changes: b.changes, Reserve: w.reserved, Submits: b.submits, Memory: q.memoryUse()})
+		q.effect(Commit{Changes: b.changes, Reserve: w.reserved, Submits: b.submits, Memory: q.account.total()})
 	default:
 		q.effect(Commit{Changes: b.changes})
 	}
@@ -309,6 +313,17 @@ func (q *Queue) committed(result StoreResult) {
 		w.prompt = true
 		return
 	}
+	if result == Full || result == LowMemory || result == LowDisk {
+		if b.submits && q.evictForSubmission(b, result) {
+			w.prompt = true
+			return
+		}
+		if result == LowMemory {
+			q.noteLowMemory()
+		}
+		w.evicted = false
+		w.refusedFor, result = result, Full
+	}
 	if result == Full && q.refuseProvisional() {
 		if b.fresh && !b.submits { // children and members are writes of accepted jobs
 			q.makeRoom(b.bytes + w.reserved*reservedBytes)
@@ -347,6 +362,7 @@ func (q *Queue) advanceJournal(b *batch) {
 	q.backlog.markWritten(w.written)
 	w.full = w.full && b.entries == 0 && len(w.entries) > 0
 	w.singly, w.bare = w.singly && w.full, w.bare && w.full
+	w.evicted = w.evicted && b.entries == 0
 	w.warned = w.warned && len(w.entries) > 0
 	q.retention.expired = max(q.retention.expired, b.expired)
 	q.storedSeq = max(q.storedSeq, b.seq)
@@ -367,6 +383,9 @@ func (q *Queue) advanceJournal(b *batch) {
 		}
 	}
 	clear(deleted)
+	if len(deleted) > 0 && (w.evicted || q.account.total() > q.bytesAt(evictMark)/2) { // the account has let go of them
+		q.deleteUnusedTemplates()
+	}
 	for i, j := range b.jobs {
 		wasProvisional := j.provisional
 		j.provisional, j.template.stored, j.bytes = false, true, b.final[i]
@@ -424,7 +443,7 @@ func (q *Queue) refuseProvisional() bool {
 	for _, wait := range w.barriers {
 		r := wait.request
 		if r != nil && (isRefused(r.id()) || slices.ContainsFunc(r.items, func(it item) bool { return isRefused(it.ID()) })) {
-			q.answer(r, Answer{}, q.cfg.ErrFull)
+			q.answer(r, Answer{}, q.refusal())
 		}
 	}
 	for _, j := range refused {

@@ -230,6 +230,7 @@ func (q *Queue) settle(j *record) {
 	q.countEnd(j)
 	q.unregister(j)
 	q.chargeParent(j, 1)
+	q.recountFamily(j)
 	q.retain(j)
 	q.unpinOthers(j)
 	dependents := j.dependents
@@ -259,7 +260,7 @@ func (q *Queue) answerWaiters(j *record) {
 		r.waitsFor = nil
 		switch {
 		case j.refused:
-			q.answer(r, Answer{}, q.cfg.ErrFull)
+			q.answer(r, Answer{}, q.refusal())
 		case r.again:
 			again = append(again, r)
 		case r.watches():

@@ -23,11 +23,12 @@ func (q *Queue) Load(now time.Time, entries []keyvalue.Entry, epoch uint64, out 
 	return q.LoadOutline(now, Whole(entries), epoch, out)
 }
 
-// LoadOutline is Load for a store of which nothing is missing but cold inputs.
+// LoadOutline is Load for a store of which nothing is missing but cold values. It uses the Outline up.
 func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effect) ([]Effect, error) {
 	q.beginStep(now, out)
 	q.sweepAt, q.requests.callersBackAt = now, now.Add(callerReturn)
-	jobs, err := q.decodeEntries(o.entries, o.cold)
+	jobs, err := q.decodeEntries(o.entries, o.records)
+	*o = Outline{}
 	if err != nil {
 		return out, err
 	}
@@ -59,6 +60,7 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 	open := slices.DeleteFunc(jobs, (*record).settled)
 	for _, j := range open {
 		q.register(j)
+		q.recount(j)
 		q.repeatCancellations(j)
 	}
 	for _, j := range open { // attempts that run take their places under the limits first
@@ -87,7 +89,7 @@ func damaged(key string, err error) error {
 }
 
 // decodeEntries reads the store, and returns its jobs in the order of their submission.
-func (q *Queue) decodeEntries(entries []keyvalue.Entry, cold map[string]*coldInput) ([]*record, error) {
+func (q *Queue) decodeEntries(entries []keyvalue.Entry, found []storedRecord) ([]*record, error) {
 	templates := map[uint64]*template{}
 	for i, e := range entries {
 		if err := q.decodeSetting(e, templates); err != nil {
@@ -97,30 +99,24 @@ func (q *Queue) decodeEntries(entries []keyvalue.Entry, cold map[string]*coldInp
 			entries[i].Value = nil // it was copied, and templates can be most of a store
 		}
 	}
-	type numbered struct {
-		seq uint64
-		job *record
-	}
-	found := make([]numbered, 0, len(entries))
 	for _, e := range entries {
-		if id, is := strings.CutPrefix(e.Key, jobPrefix); is {
-			j, err := q.decodeRecord(strings.Clone(id), e.Value, templates) // the key may be cut from a whole page
+		if strings.HasPrefix(e.Key, jobPrefix) {
+			s, err := q.decodeRecord(e)
 			if err != nil {
 				return nil, damaged(e.Key, err)
 			}
-			if c := cold[e.Key]; c != nil {
-				j.data, j.storedHead = payload{cold: c}, c.head
-				j.bytes += c.length
-			} else if _, inputAt, length := splitHead(e.Value); length >= minCold {
-				j.storedHead = crc32.ChecksumIEEE(e.Value[:inputAt])
-			}
-			found = append(found, numbered{j.seq, j})
-			if j.template != nil {
-				j.template.refs++ // for storedSize; insert counts again
-			}
+			found = append(found, s)
 		}
 	}
-	slices.SortFunc(found, func(a, b numbered) int { return cmp.Compare(a.seq, b.seq) })
+	for _, s := range found {
+		if err := s.complete(templates); err != nil {
+			return nil, damaged(jobPrefix+s.job.id, err)
+		}
+		if t := s.job.template; t != nil {
+			t.refs++ // for storedSize; insert counts again
+		}
+	}
+	slices.SortFunc(found, func(a, b storedRecord) int { return cmp.Compare(a.seq, b.seq) })
 	jobs := make([]*record, len(found))
 	for i, f := range found {
 		jobs[i] = f.job
@@ -183,33 +179,50 @@ func decode(value []byte, code func(*coder)) error {
 	return c.close()
 }
 
-func (q *Queue) decodeRecord(id string, value []byte, templates map[uint64]*template) (j *record, err error) {
-	if len(value) > 0 && value[0] == '{' {
-		j, err = q.decodeLegacy(id, value)
-	} else {
-		var number uint64
-		j, number, err = decodeFields(value)
-		j.id, j.template = id, templates[number]
-		if err == nil && j.template == nil {
-			err = fmt.Errorf("its template %d is missing", number)
+// decodeRecord reads a record of any release.
+func (q *Queue) decodeRecord(e keyvalue.Entry) (storedRecord, error) {
+	if len(e.Value) == 0 || e.Value[0] != '{' {
+		return decodeStored(e.Key, e.Value)
+	}
+	j, err := q.decodeLegacy(strings.Clone(e.Key[len(jobPrefix):]), e.Value)
+	if err != nil {
+		return storedRecord{}, err
+	}
+	j.bytes = int32(len(e.Key) + len(e.Value))
+	return storedRecord{job: j, seq: j.seq, legacy: true}, nil
+}
+
+func decodeStored(key string, value []byte) (storedRecord, error) {
+	j, template, err := decodeFields(value)
+	j.id = strings.Clone(key[len(jobPrefix):]) // the key may be cut from a whole page
+	j.bytes = int32(len(key) + len(value))
+	if _, inputAt, length := splitHead(value); length >= minCold {
+		j.storedHead = crc32.ChecksumIEEE(value[:inputAt])
+	}
+	return storedRecord{job: j, seq: j.seq, template: template}, err
+}
+
+// complete gives a record its template, and checks that the two fit.
+func (s storedRecord) complete(templates map[uint64]*template) error {
+	j := s.job
+	if !s.legacy {
+		j.template = templates[s.template]
+		if j.template == nil {
+			return fmt.Errorf("its template %d is missing", s.template)
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	j.bytes = int32(len(jobPrefix) + len(id) + len(value))
 	r := j.run
 	switch a := j.opts().array; {
 	case a != nil && (a.First < 0 || a.Last < a.First || a.Step < 0 || a.Len() < 1 || a.Len() > core.MaxArray):
-		return nil, errors.New("its array has no valid range")
+		return errors.New("its array has no valid range")
 	case r == nil:
 	case a != nil && (r.expanded < 0 || r.expanded > a.Len() || len(r.at) > 0):
-		return nil, errors.New("it does not fit its array")
+		return errors.New("it does not fit its array")
 	case r.ended != 0 && len(r.ends) == 0:
-		return nil, errors.New("an ended task has no result")
+		return errors.New("an ended task has no result")
 	case j.template == nil:
 	case len(r.at) != 0 && len(r.at) != j.template.size, len(r.ends) != 0 && len(r.ends) != j.template.size, r.group != j.template.group:
-		return nil, fmt.Errorf("it does not fit its %d tasks", j.template.size)
+		return fmt.Errorf("it does not fit its %d tasks", j.template.size)
 	}
-	return j, nil
+	return nil
 }

@@ -166,6 +166,7 @@ func (j *record) storedPlace(i int, at *core.Placed) core.Placed {
 // attemptEnded follows an attempt after which the placement core has parked the task for another.
 func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report) {
 	r := j.run
+	q.shortenHistory(j)
 	r.remember(r.decisive(), q.now)
 	past := &r.past[len(r.past)-1]
 	switch {
@@ -185,11 +186,13 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	if r.cancelled { // the placement core has the kill, and its Ended follows
 		return
 	}
+	var lacking memoryShortage
 	if report != nil && report.Kind == envelope.Suspended {
 		q.withdraw(j) // a child may need the parent's place under a limit
 		switch err := q.suspendOrPark(j, o, report); {
 		case errors.Is(err, errNoRoom):
 			r.notBefore = q.now + int64(roomRetry)
+			lacking, _ = errors.AsType[memoryShortage](err)
 		case err != nil:
 			r.failure = validText(err.Error())
 			q.place(core.Killed{ID: j.id})
@@ -201,6 +204,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 		q.endParking(j, o, report)
 	}
 	q.advance(j)
+	q.awaitMemory(j, lacking)
 	q.evict(j)
 }
 

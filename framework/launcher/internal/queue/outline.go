@@ -4,18 +4,32 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/keptprefix"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// An Outline collects a store for LoadOutline, without the inputs of jobs that do not run. Add takes
-// the outline of each value. Complete then takes what Missing asks for, until that is nothing.
+// outlinePage bounds the bytes that one call of Missing asks for.
+const outlinePage = 2 << 20
+
+// An Outline collects a store for LoadOutline, without the inputs of jobs that do not run and the
+// large results of functions. Add takes the outline of each value. Complete then takes what Missing
+// asks for, until that is nothing. Records are decoded as they arrive, so no page is kept.
 type Outline struct {
-	entries []keyvalue.Entry      // a record with a cold input has an empty one here
-	cold    map[string]*coldInput // by key
-	missing []gap
+	records   []storedRecord
+	entries   []keyvalue.Entry // all else
+	functions map[uint64]bool  // by the number of a template
+	missing   []gap
+}
+
+// A storedRecord lacks its template.
+type storedRecord struct {
+	job      *record
+	seq      uint64 // the job's, for sorting
+	template uint64
+	legacy   bool // it needs none
 }
 
 // A gap is a value of which the part from an offset on is needed.
@@ -26,8 +40,9 @@ type gap struct {
 
 // Add takes the outline of a value.
 func (o *Outline) Add(x keyvalue.Excerpt) {
+	o.noteTemplate(x)
 	if uint64(len(x.Head)) == x.Length {
-		o.entries = append(o.entries, keyvalue.Entry{Key: x.Key, Value: x.Head})
+		o.addWhole(x)
 		return
 	}
 	_, inputAt, length := splitHead(x.Head)
@@ -40,6 +55,41 @@ func (o *Outline) Add(x keyvalue.Excerpt) {
 	default:
 		o.addCold(x, x.Tail[len(x.Tail)-tail:])
 	}
+}
+
+// noteTemplate reads from the start of a template whether it is a function's.
+func (o *Outline) noteTemplate(x keyvalue.Excerpt) {
+	if digits, is := strings.CutPrefix(x.Key, templatePrefix); is {
+		var t template
+		_ = decode(x.Head, t.code) // it may be cut short, and LoadOutline reports any damage
+		if number, err := strconv.ParseUint(digits, 10, 63); err == nil && t.function {
+			if o.functions == nil {
+				o.functions = map[uint64]bool{}
+			}
+			o.functions[number] = true
+		}
+	}
+}
+
+// addWhole leaves records that it cannot decode to LoadOutline.
+func (o *Outline) addWhole(x keyvalue.Excerpt) {
+	if strings.HasPrefix(x.Key, jobPrefix) {
+		if s, err := decodeStored(x.Key, x.Head); err == nil {
+			o.addRecord(s)
+			return
+		}
+	}
+	o.entries = append(o.entries, keyvalue.Entry{Key: x.Key, Value: x.Head})
+}
+
+func (o *Outline) addRecord(s storedRecord) {
+	if r := s.job.run; o.functions[s.template] && s.job.finished() && len(r.ends) == 1 {
+		if e := &r.ends[0]; e.succeeded() && len(e.Data) >= minCold {
+			r.dropResult()
+		}
+	}
+	s.job.detach()
+	o.records = append(o.records, s)
 }
 
 // splitHead finds the input in the start of a record, and the field before it that has its length.
@@ -62,21 +112,26 @@ func splitHead(head []byte) (lengthAt, inputAt, length int) {
 func (o *Outline) addCold(x keyvalue.Excerpt, tail []byte) {
 	lengthAt, inputAt, length := splitHead(x.Head)
 	value := slices.Concat(x.Head[:lengthAt], []byte{0}, tail)
-	if j, _, err := decodeFields(value); err != nil || j.launched() || j.isArray() {
+	s, err := decodeStored(x.Key, value)
+	j := s.job
+	if err != nil || j.launched() || j.isArray() {
 		o.missing = append(o.missing, gap{x, 0})
 		return
 	}
-	if o.cold == nil {
-		o.cold = map[string]*coldInput{}
-	}
-	o.cold[x.Key] = &coldInput{length: int32(length), head: crc32.ChecksumIEEE(x.Head[:inputAt]),
-		prefix: keptprefix.Before(int(x.Length), x.Sum, tail)}
-	o.entries = append(o.entries, keyvalue.Entry{Key: x.Key, Value: value})
+	j.storedHead = crc32.ChecksumIEEE(x.Head[:inputAt])
+	j.data.cold = &coldInput{length: int32(length), head: j.storedHead, prefix: keptprefix.Before(int(x.Length), x.Sum, tail)}
+	j.bytes += int32(length)
+	o.addRecord(s)
 }
 
 // Missing returns the next places that have to be read.
 func (o *Outline) Missing() (places []keyvalue.Place) {
-	for _, g := range o.missing[:min(len(o.missing), fetchRecords)] {
+	bytes := 0
+	for _, g := range o.missing {
+		if len(places) == fetchRecords || bytes >= outlinePage {
+			break
+		}
+		bytes += int(g.outline.Length) - g.offset
 		places = append(places, keyvalue.Place{Key: g.outline.Key, Offset: uint64(g.offset)})
 	}
 	return places
@@ -93,7 +148,7 @@ func (o *Outline) Complete(found []keyvalue.Excerpt) error {
 		if g.offset > 0 {
 			o.addCold(g.outline, x.Head)
 		} else {
-			o.entries = append(o.entries, keyvalue.Entry{Key: x.Key, Value: x.Head})
+			o.addWhole(x)
 		}
 	}
 	return nil
@@ -105,7 +160,7 @@ func (g *gap) isFilledBy(x keyvalue.Excerpt) bool {
 }
 
 // Len returns the number of entries.
-func (o *Outline) Len() int { return len(o.entries) }
+func (o *Outline) Len() int { return len(o.records) + len(o.entries) }
 
 // Whole returns the Outline of a store that was read in full.
 func Whole(entries []keyvalue.Entry) *Outline { return &Outline{entries: entries} }

@@ -5,8 +5,11 @@ import "time"
 // pacedMemory is how long after the last wait submissions still count as paced.
 const pacedMemory = 30 * time.Second
 
-// pacing slows submissions while unread results take more than their room. Stopping them until the
-// oldest results expire would let callers alternate between a burst and a freeze.
+// maxDelay is the longest delay of one request, in units of KeepAtLeast.
+const maxDelay = 2
+
+// pacing slows submissions while records that may not expire yet take more than their room. Stopping
+// them until the oldest expire would let callers alternate between a burst and a freeze.
 type pacing struct {
 	since    time.Time // from when the first throttled request's delay counts
 	lastWait time.Time // zero while no Paced is in force
@@ -19,19 +22,50 @@ func (Paced) effect() {}
 
 func (q *Queue) overloaded() bool { return q.retention.spared.bytes > q.cfg.KeepBytes }
 
-// paceDue is when the first throttled request has its turn; zero if there is none. At the limit, jobs
-// enter as fast as spared records expire on average. Beyond it they enter more slowly.
+// crowdedByYoung reports whether memory is short only until ended jobs reach KeepAtLeast.
+func (q *Queue) crowdedByYoung() bool {
+	return !q.retention.evictAt.IsZero() && q.account.open() < q.bytesAt(evictMark)
+}
+
+// paceDue is when the first throttled request has its turn; zero if there is none.
 func (q *Queue) paceDue() time.Time {
 	if len(q.requests.throttled) == 0 {
 		return time.Time{}
 	}
-	spared := &q.retention.spared
-	if !q.overloaded() {
+	if !q.overloaded() && !q.crowdedByYoung() {
 		return q.clock
 	}
+	items := q.requests.throttled[0].items
+	delay := min(max(q.unreadDelay(len(items)), q.memoryDelay(items)), maxDelay)
+	return q.requests.pacing.since.Add(time.Duration(delay * float64(q.cfg.KeepAtLeast)))
+}
+
+// unreadDelay is in units of KeepAtLeast. At the limit, jobs enter as fast as spared records expire on
+// average. Beyond it they enter more slowly.
+func (q *Queue) unreadDelay(jobs int) float64 {
+	if !q.overloaded() {
+		return 0
+	}
+	spared := &q.retention.spared
 	excess := float64(spared.bytes) / float64(q.cfg.KeepBytes)
-	share := float64(len(q.requests.throttled[0].items)) / float64(spared.count)
-	return q.requests.pacing.since.Add(time.Duration(min(share*excess*excess, 2) * float64(q.cfg.KeepAtLeast)))
+	return float64(jobs) / float64(spared.count) * excess * excess
+}
+
+// memoryDelay is in units of KeepAtLeast too. Jobs enter at the rate at which their records fill the
+// room below submitMark in that time. After a burst, the rest has to last until the next eviction.
+func (q *Queue) memoryDelay(items []item) float64 {
+	if !q.crowdedByYoung() {
+		return 0
+	}
+	free := q.roomToSubmit()
+	if free <= q.newFootprint(items) {
+		return maxDelay
+	}
+	endedJobs := max(q.index.all.count(allStates&^openStates), 1)
+	bytes := float64(len(items)) * float64(q.account.ended()) / float64(endedJobs)
+	steady := bytes / float64(q.bytesAt(submitMark)-q.account.open())
+	untilEviction := float64(q.retention.evictAt.Sub(q.clock)) / float64(max(q.cfg.KeepAtLeast, 1))
+	return max(steady, min(bytes/float64(free), 1)*untilEviction)
 }
 
 // throttle lines a request up.

@@ -1,6 +1,35 @@
 package queue
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// A tenant has its usual share of the pauses, and the last eighth is for operators.
+const (
+	maxPausedNames   = 1000
+	maxOwnPauses     = maxPausedNames / 4
+	maxTenantsPauses = maxPausedNames - maxPausedNames/8
+)
+
+// checkPause refuses one more paused name. The share is nil unless the caller is a tenant.
+func (q *Queue) checkPause(name string, share *Share) error {
+	all := q.dispatch.paused.Len()
+	if all >= maxPausedNames {
+		return invalid("pause %q: %d names are paused (allowed: at most %d); resume some first", name, all, maxPausedNames)
+	}
+	if share == nil {
+		return nil
+	}
+	own := len(slices.DeleteFunc(q.dispatch.paused.Keys(), func(paused string) bool { return !matchesName(share.Names, paused) }))
+	if own >= maxOwnPauses || all >= maxTenantsPauses {
+		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: pause %q: too many names are paused "+
+			"(allowed: %d of yours, and %d in all); resume some first", name, maxOwnPauses, maxTenantsPauses))
+	}
+	return nil
+}
 
 // Pauses is the effect that lists the paused names and periodics, whenever that list changes.
 type Pauses struct {

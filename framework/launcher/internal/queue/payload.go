@@ -103,16 +103,23 @@ func (j *record) cool() {
 		}
 	}
 	if j.hasLargeResult() {
-		e := &j.run.ends[0]
-		j.run.cold = &coldResult{length: int32(len(e.Data)), sum: crc32.ChecksumIEEE(e.Data)}
-		e.Data = nil
+		j.run.dropResult()
 	}
-	j.run.detach()
+	j.detach()
+}
+
+func (r *run) dropResult() {
+	e := &r.ends[0]
+	r.cold = &coldResult{length: int32(len(e.Data)), sum: crc32.ChecksumIEEE(e.Data)}
+	e.Data = nil
 }
 
 // detach copies the bytes that may be parts of a stored value, which would keep all of it in memory.
-// It accepts nil.
-func (r *run) detach() {
+func (j *record) detach() {
+	if len(j.data.hot) < minCold && !j.isMember() {
+		j.data.hot = bytes.Clone(j.data.hot)
+	}
+	r := j.run
 	if r == nil {
 		return
 	}

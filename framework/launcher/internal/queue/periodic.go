@@ -208,7 +208,7 @@ func (q *Queue) firePeriodics() {
 	if q.periodicDue == 0 || q.periodicDue > q.now {
 		return
 	}
-	if q.hold.active || !q.hasRoom(1) {
+	if q.hold.active || !q.hasRoom(1) || q.load() > q.bytesAt(beginMark) {
 		q.periodicDue = q.now + int64(periodicRetry)
 		return
 	}

@@ -23,14 +23,14 @@ import (
 // Random requests and ends meet a slow store and takeovers. No limit is exceeded, no attempt follows
 // a success, every job ends, and in the end the store is empty again. In every second history inputs
 // and results are cold, and reads are slow, fail or are damaged. The others have a schedule, which
-// makes no job while it is paused.
+// makes no job while it is paused. In every third, memory is scarce.
 func TestQueue_RandomHistories(t *testing.T) {
 	seeds := uint64(10)
 	if testenv.Thorough(t) {
 		seeds = 1000
 	}
 	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { playRandomly(t, rand.New(rand.NewPCG(seed, 0)), seed%25 == 0, seed%2 == 1) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { playRandomly(t, rand.New(rand.NewPCG(seed, 0)), seed%25 == 0, seed%2 == 1, seed%3 == 2) })
 	}
 }
 
@@ -72,11 +72,14 @@ func (s *pausedSchedule) check() {
 	}
 }
 
-func playRandomly(t *testing.T, random *rand.Rand, floods, cold bool) {
+func playRandomly(t *testing.T, random *rand.Rand, floods, cold, scarce bool) {
 	w := newWorld(t)
 	w.total, w.cfg.Window, w.cfg.KeepCount = 4, 1+random.IntN(3), 10
 	if cold {
 		w.cfg.HotBytes = 1 + int64(random.IntN(2))*3*minCold
+	}
+	if scarce {
+		w.cfg.Memory, w.cfg.KeepAtLeast = 50_000, 3*time.Second
 	}
 	defer func() {
 		if t.Failed() {
@@ -234,7 +237,9 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold bool) {
 	ask(Action{Admin: &Admin{Op: Unpause, ID: "limited"}})
 	ask(Action{Admin: &Admin{Op: DeletePeriodic, ID: "tick"}})
 	_, err := w.submitAndWait("last", largeValue("last")) // the store may have been full for all others
-	require.NoError(t, err)
+	if !scarce {
+		require.NoError(t, err)
+	}
 	for round := 0; w.q.open > 0; round++ {
 		require.Less(t, round, 1000, "jobs are stuck: %v", w.q.list(&job.Query{Filter: job.Filter{States: job.States()[:6]}}).Jobs)
 		for len(w.running) > 0 {
@@ -257,6 +262,7 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold bool) {
 	require.Equal(t, []string{clockKey, expiredKey, leadershipKey, sequenceKey}, slices.Sorted(maps.Keys(w.store)))
 	require.Zero(t, w.q.journal.inputBytes)
 	require.Zero(t, w.q.values.hot)
+	require.Zero(t, w.q.account)
 	require.Empty(t, w.q.values.requests)
 	require.Empty(t, w.q.backlog.ids)
 	require.Empty(t, w.q.backlog.unwritten)

@@ -29,16 +29,21 @@ type Config struct {
 	FailUnknownFunctions bool
 	// OnHold says that the cluster is on hold until a Resumed. Defaults to false.
 	OnHold bool
-	// Window is how many waiting jobs of a class the placement core gets. Defaults to 4,096.
+	// Window is how many waiting jobs of a class the placement core gets. Defaults to 4,096, or fewer
+	// with little Memory.
 	Window int
 	// HotBytes is how much of the large inputs and results stays in memory. The rest is fetched from the
 	// store when it is needed. Defaults to all.
 	HotBytes int64
+	// Memory is the bytes that the jobs may take in this process. Defaults to no limit.
+	Memory int64
 	// Foreign says that the store is outside the cluster. It may then be a backup, or have outlived the
 	// cluster. Defaults to false.
 	Foreign bool
 	// ErrFull is the error for a submission that the store has no room for. It has no default.
 	ErrFull error
+	// ErrMemory and ErrDisk take its place when one of these is short. They have no default.
+	ErrMemory, ErrDisk error
 	// Crontab parses an expression in a time zone. It has no default.
 	Crontab func(text, zone string) (Calendar, error)
 }
@@ -79,6 +84,9 @@ type Queue struct {
 	troubled  *TroubledPeriodics // the last one; nil before the first
 	pauses    *Pauses            // likewise
 	values    values
+	account   account
+	lines     lines
+	lowMemory memoryReport
 
 	storeLimit  int64  // see Resized
 	storedSeq   uint64 // the value of sequenceKey
@@ -88,8 +96,11 @@ type Queue struct {
 
 // New returns an empty Queue, for Load.
 func New(cfg Config) *Queue {
+	if cfg.Memory == 0 {
+		cfg.Memory = unlimited
+	}
 	if cfg.Window == 0 {
-		cfg.Window = defaultWindow
+		cfg.Window = int(min(defaultWindow, 1+cfg.Memory/memoryPerPlace))
 	}
 	return &Queue{
 		cfg:       cfg,
@@ -157,8 +168,10 @@ func (q *Queue) beginStep(now time.Time, out []Effect) {
 }
 
 func (q *Queue) endStep() []Effect {
+	q.evictEnded()
 	q.serveThrottled()
 	q.serveBacklog()
+	q.serveLines()
 	q.notifyWatchers()
 	q.flush()
 	q.coolFetched()
@@ -172,7 +185,8 @@ func (q *Queue) endStep() []Effect {
 // Deadline reports when the queue next wants a Tick.
 func (q *Queue) Deadline() time.Time {
 	at := q.sweepAt
-	for _, t := range [...]time.Time{q.journal.lazyAt, q.journal.retryAt, q.values.retryAt, q.requests.confirmAt, q.hold.settledAt, q.paceDue()} {
+	for _, t := range [...]time.Time{q.journal.lazyAt, q.journal.retryAt, q.values.retryAt, q.requests.confirmAt, q.hold.settledAt,
+		q.retention.evictAt, q.lines.wakeAt, q.paceDue()} {
 		if !t.IsZero() && t.Before(at) {
 			at = t
 		}
@@ -217,6 +231,7 @@ func (q *Queue) tick() {
 		q.cancelDeserted()
 		q.endPacing()
 		q.reportShortened()
+		q.reportMemory()
 		q.reportJobless()
 		q.reportPeriodics()
 		q.reportPauses()

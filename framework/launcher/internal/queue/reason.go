@@ -30,6 +30,8 @@ func (q *Queue) reason(j *record) job.Reason {
 		return job.ReasonParked
 	case q.lacksWorker(j):
 		return job.ReasonNoWorker
+	case q.lines.has(j):
+		return job.ReasonLimit
 	case j.state == suspended && j.waits() && len(j.flow().Wait.Any) == 0:
 		return job.ReasonWait
 	case j.state != waiting:

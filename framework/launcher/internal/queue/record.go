@@ -81,6 +81,10 @@ type record struct {
 	listed   bool  // in values.entering
 	keepHot  bool
 
+	usage     usage
+	footprint int32 // what it has added to the account
+	carried   int32 // what it has added to the bytes of its window
+
 	blocks []*block // its places in the index
 
 	provisional bool   // it is not stored yet, and a full store may refuse it
@@ -145,6 +149,7 @@ type run struct {
 	made        int         // how many members of an array exist or did, whether stored or not
 	failedBytes int         // of its members that did not succeed
 	unreachable bool        // the latest status of the present attempt says so
+	needs       int32       // the bytes of the children for which it is in lines.parents
 	ran         bool        // the present attempt has reported TASK_RUNNING
 	woken       bool        // it is parked, and may make an attempt
 	counted     bool        // in Queue.versions

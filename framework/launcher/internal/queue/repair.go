@@ -175,6 +175,7 @@ func (q *Queue) reopen(j *record) {
 	j.leaveList()
 	q.setState(j, blocked)
 	q.register(j)
+	q.recountFamily(j)
 	q.write(j)
 }
 

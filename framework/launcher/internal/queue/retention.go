@@ -1,12 +1,17 @@
 package queue
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // retention decides which settled records expire. A record is in one of its lists, unless it is pinned
 // or being deleted.
 type retention struct {
 	others expiryList // succeeded and cancelled
 	failed expiryList
+	// steps has the children of functions that have not failed. They give way at any age.
+	steps expiryList
 	// members has the members of arrays that have succeeded, so that one large array does not push out
 	// the records of all other jobs.
 	members expiryList
@@ -18,6 +23,22 @@ type retention struct {
 	// deletions that are not committed yet.
 	expired, expiring int64
 	early             earlyExpiry
+	// evictAt is when evictEnded can go on; zero while it has nothing to do.
+	evictAt time.Time
+}
+
+// listed returns the number and the size of the records that count against the limits.
+func (r *retention) listed() (count, bytes int) {
+	for _, l := range [...]*expiryList{&r.others, &r.failed, &r.steps, &r.members} {
+		count += l.count
+		bytes += l.bytes
+	}
+	return count, bytes
+}
+
+// oldestOther returns the first of these records that has not failed, or nil.
+func (r *retention) oldestOther() *record {
+	return endedFirst(endedFirst(r.members.head, r.steps.head), r.others.head)
 }
 
 // An expiryList is ordered by the records' ends, the oldest first.
@@ -69,6 +90,9 @@ func (q *Queue) listFor(j *record) *expiryList {
 	if j.state == succeeded && j.opts().member > 0 {
 		return &q.retention.members
 	}
+	if j.opts().depth > 0 {
+		return &q.retention.steps
+	}
 	return &q.retention.others
 }
 
@@ -93,11 +117,13 @@ func (q *Queue) markRead(j *record) {
 }
 
 // protected reports whether a result is still within its minimum time.
-func (q *Queue) protected(j *record) bool {
+func (q *Queue) protected(j *record) bool { return !j.read && j.state != cancelled && q.isYoung(j) }
+
+func (q *Queue) isYoung(j *record) bool {
 	if inFuture(j.run.ended, q.now) { // or it would slow submissions until that date
 		return false
 	}
-	return !j.read && j.state != cancelled && q.now-j.run.ended < int64(q.cfg.KeepAtLeast)
+	return q.now-j.run.ended < int64(q.cfg.KeepAtLeast)
 }
 
 // throttleDue is when waiting submissions may next find room; 0 if none wait.
@@ -106,6 +132,10 @@ func (q *Queue) throttleDue() int64 {
 		return j.run.ended + int64(q.cfg.KeepAtLeast)
 	}
 	return 0
+}
+
+func (q *Queue) pinned(j *record) bool {
+	return q.pinnedByParent(j) || j.pinnedByDependent() || q.pinnedByChildren(j)
 }
 
 // pinnedByParent reports whether a job's parent needs its record: to go on, or if it is retried.
@@ -188,9 +218,10 @@ func (q *Queue) expire() {
 		q.expireEarly(j)
 	}
 	for {
-		over := r.others.count+r.failed.count+r.members.count > cfg.KeepCount || r.others.bytes+r.failed.bytes+r.members.bytes > cfg.KeepBytes
+		count, bytes := r.listed()
+		over := count > cfg.KeepCount || bytes > cfg.KeepBytes
 		many := func(l *expiryList) bool { return l.count > cfg.KeepCount/2 || l.bytes > cfg.KeepBytes/2 }
-		switch failed, other := r.failed.head, endedFirst(r.members.head, r.others.head); {
+		switch failed, other := r.failed.head, r.oldestOther(); {
 		case failed != nil && q.endedAgo(failed, cfg.KeepFailedFor):
 			q.expireJob(failed)
 		case other != nil && q.endedAgo(other, cfg.KeepFor):
@@ -239,6 +270,7 @@ func (q *Queue) deleteJob(j *record, r *Request) {
 	}
 	j.leaveList()
 	j.deleting = true
+	q.recount(j)
 	q.journal.deletions = append(q.journal.deletions, deletion{key: jobPrefix + j.id, job: j, request: r})
 }
 

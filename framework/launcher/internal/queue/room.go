@@ -40,7 +40,7 @@ func (q *Queue) makeRoom(bytes int) bool {
 	r, w := &q.retention, &q.journal
 	pending := len(w.deletions)
 	for freed := 0; freed < bytes; {
-		j := endedFirst(endedFirst(r.members.head, r.others.head), r.failed.head)
+		j := endedFirst(r.oldestOther(), r.failed.head)
 		if j == nil {
 			break
 		}

@@ -11,8 +11,8 @@ import (
 // recordOverhead is about what the record of a job that has run takes besides its ID, data and options.
 const recordOverhead = entryOverhead + 128
 
-// A Share bounds the room in the store that a tenant's open jobs take. The records of ended jobs have
-// a limit of their own.
+// A Share bounds the room that a tenant's open jobs take, in the store and in memory. The records of
+// ended jobs have a limit of their own.
 type Share struct {
 	// Names has the names of the tenant's jobs, and prefixes that end in "*".
 	Names []string
@@ -78,6 +78,14 @@ func (s Share) scaled(limit int64) allowance {
 	return allowance{own: int64(s.MiB) * mib, pool: int64(s.PoolMiB) * mib, least: min(mib, minShare)}
 }
 
+// ofMemory returns the same part of so much memory as the share is of a default store. A job takes more
+// there than in the store, so a low cap leaves the usual quarter. A high one leaves operators an eighth.
+func (s Share) ofMemory(bytes int64) allowance {
+	s.MiB = min(max(s.MiB, defaultStoreMiB/4), defaultStoreMiB/8*7)
+	s.Scales = true
+	return s.scaled(bytes)
+}
+
 // chargeFor estimates the room that a job takes besides its template. An array is charged for all its
 // members from the start: it keeps each that fails, and it cannot be refused later.
 func chargeFor(id string, input int, o *options) int32 {
@@ -127,34 +135,48 @@ func (q *Queue) addBytes(j *record, n int) {
 	q.charged += int64(n)
 }
 
-// checkShare refuses a request whose new jobs would exceed its Share.
+// checkShare refuses a request whose new jobs would exceed its Share, of the store or of memory.
 func (q *Queue) checkShare(r *Request) error {
-	if r.Share == nil {
+	s := r.Share
+	if s == nil {
 		return nil
 	}
-	s := r.Share
-	more, own := int64(q.newSignalBytes(r)), int64(0)
+	signal := int64(q.newSignalBytes(r))
+	more := amounts{stored: signal, memory: q.newFootprint(r.items)} // a signal may be what frees memory
 	for i := range r.items {
 		if it := &r.items[i]; q.jobs[it.ID()] == nil {
-			more += int64(len(it.text)) + int64(chargeFor(it.ID(), len(it.data()), it.options()))
+			more.stored += int64(len(it.text)) + int64(chargeFor(it.ID(), len(it.data()), it.options()))
 		}
 	}
+	var own amounts
 	var terms []*term
 	q.index.names.Scan(func(name string, t *term) bool {
-		if t.bytes > 0 && matchesName(s.Names, name) {
-			terms, own = append(terms, t), own+t.bytes
+		if t.memory > 0 && matchesName(s.Names, name) {
+			terms = append(terms, t)
+			own.stored += t.bytes
+			own.memory += t.memory
 		}
 		return true
 	})
-	room := s.scaled(q.storeLimit)
+	check := func(own amounts) error {
+		return cmp.Or(
+			s.check("the store", s.scaled(q.storeLimit), own.stored, q.charged, more.stored),
+			s.check("the launcher's memory", s.ofMemory(q.bytesAt(submitMark)), own.memory, q.account.open(), more.memory))
+	}
+	err := check(own)
+	if err != nil && len(s.Roles) > 0 { // counting by role visits each job, so it comes second
+		err = check(amountsInRoles(terms, s.Roles))
+	}
+	return err
+}
+
+// check refuses more bytes for a tenant that has own of all that are taken.
+func (s Share) check(what string, room allowance, own, all, more int64) error {
 	limit := room.own
-	left := max(room.pool-q.charged-more, room.least)
+	left := max(room.pool-all-more, room.least)
 	crowded := room.pool > 0 && left < limit
 	if crowded {
 		limit = left
-	}
-	if own+more > limit && len(s.Roles) > 0 { // counting by role visits each job, so it comes second
-		own = bytesInRoles(terms, s.Roles)
 	}
 	if more == 0 || own+more <= limit {
 		return nil
@@ -165,21 +187,35 @@ func (q *Queue) checkShare(r *Request) error {
 	}
 	allowed := fmt.Sprintf("by %s cap store_mib: %v", source, math.Round(float64(room.own)/(1<<20)*100)/100)
 	if crowded {
-		allowed = fmt.Sprintf("while the store is crowded: %.1f", float64(limit)/(1<<20))
+		allowed = fmt.Sprintf("while %s is crowded: %.1f", what, float64(limit)/(1<<20))
 	}
-	return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: your jobs that have not ended would take %.1f MiB of the store "+
-		"(allowed %s); all jobs that you may change count; wait for some to end, or submit less at once", float64(own+more)/(1<<20), allowed))
+	return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: your jobs that have not ended would take %.1f MiB of %s "+
+		"(allowed %s); all jobs that you may change count; wait for some to end, or submit less at once", float64(own+more)/(1<<20), what, allowed))
 }
 
-func bytesInRoles(terms []*term, roles []string) (n int64) {
+// amounts are the bytes that open jobs take, with the children that they keep.
+type amounts struct{ stored, memory int64 }
+
+func amountsInRoles(terms []*term, roles []string) (n amounts) {
 	counted := map[*template]bool{}
 	for _, t := range terms {
-		t.scan(&selector{states: openStates, roles: roles}, 0, true, func(j *record) bool {
+		states := openStates
+		if t.nested != nil {
+			states = allStates
+		}
+		t.scan(&selector{states: states, roles: roles}, 0, true, func(j *record) bool {
+			if j.usage.isOpen() {
+				n.memory += int64(j.footprint)
+			}
+			if j.settled() {
+				return true
+			}
 			if !counted[j.template] {
 				counted[j.template] = true
-				n += int64(len(j.template.text))
+				n.stored += int64(len(j.template.text))
+				n.memory += int64(j.template.footprint)
 			}
-			n += int64(j.charged)
+			n.stored += int64(j.charged)
 			return true
 		})
 	}

@@ -314,11 +314,13 @@ type template struct {
 	stored  bool
 	commit  uint64 // the last commit that it was put in
 	listed  bool   // in templates.unused
+
+	users     [usages]int32 // records
+	footprint int           // what it has added to the account
 }
 
 type templates struct {
 	byText  map[string]*template
-	bytes   int64       // of their texts
 	last    uint64      // number
 	unused  []*template // had no records at some time since the last sweep
 	encoder sparse.Encoder
@@ -345,7 +347,6 @@ func (q *Queue) templateOf(it *item) *template {
 
 func (q *Queue) addTemplate(t *template) {
 	q.templates.byText[t.text] = t
-	q.templates.bytes += int64(len(t.text))
 	t.class = q.joinClass(t.shape)
 	q.noteUnused(t)
 }
@@ -386,7 +387,6 @@ func (q *Queue) deleteUnusedTemplates() {
 		if q.templates.byText[t.text] == t {
 			delete(q.templates.byText, t.text)
 		}
-		q.templates.bytes -= int64(len(t.text))
 		q.leaveClass(t.shape)
 		if t.stored {
 			q.journal.deletions = append(q.journal.deletions, deletion{key: t.key()})

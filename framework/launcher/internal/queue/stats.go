@@ -70,6 +70,8 @@ type StateCount struct {
 type Stats struct {
 	Names     []NameStats
 	Periodics []job.Periodic
+	// OpenBytes and EndedBytes are the memory that jobs take. Submissions stop at SubmitBytes.
+	OpenBytes, EndedBytes, SubmitBytes int64
 }
 
 type stats struct {
@@ -167,7 +169,7 @@ func (q *Queue) countEnd(j *record) {
 
 // Stats returns the statistics of at most MaxStatsNames names and OtherNames. It changes nothing.
 func (q *Queue) Stats(now time.Time) Stats {
-	out := Stats{Periodics: q.listPeriodics()}
+	out := Stats{Periodics: q.listPeriodics(), OpenBytes: q.account.open(), EndedBytes: q.account.ended(), SubmitBytes: q.bytesAt(submitMark)}
 	rest := q.index.all.counts
 	for _, n := range q.stats.named {
 		jobs, exists := q.index.names.Get(n.name)

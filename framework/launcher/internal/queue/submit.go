@@ -67,7 +67,7 @@ func (q *Queue) serveNow(r *Request) {
 	case j == nil:
 		q.refuse(r, q.unknown(id))
 	case j.refused:
-		q.refuse(r, q.cfg.ErrFull)
+		q.refuse(r, q.refusal())
 	case r.Cancel != "":
 		q.cancel(j, r.Policy)
 		q.answerWhenStored(r, nil)
@@ -103,7 +103,7 @@ func (q *Queue) administer(r *Request) {
 	case RetryAll, CancelAll:
 		q.answerWhenStored(r, q.repairAll(a))
 	case Pause, Unpause:
-		if err := q.setPaused(a.ID, a.Op == Pause); err != nil {
+		if err := q.setPaused(a.ID, a.Op == Pause, r.Share); err != nil {
 			q.refuse(r, err)
 			return
 		}
@@ -178,9 +178,9 @@ func (q *Queue) confirmed(result StoreResult) {
 	rs.refusals = slices.Delete(rs.refusals, 0, n)
 }
 
-// mustThrottle applies backpressure: while unread results take too much room, new jobs have to wait.
+// mustThrottle applies backpressure: while young records take too much room, new jobs have to wait.
 func (q *Queue) mustThrottle(r *Request) bool {
-	if len(q.requests.throttled) == 0 && !q.overloaded() {
+	if len(q.requests.throttled) == 0 && !q.overloaded() && !q.crowdedByYoung() {
 		return false
 	}
 	isNew := func(it item) bool { return q.jobs[it.ID()] == nil }
@@ -227,7 +227,7 @@ func (q *Queue) admit(r *Request) error {
 			}
 			tasks, lastNew = tasks+it.size(), i
 		case j.refused:
-			return q.cfg.ErrFull
+			return q.refusal()
 		case !j.sameContent(it):
 			return reused(j.id)
 		default:
@@ -241,6 +241,9 @@ func (q *Queue) admit(r *Request) error {
 			"Config.Core.MaxTasks %d: wait for some to end, or raise the limit", q.open, tasks, limit))
 	}
 	if err := q.checkShare(r); err != nil {
+		return err
+	}
+	if err := q.checkMemory(r); err != nil {
 		return err
 	}
 	for i := range r.items {
@@ -289,7 +292,7 @@ func (q *Queue) checkNew(r *Request, i int) error {
 	for _, id := range it.Dependencies() {
 		switch dep := q.jobs[id]; {
 		case dep != nil && dep.refused:
-			return q.cfg.ErrFull
+			return q.refusal()
 		case dep == nil && !slices.ContainsFunc(r.items[:i], func(other item) bool { return other.ID() == id }):
 			return fmt.Errorf("%w; task %q names it in After", q.unknown(id), it.ID())
 		}
@@ -315,6 +318,7 @@ func (q *Queue) addJob(j *record, joined bool) {
 	q.insert(j)
 	q.writeLazily(j, joined)
 	q.register(j)
+	q.recount(j)
 	q.statsOf(j).Submitted++
 	q.start(j)
 }
@@ -331,6 +335,7 @@ func (q *Queue) insert(j *record) {
 func (q *Queue) remove(j *record) {
 	delete(q.jobs, j.id)
 	q.setWeight(j, 0)
+	q.setFootprint(j, uncounted, 0)
 	q.index.remove(j)
 	if parent := q.parentOf(j); parent != nil && q.childrenOf(parent.id) == nil && !q.pinnedByParent(parent) {
 		q.unpin(parent)

@@ -377,6 +377,8 @@ func (q *Queue) why(j *record) string {
 		return ""
 	case j.launched() && q.hold.stopped[j.id] != "":
 		return q.hold.stopped[j.id]
+	case q.lines.has(j):
+		return "waits until other jobs end, because the launcher is near its memory budget"
 	case j.state == blocked:
 		return j.whyBlocked()
 	case j.state == scheduled:

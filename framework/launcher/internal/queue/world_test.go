@@ -41,6 +41,8 @@ type world struct {
 	readFault string // "slow" waits for finishFetch; "fail" and "damage" are answered at once
 	read      int    // bytes that takeovers have read besides outlines
 	shortened Shortened
+	memoryLow MemoryLow
+	shortage  StoreResult // if not OK, the answer to commits with submissions
 
 	storeLimit int64 // the answer to ReadLimit
 
@@ -67,6 +69,7 @@ func newWorld(t testing.TB) *world {
 	w := &world{t: t, start: start, now: start, store: map[string][]byte{}, running: map[offer.TaskID]offer.Task{}, total: 100}
 	w.cfg = Config{Core: core.Config{MaxTasks: 2_000_000}, KeepFor: time.Hour, KeepFailedFor: 7 * time.Hour, KeepAtLeast: time.Minute,
 		KeepCount: 100_000, KeepBytes: 64 << 20, ErrFull: errors.New("the store is full"),
+		ErrMemory: errors.New("memory is low"), ErrDisk: errors.New("disk space is low"),
 		Crontab: func(text, zone string) (Calendar, error) { return calendar.ParseCrontab(text, time.UTC) }}
 	return w
 }
@@ -112,6 +115,8 @@ func (w *world) perform(effects []Effect) {
 			w.todo = append(w.todo, func() { w.step(Resized{w.storeLimit}) })
 		case Shortened:
 			w.shortened = e
+		case MemoryLow:
+			w.memoryLow = e
 		case Confirm:
 			w.later(func() { w.step(Confirmed{}) })
 		case Place:
@@ -260,11 +265,18 @@ func (w *world) finishCommit() {
 		w.step(Committed{Full})
 		return
 	}
+	if w.shortage != OK && c.Submits {
+		w.step(Committed{w.shortage})
+		return
+	}
 	if w.oldStore && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return c.If != keyvalue.Any }) {
 		w.step(Committed{Conflict})
 		return
 	}
-	before := maps.Clone(w.store)
+	var before map[string][]byte
+	if w.limit > 0 {
+		before = maps.Clone(w.store)
+	}
 	if w.apply(c); w.limit > 0 && w.storedBytes() > w.limit {
 		w.store = before
 		w.step(Committed{Full})
@@ -411,7 +423,7 @@ func (w *world) check() {
 	require.Equal(t, counts, q.index.all.counts)
 	require.Equal(t, open, q.open)
 	for _, named := range q.index.names.Values() {
-		require.Equal(t, bytesInRoles([]*term{named}, nil), named.bytes)
+		require.Equal(t, amountsInRoles([]*term{named}, nil).stored, named.bytes)
 	}
 	for _, k := range q.limits.keys {
 		require.Equal(t, [2]int{slots[k], tokens[k]}, [2]int{k.slots, k.tokens}, k.limit.Key)
@@ -426,5 +438,6 @@ func (w *world) check() {
 		require.Equal(t, refs[template], template.refs)
 	}
 	w.checkValues()
+	w.checkAccount()
 	require.NoError(t, w.c.Check())
 }

@@ -1,0 +1,233 @@
+package queue
+
+import (
+	"bytes"
+
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// What the parts of a job take on the heap, besides their texts. TestAccount_MatchesTheHeap holds them.
+const (
+	recordBytes   = 420 // with its places in the table of jobs, the index and a heap
+	optionsBytes  = 210
+	extraBytes    = 180
+	flowBytes     = 300 // with a wait
+	runBytes      = 290
+	partBytes     = 130 // an attempt, an end, an answer, a signal or a clean-up
+	labelBytes    = 56
+	termBytes     = 300  // of a name, a label or a parent in the index
+	keyBytes      = 290  // of a limit
+	placedBytes   = 3800 // a task in the placement core
+	taskBytes     = 1000 // a decoded one
+	templateBytes = 400
+	// tableBytes is what a master needs for an entry besides its key and value.
+	tableBytes = 110
+	// outlineBytes is what it keeps of a value that is in its files.
+	outlineBytes = 150
+)
+
+// A usage says why a record is in memory. A child that its parent still needs has the parent's.
+type usage uint8
+
+const (
+	uncounted    usage = iota // it is being deleted
+	forBacklog                // a top-level job that has not begun
+	forProgress               // any other job that has not ended
+	forFailures               // a failed job
+	forSuccesses              // a job that has succeeded or was cancelled
+	usages
+)
+
+func (u usage) isOpen() bool { return u == forBacklog || u == forProgress }
+
+// An account has the bytes of memory that the jobs take, by usage. It includes what a master needs
+// for their records, since any replica may come to run both.
+type account [usages]int64
+
+func (a *account) open() int64  { return a[forBacklog] + a[forProgress] }
+func (a *account) ended() int64 { return a[forFailures] + a[forSuccesses] }
+func (a *account) total() int64 { return a.open() + a.ended() }
+
+// recount brings a job's part of the account up to date.
+func (q *Queue) recount(j *record) {
+	if q.jobs[j.id] == j {
+		q.setFootprint(j, q.usageOf(j), q.footprintOf(j))
+	}
+}
+
+// recountFamily follows the end or the retry of a job, which changes why its descendants are kept.
+func (q *Queue) recountFamily(j *record) {
+	q.recount(j)
+	for _, child := range q.childrenIn(j, allStates&^openStates) {
+		q.recountFamily(child)
+	}
+}
+
+func (q *Queue) usageOf(j *record) usage {
+	switch parent := q.parentOf(j); {
+	case j.deleting:
+		return uncounted
+	case !j.settled() && parent == nil && !j.begun():
+		return forBacklog
+	case !j.settled():
+		return forProgress
+	case j.state == succeeded && j.isMember():
+	case q.pinnedByParent(j):
+		return max(q.usageOf(parent), forProgress)
+	case j.state == failed:
+		return forFailures
+	}
+	return forSuccesses
+}
+
+// setFootprint replaces what an indexed job has added to the account, with its template.
+func (q *Queue) setFootprint(j *record, u usage, bytes int) {
+	add := func(u usage, n int) {
+		if u != uncounted {
+			q.account[u] += int64(n)
+		}
+		if u.isOpen() {
+			j.blocks[1].term.memory += int64(n)
+		}
+	}
+	add(j.usage, -int(j.footprint))
+	add(u, bytes)
+	if t := j.template; t != nil {
+		add(t.usage(), -t.footprint)
+		t.users[j.usage]--
+		t.users[u]++
+		t.footprint = templateFootprint(len(t.text), t.size, t.decoded != nil)
+		add(t.usage(), t.footprint)
+	}
+	j.usage, j.footprint = u, int32(bytes)
+}
+
+// usage returns the first that any of the template's records has.
+func (t *template) usage() usage {
+	for u := forBacklog; u < usages; u++ {
+		if t.users[u] > 0 {
+			return u
+		}
+	}
+	return uncounted
+}
+
+func templateFootprint(text, tasks int, decoded bool) int {
+	n := templateBytes + text + inTable(text)
+	if decoded {
+		n += text + tasks*taskBytes
+	}
+	return n
+}
+
+// inTable is what a master keeps of a value of this length. Its own hot values have a fixed limit.
+func inTable(value int) int {
+	if value >= minCold {
+		return tableBytes + outlineBytes
+	}
+	return tableBytes + value
+}
+
+// A size is what a part of a record takes: its texts are in the store too, and its structures are not.
+type size struct{ texts, structures int }
+
+func (s *size) add(structure int, texts ...int) {
+	s.structures += structure
+	for _, n := range texts {
+		s.texts += n
+	}
+}
+
+func (s *size) addLabels(labels []resource.Label) {
+	for _, l := range labels {
+		s.add(labelBytes, len(l.Key), len(l.Value))
+	}
+}
+
+func (s *size) addOptions(j *record) {
+	o := j.options
+	s.add(optionsBytes, len(o.parent), len(o.limit.Key))
+	s.addLabels(o.labels)
+	s.addLabels(o.headers)
+	for _, id := range o.after {
+		s.add(labelBytes/2, len(id))
+	}
+	if o.extra != nil {
+		s.add(extraBytes, len(o.extra.Indices))
+		if p := o.extra.Parked; p != nil {
+			s.add(partBytes, len(p.Why), len(p.Stack))
+		}
+	}
+	if f := j.flow(); f != nil {
+		parts := len(f.Answers) + len(f.Signals) + len(f.Cleanups)
+		s.add(flowBytes+parts*partBytes, j.signalBytes(), j.cleanupBytes())
+	}
+}
+
+func (s *size) addRun(r *run) {
+	s.add(runBytes+cap(r.past)*partBytes, len(r.hash))
+	for i := range r.past {
+		s.add(0, len(r.past[i].hostname), len(r.past[i].message))
+	}
+	for i := range r.ends {
+		e := &r.ends[i]
+		s.add(partBytes, len(e.State), len(e.Hostname), len(e.Message), len(e.Data))
+	}
+	if p := r.progress; p != nil {
+		s.add(partBytes, len(p.Note), len(p.Checkpoint))
+	}
+}
+
+// footprintOf estimates the memory that a job takes besides its template.
+func (q *Queue) footprintOf(j *record) int {
+	s := size{structures: recordBytes + 2*len(j.id)}
+	if !j.isMember() {
+		s.add(0, len(j.data.hot))
+	}
+	if j.options != nil {
+		s.addOptions(j)
+	}
+	if j.run != nil {
+		s.addRun(j.run)
+	}
+	for _, b := range j.blocks {
+		if b.jobs[0] == j {
+			s.add(termBytes)
+		}
+	}
+	if k := q.keyOf(j); k != nil && k.newest == j.seq {
+		s.add(keyBytes)
+	}
+	if j.secret != nil && !j.isMember() {
+		s.add(j.template.size*taskBytes + len(j.template.text))
+	}
+	if j.placed {
+		s.add(j.template.size * placedBytes)
+	}
+	if j.placed && j.template.decoded == nil { // the placement core has a copy of its own
+		s.add(len(j.template.text))
+	}
+	stored := s.texts
+	if j.isCold() {
+		stored = minCold
+	}
+	return s.structures + s.texts + inTable(stored)
+}
+
+// newFootprint estimates what those of some items that are new would add to the account.
+func (q *Queue) newFootprint(items []item) int64 {
+	var s size
+	for i := range items {
+		it := &items[i]
+		if q.jobs[it.ID()] != nil {
+			continue
+		}
+		s.add(recordBytes+optionsBytes+inTable(len(it.data())), 2*len(it.ID()), len(it.data()))
+		s.addLabels(it.member(0).Task.Labels)
+		repeated := i > 0 && bytes.Equal(it.text, items[i-1].text)
+		if !repeated && q.templates.byText[string(it.text)] == nil {
+			s.add(templateFootprint(len(it.text), it.size(), false))
+		}
+	}
+	return int64(s.structures + s.texts)
+}

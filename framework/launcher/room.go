@@ -1,0 +1,80 @@
+package launcher
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
+)
+
+var errFull = fmt.Errorf("launcher: nothing was submitted: %w; wait for tasks to end, Forget ended ones, "+
+	"or raise the store's limit (meros master --store-limit MIB, master.Config.MaxStore)", store.ErrFull)
+
+const (
+	errMemory shortage = "the launcher or a master is near its memory budget; wait for jobs to end, cancel some, or give the node more memory"
+	errDisk   shortage = "a master is short of disk space; free or add some, as meros status says"
+)
+
+// A shortage is store.ErrFull with another cause.
+type shortage string
+
+func (s shortage) Error() string { return "launcher: nothing was submitted: " + string(s) }
+func (shortage) Unwrap() error   { return store.ErrFull }
+
+// commit writes to the store. The queue keeps its own account of memory; the heap's reading is the
+// last guard, for what else the process holds.
+func (ld *leader) commit(e queue.Commit) {
+	done := ld.storeEvent("store tasks", func(r queue.StoreResult) queue.Event { return queue.Committed{Result: r} })
+	switch {
+	case e.Submits && ld.l.budget.Exceeded(e.Memory):
+		ld.after(0, func() { ld.step(queue.Committed{Result: queue.LowMemory}) })
+	case e.Submits:
+		ld.reserve.Define(e.Changes, e.Reserve, func(err error) {
+			if errors.Is(err, store.ErrFull) && ld.reader != nil {
+				ld.fromStore(func(error) { ld.reader.store.Limits(ld.refusedByMaster) })(nil)
+			} else {
+				done(err)
+			}
+		})
+	case e.Reserve > 0:
+		ld.reserve.Extend(e.Changes, e.Reserve, done)
+	default:
+		ld.reserve.Commit(e.Changes, done)
+	}
+}
+
+// refusedByMaster ends a commit with the cause of its refusal.
+func (ld *leader) refusedByMaster(page keyvalue.Excerpts) {
+	result := queue.Full
+	if page.LowDisk {
+		result = queue.LowDisk
+	} else if page.LowMemory {
+		result = queue.LowMemory
+	}
+	ld.fromStore(func(error) {
+		ld.step(queue.Resized{Limit: page.Limit})
+		ld.step(queue.Committed{Result: result})
+	})(nil)
+}
+
+func (ld *leader) reportMemory(e queue.MemoryLow) {
+	var problems []offer.Problem
+	subject := string(ld.session.ID())
+	if e.Refusing {
+		problems = append(problems, offer.Problem{Code: "launcher-memory-low", Severity: offer.SeverityWarning, Kind: "framework", Subject: subject,
+			Message: fmt.Sprintf("refuses submissions for lack of memory; its memory budget is %d MiB", ld.l.budget>>20),
+			Advice:  "Let jobs end, or give the process more memory. A Go program should call meros.LimitMemory."})
+	}
+	if e.Stalled > 0 {
+		message := fmt.Sprintf("has %d jobs that wait for memory, and none is being freed", e.Stalled)
+		if e.Holder != "" {
+			message += fmt.Sprintf("; the job %q is the next to end", e.Holder)
+		}
+		problems = append(problems, offer.Problem{Code: "jobs-wait-for-memory", Severity: offer.SeverityCritical, Kind: "framework", Subject: subject,
+			Message: message, Advice: "Resume, signal or cancel workflows that have begun, or give the process more memory."})
+	}
+	ld.l.note("report problems", ld.session.SetProblems("launcher-memory-low", problems))
+}
