@@ -6,10 +6,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/testutil/memcluster"
 )
 
 func deepBenchmark() benchmark {
@@ -45,54 +47,76 @@ func (o *deepParts) run(ctx context.Context, r *report) error {
 	if err != nil {
 		return err
 	}
+	return runOnNodes(ctx, r, memcluster.Config{Nodes: deepNodes, MiB: o.cgroup}, o.only,
+		[]nodesPart{{"backlog", o.measureBacklog}, {"sleepers", o.measureSleepers}, {"snapshots", o.measureSnapshots}})
+}
+
+// A nodesPart is a part of a benchmark that gets a cluster of its own.
+type nodesPart struct {
+	name    string
+	measure func(c *memcluster.Cluster, leader int, r *report) error
+}
+
+// runOnNodes runs all parts, or only one.
+func runOnNodes(ctx context.Context, r *report, cfg memcluster.Config, only string, parts []nodesPart) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 30*time.Minute, errors.New("no result in 30 minutes"))
 	defer cancel()
-	ran := false
-	for _, part := range []struct {
-		name    string
-		measure func(c *deepCluster, leader int, r *report) error
-	}{{"backlog", o.measureBacklog}, {"sleepers", o.measureSleepers}, {"snapshots", o.measureSnapshots}} {
-		if o.only != "" && o.only != part.name {
+	cfg.Verbose = r.verbose
+	var skipped []string
+	for _, part := range parts {
+		if only != "" && only != part.name {
+			skipped = append(skipped, part.name)
 			continue
 		}
-		ran = true
-		dir, err := meros.TempDir("deep")
-		if err != nil {
+		if cfg.Dir, err = meros.TempDir("nodes"); err != nil {
 			return err
 		}
-		err = withDeepCluster(ctx, r, dir, o.cgroup, func(c *deepCluster) error {
-			leader, err := c.leader()
+		err = memcluster.With(ctx, cfg, func(c *memcluster.Cluster) error {
+			leader, err := c.Leader()
 			if err != nil {
 				return err
 			}
 			return part.measure(c, leader, r)
 		})
-		if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+		if err := errors.Join(err, os.RemoveAll(cfg.Dir)); err != nil {
 			return fmt.Errorf("%s: %w", part.name, err)
 		}
 	}
-	if !ran {
-		return fmt.Errorf("-only is %q (allowed: backlog, sleepers or snapshots)", o.only)
+	if len(skipped) == len(parts) {
+		return fmt.Errorf("-only is %q (allowed: %s)", only, strings.Join(skipped, ", "))
 	}
 	return nil
 }
 
+const deepNodes = 3
+
+var (
+	pauseSteps  = memcluster.Order{Do: memcluster.Pause, Name: memcluster.Step}
+	resumeSteps = memcluster.Order{Do: memcluster.Resume, Name: memcluster.Step}
+	countJobs   = memcluster.Order{Do: memcluster.Count}
+)
+
+// submitSteps has 100 callers submit one job at a time.
+func submitSteps(first, n, bytes int) memcluster.Order {
+	return memcluster.Order{Do: memcluster.Submit, First: first, N: n, Callers: 100, Shape: memcluster.Shape{Input: bytes, Concurrency: 500}}
+}
+
 // drain resumes so many paused jobs, and returns how many ended in a second.
-func drain(c *deepCluster, node, jobs int) (float64, error) {
+func drain(c *memcluster.Cluster, node, jobs int) (float64, error) {
 	began := time.Now()
-	err := c.do(node, deepOrder{Do: "resume"})
+	err := c.Do(node, resumeSteps)
 	if err == nil {
-		err = c.awaitIdle(node)
+		err = c.AwaitIdle(node)
 	}
 	return float64(jobs) / time.Since(began).Seconds(), err
 }
 
 // measureBacklog fills a paused queue, kills the launcher's node, starts it again, and drains the queue.
-func (o *deepParts) measureBacklog(c *deepCluster, leader int, r *report) error {
-	pause, short := deepOrder{Do: "pause"}, max(min(o.jobs/2, hotInput/4/o.bytes, 3000), 1)
+func (o *deepParts) measureBacklog(c *memcluster.Cluster, leader int, r *report) error {
+	short := max(min(o.jobs/2, hotInput/4/o.bytes, 3000), 1)
 	var shortRate float64
 	for round := range 2 { // the first starts the workers
-		err := c.do(leader, pause, deepOrder{Do: "submit", First: o.jobs + round*short, N: short, Bytes: o.bytes})
+		err := c.Do(leader, pauseSteps, submitSteps(o.jobs+round*short, short, o.bytes))
 		if err == nil {
 			shortRate, err = drain(c, leader, short)
 		}
@@ -101,14 +125,14 @@ func (o *deepParts) measureBacklog(c *deepCluster, leader int, r *report) error 
 		}
 	}
 	began, first := time.Now(), min(hotInput/o.bytes, o.jobs/2)
-	if err := c.do(leader, pause, deepOrder{Do: "submit", N: 1, Bytes: o.bytes}, deepOrder{Do: "submit", First: 1, N: first - 1, Bytes: o.bytes}); err != nil {
+	if err := c.Do(leader, pauseSteps, submitSteps(0, 1, o.bytes), submitSteps(1, first-1, o.bytes)); err != nil {
 		return err
 	}
-	before, _ := c.totals()
-	if err := c.do(leader, deepOrder{Do: "submit", First: first, N: o.jobs - first, Bytes: o.bytes}); err != nil {
+	before, _ := c.Totals()
+	if err := c.Do(leader, submitSteps(first, o.jobs-first, o.bytes)); err != nil {
 		return err
 	}
-	after, _ := c.totals()
+	after, _ := c.Totals()
 	r.say("submitted %.0f jobs a second; the largest node had %d MiB at 64 MiB of input, and %d in the end",
 		float64(o.jobs)/time.Since(began).Seconds(), before>>20, after>>20)
 	r.set("memory_per_byte", float64(after-before)/float64((o.jobs-first)*o.bytes))
@@ -116,70 +140,73 @@ func (o *deepParts) measureBacklog(c *deepCluster, leader int, r *report) error 
 	if err := takeOver(c, r); err != nil {
 		return err
 	}
-	leader, err := c.leader()
+	leader, err := c.Leader()
 	if err != nil {
 		return err
 	}
 	// A small backlog may have run completely during the takeover.
-	if err := c.do(leader, deepOrder{Do: "submit", First: o.jobs + 2*short, N: short, Bytes: o.bytes}); err != nil {
+	if err := c.Do(leader, submitSteps(o.jobs+2*short, short, o.bytes)); err != nil {
 		return err
 	}
-	reply, err := c.ask(leader, deepOrder{Do: "count"})
+	reply, err := c.Ask(leader, countJobs)
 	if err != nil {
 		return err
 	}
 	rate, err := drain(c, leader, reply.States[job.Waiting])
 	r.say("drained %.0f jobs a second, and %.0f of a short queue", rate, shortRate)
 	r.set("drain_ratio", rate/shortRate)
-	peak, _ := c.totals()
+	peak, _ := c.Totals()
 	r.set("peak_mib", float64(peak>>20))
-	for i := range c.nodes { // none has run out of memory
-		err = errors.Join(err, c.do(i, deepOrder{Do: "count"}))
+	for i := range deepNodes { // none has run out of memory
+		err = errors.Join(err, c.Do(i, countJobs))
 	}
 	return err
 }
 
 // takeOver kills the launcher's node, times the first result, and brings the node back.
-func takeOver(c *deepCluster, r *report) error {
-	leader, err := c.leader()
+func takeOver(c *memcluster.Cluster, r *report) error {
+	leader, err := c.Leader()
 	if err != nil {
 		return err
 	}
 	began := time.Now()
-	_ = c.nodes[leader].cmd.Process.Kill() // one that has ended cannot be started again below
-	err = c.do((leader+1)%len(c.nodes), deepOrder{Do: "resume"}, deepOrder{Do: "wait"})
+	c.Kill(leader)
+	err = c.Do((leader+1)%deepNodes, resumeSteps, memcluster.Order{Do: memcluster.Wait, N: 1})
 	r.set("takeover_s", time.Since(began).Seconds())
-	c.stop(leader)
-	if err := errors.Join(err, c.start(leader)); err != nil {
+	if err := errors.Join(err, c.Start(leader)); err != nil {
 		return err
 	}
 	began = time.Now()
-	err = errors.Join(c.do((leader+1)%len(c.nodes), deepOrder{Do: "pause"}), c.do(leader, deepOrder{Do: "count"}))
+	err = errors.Join(c.Do((leader+1)%deepNodes, pauseSteps), c.Do(leader, countJobs))
 	r.say("the killed node served again after %v", time.Since(began).Round(time.Second))
 	return err
 }
 
-func (o *deepParts) measureSleepers(c *deepCluster, leader int, r *report) error {
-	err := c.do(leader, deepOrder{Do: "sleep", N: o.sleepers, Bytes: 1000})
+func (o *deepParts) measureSleepers(c *memcluster.Cluster, leader int, r *report) error {
+	sleepers := submitSteps(0, o.sleepers, 1000)
+	sleepers.Shape.Sleep = 24 * time.Hour
+	err := c.Do(leader, sleepers)
 	if err == nil {
-		err = c.awaitIdle(leader)
+		err = c.AwaitIdle(leader)
 	}
-	peak, _ := c.totals()
+	peak, _ := c.Totals()
 	r.set("sleepers_mib", float64(peak>>20))
 	return err
 }
 
-func (o *deepParts) measureSnapshots(c *deepCluster, leader int, r *report) error {
+func (o *deepParts) measureSnapshots(c *memcluster.Cluster, leader int, r *report) error {
 	const delayed, bytes = 6400, 1000
-	if err := c.do(leader, deepOrder{Do: "submit", First: o.passing, N: delayed, Bytes: 10_000, Delayed: true}); err != nil {
+	later := submitSteps(o.passing, delayed, 10_000)
+	later.Delayed = true
+	if err := c.Do(leader, later); err != nil {
 		return err
 	}
-	_, before := c.totals()
-	err := c.do(leader, deepOrder{Do: "submit", N: o.passing, Bytes: bytes})
+	_, before := c.Totals()
+	err := c.Do(leader, submitSteps(0, o.passing, bytes))
 	if err == nil {
-		err = c.awaitIdle(leader)
+		err = c.AwaitIdle(leader)
 	}
-	_, after := c.totals()
+	_, after := c.Totals()
 	r.set("snapshot_per_byte", float64(after-before)/float64(o.passing*bytes))
 	return err
 }

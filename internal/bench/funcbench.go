@@ -16,6 +16,7 @@ import (
 	queue "github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/memcluster"
 	"github.com/meros-project/meros/internal/testutil/stall"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -39,7 +40,7 @@ func funcBenchmarks() []benchmark {
 			fs.IntVar(&o.rounds, "rounds", 3, "rounds; the figures are medians")
 			return o.run
 		},
-	}, backlogBenchmark(), fullStoreBenchmark(), deepBenchmark(), payloadBenchmark(), replicaBenchmark()}
+	}, backlogBenchmark(), fullStoreBenchmark(), deepBenchmark(), capacityBenchmark(), payloadBenchmark(), replicaBenchmark()}
 }
 
 type funcOptions struct{ calls, callers, crowd, processes, processCallers, singles, rounds int }
@@ -56,7 +57,7 @@ func tinyCall() task.Options {
 
 // benchFuncs are the functions that this program's slaves run.
 func benchFuncs() slave.Funcs {
-	return task.Funcs(append(stall.Funcs(), addition, carry, sized, dormant)...)
+	return task.Funcs(append(append(stall.Funcs(), memcluster.Funcs()...), addition, carry)...)
 }
 
 // run calls a function through a durable launcher whose store is in the cluster. The three masters,

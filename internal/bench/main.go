@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/testutil/memcluster"
 	"github.com/meros-project/meros/internal/testutil/stall"
 	"github.com/meros-project/meros/slave"
 )
@@ -51,15 +52,10 @@ func main() {
 // asChild ends the process if it was started as a master, a slave or a member of the gossip.
 func asChild() {
 	stall.Child()
+	memcluster.Child()
 	switch {
 	case isChild():
 		os.Exit(childMain())
-	case os.Getenv(deepVariable) != "":
-		if err := deepMain(); err != nil {
-			fmt.Fprintln(os.Stderr, "bench: node:", err)
-			os.Exit(1)
-		}
-		os.Exit(0)
 	case os.Getenv(gossipVariable) != "":
 		os.Exit(gossipMain())
 	case os.Getenv(slaveVariable) != "":

@@ -253,6 +253,7 @@ var rooms = []room{
 	{path: "internal/sim/simulate", ours: []string{"internal/sim/plants", "internal/sim", "offer/..."}},
 	{path: "internal/testutil/cronjudge", doors: []string{"github.com/anishathalye/porcupine"}},
 	{path: "internal/testutil/histories", ours: []string{"..."}},
+	{path: "internal/testutil/memcluster", ours: []string{"..."}},
 	{path: "internal/testutil/stall", ours: []string{"..."}},
 	{path: "internal/testutil/hardcluster", ours: []string{"internal/testutil/...", "internal/base/shellword"}},
 	{path: "internal/testutil/partial", ours: []string{"..."}},

@@ -1,0 +1,38 @@
+package memcluster
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+)
+
+// makeCgroup returns the directory of a new cgroup, or none for no limit.
+func makeCgroup(mib int) (string, error) {
+	if mib == 0 {
+		return "", nil
+	}
+	mount, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+	if _, err := os.Stat(mount); err != nil {
+		mount, file = "/sys/fs/cgroup", "memory.max"
+	}
+	dir, err := os.MkdirTemp(mount, "meros-memcluster-")
+	if err != nil {
+		return "", fmt.Errorf("%w; a cgroup needs root on Linux", err)
+	}
+	return dir, os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(mib<<20)), 0)
+}
+
+// removeCgroup waits for the node's worker to end.
+func removeCgroup(dir string) {
+	for tries := 0; dir != "" && tries < 100 && os.Remove(dir) != nil; tries++ {
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// oomKills reads the files of both versions of cgroups.
+func oomKills(dir string) int64 {
+	const name = "oom_kill "
+	return readField(filepath.Join(dir, "memory.oom_control"), name) + readField(filepath.Join(dir, "memory.events"), name)
+}
