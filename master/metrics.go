@@ -76,6 +76,7 @@ func (m *Master) figures() []metrics.Figure {
 	}
 	out = append(out, c.events.Figures("master", map[string]string{"slave admitted": "master/slave_registrations", "slave registered": "master/slave_reregistrations",
 		"slave removed": "master/slave_removals", "slave unreachable": "master/slave_unreachable_completed"})...)
+	out = append(out, m.limits.Figures(ep != nil)...)
 	out = append(out, m.backups.Figures()...)
 	out = append(out, metrics.Of(m.batch)...)
 	out = append(out, metrics.Of(m.cfg.Services)...)

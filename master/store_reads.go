@@ -21,7 +21,7 @@ func (ep *epoch) serveRead(c *conn, e mastercore.ServeRead) {
 	ep.m.wg.Go(func() {
 		var err error
 		answer.Excerpts, answer.Reason, err = ep.m.fsm.view().Excerpts(e.Framework, e.Instance, *e.Read.View)
-		answer.Excerpts.Limit = ep.m.limits.Current().Largest()
+		ep.m.limits.Current().Describe(&answer.Excerpts)
 		c.viewReads.Add(-1)
 		if err == nil { // or else this master stops, and the session asks the next
 			c.sendNow(ep.envelope(answer))

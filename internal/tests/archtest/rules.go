@@ -165,7 +165,7 @@ var rooms = []room{
 		"internal/storage/integrity", "master/internal/..."}},
 	{path: "master/internal/items", ours: []string{"internal/core/registry", "offer/..."}},
 	{path: "master/internal/duty", ours: []string{"internal/core/mastercore", "internal/core/registry", "offer/..."}},
-	{path: "master/internal/stores", ours: []string{"election", "internal/api/masterhttp", "internal/base/osfile", "internal/core/mastercore",
+	{path: "master/internal/stores", ours: []string{"election", "internal/api/masterhttp", "internal/api/metrics", "internal/base/osfile", "internal/core/mastercore",
 		"internal/core/message", "internal/core/registry", "internal/host/memory", "internal/storage/valuefiles",
 		"offer/..."}},
 	{path: "master/internal/secrets", ours: []string{"internal/api/review", "internal/auth/ca", "internal/core/registry", "master/internal/items",

@@ -143,7 +143,7 @@ func fillQueue(sizes, problem string) string {
 		grep -q '` + problem + `' problems && break
 		sleep 0.5
 	done
-	cat refusal problems; grep -q 'store is full' refusal && grep -q '` + problem + `' problems`
+	cat refusal problems; grep -qE 'store is full|memory budget' refusal && grep -q '` + problem + `' problems`
 }
 
 // poolYAML has types as the manual writes them. The small one is as large as default work.

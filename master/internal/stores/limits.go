@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/host/memory"
 	"github.com/meros-project/meros/internal/storage/valuefiles"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -60,7 +61,10 @@ type Limiter struct {
 }
 
 // Limits are in bytes. NewWork is a further limit on each store, for commits that add new work.
-type Limits struct{ each, all, newWork int64 }
+type Limits struct {
+	each, all, newWork int64
+	lowMemory, lowDisk bool // why newWork is lowered
+}
 
 // Env is what a Limiter needs of its master.
 type Env struct {
@@ -152,7 +156,7 @@ func (l *Limiter) compute(room masterhttp.Room, use registry.StoreUse) Limits {
 		l.granted = use
 	}
 	l.raised = raised
-	out := Limits{each: cmp.Or(l.each, each)}
+	out := Limits{each: cmp.Or(l.each, each), lowMemory: room.LowMemory, lowDisk: room.LowDisk}
 	out.all = cmp.Or(l.all, max(capacity, defaultAll, l.each))
 	out.newWork = earlyLimit(out.each)
 	switch {
@@ -173,8 +177,11 @@ func (l *Limiter) compute(room masterhttp.Room, use registry.StoreUse) Limits {
 	return out
 }
 
-// Largest is the most that one store can hold.
-func (l Limits) Largest() int64 { return min(l.each, l.all) }
+// Describe tells a framework how much its store can hold, and what is short.
+func (l Limits) Describe(page *keyvalue.Excerpts) {
+	page.Limit = min(l.each, l.all)
+	page.LowMemory, page.LowDisk = l.lowMemory, l.lowDisk
+}
 
 // earlyLimit is the part of a limit that new work may fill.
 func earlyLimit(limit int64) int64 { return limit - limit/16 }
