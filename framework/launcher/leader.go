@@ -86,10 +86,9 @@ func (ld *leader) restore(entries *queue.Outline, storeLimit int64) {
 		hot = max(ld.l.budget.Hot(), 1)
 	}
 	cfg, onHold := &ld.l.cfg, ld.session.OnHold()
-	_, memory := ld.l.budget.Heap()
 	q := queue.New(queue.Config{
 		Core: cfg.Core, Paused: cfg.Paused, OnHold: onHold, Crontab: ld.crontab,
-		Memory: memory, ErrFull: errFull, ErrMemory: errMemory, ErrDisk: errDisk,
+		Memory: ld.l.budget.ForJobs(), ErrFull: errFull, ErrMemory: errMemory, ErrDisk: errDisk,
 		KeepFor: cfg.KeepFor, KeepFailedFor: cfg.KeepFailedFor, KeepAtLeast: cfg.KeepAtLeast,
 		KeepCount: cfg.KeepCount, KeepBytes: cfg.KeepBytes, HotBytes: hot, StoreLimit: storeLimit,
 		FailUnknownFunctions: cfg.FailUnknownFunctions,

@@ -19,6 +19,11 @@ const (
 	maxHot = 64 << 20
 	// EntryBytes is about what master and launcher together need for a job besides its input and result.
 	EntryBytes = 1000
+	// nodeBytes is about the heap of a busy node besides its jobs: the log's caches, buffers, and what
+	// is allocated during a collection.
+	nodeBytes = 40 << 20
+	// helperBytes is about what a supervisor, a small worker and the kernel take in a node's cgroup.
+	helperBytes = 32 << 20
 )
 
 // A Budget is the bytes that a process may use. Zero means that they are not known.
@@ -31,6 +36,9 @@ func Detect(setting int64) Budget {
 		return Budget(setting)
 	}
 	limits := systemLimits(os.DirFS("/"))
+	if program, err := os.Stat("/proc/self/exe"); err == nil && len(limits) > 0 {
+		limits = append(limits, besideProgram(slices.Min(limits), program.Size()))
+	}
 	if _, limit := readHeap(); limit < math.MaxInt64/2 {
 		limits = append(limits, limit/3*4)
 	}
@@ -38,6 +46,13 @@ func Detect(setting int64) Budget {
 		return 0
 	}
 	return Budget(slices.Min(limits))
+}
+
+// besideProgram returns the budget whose GoLimit leaves room for a copy of the program, which a slave
+// keeps in memory for its supervisors. A quarter of a small limit is not enough for that.
+func besideProgram(limit, program int64) int64 {
+	heap := min(limit-program-helperBytes, limit/4*3)
+	return max(heap/3*4, limit/3)
 }
 
 // GoLimit returns the memory limit for Go's runtime. The rest is for workers and the kernel.
@@ -66,6 +81,14 @@ func (b Budget) exceeded(stored, live, goLimit int64) bool {
 func (b Budget) Heap() (live, threshold int64) {
 	live, limit := readHeap()
 	return live, b.threshold(limit)
+}
+
+// ForJobs returns the heap that a launcher's jobs may take. That is the threshold, or less in a small
+// budget: submissions may fill three quarters of it, and must not reach the threshold with that.
+func (b Budget) ForJobs() int64 {
+	_, threshold := b.Heap()
+	rest := threshold - nodeBytes - b.Hot()
+	return min(max(rest/3*4, threshold/2), threshold)
 }
 
 func (b Budget) threshold(goLimit int64) int64 {

@@ -44,3 +44,9 @@ func TestBudget_Exceeded(t *testing.T) {
 	require.False(t, b.exceeded(100, 900, noLimit), "the program is large by itself")
 	require.False(t, Budget(0).exceeded(900, 900, noLimit))
 }
+
+func TestBesideProgram(t *testing.T) {
+	for limit, want := range map[int64]int64{512: 512, 256: 232, 60: 20} {
+		require.Equal(t, want<<20, besideProgram(limit<<20, 50<<20), limit)
+	}
+}
