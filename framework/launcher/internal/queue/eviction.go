@@ -89,7 +89,8 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 		return int64(bytes), int64(r.failed.bytes), max(q.storeLimit, q.charged)
 	}
 	before, _, _ := measure()
-	wanted := max(int64(2*b.bytes+len(b.jobs)*reservedBytes), before/16)
+	needed := int64(b.bytes + len(b.jobs)*reservedBytes)
+	wanted := max(2*needed, before/32)
 	pending := len(w.deletions)
 	for range commitChanges {
 		ended, failures, all := measure()
@@ -98,6 +99,9 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 		}
 	}
 	w.evicted = len(w.deletions) > pending
+	// The heap is read only by a collection, so the guard would not see the room yet.
+	after, _, _ := measure()
+	w.unguarded = w.evicted && why == LowMemory && before-after >= needed
 	return w.evicted
 }
 

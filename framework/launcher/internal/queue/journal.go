@@ -50,6 +50,7 @@ type journal struct {
 	reserved int       // tasks; it only grows, so that the padding is not rewritten all the time
 
 	evicted    bool        // records have given way to the submissions that wait
+	unguarded  bool        // and they have freed the memory for them
 	refusedFor StoreResult // see refusal
 
 	awaitsInput bool      // an entry cannot be written until the next Fetched
@@ -207,7 +208,7 @@ func (q *Queue) commit() {
 		q.committed(OK)
 	case b.fresh:
 		w.reserved = min(max(w.reserved, q.open, 1), maxReserved)
-		q.effect(Commit{Changes: b.changes, Reserve: w.reserved, Submits: b.submits, Memory: q.account.total()})
+		q.effect(Commit{Changes: b.changes, Reserve: w.reserved, Submits: b.submits && !w.unguarded, Memory: q.account.total()})
 	default:
 		q.effect(Commit{Changes: b.changes})
 	}
@@ -321,7 +322,7 @@ func (q *Queue) committed(result StoreResult) {
 		if result == LowMemory {
 			q.noteLowMemory()
 		}
-		w.evicted = false
+		w.evicted, w.unguarded = false, false
 		w.refusedFor, result = result, Full
 	}
 	if result == Full && q.refuseProvisional() {
@@ -363,6 +364,7 @@ func (q *Queue) advanceJournal(b *batch) {
 	w.full = w.full && b.entries == 0 && len(w.entries) > 0
 	w.singly, w.bare = w.singly && w.full, w.bare && w.full
 	w.evicted = w.evicted && b.entries == 0
+	w.unguarded = w.unguarded && w.evicted
 	w.warned = w.warned && len(w.entries) > 0
 	q.retention.expired = max(q.retention.expired, b.expired)
 	q.storedSeq = max(q.storedSeq, b.seq)

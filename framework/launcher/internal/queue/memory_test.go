@@ -159,7 +159,6 @@ func TestMemory_RefusalsNameTheirCause(t *testing.T) {
 	w.lead()
 	w.must(Action{}, calls("f", 100)...)
 	w.endAll(offer.Finished, nil)
-	w.pass(w.cfg.KeepAtLeast)
 	refuse := func(why StoreResult, want error) (kept int) {
 		w.shortage = why
 		_, err := w.submitAndWait("new", "")
@@ -167,10 +166,12 @@ func TestMemory_RefusalsNameTheirCause(t *testing.T) {
 		w.pass(time.Second)
 		return len(w.q.jobs)
 	}
+	require.Equal(t, 100, refuse(LowMemory, w.cfg.ErrMemory), "all are young")
+	w.pass(w.cfg.KeepAtLeast)
 	require.Equal(t, 100, refuse(LowDisk, w.cfg.ErrDisk))
 	w.step(Resized{256 << 20})
 	require.Equal(t, 100, refuse(Full, w.cfg.ErrFull), "other stores are the cause")
-	require.InDelta(t, 90, refuse(LowMemory, w.cfg.ErrMemory), 9)
+	require.InDelta(t, 90, refuse(LowMemory, nil), 9, "a batch gives way")
 }
 
 func TestShare_BoundsMemory(t *testing.T) {

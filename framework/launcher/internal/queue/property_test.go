@@ -30,7 +30,9 @@ func TestQueue_RandomHistories(t *testing.T) {
 		seeds = 1000
 	}
 	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { playRandomly(t, rand.New(rand.NewPCG(seed, 0)), seed%25 == 0, seed%2 == 1, seed%3 == 2) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			playRandomly(t, rand.New(rand.NewPCG(seed, 0)), seed%25 == 0, seed%2 == 1, seed%3 == 2)
+		})
 	}
 }
 

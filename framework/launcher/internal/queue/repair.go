@@ -196,6 +196,7 @@ func (q *Queue) repairAll(a *Admin) *Details {
 	}
 	jobs, next := q.find(s, &query)
 	d := &Details{Next: next}
+	written := q.journal.appended
 	for _, j := range jobs {
 		if a.Op == RetryAll && j.isStep() && j.settled() { // only its workflow knows whether it is still wanted
 			continue
@@ -208,6 +209,11 @@ func (q *Queue) repairAll(a *Admin) *Details {
 		}
 		if changed {
 			d.Changed++
+		}
+		// The records of its descendants grow too, and can give way only once they are stored.
+		if a.Op == CancelAll && q.journal.appended-written > maxWork {
+			d.Next = cursorOf(j)
+			break
 		}
 	}
 	return d
