@@ -16,10 +16,11 @@ type asynqSystem struct {
 	servers    []*asynq.Server
 	inspector  *asynq.Inspector
 	stopServer func()
+	options    []asynq.Option
 }
 
 // startAsynq runs Redis with an fsync before each reply, the only setting that loses no confirmed job.
-func startAsynq(ctx context.Context, dir string) (system, error) {
+func startAsynq(ctx context.Context, dir string, keep bool) (system, error) {
 	data := filepath.Join(dir, "redis")
 	if err := makeDataDir(data); err != nil {
 		return nil, err
@@ -43,6 +44,9 @@ func startAsynq(ctx context.Context, dir string) (system, error) {
 	const servers = 50
 	redis := asynq.RedisClientOpt{Network: "unix", Addr: address, PoolSize: 500}
 	s := &asynqSystem{client: asynq.NewClient(redis), inspector: asynq.NewInspector(redis), stopServer: stop}
+	if keep {
+		s.options = append(s.options, asynq.Retention(keepFor))
+	}
 	handler := asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error {
 		var in args
 		if err := json.Unmarshal(t.Payload(), &in); err != nil {
@@ -65,7 +69,7 @@ func startAsynq(ctx context.Context, dir string) (system, error) {
 func (s *asynqSystem) submit(ctx context.Context, first, _ int, in args) error {
 	payload, err := json.Marshal(in.numbered(first))
 	if err == nil {
-		_, err = s.client.EnqueueContext(ctx, asynq.NewTask("work", payload))
+		_, err = s.client.EnqueueContext(ctx, asynq.NewTask("work", payload), s.options...)
 	}
 	return err
 }

@@ -38,6 +38,8 @@ const (
 	batchSize = 1000
 	// batchCallers is how many goroutines submit batches.
 	batchCallers = 4
+	// keepFor is longer than a run.
+	keepFor = time.Hour
 )
 
 // A system is a job queue whose workers run.
@@ -60,7 +62,7 @@ type clearer interface {
 
 var systems = []struct {
 	name    string
-	start   func(ctx context.Context, dir string) (system, error)
+	start   func(ctx context.Context, dir string, keep bool) (system, error)
 	batches bool
 }{{"meros", startMeros, true}, {"river", startRiver, true}, {"asynq", startAsynq, false}}
 
@@ -68,6 +70,7 @@ type options struct {
 	jobs, callers, rounds, probes int
 	backlogMB                     int
 	only, load, profile           string
+	keep                          bool
 }
 
 func main() {
@@ -81,6 +84,7 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "run only this system: meros, river or asynq")
 	flag.StringVar(&o.load, "load", "", "run only this load, such as 10kb or backlog")
 	flag.StringVar(&o.profile, "cpuprofile", "", "write a profile of this process to this file")
+	flag.BoolVar(&o.keep, "keep", false, "have every system keep all ended jobs for the whole run, to compare their memory")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -117,7 +121,7 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		if o.only != "" && o.only != s.name {
 			continue
 		}
-		running, err := s.start(ctx, dir)
+		running, err := s.start(ctx, dir, o.keep)
 		if err != nil {
 			return fmt.Errorf("start %s: %w", s.name, err)
 		}

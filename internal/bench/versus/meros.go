@@ -38,7 +38,7 @@ type merosSystem struct {
 }
 
 // startMeros runs one node with room for as many calls as the others have workers.
-func startMeros(ctx context.Context, dir string) (system, error) {
+func startMeros(ctx context.Context, dir string, keep bool) (system, error) {
 	port, err := freePort()
 	if err != nil {
 		return nil, err
@@ -51,7 +51,11 @@ func startMeros(ctx context.Context, dir string) (system, error) {
 		return nil, err
 	}
 	s := new(merosSystem)
-	if s.jobs, err = launcher.New(launcher.Config{Store: store.InCluster()}); err != nil {
+	queue := launcher.Config{Store: store.InCluster()}
+	if keep {
+		queue.KeepFor, queue.KeepCount, queue.KeepBytes = keepFor, 1_000_000, 1<<30
+	}
+	if s.jobs, err = launcher.New(queue); err != nil {
 		return nil, err
 	}
 	if err := node.Register("versus", s.jobs.Serve); err != nil {

@@ -24,13 +24,14 @@ type riverSystem struct {
 	client     *river.Client[pgx.Tx]
 	pool       *pgxpool.Pool
 	stopServer func()
+	keep       bool         // River's own retention is a day
 	open       atomic.Int64 // jobs that are submitted and not completed
 	failed     atomic.Int64
 }
 
 // startRiver leaves fsync and synchronous_commit on, and gives PostgreSQL enough memory and WAL for a
 // whole run. The client has the workers and the short delays of River's own benchmark.
-func startRiver(ctx context.Context, dir string) (_ system, err error) {
+func startRiver(ctx context.Context, dir string, keep bool) (_ system, err error) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin") // the pattern is valid
 	if len(found) == 0 {
 		return nil, errors.New("found no PostgreSQL; install Debian's package postgresql")
@@ -42,7 +43,7 @@ func startRiver(ctx context.Context, dir string) (_ system, err error) {
 	if output, err := command(data, bin+"/initdb", "-D", data, "-U", "bench", "-A", "trust", "--no-sync", "--no-locale").CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("initdb: %w: %s", err, output)
 	}
-	s := &riverSystem{stopServer: func() {}}
+	s := &riverSystem{keep: keep, stopServer: func() {}}
 	if s.pool, err = pgxpool.New(ctx, "postgres://bench@/postgres?port=5432&pool_max_conns=50&host="+url.QueryEscape(data)); err != nil {
 		return nil, err
 	}
@@ -96,6 +97,9 @@ func (s *riverSystem) count(events <-chan *river.Event) {
 
 // clear lets a round begin with an empty table, as River's own benchmark does.
 func (s *riverSystem) clear(ctx context.Context) error {
+	if s.keep {
+		return nil
+	}
 	_, err := s.pool.Exec(ctx, "TRUNCATE river_job")
 	return err
 }
