@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -34,7 +35,9 @@ var (
 const callers = 50
 
 func TestMain(m *testing.M) {
+	usual := debug.SetGCPercent(50) // a worker shares its node's cgroup, and has no limit of its own
 	slave.Supervise(task.Funcs(mc.Funcs()...))
+	debug.SetGCPercent(usual)
 	mc.Child()
 	os.Exit(m.Run())
 }
@@ -53,7 +56,7 @@ func TestCapacity(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(sample)) {
 		p := sample[name]
-		p.nodes, p.mib, p.keepAtLeast = cmp.Or(p.nodes, 1), 128, 2*time.Second
+		p.nodes, p.mib, p.keepAtLeast = cmp.Or(p.nodes, 1), smallMiB, 2*time.Second
 		t.Run(name, p.play)
 	}
 }
@@ -68,7 +71,7 @@ type run struct {
 }
 
 func (p plan) play(t *testing.T) {
-	p.Concurrency = min(callers, 1+2_000_000/(1+p.Input+p.FanOut*(p.Input+p.Result+p.Error+500))) // the worker shares the cgroup
+	p.Concurrency = min(callers, 1+2_000_000/(1+p.Input+p.FanOut*(p.Input+p.Result+p.Error+2000))) // keeps the worker small
 	t.Logf("%+v", p)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
@@ -78,7 +81,7 @@ func (p plan) play(t *testing.T) {
 		for _, phase := range []struct {
 			name string
 			do   func() error
-		}{{"start", r.findLeader}, {"fill", r.fill}, {"restart", r.restart}, {"failover", r.moveLeader}, {"drain", r.drain}, {"again", r.submitAgain}} {
+		}{{"start", r.start}, {"fill", r.fill}, {"restart", r.restart}, {"failover", r.moveLeader}, {"drain", r.drain}, {"again", r.submitAgain}} {
 			began := time.Now()
 			c.ResetPeak()
 			if err := phase.do(); err != nil {
@@ -92,6 +95,12 @@ func (p plan) play(t *testing.T) {
 		}
 		return err
 	}))
+}
+
+// start waits for a first result, so that a slave which is not ready cannot pass for a standstill.
+func (r *run) start() error {
+	first := mc.Order{Do: mc.Submit, Shape: mc.Shape{Concurrency: r.Concurrency}, First: -1, N: 1, Read: true}
+	return errors.Join(r.Do(0, first), r.findLeader())
 }
 
 func (r *run) findLeader() (err error) {

@@ -9,6 +9,9 @@ import (
 	"github.com/meros-project/meros/internal/testutil/memcluster"
 )
 
+// smallMiB leaves a budget of about 128 MiB beside the copy of the test's program.
+const smallMiB = 176
+
 // A plan is one run of the test.
 type plan struct {
 	memcluster.Shape
@@ -25,7 +28,7 @@ type plan struct {
 var sample = map[string]plan{
 	"results of waiting workflows": {jobs: 500, Shape: memcluster.Shape{Depth: 1, FanOut: 5, Result: 50_000, Waits: true}},
 	"ended calls":                  {jobs: 14_000, read: true, Shape: memcluster.Shape{Labels: 12, RandomIDs: true}},
-	"paused children":              {jobs: 100, paused: true, cancel: true, Shape: memcluster.Shape{Depth: 1, FanOut: 1000, Labels: 8}},
+	"paused children":              {jobs: 400, paused: true, cancel: true, Shape: memcluster.Shape{Depth: 1, FanOut: 200, Labels: 12}},
 	"ascending IDs":                {jobs: 3000, read: true, Shape: memcluster.Shape{Input: 30_000}},
 	"tenants":                      {jobs: 100, nodes: 3, script: 100_000, paused: true},
 }
@@ -35,7 +38,7 @@ func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choic
 // drawPlan returns more work than fits into memory.
 func drawPlan(seed uint64) plan {
 	r := rand.New(rand.NewPCG(seed, 0))
-	p := plan{nodes: pick(r, 1, 1, 3), mib: pick(r, 128, 128, 256), script: pick(r, 0, 0, 20_000, 100_000)}
+	p := plan{nodes: pick(r, 1, 1, 3), mib: pick(r, smallMiB, smallMiB, 256), script: pick(r, 0, 0, 20_000, 100_000)}
 	p.Shape = memcluster.Shape{Input: pick(r, 0, 300, 3000, 20_000), Result: pick(r, 0, 300, 3000, 50_000), Error: pick(r, 0, 0, 0, 100, 3000),
 		Labels: pick(r, 0, 1, 12), Depth: pick(r, 0, 0, 1, 1, 2), RandomIDs: r.IntN(2) == 0}
 	family := 1
@@ -60,6 +63,6 @@ func drawPlan(seed uint64) plan {
 		p.paused, p.cancel = true, r.IntN(4) == 0
 	}
 	bytes := 1000 + 200*p.Labels + p.Error + (p.Input+p.Result)/2
-	p.jobs = p.mib << 20 / bytes / family
+	p.jobs = (p.mib - 64) << 20 / bytes / family
 	return p
 }

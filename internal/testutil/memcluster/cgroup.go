@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -24,7 +25,23 @@ func makeCgroup(mib int) (string, error) {
 	return dir, os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(mib<<20)), 0)
 }
 
-// removeCgroup waits for the node's worker to end.
+// emptyCgroup kills the workers that a node has left, as the end of its container would.
+func emptyCgroup(dir string) {
+	for tries := 0; dir != "" && tries < 1000; tries++ {
+		text, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
+		if len(text) == 0 {
+			return
+		}
+		for field := range strings.FieldsSeq(string(text)) {
+			pid, _ := strconv.Atoi(field)
+			if p, err := os.FindProcess(pid); err == nil && pid > 0 {
+				_ = p.Kill() // it may have ended
+			}
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
 func removeCgroup(dir string) {
 	for tries := 0; dir != "" && tries < 100 && os.Remove(dir) != nil; tries++ {
 		time.Sleep(100 * time.Millisecond)

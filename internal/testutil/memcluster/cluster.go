@@ -125,6 +125,7 @@ func (c *Cluster) Stop(i int) {
 	p := c.nodes[i]
 	_ = p.orders.Close() // the node ends with its input
 	_ = p.cmd.Wait()     // one that has failed has not answered
+	emptyCgroup(c.specs[i].Cgroup)
 }
 
 // Kill ends a node at once.

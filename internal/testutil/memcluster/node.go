@@ -84,7 +84,7 @@ func runNode() error {
 
 // tenants knows "a" and "b", which name themselves in a header.
 func tenants() (*access.Checker, error) {
-	policy, err := access.ParsePolicy([]byte(`{"rules": [
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
 		{"principals": ["a"], "grant": "tenant", "users": [":default"], "jobs": ["a-*"]},
 		{"principals": ["b"], "grant": "tenant", "users": [":default"], "jobs": ["b-*"]}]}`))
 	if err != nil {
