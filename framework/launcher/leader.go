@@ -377,8 +377,8 @@ func (ld *leader) reportPacing(e queue.Paced) {
 	var problems []offer.Problem
 	if s := ld.session; e.Active {
 		problems = []offer.Problem{{Code: code, Severity: offer.SeverityWarning, Kind: "framework", Subject: string(s.ID()), Since: s.Now(),
-			Message: "slows submissions down, because results that nobody has read take too much room",
-			Advice:  "Read or forget the results, raise launcher.Config.KeepBytes, or lower KeepAtLeast."}}
+			Message: "slows submissions down, because jobs that have just ended take too much room",
+			Advice:  "Read or forget the results, raise launcher.Config.KeepBytes, give the process more memory, or lower KeepAtLeast."}}
 	}
 	ld.l.note("report problems", ld.session.SetProblems(code, problems))
 }

@@ -103,7 +103,7 @@ func (ld *leader) reportShortened(e queue.Shortened) {
 			Message: fmt.Sprintf("keeps ended jobs for %v instead of %v, for lack of room; an ID that has expired runs again if it is submitted again",
 				e.Kept.Round(time.Second), e.Promised),
 			Advice: "Raise launcher.Config.KeepBytes and KeepCount, or the store's limit (--store-limit) if it is full. " +
-				"Or lower KeepFor to what is needed."}}
+				"Give the process more memory, or lower KeepFor to what is needed."}}
 	}
 	ld.l.note("report problems", ld.session.SetProblems(code, problems))
 }
