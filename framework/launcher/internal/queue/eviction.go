@@ -98,11 +98,14 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 			break
 		}
 	}
-	w.evicted = len(w.deletions) > pending
+	if len(w.deletions) == pending {
+		return false
+	}
+	w.evicted, w.freeing = true, len(w.deletions)
 	// The heap is read only by a collection, so the guard would not see the room yet.
 	after, _, _ := measure()
-	w.unguarded = w.evicted && why == LowMemory && before-after >= needed
-	return w.evicted
+	w.unguarded = why == LowMemory && before-after >= needed
+	return true
 }
 
 // refusal returns the error of the submissions that were last taken back.

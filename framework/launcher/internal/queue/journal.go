@@ -51,6 +51,7 @@ type journal struct {
 
 	evicted    bool        // records have given way to the submissions that wait
 	unguarded  bool        // and they have freed the memory for them
+	freeing    int         // how many deletions precede their second try
 	refusedFor StoreResult // see refusal
 
 	awaitsInput bool      // an entry cannot be written until the next Fetched
@@ -198,7 +199,7 @@ func (q *Queue) commit() {
 		b.leadership = q.hold.wanted
 		b.changes = append(b.changes, keyvalue.Change{Key: leadershipKey, Value: sparse.Encode(&b.leadership)})
 	}
-	deletionsFirst := w.full || w.evicted
+	deletionsFirst := w.full || w.freeing > 0
 	if !deletionsFirst || b.deletions == 0 {
 		q.takeEntries(b)
 		q.takeRates(b)
@@ -370,6 +371,7 @@ func (q *Queue) advanceJournal(b *batch) {
 	q.storedSeq = max(q.storedSeq, b.seq)
 	q.leadershipStored(b.leadership)
 
+	w.freeing = max(w.freeing-b.deletions, 0)
 	deleted := w.deletions[:b.deletions]
 	w.deletions = w.deletions[b.deletions:]
 	for _, d := range deleted {
