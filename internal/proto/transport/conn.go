@@ -118,6 +118,7 @@ type Conn struct {
 	cause         error // of closing or closed
 	timer         *time.Timer
 
+	receiving bool          // Receive is reading, and discard must not read beside it
 	discarded chan struct{} // closed when discard has ended; nil while it has not been needed
 	done      chan struct{}
 }
@@ -400,7 +401,9 @@ func (c *Conn) closeAfterFlush(cause error, timeout time.Duration) {
 		c.abort(cause)
 	})
 	c.discarded = make(chan struct{})
-	go c.discard()
+	if !c.receiving {
+		go c.discard()
+	}
 	c.write()
 }
 

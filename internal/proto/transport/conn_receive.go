@@ -18,11 +18,15 @@ import (
 // refused us, or what Err returns.
 func (c *Conn) Receive(dst []message.Envelope) ([]message.Envelope, error) {
 	for {
-		if err := c.Err(); err != nil {
+		if err := c.beginReceive(); err != nil {
 			return nil, err
 		}
 		envs, err := c.receive(dst)
 		c.mu.Lock()
+		c.receiving = false
+		if c.discarded != nil { // closing has begun meanwhile
+			go c.discard()
+		}
 		if err != nil {
 			c.fail(err)
 		}
@@ -35,6 +39,13 @@ func (c *Conn) Receive(dst []message.Envelope) ([]message.Envelope, error) {
 			return envs, nil
 		}
 	}
+}
+
+func (c *Conn) beginReceive() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.receiving = c.cause == nil
+	return c.cause
 }
 
 // Encoded returns, with ConnConfig.KeepEncoded, the frame of which the last Receive has appended
