@@ -24,7 +24,7 @@ type VolumeList struct {
 	Complete []SlaveID
 	// Settling is true while slaves return to a new leading master, for a minute at most.
 	Settling bool
-	// Gone has those of Complete that will never return. It is empty under a master of release 6.
+	// Gone has those of Slaves that are gone, or have left this leader. Masters of release 6 name none.
 	Gone []SlaveID
 }
 

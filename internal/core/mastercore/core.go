@@ -38,6 +38,7 @@ type Core struct {
 	services    services
 	slaveList   slaveList
 	prunedGone  goneSlaves
+	left        goneSlaves // that have unregistered with this leader; the registry has no trace of them
 	offers      ordered.Map[uint64, *outstanding]
 	timers      timers
 	jobs        []job

@@ -80,7 +80,7 @@ func (p *pruned) committed(c *Core, results []registry.Result) {
 func (c *Core) forgetSlave(n uint32, s *slave) {
 	c.note(Note{Event: "slave pruned", Slave: s.info.ID})
 	for s.tasks.head != 0 {
-		c.finishTask(s.tasks.head)
+		c.forgetTask(s.tasks.head)
 	}
 	if s.state == slaveGone {
 		c.prunedGone.add(n)
@@ -89,6 +89,15 @@ func (c *Core) forgetSlave(n uint32, s *slave) {
 	}
 	c.answerDeferred(s)
 	*s = slave{state: s.state, extra: s.extra.deferredOnly()}
+}
+
+// forgetTask keeps a task among the ended ones only if it has ended. It would count as unreachable there.
+func (c *Core) forgetTask(slot uint32) {
+	c.finishTask(slot)
+	if t := c.tasks.records.get(slot); t.has(taskDone) && !t.latest.Terminal() {
+		c.tasks.cutOwner(&c.frameworks.mut(t.framework).ended, slot)
+		c.tasks.drop(slot)
+	}
 }
 
 // goneSlaves has the numbers of the gone slaves that were pruned, ascending. Like the registry, it

@@ -353,6 +353,7 @@ func (l *slaveRemoval) committed(c *Core, results []registry.Result) {
 		return
 	}
 	c.note(Note{Event: "slave removed", Slave: s.info.ID})
+	c.left.add(l.n)
 	c.removeSlave(l.n, s, offer.Gone, offer.ReasonSlaveRemoved)
 	if s.conn != 0 {
 		c.emit(Close{Conn: s.conn})

@@ -38,10 +38,14 @@ func (c *Core) listVolumes(f *framework, m *message.ListVolumes) {
 	for _, id := range m.Slaves {
 		n, s, known := c.slaveOf(id)
 		onPage := n >= m.From && (page.Next == 0 || n < page.Next)
-		if known && onPage && (s.state == slaveGone || s.totalConfirmed()) {
+		if !known || !onPage {
+			continue
+		}
+		if s.state == slaveGone || s.totalConfirmed() {
 			page.Complete = append(page.Complete, id)
 		}
-		if known && onPage && s.state == slaveGone {
+		hasLeft := s.state == slaveAbsent && c.left.has(n)
+		if s.state == slaveGone || hasLeft {
 			page.Gone = append(page.Gone, id)
 		}
 	}
