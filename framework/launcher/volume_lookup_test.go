@@ -1,6 +1,7 @@
 package launcher_test
 
 import (
+	"context"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -68,6 +69,41 @@ func TestVolumeLookup_WipeWithoutVolumesStopsOffers(t *testing.T) {
 	// It looks again from time to time, for a reservation without volumes.
 	c.Until(11*time.Minute, func() bool { return !suppressed() })
 	c.Until(5*time.Second, suppressed)
+}
+
+// The same holds while the volume's slave offers nothing. The wipe goes on when it does again.
+func TestVolumeLookup_WipeWaitsWithoutOffers(t *testing.T) {
+	for name, withhold := range map[string]func(*frameworktest.Cluster, int, time.Duration){
+		"drained":     (*frameworktest.Cluster).DrainSlave,
+		"unreachable": (*frameworktest.Cluster).CutSlave,
+	} {
+		t.Run(name, func(t *testing.T) {
+			seen := &inspector{TB: t}
+			c := frameworktest.New(seen, frameworktest.Config{Runs: func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) {
+				return time.Second, offer.Exit{}
+			}})
+			wiped := false
+			l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{"db"}},
+				OnOutcome: func(_ context.Context, _ *launcher.Launcher, o launcher.Outcome) error {
+					wiped = wiped || o.Kind == core.Wiped
+					return nil
+				}})
+			require.NoError(t, err)
+			task := command("pg", "cpus:1;mem:64")
+			task.Volumes = []launcher.Volume{{Path: "data", Size: resource.Units(100)}}
+			require.NoError(t, l.Submit(task))
+			f := c.Start(framework.Config{Name: "db", Roles: []string{"db"}}, l)
+			c.Run(time.Minute)
+			withhold(c, f.Processes()[0].Slave, 4*time.Minute)
+			c.Run(time.Minute)
+			require.NoError(t, l.Wipe("pg", "db"))
+			c.Run(time.Minute)
+			view, _ := seen.world.Leading().Framework(f.Session().ID())
+			require.NotEmpty(t, view.Suppressed)
+			require.False(t, wiped)
+			c.Until(4*time.Minute, func() bool { return wiped })
+		})
+	}
 }
 
 type inspector struct {

@@ -18,7 +18,9 @@ type Core struct {
 
 	subscribed bool
 	roles      map[string]*role
-	order      []*role // as configured
+	order      []*role   // as configured
+	rolesDue   time.Time // see leaveUnusedRoles; zero without joined roles
+	rolesLeft  bool      // and the master has not heard of it
 
 	groups        map[string]*unit
 	tasks         map[offer.TaskID]*member // by submitted id
@@ -156,6 +158,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	default:
 		panic(fmt.Sprintf("launcher: event %T is not known", ev))
 	}
+	c.leaveUnusedRoles()
 	c.join()
 	c.askForVolumes()
 	c.fireTimers()
@@ -191,6 +194,7 @@ func (c *Core) Deadline() time.Time {
 	sooner(c.declarationDue())
 	sooner(c.hold.until)
 	sooner(c.avoidUntil)
+	sooner(c.rolesDue)
 	if c.subscribed {
 		at = c.lookup.poll.Sooner(at)
 	}

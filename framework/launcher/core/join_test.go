@@ -27,3 +27,32 @@ func TestJoin_ATaskSaysThatItWaitsForItsRole(t *testing.T) {
 		require.Contains(t, w.Why, want)
 	}
 }
+
+func TestJoin_LeavesARoleWithoutWork(t *testing.T) {
+	c, err := New(Config{JoinRoles: true})
+	require.NoError(t, err)
+	now := time.Unix(1e9, 0)
+	var joined []string
+	step := func(after time.Duration, ev Event) {
+		now = now.Add(after)
+		for _, e := range c.Step(now, ev, nil) {
+			if join, is := e.(Join); is {
+				joined = join.Roles
+			}
+		}
+	}
+	submit := func(role string) {
+		step(0, Submitted{Task: Task{Role: role,
+			Task: offer.Task{ID: offer.TaskID(role), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true"}}}})
+	}
+	step(0, Subscribed{Demands: true})
+	submit("busy")
+	submit("idle")
+	step(time.Hour, Killed{ID: "idle"})
+	step(23*time.Hour, Tick{})
+	require.Equal(t, []string{"busy", "idle"}, joined)
+	step(24*time.Hour, Tick{})
+	require.Equal(t, []string{"busy"}, joined)
+	submit("idle")
+	require.Equal(t, []string{"busy", "idle"}, joined)
+}

@@ -52,7 +52,7 @@ type wipe struct {
 	done    bool
 	ifEmpty bool // nobody has asked to destroy data
 	asked   bool // it is older than the list of volumes in flight
-	dormant bool // the master lists no volumes for it, so it asks for no offers
+	dormant bool // no volumes of it can be offered, so it asks for no offers
 }
 
 func (t *Task) resident() bool { return len(t.Volumes) > 0 }

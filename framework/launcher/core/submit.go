@@ -234,7 +234,7 @@ func (c *Core) newUnit(id string, group bool, tasks []*Task, priority int, key s
 	if u.role == "" {
 		u.role = c.cfg.Roles[0]
 	}
-	c.roleNamed(u.role)
+	c.roleNamed(u.role).units++
 	if group {
 		c.groups[id] = u
 	}
@@ -281,5 +281,8 @@ func (c *Core) removeUnit(u *unit) {
 	if u.group {
 		delete(c.groups, u.id)
 	}
-	c.roles[u.role].changed()
+	r := c.roles[u.role]
+	r.units--
+	r.used = true
+	r.changed()
 }

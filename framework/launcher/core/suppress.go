@@ -5,11 +5,13 @@ import "time"
 // A role tracks whether plain offers are wanted in one role, and whether the master knows that.
 type role struct {
 	name              string
+	units             int // in any phase
 	waiting           int // units in the queue
 	wipes             int // tasks whose volumes are to be destroyed
 	maintenanceOffers int // offers of slaves in maintenance, since the last run
 
 	joined  bool // it is not a configured one
+	used    bool // since the last review of joined roles
 	offered bool // in this subscription, which proves that the framework is in the role
 	planned bool // the master plans for demands
 	plain   int  // demands that need plain offers too

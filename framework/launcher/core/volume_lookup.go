@@ -110,19 +110,21 @@ func (c *Core) repeatLookup() {
 // destroyed is in no list, and an old master lists nothing.
 const sweepEvery = 10 * time.Minute
 
-// reviewWipes lets the wipes rest whose volumes no slave has. A slave that is gone would otherwise
-// keep their role on plain offers for ever.
+// reviewWipes lets the wipes rest whose volumes cannot be offered. A slave that is gone, drained or
+// unreachable would otherwise keep their role on plain offers.
 func (c *Core) reviewWipes(list *inventory.List, settling bool) {
 	l := &c.lookup
 	sweep := !c.now.Before(l.nextSweep)
+	offered := func(s *inventory.Set) bool { return !s.Withheld }
 	for task, w := range c.wipes { // map order does not affect the result
 		if w.done {
 			continue
 		}
-		unlisted := len(list.Of(string(task))) == 0 && w.asked && !settling
-		c.setDormant(w, unlisted && !sweep)
+		outOfReach := !slices.ContainsFunc(list.Of(string(task)), offered) && w.asked && !settling
+		looks := sweep && c.roles[w.role] != nil // only listed volumes are worth joining a role again
+		c.setDormant(w, outOfReach && !looks)
 		l.poll.Want(c.now.Add(inventory.Routine))
-		if unlisted && sweep {
+		if outOfReach && sweep {
 			l.nextSweep = c.now.Add(sweepEvery)
 			l.poll.Want(c.now.Add(inventory.Urgent))
 		}
@@ -130,11 +132,11 @@ func (c *Core) reviewWipes(list *inventory.List, settling bool) {
 }
 
 func (c *Core) setDormant(w *wipe, dormant bool) {
-	r := c.roles[w.role]
 	switch {
 	case dormant && !w.dormant:
-		r.wipes--
+		c.roles[w.role].wipes--
 	case !dormant && w.dormant:
+		r := c.roleNamed(w.role)
 		r.wipes++
 		r.changed()
 	}
