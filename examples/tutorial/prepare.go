@@ -15,7 +15,7 @@ type Status struct {
 	Done int `json:"done"` // slaves on which the command has succeeded
 }
 
-var kind = controller.Kind[Spec, Status]{Name: "prepare", Reconcile: reconcile}
+var kind = controller.Kind[Spec, Status]{Name: "prepare", Reconcile: reconcile, SplitPasses: true}
 
 func reconcile(o *controller.Object[Spec, Status], p *controller.Pass) error {
 	revision := controller.Revision(o.Spec)

@@ -81,7 +81,7 @@ func New[Spec, Status any](kind Kind[Spec, Status], cfg Config) (*Controller[Spe
 		lead = func(ctx context.Context) error { return kind.Lead(ctx, c) }
 	}
 	erased := &schema{version: kind.Version, spec: reflect.TypeFor[Spec](), status: reflect.TypeFor[Status](),
-		inputs: kind.Inputs, admitKnown: kind.admit, passKnown: kind.pass}
+		inputs: kind.Inputs, splitPasses: kind.SplitPasses, admitKnown: kind.admit, passKnown: kind.pass}
 	c.server, c.handle = newServer(kind.Name, erased, cfg, &c.client, lead)
 	return c, nil
 }

@@ -50,6 +50,10 @@ type Kind[Spec, Status any] struct {
 	// instance learns that it no longer leads. If it returns sooner, it is called again after 1 s,
 	// doubling up to a minute, and an error is listed as a problem. Optional.
 	Lead func(ctx context.Context, c *Controller[Spec, Status]) error
+	// SplitPasses lets a pass have any number of edits, as for a task on every slave. If they exceed
+	// one commit, some are made and the pass is repeated, with its old status and the same events. So
+	// it must choose its keys alike each time. Defaults to false: such a pass fails.
+	SplitPasses bool
 }
 
 // An Object is one thing of a Kind. Of a pass's changes to it, only those to Status are kept.
@@ -160,10 +164,11 @@ func encode(what string, v any) (json.RawMessage, error) {
 // pass implements schema.passKnown.
 func (k *Kind[S, T]) pass(in core.Input) core.Result {
 	p := newPass(in)
+	p.splits = k.SplitPasses
 	if err := k.call(p); err != nil {
 		return core.Result{Err: cmp.Or(err.Error(), "an error without a text"), SawSlaves: p.result.SawSlaves}
 	}
-	return p.result
+	return p.finish()
 }
 
 func (k *Kind[S, T]) call(p *Pass) (err error) {

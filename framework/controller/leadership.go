@@ -166,6 +166,10 @@ func (l *leadership) perform(e core.Effect) {
 		l.session.ListVolumes(offer.VolumeQuery(e), func(list offer.VolumeList, _ error) { // under an old master the records are trusted
 			l.step(core.VolumesListed(list))
 		})
+	case core.CheckSlaves: // unlike the list of slaves, this needs no right and tells gone from pruned
+		l.session.ListVolumes(offer.VolumeQuery{Slaves: e}, func(list offer.VolumeList, err error) {
+			l.step(core.SlavesChecked{Asked: e, Accounted: list.Complete, Gone: list.Gone, Failed: err != nil})
+		})
 	case core.SetBudget:
 		err = l.launcher.SetBudget(offer.Budget(e))
 	case core.WatchSlaves:

@@ -50,6 +50,10 @@ type Slave = offer.ListedSlave
 
 // A Pass shows an object's tasks and collects edits. Tasks that it does not edit stay as they are. An
 // invalid edit discards the whole pass, as an error does. Do not keep a Pass after the call.
+//
+// A task without volumes that has ended on a departed slave, or waits for one, is forgotten after a
+// pass that neither names its key nor calls Tasks. A slave has departed when it is gone, has left, or
+// has been absent for 14 days.
 type Pass struct {
 	in     core.Input
 	index  map[string]int // into in.Tasks
@@ -57,14 +61,44 @@ type Pass struct {
 	err    error // of the first invalid edit
 	// deferred has the last Start with volumes of each key that has another revision; see noteSuccessors.
 	deferred map[string]core.Start
+
+	splits bool            // see Kind.SplitPasses
+	stops  map[string]bool // the keys in result.Stops
+	// overflow has the keys of the starts that a pass which splits has left out.
+	overflow map[string]bool
+	named    []bool // for each of in.Tasks, whether the pass has asked for it
 }
 
 func newPass(in core.Input) *Pass {
 	p := &Pass{in: in, index: make(map[string]int, len(in.Tasks)), deferred: map[string]core.Start{}}
+	p.stops, p.overflow = map[string]bool{}, map[string]bool{}
+	p.named = make([]bool, len(in.Tasks))
 	for i := range in.Tasks {
 		p.index[in.Tasks[i].Key] = i
 	}
 	return p
+}
+
+// find returns the index of a key's task, which is then not forgotten.
+func (p *Pass) find(key string) (i int, exists bool) {
+	i, exists = p.index[key]
+	if exists {
+		p.named[i] = true
+	}
+	return i, exists
+}
+
+// finish returns what a successful pass has done.
+func (p *Pass) finish() core.Result {
+	for i, named := range p.named {
+		if !named {
+			p.result.Unnamed = append(p.result.Unnamed, p.in.Tasks[i].Key)
+		}
+	}
+	if len(p.overflow) > 0 || p.result.Edits() > core.MaxEdits {
+		return p.result.Part(core.MaxEdits)
+	}
+	return p.result
 }
 
 // Now returns the time of the pass, in UTC. Use no other clock.
@@ -75,13 +109,14 @@ func (p *Pass) Tasks() []Task {
 	tasks := make([]Task, len(p.in.Tasks))
 	for i, t := range p.in.Tasks {
 		tasks[i] = Task(t)
+		p.named[i] = true
 	}
 	return tasks
 }
 
 // Task returns the one of Tasks that has a key, or false if the key has no record.
 func (p *Pass) Task(key string) (Task, bool) {
-	if i, ok := p.index[key]; ok {
+	if i, ok := p.find(key); ok {
 		return Task(p.in.Tasks[i]), true
 	}
 	return Task{}, false
@@ -154,8 +189,11 @@ func (p *Pass) noteSuccessors() {
 }
 
 func (p *Pass) start(key, revision string, t core.Template) {
-	switch _, exists := p.index[key]; {
-	case exists || p.err != nil || p.started(key) >= 0:
+	switch _, exists := p.find(key); {
+	case exists || p.err != nil:
+	case p.splits && len(p.result.Starts) >= core.MaxEdits:
+		p.overflow[key] = true
+	case p.started(key) >= 0:
 	case !core.ValidKey(key):
 		p.fail("Start %.100q: the key is not valid (allowed: %s)", key, core.AllowedKeys)
 	case len(revision) > maxRevisionBytes || !utf8.ValidString(revision):
@@ -179,16 +217,18 @@ func (p *Pass) started(key string) int {
 // stays until the task has certainly ended, so its absence is a fence. Volumes are kept for the next
 // Start of the key. Stop does nothing to a key without a record.
 func (p *Pass) Stop(key string) {
+	delete(p.overflow, key)
 	if i := p.started(key); i >= 0 {
 		p.result.Starts = slices.Delete(p.result.Starts, i, i+1)
 	} else if !p.stopped(key) && p.hasRoom() {
 		p.result.Stops = append(p.result.Stops, key)
+		p.stops[key] = true
 	}
 }
 
 func (p *Pass) stopped(key string) bool {
-	i, exists := p.index[key]
-	return !exists || p.in.Tasks[i].Stopping || slices.Contains(p.result.Stops, key)
+	i, exists := p.find(key)
+	return !exists || p.in.Tasks[i].Stopping || p.stops[key]
 }
 
 // Wipe destroys the volumes of a key, if it has any, once its task has ended. The key must have been
@@ -222,8 +262,8 @@ func (p *Pass) Wake(at time.Time) {
 }
 
 func (p *Pass) hasRoom() bool {
-	if r := &p.result; len(r.Starts)+len(r.Stops)+len(r.Wipes) >= core.MaxEdits {
-		p.fail("the pass has too many edits (allowed: %d; leave the rest to the pass that follows)", core.MaxEdits)
+	if !p.splits && p.result.Edits() >= core.MaxEdits {
+		p.fail("the pass has too many edits (allowed: %d; leave the rest to the pass that follows, or set Kind.SplitPasses)", core.MaxEdits)
 	}
 	return p.err == nil
 }

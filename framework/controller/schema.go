@@ -22,6 +22,7 @@ type schema struct {
 	version      int
 	spec, status reflect.Type
 	inputs       []Input
+	splitPasses  bool
 	// admitKnown and passKnown call the kind's functions, and drop fields that its types lack.
 	admitKnown func(old *core.Record, spec json.RawMessage) (newSpec, status json.RawMessage, err error)
 	passKnown  func(core.Input) core.Result
@@ -69,7 +70,7 @@ func (s *schema) restoreUnknown(stored, sent, validated json.RawMessage) (json.R
 // pass implements core.Config.Pass.
 func (s *schema) pass(in core.Input) core.Result {
 	r := s.passKnown(in)
-	if r.Err != "" || in.Version != s.version {
+	if r.Err != "" || r.Partial || in.Version != s.version {
 		return r
 	}
 	var err error

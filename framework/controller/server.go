@@ -34,7 +34,8 @@ type runner interface {
 func newServer(name string, kind *schema, cfg Config, c *client, lead func(context.Context) error) (runner, seam.Handle) {
 	s := &server{cfg: cfg, shape: kind.shape(), lead: lead, blockedAfter: blockedAfter, client: c}
 	s.core = core.Config{Kind: name, Version: kind.version, Admit: kind.admit, AdmitInput: kind.admitInput, Pass: kind.pass, Build: s.build,
-		Limits: core.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}
+		SplitPasses: kind.splitPasses,
+		Limits:      core.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}
 	return s, seam.Hold(seam.Parts{Pass: kind.pass, Instance: func(st store.Store, hooks seam.Hooks) seam.Instance {
 		return s.newInstance(st, hooks)
 	}})

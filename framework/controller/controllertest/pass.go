@@ -57,6 +57,9 @@ type Edits struct {
 	Wake time.Duration
 	// Finalized means that Finalize is done.
 	Finalized bool
+	// Partial means that these are only the first edits, and that the status has stayed as it was; see
+	// controller.Kind.SplitPasses.
+	Partial bool
 }
 
 // A Start has a Task, or else a Group.
@@ -85,12 +88,15 @@ func Pass[Spec, Status any](t testing.TB, kind controller.Kind[Spec, Status], o 
 	if r.Err != "" {
 		return Edits{}, errors.New(r.Err)
 	}
+	if r.Partial {
+		r.Status = input.Status
+	}
 	var status Status
 	if err := jsonvalue.Unmarshal(r.Status, &status); err != nil {
 		return Edits{}, fmt.Errorf("decode the status: %w", err)
 	}
 	o.Status = status
-	edits := Edits{Stops: r.Stops, Wipes: r.Wipes, Taken: r.Taken, Protect: r.Protect, Wake: r.WakeAfter, Finalized: r.Finalized}
+	edits := Edits{Stops: r.Stops, Wipes: r.Wipes, Taken: r.Taken, Protect: r.Protect, Wake: r.WakeAfter, Finalized: r.Finalized, Partial: r.Partial}
 	for _, s := range r.Starts {
 		edits.Starts = append(edits.Starts, Start{s.Key, s.Revision, s.Task, s.Group})
 	}

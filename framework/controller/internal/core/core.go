@@ -29,6 +29,8 @@ type Config struct {
 	Role string
 	// Limits default to none.
 	Limits Usage
+	// SplitPasses is that of the Kind. Defaults to false.
+	SplitPasses bool
 	// Admit validates a spec, and returns it and the status in the present version. Old is nil at creation.
 	// An edit may repeat fields of the old spec that the kind does not know. Required.
 	Admit func(old *Record, spec json.RawMessage, edit bool) (newSpec, status json.RawMessage, err error)
@@ -68,6 +70,7 @@ type Core struct {
 	drains     recovery.Drains
 	drainTimer *timer
 	slaves     slaveList
+	departures departures
 	survey     survey
 	accounts   accounts
 	changes    changeLog
@@ -154,6 +157,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.handleRejected(ev)
 	case SlavesListed:
 		c.handleSlaves(ev)
+	case SlavesChecked:
+		c.handleSlavesChecked(ev)
 	case VolumesListed:
 		c.handleVolumes(offer.VolumeList(ev))
 	case Draining:

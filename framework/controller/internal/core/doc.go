@@ -14,8 +14,10 @@
 //   - blocked.go: which passes are skipped after a callback has blocked.
 //   - pass.go: when a pass runs, its rate and its backoff; the steps of a deletion.
 //   - edit.go: how a pass's edits are checked, stored and carried out.
+//   - partial_pass.go: which edits of a pass that is too large go first.
 //   - template.go: the task that the launcher gets: its ID, set, budget and retries.
 //   - task.go: applying outcomes; when a task is ready, and when its record is dropped.
+//   - departure.go: when the tasks of departed slaves are forgotten.
 //   - slave_index.go: which tasks a drain concerns.
 //   - volume_survey.go: when a task gets new volumes, adopts orphaned ones, or waits.
 //   - volume_rival.go: what follows when a key has later volumes than its record names.

@@ -43,6 +43,10 @@ func (c *Core) commitPass(o *object, r *Result, share *Share) {
 		started = append(started, t)
 		changes = append(changes, entry(o.key(taskPrefix, t), &t.taskRecord), keyvalue.Change{Key: o.key(templatePrefix, t), Value: text})
 	}
+	if part := r.halved(changes); part != nil && c.cfg.SplitPasses {
+		c.commitPass(o, part, share)
+		return
+	}
 	if len(started) > 0 {
 		usage := o.usage(started...)
 		if err := c.checkUsage(o, o.Owner.Name, usage, share); err != nil {
@@ -85,7 +89,9 @@ func (o *object) checkSuccessors(r *Result) error {
 
 func (c *Core) recordAfter(o *object, r *Result, share *Share) (next Record, changed bool) {
 	next = o.Record
-	next.Status, next.Observed, next.Finalized = r.Status, o.Generation, r.Finalized
+	if !r.Partial {
+		next.Status, next.Observed, next.Finalized = r.Status, o.Generation, r.Finalized
+	}
 	if r.Spec != nil {
 		next.Spec, next.Version = r.Spec, c.cfg.Version
 	}
@@ -187,7 +193,7 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	})
 	c.kill(o, kills)
 	o.eachStopped(r, func(t *task, _ bool) { c.settle(o, t) })
-	if len(started)+len(r.Stops)+len(r.Wipes)+len(r.Taken) > 0 || r.Finalized {
+	if r.Edits()+len(r.Taken) > 0 || r.Finalized {
 		c.schedulePass(o)
 	}
 	c.publish(o)

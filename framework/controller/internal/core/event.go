@@ -54,6 +54,11 @@ type (
 		Slaves []offer.ListedSlave
 		Err    string
 	}
+	// SlavesChecked answers CheckSlaves. A slave is absent unless it is Accounted for or Gone.
+	SlavesChecked struct {
+		Asked, Accounted, Gone []offer.SlaveID
+		Failed                 bool // the master is too old to say
+	}
 	// Draining is a drain notice.
 	Draining offer.DrainNotice
 	// Resubscribed says that the session has a master again.
@@ -127,6 +132,8 @@ type (
 	SetBudget offer.Budget
 	// WatchSlaves asks for SlavesListed from now on.
 	WatchSlaves struct{}
+	// CheckSlaves asks what has become of some slaves.
+	CheckSlaves []offer.SlaveID
 	// SetProblems replaces the problems that operators see.
 	SetProblems []offer.Problem
 	// Warn logs the new error of an object.

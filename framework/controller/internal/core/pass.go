@@ -56,6 +56,10 @@ type Result struct {
 	WakeAfter time.Duration
 	// Finalized is set when Finalize is done.
 	Finalized bool
+	// Unnamed has the keys of the tasks that the pass has not asked for.
+	Unnamed []string
+	// Partial means that it has only some of the pass's edits, and no status; see Result.Part.
+	Partial bool
 
 	belowBudget bool // see object.goesBelowBudget
 }
@@ -65,6 +69,7 @@ type passState struct {
 	wake     *timer    // of Pass.Wake
 	delay    *timer    // of its backoff or its rate limit
 	refilled time.Time // when it has passBurst passes again
+	unnamed  []*task   // by its last successful pass, and tied to slaves
 
 	err          string  // of the last pass
 	denied       *Caller // the sender whose rights are the cause of err, if any
@@ -128,6 +133,8 @@ func (c *Core) runPass(o *object) {
 	switch callers := o.callers(); {
 	case r.Err != "":
 		c.failPass(o, r.Err)
+	case c.forgetDeparted(o, r.Unnamed):
+		c.schedulePass(o)
 	case len(r.Starts)+len(r.Successors) > 0 && len(callers)+len(o.meta.Senders) > 0:
 		c.tokens++
 		o.pending, o.pendingToken = &r, c.tokens
@@ -219,6 +226,9 @@ func (c *Core) watchSlaves(o *object) bool {
 
 func (c *Core) handleSlaves(ev SlavesListed) {
 	c.slaves.SlavesListed, c.slaves.known = ev, ev.Err == ""
+	if slices.ContainsFunc(ev.Slaves, func(s offer.ListedSlave) bool { return s.Unreachable }) {
+		c.checkSlavesLater()
+	}
 	for _, o := range c.slaves.watchers.Values() {
 		c.schedulePass(o)
 	}

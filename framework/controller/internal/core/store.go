@@ -17,6 +17,7 @@ import (
 // The keys of the store. All values are JSON. Outcomes may be stored in several commits, in the order of
 // their keys: a wipe is then stored before its task's record is deleted, and that before its template.
 const (
+	absenceKey     = "absences"  // an absenceRecord
 	wipePrefix     = "destroy/"  // TASK-ID: a wipeRecord
 	epochKey       = "epoch"     // a recent leader epoch
 	eventPrefix    = "event/"    // NAME: an inbox
@@ -244,6 +245,8 @@ func (c *Core) loadEntry(l *loader, e keyvalue.Entry) {
 	prefix, path, _ := strings.Cut(e.Key, "/")
 	name, key, _ := strings.Cut(path, "/")
 	switch prefix + "/" {
+	case absenceKey + "/":
+		c.loadAbsences(e.Value)
 	case wipePrefix:
 		var w wipeRecord
 		if json.Unmarshal(e.Value, &w) == nil && c.now.Sub(w.Since) < wipeFor {

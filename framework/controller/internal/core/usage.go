@@ -14,6 +14,7 @@ import (
 const (
 	MaxEdits         = 2000 // of a pass; each takes up to two changes of a commit
 	maxObjectTasks   = 10_000
+	maxSplitTasks    = 50_000 // with Config.SplitPasses: one for each slave, also the absent ones
 	maxGroup         = 256
 	maxTemplateBytes = 1 << 20
 	maxResultBytes   = 1 << 20
@@ -144,11 +145,15 @@ func (c *Core) checkUsage(o *object, owner string, next Usage, share *Share) *of
 	if share == nil {
 		share = &Share{}
 	}
+	ownTasks := maxObjectTasks
+	if c.cfg.SplitPasses {
+		ownTasks = maxSplitTasks
+	}
 	counts := func(u Usage) [4]int { return [...]int{u.Objects, u.Tasks, u.Bytes, u.ServiceNames} }
 	for _, l := range [...]struct {
 		who        string
 		has, limit Usage
-	}{{"it", next, Usage{Tasks: maxObjectTasks}}, {"the kind", all, c.cfg.Limits}, {"its owner", own, share.Own}, {"all tenants", all, share.All}} {
+	}{{"it", next, Usage{Tasks: ownTasks}}, {"the kind", all, c.cfg.Limits}, {"its owner", own, share.Own}, {"all tenants", all, share.All}} {
 		for i, what := range [...]string{"objects", "tasks", "bytes", "service names"} {
 			if has, limit := counts(l.has)[i], counts(l.limit)[i]; counts(growth)[i] > 0 && limit > 0 && has > limit {
 				return c.refusal(offer.ReasonLimitReached, o.name, "%s would have %d %s (allowed: at most %d)", l.who, has, what, limit)
