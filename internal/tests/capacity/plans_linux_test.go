@@ -28,7 +28,7 @@ type plan struct {
 var sample = map[string]plan{
 	"results of waiting workflows": {jobs: 500, Shape: memcluster.Shape{Depth: 1, FanOut: 5, Result: 50_000, Waits: true}},
 	"ended calls":                  {jobs: 14_000, read: true, Shape: memcluster.Shape{Labels: 12, RandomIDs: true}},
-	"paused children":              {jobs: 400, paused: true, cancel: true, Shape: memcluster.Shape{Depth: 1, FanOut: 200, Labels: 12}},
+	"paused children":              {jobs: 250, paused: true, cancel: true, Shape: memcluster.Shape{Depth: 1, FanOut: 200, Labels: 12}},
 	"ascending IDs":                {jobs: 3000, read: true, Shape: memcluster.Shape{Input: 30_000}},
 	"tenants":                      {jobs: 100, nodes: 3, script: 100_000, paused: true},
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -33,7 +34,7 @@ const (
 	uncounted    usage = iota // it is being deleted
 	forBacklog                // a top-level job that has not begun
 	forProgress               // any other job that has not ended
-	forFailures               // a failed job
+	forFailures               // a failed job, and the ancestors that it keeps
 	forSuccesses              // a job that has succeeded or was cancelled
 	usages
 )
@@ -57,10 +58,10 @@ func (q *Queue) recount(j *record) {
 
 // recountFamily follows the end or the retry of a job, which changes why its descendants are kept.
 func (q *Queue) recountFamily(j *record) {
-	q.recount(j)
 	for _, child := range q.childrenIn(j, allStates&^openStates) {
 		q.recountFamily(child)
 	}
+	q.recount(j)
 }
 
 func (q *Queue) usageOf(j *record) usage {
@@ -74,10 +75,14 @@ func (q *Queue) usageOf(j *record) usage {
 	case j.state == succeeded && j.isMember():
 	case q.pinnedByParent(j):
 		return max(q.usageOf(parent), forProgress)
-	case j.state == failed:
+	case j.state == failed, j.state == succeeded && q.keptByFailure(j):
 		return forFailures
 	}
 	return forSuccesses
+}
+
+func (q *Queue) keptByFailure(j *record) bool {
+	return slices.ContainsFunc(q.childrenIn(j, 1<<succeeded|1<<failed), func(child *record) bool { return child.usage == forFailures })
 }
 
 // setFootprint replaces what an indexed job has added to the account, with its template.

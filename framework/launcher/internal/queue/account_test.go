@@ -26,7 +26,10 @@ func (w *world) checkAccount() {
 	var want account
 	templates := map[*template]usage{}
 	for _, j := range w.q.jobs {
-		if u := w.q.usageOf(j); j.settled() && !j.deleting && u != j.usage {
+		// A success is not counted again when a failed descendant comes or goes.
+		u := w.q.usageOf(j)
+		differs := u.isOpen() != j.usage.isOpen() || j.state != succeeded && u != j.usage
+		if j.settled() && !j.deleting && differs {
 			w.t.Fatalf("%s is counted for usage %d instead of %d", j.id, j.usage, u)
 		}
 		if j.usage == uncounted {

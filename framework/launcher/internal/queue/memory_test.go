@@ -225,3 +225,21 @@ func TestCold_ResumingParentsFetchWhatFits(t *testing.T) {
 		require.Equal(t, i < 10, len(o.Data) == 50_000)
 	}
 }
+
+// A failed step keeps its workflow's record, which may be far larger than its own.
+func TestMemory_HandledFailuresGiveWay(t *testing.T) {
+	w := newSmallWorld(t)
+	for i := range 150 {
+		flow := function(fmt.Sprint("flow", i), "flow", "")
+		flow.Headers = map[string]string{"trace": strings.Repeat("x", 4000)}
+		w.must(Action{}, flow)
+		w.endAll(offer.Failed, suspension(t, calls("step", 1)...))
+		w.endAll(offer.Failed, nil)
+		w.endAll(offer.Finished, nil)
+		require.Zero(t, w.q.open)
+		if i%10 == 0 {
+			w.lead()
+		}
+		w.pass(w.cfg.KeepAtLeast)
+	}
+}
