@@ -132,7 +132,7 @@ func (c *Core) handleHistoryTimer(u *unit) {
 		}
 		return
 	}
-	if u.onLastRetry() && !u.history.extended {
+	if u.onLastRetry() && !u.history.extended && len(u.history.failedSlaves) > 0 { // preferOthers blames none
 		c.extendPreference(u)
 		return
 	}
