@@ -467,6 +467,7 @@ func (q *Queue) takeBack(j *record) {
 	for i := 0; j.run != nil && i < len(j.run.at); i++ {
 		q.effect(Revoke{j.run.at[i].Task})
 	}
+	q.unpinOthers(j)
 	q.place(core.Killed{ID: j.id}) // it is discarded with its Ended
 }
 
