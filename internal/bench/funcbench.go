@@ -40,7 +40,7 @@ func funcBenchmarks() []benchmark {
 			fs.IntVar(&o.rounds, "rounds", 3, "rounds; the figures are medians")
 			return o.run
 		},
-	}, backlogBenchmark(), fullStoreBenchmark(), deepBenchmark(), capacityBenchmark(), payloadBenchmark(), replicaBenchmark()}
+	}, backlogBenchmark(), fullStoreBenchmark(), deepBenchmark(), capacityBenchmark(), payloadBenchmark(), replicaBenchmark(), parkedBenchmark()}
 }
 
 type funcOptions struct{ calls, callers, crowd, processes, processCallers, singles, rounds int }
@@ -57,6 +57,9 @@ func tinyCall() task.Options {
 
 // benchFuncs are the functions that this program's slaves run.
 func benchFuncs() slave.Funcs {
+	if signalOfBuild() != "" {
+		return task.Funcs(redeployed)
+	}
 	return task.Funcs(append(append(stall.Funcs(), memcluster.Funcs()...), addition, carry)...)
 }
 

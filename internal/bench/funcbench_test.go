@@ -43,3 +43,11 @@ func TestPayloadBenchmark(t *testing.T) {
 		require.Positive(t, got[key], key)
 	}
 }
+
+func TestParkedBenchmark(t *testing.T) {
+	testenv.Integration(t)
+	got := figures(t, "jobs/parked", "-workflows", "50", "-calls", "50")
+	for _, key := range []string{"no_worker_ratio", "parked_ratio", "rollback_s", "all_ended_s"} {
+		require.Positive(t, got[key], key)
+	}
+}

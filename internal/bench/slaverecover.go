@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,6 +48,8 @@ type slaveSpec struct {
 	Masters   []string
 	Resources string
 	Verbose   bool
+	Leave     bool
+	Program   string // defaults to this one
 }
 
 // slaveMain is the main of a child that is a slave. It tells on standard output what it has, collects its garbage for each line
@@ -66,7 +69,7 @@ func slaveMain() int {
 		}()
 		var s *slave.Slave
 		s, err = slave.New(slave.Config{WorkDir: spec.Dir, Masters: spec.Masters, Listen: "none", Hostname: "node", Resources: resource.Must(spec.Resources),
-			Logger: newLogger(spec.Verbose).With("node", "slave"), Observer: slave.Observer{
+			Leave: spec.Leave, Logger: newLogger(spec.Verbose).With("node", "slave"), Observer: slave.Observer{
 				Registered: func(offer.SlaveID) { fmt.Println("registered") },
 				Started:    func(container string, pid int) { fmt.Println("started", container, pid) },
 				Ended:      func(isolation.Event) { fmt.Println("ended") }}})
@@ -97,7 +100,7 @@ func startSlaveChild(spec slaveSpec) (*slaveChild, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &slaveChild{cmd: exec.Command(program)}
+	c := &slaveChild{cmd: exec.Command(cmp.Or(spec.Program, program))}
 	c.cmd.Env = append(os.Environ(), slaveVariable+"="+string(text))
 	c.cmd.Stderr = os.Stderr
 	if c.stdin, err = c.cmd.StdinPipe(); err != nil {
