@@ -201,6 +201,8 @@ type nameRow struct {
 	Name, Link string
 	Paused     bool
 	Tally      tally
+	Parked     int
+	Versions   map[int]int
 }
 
 type periodicRow struct {
@@ -263,7 +265,7 @@ func (p *batchPage) fill() (err error) {
 // addNames lists the names with the most jobs, in the order of the alphabet, so that rows stay in place.
 func (p *batchPage) addNames() {
 	for _, c := range p.counts {
-		p.Names = append(p.Names, nameRow{Name: c.Name, Paused: c.Paused, Tally: c.States})
+		p.Names = append(p.Names, nameRow{Name: c.Name, Paused: c.Paused, Tally: c.States, Parked: c.Parked, Versions: c.Versions})
 	}
 	if len(p.Names) > shownNames {
 		slices.SortStableFunc(p.Names, func(a, b nameRow) int { return cmp.Compare(b.Tally.Total(), a.Tally.Total()) })

@@ -91,6 +91,9 @@ type batchRow struct {
 
 func (a jobsAPI) row(j job.Job) batchRow {
 	r := batchRow{Job: j, Link: a.jobLink(j.ID), Badge: jobBadge(j.State)}
+	if j.Reason == job.ReasonParked {
+		r.Badge.Text = "Parked"
+	}
 	if !a.q.changesJob(j.Name) {
 		return r
 	}

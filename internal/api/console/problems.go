@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"path"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/api/problemlist"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
@@ -59,6 +60,8 @@ func troubleOf(p mastercore.Problem) trouble {
 		t.Link = link("services", "framework", f.ID, "q", p.Subject) // which lists pods too
 	case p.Kind == "object" && f.ServesKind():
 		t.Link = link("object", "framework", f.ID, "name", path.Base(p.Subject))
+	case p.Kind == "job" && jobclient.IsLauncher(f.Labels):
+		t.Link = link("batch", "framework", f.ID, "q", p.Subject)
 	case p.Kind == "job":
 		t.Link = link("job", "framework", f.ID, "name", p.Subject)
 	case p.Kind == "task":

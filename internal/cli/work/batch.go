@@ -30,7 +30,7 @@ Without a command it lists the newest. A JOB is an ID, or a name, which stands f
 		newBatchWait(),
 		batchChangeCommand("forget JOB...", "Delete the records of jobs that have ended, so that their IDs can be used again", forgetBatchJobs))
 	cmd.AddCommand(newBatchControls()...)
-	cmd.AddCommand(newBatchSchedules())
+	cmd.AddCommand(newBatchCounts(), newBatchSchedules())
 	return cmd
 }
 

@@ -124,6 +124,9 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 	if j.Timeout != 0 {
 		rows = append(rows, []string{"Time limit:", time.Duration(j.Timeout).String()})
 	}
+	if j.Version != 0 {
+		rows = append(rows, []string{"Version:", strconv.Itoa(j.Version)})
+	}
 	if j.Priority != 0 {
 		rows = append(rows, []string{"Priority:", strconv.Itoa(j.Priority)})
 	}

@@ -37,12 +37,18 @@ var (
 		<-ctx.Done()
 		return 0, ctx.Err()
 	}).With(small)
+	order = task.Func("order", func(ctx context.Context, _ int) (int, error) {
+		if err := task.Sleep(ctx, "nap", 0); err != nil {
+			return 0, err
+		}
+		panic("no <stock>")
+	}).With(small).WithVersion(2).ParkOnPanic()
 	// No slave has gone.
 	gone = task.Func("gone", func(context.Context, int) (int, error) { return 0, nil }).With(small)
 )
 
 func TestMain(m *testing.M) {
-	slave.Supervise(task.Funcs(resize, broken, hung))
+	slave.Supervise(task.Funcs(resize, broken, hung, order))
 	os.Exit(m.Run())
 }
 
@@ -99,6 +105,7 @@ func TestSchedules_AreSeenAndRepaired(t *testing.T) {
 		require.NoError(t, err, "%s: %s", line, out)
 		return out
 	}
+	require.NoError(t, order.Submit(t.Context(), s.jobs, "order-1", 0))
 	var status string
 	testenv.Eventually(t, "both failing schedules", func() bool {
 		out, err := try("meros status --check")
@@ -109,6 +116,7 @@ func TestSchedules_AreSeenAndRepaired(t *testing.T) {
 	require.Contains(t, run(advice), "the database is down")
 	listed := regexp.MustCompile(`broken +broken +every 1s +failing(?s:.*)hung +hung +every 1s +active .* [1-9]\d* +-`)
 	testenv.Eventually(t, "the schedules match "+listed.String(), func() bool { return listed.MatchString(run("meros batch schedules --launcher jobs")) })
+	s.checkParkedOrder(run)
 
 	require.Contains(t, run("meros batch pause resize --launcher jobs"), "resize is paused")
 	run("meros batch schedules pause hung --launcher jobs")
@@ -148,4 +156,28 @@ func TestSchedules_AreSeenAndRepaired(t *testing.T) {
 	require.Regexp(t, `(?s)^SCHEDULE[^\n]*\nbroken [^\n]* paused [^\n]*\nhung [^\n]*\n$`, run("meros batch schedules --launcher jobs"))
 	require.Contains(t, s.request("GET", "/ui/batch"), "resumeschedule")
 	testenv.Eventually(t, "the end of the problems", func() bool { return !strings.Contains(s.request("GET", "/problems"), "job-failed") })
+}
+
+// checkParkedOrder looks for the call in the problems, the command, the console and the metrics.
+func (s *service) checkParkedOrder(run func(line string) string) {
+	shows := func(want string, text func() string) { // a probe may be running
+		testenv.Eventually(s.t, want, func() bool { return regexp.MustCompile(want).MatchString(text()) })
+	}
+	const advice = "meros batch --name order --launcher jobs"
+	for path, want := range map[string]string{
+		"/problems":               advice,
+		"/ui/":                    `batch\?framework=[^"]*q=order`,
+		"/ui/batch":               `(?s)1 parked.*version 2: 1 open`,
+		"/ui/batchjob?id=order-1": `(?s)Parked.*It is parked.*no &lt;stock&gt;.*Version</dt><dd>2`,
+		"/metrics":                `(?s)open_workflows{function="order",launcher="jobs",version="2"} 1.*parked_calls{function="order",launcher="jobs"} 1`,
+	} {
+		shows(want, func() string { return s.request("GET", path) })
+	}
+	for line, want := range map[string]string{
+		advice: "order-1 .* is parked .*panic: no <stock>",
+		"meros batch show order-1 --launcher jobs": `(?s)Reason: +parked.*Version: +2`,
+		"meros batch counts --launcher jobs":       `order +1 +1 +0 +0 +0 +v2: 1`,
+	} {
+		shows(want, func() string { return run(line) })
+	}
 }
