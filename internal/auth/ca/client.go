@@ -16,6 +16,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -227,12 +229,14 @@ func pinned(pin string) *tls.Config {
 }
 
 // Join makes a key, has it certified by the token's masters, and stores the credentials in dir. It
-// waits for the masters until ctx ends. The request has every field but CSR and Token.
+// waits for the masters until ctx ends. The request has every field but CSR and Token. After an
+// error it may be repeated without using the token again.
 func Join(ctx context.Context, dir string, token Token, request Request, log *slog.Logger) error {
 	if err := makeDir(dir, 0o700); err != nil { // before the token is spent
 		return err
 	}
-	key, csr, err := newRequest()
+	keyFile := filepath.Join(dir, joinKeyFile(token, request))
+	key, csr, err := repeatableRequest(keyFile)
 	if err != nil {
 		return err
 	}
@@ -241,6 +245,9 @@ func Join(ctx context.Context, dir string, token Token, request Request, log *sl
 	defer client.Close()
 	var answer Response
 	err = Retry(ctx, log, "waiting for a master to join", func() error { return client.Post(ctx, token.Masters, JoinPath, request, &answer) })
+	if refusal, ok := errors.AsType[*StatusError](err); ok && refusal.Status == http.StatusUnauthorized {
+		_ = os.Remove(keyFile) // it may have been revoked, so the next attempt needs another
+	}
 	if err != nil {
 		return err
 	}
@@ -248,5 +255,9 @@ func Join(ctx context.Context, dir string, token Token, request Request, log *sl
 	if err != nil {
 		return err
 	}
-	return create(dir, stored{State: answer.State, Contacts: token.Masters, Seal: answer.Seal, Joined: true}, cert)
+	if err := create(dir, stored{State: answer.State, Contacts: token.Masters, Seal: answer.Seal, Joined: true}, cert); err != nil {
+		return err
+	}
+	removeJoinKeys(dir)
+	return nil
 }

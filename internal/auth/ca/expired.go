@@ -2,14 +2,11 @@ package ca
 
 import (
 	"crypto/ecdsa"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -39,33 +36,9 @@ func (id *Identity) renewalRequest() (*ecdsa.PrivateKey, []byte, error) {
 	if !id.expired() {
 		return newRequest()
 	}
-	key, err := id.pendingKey()
-	if err != nil {
-		return nil, nil, err
-	}
-	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
-	return key, csr, err
-}
-
-func (id *Identity) pendingKey() (*ecdsa.PrivateKey, error) {
 	id.writing.Lock()
 	defer id.writing.Unlock()
-	path := filepath.Join(id.dir, pendingKeyFile)
-	text, _ := readFile(path)
-	if block, _ := pem.Decode(text); block != nil {
-		if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
-			return key, nil
-		}
-	}
-	key, err := newKey()
-	if err != nil {
-		return nil, err
-	}
-	der, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
-	return key, election.WriteFileDurably(path, encodePEM("EC PRIVATE KEY", der))
+	return repeatableRequest(filepath.Join(id.dir, pendingKeyFile))
 }
 
 // The codes of ExpiryProblem.

@@ -288,18 +288,12 @@ func (s *site) gatherAround(first *node) {
 	s.awaitReady(s.masters...)
 }
 
-// logIn gets the operator a new certificate from a master's directory. Each attempt has its own
-// token, because one that fails may have spent it.
+// logIn gets the operator a new certificate from a master's directory.
 func (s *site) logIn(m *node) {
 	s.awaitReady(m)
-	s.w.await(func() *failure {
-		var login struct{ Token string }
-		s.insist("ca", "recover", "--work-dir", m.dir, "--json").decode(&login)
-		if a := s.try("login", login.Token, "--name", fmt.Sprint("login-", s.w.next())); !a.ok() {
-			return unmet(ruleStep, "meros login: %v", a)
-		}
-		return nil
-	})
+	var login struct{ Token string }
+	s.insist("ca", "recover", "--work-dir", m.dir, "--json").decode(&login)
+	s.insist("login", login.Token, "--name", fmt.Sprint("login-", s.w.next()))
 }
 
 func (s *site) ready(m *node) bool {

@@ -374,3 +374,29 @@ func TestRecoverAdmin(t *testing.T) {
 	_, err = pki.RecoverAdmin(t.Context(), filepath.Dir(carol.Files().Key), "carol")
 	require.ErrorContains(t, err, "only a master's credentials")
 }
+
+func TestJoinIsRepeatedAfterItsAnswerWasLost(t *testing.T) {
+	c := newCluster(t)
+	// loseAnswer joins while the certificate cannot be stored.
+	loseAnswer := func(cfg pki.Config) {
+		obstacle := filepath.Join(cfg.Dir, ca.CAFile)
+		require.NoError(t, os.MkdirAll(filepath.Join(obstacle, "full"), 0o700))
+		_, err := pki.Open(t.Context(), cfg)
+		require.ErrorContains(t, err, ca.CAFile)
+		require.NoError(t, os.RemoveAll(obstacle))
+	}
+	login := pki.Config{Dir: t.TempDir(), Token: c.tokens.Admin}
+	loseAnswer(login)
+	admin, err := pki.Open(t.Context(), login)
+	require.NoError(t, err)
+	c.expect(200, "", admin.TLS(), "GET", "/ca", "", "")
+	files, err := os.ReadDir(login.Dir)
+	require.NoError(t, err)
+	require.Len(t, files, 3, "no second copy of the key stays")
+
+	node := pki.Config{Dir: t.TempDir(), Address: "first:1", Token: c.token(pki.TokenSpec{Join: true, Groups: []string{"slave"}, Uses: 2}).Token}
+	loseAnswer(node)
+	node.Address = "second:1"
+	_, err = pki.Open(t.Context(), node)
+	require.NoError(t, err, "with the same key it would get the first host again")
+}
