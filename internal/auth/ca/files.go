@@ -10,13 +10,14 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"runtime"
 	"sync"
 	"time"
 )
 
 const (
-	// reloadInterval is the shortest time between two readings of the files.
+	// reloadInterval is the usual time between two readings of the files.
 	reloadInterval = time.Second
 	maxFile        = 4 << 20
 )
@@ -59,12 +60,28 @@ func (id *Identity) reloadFiles() {
 		return
 	}
 	defer id.writing.Unlock()
-	f := id.files
-	if time.Since(f.read) < reloadInterval {
+	if time.Since(id.files.read) >= reloadInterval {
+		id.reloadLocked(&closing)
+	}
+}
+
+// reloadLogin rereads the files at once if they are of the built-in authority. Another command may
+// just have renewed the certificate, and retired the authority of the previous one.
+func (id *Identity) reloadLogin() {
+	if id.files == nil || filepath.Base(id.files.cert) != IdentityFile {
 		return
 	}
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	id.writing.Lock()
+	defer id.writing.Unlock()
+	id.reloadLocked(&closing)
+}
+
+func (id *Identity) reloadLocked(closing *sync.WaitGroup) {
+	f := id.files
 	f.read = time.Now()
-	changed, err := id.loadFiles(&closing)
+	changed, err := id.loadFiles(closing)
 	switch {
 	case err == nil:
 		f.failure = ""

@@ -183,8 +183,11 @@ func (id *Identity) TLS() *tls.Config {
 			}
 			return nil, errors.New("there is no certificate to serve with")
 		},
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return id.material().presented(), nil },
-		VerifyConnection:     func(s tls.ConnectionState) error { return id.Check(s.VerifiedChains) },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			id.reloadLogin()
+			return id.material().presented(), nil
+		},
+		VerifyConnection: func(s tls.ConnectionState) error { return id.Check(s.VerifiedChains) },
 	}
 }
 

@@ -255,20 +255,13 @@ func TestCertificateLifecycle(t *testing.T) {
 		testenv.Eventually(t, address+" renews by itself", func() bool { return admin.certificate(address).Expires.After(before.Expires) })
 	}
 
-	// A rotation renews the admin's certificate, but a command that runs can take a second to notice.
-	awaitNewCommand := func() {
-		before := lines("short")
-		testenv.Eventually(t, "a command has begun since the rotation", func() bool { return lines("short") >= before+2 })
-	}
 	admin.must("ca", "rotate")
 	leader := admin.leader()
 	c.nodes[leader].kill()
 	testenv.Eventually(t, "another master leads", func() bool { return admin.leader() != leader })
 	c.nodes[leader].start()
-	awaitNewCommand()
 	testenv.Eventually(t, "the previous CA is retired", func() bool { _, err := admin.try("ca", "retire"); return err == nil })
 	admin.must("ca", "rotate")
-	awaitNewCommand()
 	testenv.Eventually(t, "all have renewed again", func() bool { out, err := admin.try("ca"); return err == nil && !strings.Contains(out, "previous CA") })
 	admin.must("ca", "retire", "--force")
 	c.nodes[slave].signal(syscall.SIGHUP)

@@ -116,3 +116,19 @@ func TestLoadNamesTheFile(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+// A command that is running must not present a certificate that meros ca rotate has just replaced.
+func TestLoadPresentsARenewedLoginAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files, next := outside(t), outside(t)
+		c, err := pki.Load(files)
+		require.NoError(t, err)
+		cfg := c.TLS()
+		replace(t, files.Cert, next.Cert)
+		want, err := tls.LoadX509KeyPair(next.Cert, next.Key)
+		require.NoError(t, err)
+		got, err := cfg.GetClientCertificate(nil)
+		require.NoError(t, err)
+		require.True(t, want.Leaf.Equal(got.Leaf))
+	})
+}
