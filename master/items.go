@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -20,10 +20,10 @@ func (m *Master) changeItems(ctx context.Context, changes ...registry.ItemChange
 	}
 	size := 0
 	for _, c := range changes {
-		size += len(c.Kind) + len(c.Key) + len(c.Value)
+		size += items.Size(c)
 	}
-	if size > maxItemWrite {
-		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("a registry write of %d bytes (allowed: at most %d)", size, maxItemWrite))
+	if size > items.MaxWrite {
+		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("a registry write of %d bytes (allowed: at most %d)", size, items.MaxWrite))
 	}
 	// A new cluster's log begins at the oldest level, and its leader is about to raise it.
 	if m.fsm.level() < m.needs(registry.OpChangeItems) {
@@ -35,6 +35,3 @@ func (m *Master) changeItems(ctx context.Context, changes ...registry.ItemChange
 	}
 	return ep.commit(ctx, &registry.ChangeItems{Changes: changes})
 }
-
-// maxItemWrite leaves room in a log entry for the encoding of the changes.
-const maxItemWrite = election.MaxEntry - 32*registry.MaxItemChanges

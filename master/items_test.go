@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -32,6 +33,8 @@ func TestItemsAreCommittedAndWatched(t *testing.T) {
 		_, ok := m.items.Current().Get("example", "k")
 		require.True(t, ok)
 		require.ErrorContains(t, m.items.Change(ctx, change), "changed meanwhile")
+		large := registry.ItemChange{Kind: "example", Version: registry.AnyVersion, Value: make([]byte, 1000)}
+		require.NoError(t, m.items.ChangeInBatches(ctx, slices.Repeat([]registry.ItemChange{large}, 300)))
 		cancel()
 		require.NoError(t, <-done)
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 )
@@ -214,8 +215,8 @@ func (d *poolDriver) save(s poolcore.Save) error {
 		return d.ep.commit(d.ctx, &registry.ChangeItems{Changes: changes})
 	}
 	for _, c := range slices.Concat(d.ep.m.credentials.PoolTokenChanges(s.Tokens), s.Changes) {
-		n := len(c.Kind) + len(c.Key) + len(c.Value)
-		if len(batch) == registry.MaxItemChanges || size+n > maxItemWrite {
+		n := items.Size(c)
+		if len(batch) == registry.MaxItemChanges || size+n > items.MaxWrite {
 			if err := flush(); err != nil {
 				return err
 			}

@@ -163,7 +163,7 @@ var rooms = []room{
 		"internal/host/runloop", "internal/proto/wire", "internal/proto/transport/...", "internal/api/masterhttp", "internal/api/metrics", "internal/base/invariant", "internal/host/recording",
 		"internal/auth/ca", "internal/api/httpguard", "internal/api/review", "internal/auth/replica", "internal/auth/signon", "internal/api/console/host", "internal/api/batchhost",
 		"internal/storage/integrity", "master/internal/..."}},
-	{path: "master/internal/items", ours: []string{"internal/core/registry", "offer/..."}},
+	{path: "master/internal/items", ours: []string{"election", "internal/core/registry", "offer/..."}},
 	{path: "master/internal/duty", ours: []string{"internal/core/mastercore", "internal/core/registry", "offer/..."}},
 	{path: "master/internal/stores", ours: []string{"election", "internal/api/masterhttp", "internal/api/metrics", "internal/base/osfile", "internal/core/mastercore",
 		"internal/core/message", "internal/core/registry", "internal/host/memory", "internal/storage/valuefiles",

@@ -4,9 +4,9 @@ package items
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
 )
 
@@ -19,12 +19,24 @@ type Table struct {
 	Change func(ctx context.Context, changes ...registry.ItemChange) error
 }
 
+// MaxWrite bounds the Size of the changes in one commit. It leaves room in a log entry for their encoding.
+const MaxWrite = election.MaxEntry - 32*registry.MaxItemChanges
+
+// Size returns the bytes of a change that count towards MaxWrite.
+func Size(c registry.ItemChange) int { return len(c.Kind) + len(c.Key) + len(c.Value) }
+
 // ChangeInBatches commits any number of changes. After an error, the first ones may be committed.
 func (t Table) ChangeInBatches(ctx context.Context, changes []registry.ItemChange) error {
-	for batch := range slices.Chunk(changes, registry.MaxItemChanges) {
-		if err := t.Change(ctx, batch...); err != nil {
+	for len(changes) > 0 {
+		n, size := 1, Size(changes[0])
+		for n < min(len(changes), registry.MaxItemChanges) && size+Size(changes[n]) <= MaxWrite {
+			size += Size(changes[n])
+			n++
+		}
+		if err := t.Change(ctx, changes[:n]...); err != nil {
 			return err
 		}
+		changes = changes[n:]
 	}
 	return nil
 }
