@@ -69,8 +69,8 @@ func leadOnDay(t *testing.T, dir string, day time.Duration, do func(*testing.T, 
 	})
 }
 
-func (m datedMaster) join(group string) tls.Certificate {
-	token, err := m.CreateToken(m.t.Context(), pki.TokenSpec{Join: true, Principal: group, Groups: []string{group}, CertLifetime: 30 * oneDay})
+func (m datedMaster) join(groups ...string) tls.Certificate {
+	token, err := m.CreateToken(m.t.Context(), pki.TokenSpec{Join: true, Principal: groups[0], Groups: groups, CertLifetime: 30 * oneDay})
 	require.NoError(m.t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(m.t, err)
@@ -308,7 +308,23 @@ func TestClock_AFullRevocationListMakesRoom(t *testing.T) {
 		m.fillRevocations(t, ca.MaxRevoked, time.Now())
 		awaitPruning()
 		state, _ := m.identity.State()
-		require.Len(t, state.Revoked, ca.MaxRevoked-100)
+		require.Len(t, state.Revoked, ca.MaxRevoked-200)
 		require.Contains(t, state.Revoked, "0000000000000000", "the latest stay")
+	})
+}
+
+func TestClock_AnExpiringAdminIsAProblem(t *testing.T) {
+	const code = "admin-certificate-expiring holder"
+	dir := t.TempDir()
+	var admin tls.Certificate
+	leadOnDay(t, dir, 0, func(_ *testing.T, m datedMaster) {
+		admin = m.join("admin")
+		m.join("viewer")
+	})
+	leadOnDay(t, dir, 23, func(t *testing.T, m datedMaster) { require.NotContains(t, m.listed(), code) })
+	leadOnDay(t, dir, 25, func(t *testing.T, m datedMaster) {
+		require.Equal(t, holderID(admin), m.listed()[code].Subject)
+		require.Regexp(t, "^200", m.renew(admin))
+		require.NotContains(t, m.listed(), code)
 	})
 }

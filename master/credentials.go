@@ -25,7 +25,8 @@ func (m *Master) RotateCA(ctx context.Context) error {
 // while a holder has not renewed, and leaves open connections alone. With force it locks such
 // holders out, and closes every connection that was opened with an older certificate. With
 // Config.Backups it first waits for a backup that has the new authority, and refuses if that fails;
-// with force it waits for at most 5 s. Call it on the leader.
+// with force it waits for at most 5 s. Slaves that are gone, have left or were pruned do not hold it
+// up; CAStatus lists them. Call it on the leader.
 func (m *Master) RetireCA(ctx context.Context, force bool) error {
 	if err := m.backups.AwaitRotation(ctx, force); err != nil {
 		return fmt.Errorf("master: retire the previous CA: %w", err)
@@ -75,8 +76,9 @@ func (m *Master) newCredentials() *credentials.Service {
 	return credentials.New(credentials.Env{Identity: m.identity, Domain: m.cfg.TLSDomain, Elector: m.cfg.Election,
 		Auditor: m.cfg.Auditor, Items: m.items, Log: m.log,
 		Address: m.address, Leads: m.leads, NotLeading: m.notLeading, Clock: m.runningTime, Registry: m.fsm.view,
-		Loaded: m.itemsLoaded, Reporters: m.levels.members, OnOwnPort: onOwnPort,
+		Level: m.fsm.level, Reporters: m.levels.members, OnOwnPort: onOwnPort,
 		HasPolicy: m.hasPolicy, InitialPolicy: defaultPolicyChanges,
+		WantBackup: func() { m.backups.NoteRevokedToken() },
 		RevokeFormerMasters: func(ctx context.Context) error {
 			return restore.Cleanup{Items: m.items, Identity: m.identity, Revoke: m.credentials.Revoke}.RevokeFormerMasters(ctx)
 		},

@@ -87,7 +87,7 @@ func TestPools_TokenAdmitsOneSlave(t *testing.T) {
 		_, err = m.credentials.Join(r, ca.Request{Token: request.JoinToken, CSR: newCSR(t)})
 		require.ErrorContains(t, err, "used up")
 
-		// With half of the list revoked, the certificate is only kept from renewing.
+		// With half of the list revoked, the certificate is refused without being listed.
 		m.fillRevocations(t, ca.MaxRevoked/2-1, time.Now().Add(time.Hour))
 		other := h
 		other.ID = "ffffffffffffffff"
@@ -101,7 +101,7 @@ func TestPools_TokenAdmitsOneSlave(t *testing.T) {
 		require.NoError(t, err)
 		m.markGone(t, m.admit(t, h.ID))
 		_, err = m.credentials.Renew(r, ca.Request{CSR: newCSR(t)})
-		require.ErrorContains(t, err, "machine was removed")
+		require.ErrorContains(t, err, "has been revoked")
 		state, _ := m.identity.State()
 		assert.Len(t, state.Revoked, ca.MaxRevoked/2)
 		assert.Contains(t, state.Revoked, other.ID)

@@ -140,14 +140,15 @@ func (s State) Retire(purge bool, now time.Time) State {
 // Revoke returns the state in which a holder is revoked.
 func (s State) Revoke(h Holder, now time.Time) (State, error) {
 	s = s.Next(now)
-	if len(s.Revoked) >= MaxRevoked {
+	if _, listed := s.Revoked[h.ID]; !listed && len(s.Revoked) >= MaxRevoked {
 		return s, fmt.Errorf("%d certificates are revoked and not yet expired, the most that is allowed", MaxRevoked)
 	}
 	if s.Revoked == nil {
 		s.Revoked = map[string]int64{}
 	}
 	// The holder may have a renewal in flight, or one that a restored registry does not know.
-	s.Revoked[h.ID] = max(h.LastExpiry().Unix(), now.Add(h.Lifetime).Unix()) + int64(backdate.Seconds())
+	until := max(h.LastExpiry().Unix(), now.Add(h.Lifetime).Unix()) + int64(backdate.Seconds())
+	s.Revoked[h.ID] = max(s.Revoked[h.ID], until)
 	return s, nil
 }
 

@@ -70,3 +70,11 @@ func LeafProblem(leaf *x509.Certificate, now time.Time) offer.Problem {
 	}
 	return ExpiryProblem(leaf.NotAfter, max(SubjectOf(leaf).Lifetime, 0), now)
 }
+
+// RenewalReminder reports whether a person should be reminded to renew a certificate, and since
+// when. One that lasts for less than a week is meant to run out.
+func (s Subject) RenewalReminder(expires, now time.Time) (since time.Time, due bool) {
+	since = expires.Add(-min(s.Lifetime/5, 30*day))
+	renewedByHand := !IsNode(s.Groups) && s.Lifetime >= 7*day
+	return since, renewedByHand && now.After(since) && now.Before(expires)
+}

@@ -38,6 +38,8 @@ type Identity struct {
 	contactsMu sync.Mutex
 	contacts   []string
 
+	ended atomic.Pointer[func(holder string) bool] // see RefuseEnded
+
 	current atomic.Pointer[material]
 	writing sync.Mutex // serializes changes
 
@@ -78,14 +80,20 @@ func (id *Identity) publish(m material, closing *sync.WaitGroup) {
 	for c := range id.conns {
 		leaf := c.chains[0][0]
 		if revoked := m.revoked(leaf); revoked || purge && m.check(c.chains) != nil {
-			delete(id.conns, c)
-			closing.Go(func() {
-				id.log.Info("closing the connection of a peer that is no longer trusted", "remote", c.RemoteAddr(),
-					"principal", leaf.Subject.CommonName, "revoked", revoked)
-				_ = c.Conn.Close()
-			})
+			id.disconnect(c, revoked, closing)
 		}
 	}
+}
+
+// disconnect begins to close a connection. The caller holds id.mu.
+func (id *Identity) disconnect(c *Conn, revoked bool, closing *sync.WaitGroup) {
+	leaf := c.chains[0][0]
+	delete(id.conns, c)
+	closing.Go(func() {
+		id.log.Info("closing the connection of a peer that is no longer trusted", "remote", c.RemoteAddr(),
+			"principal", leaf.Subject.CommonName, "revoked", revoked)
+		_ = c.Conn.Close()
+	})
 }
 
 func (id *Identity) material() *material {
@@ -123,11 +131,18 @@ func (m *material) trusts(cert *x509.Certificate) bool {
 	})
 }
 
-// Revoked reports whether a certificate's holder has been revoked.
-func (id *Identity) Revoked(cert *x509.Certificate) bool { return id.current.Load().revoked(cert) }
+// Revoked reports whether a certificate's holder has been revoked, or has ended.
+func (id *Identity) Revoked(cert *x509.Certificate) bool {
+	return id.current.Load().revoked(cert) || id.hasEnded(cert)
+}
 
 // Check applies revocations and retirements to verified chains.
-func (id *Identity) Check(chains [][]*x509.Certificate) error { return id.current.Load().check(chains) }
+func (id *Identity) Check(chains [][]*x509.Certificate) error {
+	if len(chains) > 0 && id.hasEnded(chains[0][0]) {
+		return ErrRevoked
+	}
+	return id.current.Load().check(chains)
+}
 
 // VerifyClient verifies the certificates that a client presented.
 func (id *Identity) VerifyClient(presented []*x509.Certificate) ([][]*x509.Certificate, error) {
@@ -138,7 +153,7 @@ func (id *Identity) verifyClientAt(presented []*x509.Certificate, at time.Time) 
 	m := id.material()
 	chains, err := verify(presented, x509.VerifyOptions{Roots: m.pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	if err == nil {
-		err = m.check(chains)
+		err = id.Check(chains)
 	}
 	if err != nil {
 		return nil, err

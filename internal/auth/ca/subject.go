@@ -61,7 +61,8 @@ type Holder struct {
 	Token   string    `json:"token,omitempty"`   // ID of the token with which it joined
 	Issuer  string    `json:"issuer"`            // Fingerprint of the authority
 	Expires time.Time `json:"expires"`
-	// Ended means that its machine was removed or its revocation has run out: it cannot be renewed.
+	// Ended means that its slave is gone or its revocation has run out. It cannot be renewed, and
+	// masters refuse it.
 	Ended bool `json:"ended,omitempty"`
 	// Outlasting is the expiry of an earlier certificate that ends after the newest, because of a wrong clock.
 	Outlasting time.Time `json:"outlasting,omitzero"`

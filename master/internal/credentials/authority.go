@@ -16,6 +16,9 @@ import (
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
+// maxAttempts bounds the repeats of a conditional write that loses to others.
+const maxAttempts = 20
+
 // Authority returns the authority as committed, and the version of its item.
 func (s *Service) Authority() (ca.State, uint64, error) {
 	var state ca.State
@@ -45,7 +48,7 @@ func (s *Service) changeAuthority(ctx context.Context, change func(ca.State) (ca
 				clock.Save(ctx)
 			}
 		}
-		if !items.Conflicts(err) || attempt == 20 {
+		if !items.Conflicts(err) || attempt == maxAttempts {
 			return err
 		}
 	}
@@ -68,20 +71,26 @@ func (s *Service) CAStatus() (pki.Status, error) {
 	if err != nil {
 		return status, fmt.Errorf("master: read the CA: %w", err)
 	}
-	trusted := map[string]bool{}
 	for _, root := range roots {
 		a := pki.Authority{Fingerprint: ca.Fingerprint(root.RawSubjectPublicKeyInfo), Expires: root.NotAfter,
 			PEM: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Raw}))}
-		status.Authorities, trusted[a.Fingerprint] = append(status.Authorities, a), true
+		status.Authorities = append(status.Authorities, a)
 	}
 	now := time.Now()
+	trusted := trustedIssuers(state)
+	departed := s.departedSlaves(s.env.Registry())
 	for _, h := range items.Decoded[ca.Holder](s.env.Items.Current(), items.HolderKind) {
 		_, revoked := state.Revoked[h.ID]
 		usable := now.Before(h.LastExpiry()) || !revoked && s.graceCovers(h)
-		if usable && trusted[h.Issuer] {
-			status.Certificates = append(status.Certificates, pki.Certificate{ID: h.ID, Principal: h.Principal, Groups: h.Groups,
-				Address: h.Address, Issuer: h.Issuer, Expires: h.Expires, Revoked: revoked})
+		if !usable || !trusted[h.Issuer] {
+			continue
 		}
+		c := pki.Certificate{ID: h.ID, Principal: h.Principal, Groups: h.Groups,
+			Address: h.Address, Issuer: h.Issuer, Expires: h.Expires, Revoked: revoked, Ended: h.Ended}
+		if h.MayRenewExpired() { // never that of a master or an admin
+			c.DepartedSlave = departed[h.ID]
+		}
+		status.Certificates = append(status.Certificates, c)
 	}
 	return status, nil
 }
@@ -103,6 +112,7 @@ func (s *Service) RotateCA(ctx context.Context) error {
 
 // RetireCA implements Master.RetireCA.
 func (s *Service) RetireCA(ctx context.Context, force bool) error {
+	var departed []string
 	err := s.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
 		status, err := s.CAStatus()
 		if err != nil {
@@ -112,9 +122,14 @@ func (s *Service) RetireCA(ctx context.Context, force bool) error {
 			return state, offer.Refuse(offer.ReasonInvalidField, "there is no previous authority; rotate first")
 		}
 		var behind []string
+		departed = nil
 		issuer := state.Issuer()
 		for _, c := range status.Certificates {
-			if c.Issuer != issuer && !c.Revoked {
+			switch {
+			case c.Issuer == issuer || c.Revoked || c.Ended:
+			case c.DepartedSlave != "":
+				departed = append(departed, c.DepartedSlave)
+			default:
 				behind = append(behind, strings.TrimSpace(fmt.Sprintf("%s %s %s", c.ID, c.Principal, c.Address)))
 			}
 		}
@@ -127,7 +142,7 @@ func (s *Service) RetireCA(ctx context.Context, force bool) error {
 	if err != nil {
 		return fmt.Errorf("master: retire the previous CA: %w", err)
 	}
-	s.env.Log.Info("retired the previous CA")
+	s.env.Log.Info("retired the previous CA", "departed_slaves_locked_out", len(departed), "such_as", departed[:min(len(departed), 20)])
 	return nil
 }
 

@@ -1,9 +1,8 @@
 package credentials
 
 import (
-	"cmp"
 	"context"
-	"maps"
+	"errors"
 	"slices"
 	"time"
 
@@ -14,13 +13,6 @@ import (
 
 // Expired credentials are refused by the date. Their records age by running time too, so that they
 // work again, or stay revoked, once a wrong clock is corrected.
-
-const (
-	// unknownLifetime stands in for that of a revoked certificate without a record.
-	unknownLifetime = 30 * 24 * time.Hour
-	// spareRevocations is the room in the list for which revocations are dropped by the date alone.
-	spareRevocations = 100
-)
 
 // keepExpired returns the running time for which a token's record outlives it.
 func keepExpired(g ca.Grant) time.Duration {
@@ -38,10 +30,10 @@ func (s *Service) pruneExpired(ctx context.Context) error {
 	if clock == nil {
 		return s.env.NotLeading()
 	}
-	if err := s.pruneRevocations(ctx, clock); err != nil {
-		return err
-	}
-	return s.env.Items.ChangeInBatches(ctx, expiredRecords(s.env.Items.Current(), clock))
+	clear(s.awaitingRoom) // they try again
+	s.swept = nil
+	err := s.pruneRevocations(ctx, clock)
+	return errors.Join(err, s.env.Items.ChangeInBatches(ctx, expiredRecords(s.env.Items.Current(), clock)))
 }
 
 // expiredRecords returns the deletions of old tokens and holders.
@@ -72,45 +64,4 @@ func expiredRecords(table *registry.Items, clock *Clock) (changes []registry.Ite
 		}
 	}
 	return changes
-}
-
-// pruneRevocations drops the revocations that have outlived their certificates. It ends their holders
-// first, so that no grace renews them.
-func (s *Service) pruneRevocations(ctx context.Context, clock *Clock) error {
-	if !s.env.Identity.BuiltIn() {
-		return nil
-	}
-	state, _ := s.env.Identity.State()
-	earliestFirst := slices.SortedFunc(maps.Keys(state.Revoked), func(a, b string) int { return cmp.Compare(state.Revoked[a], state.Revoked[b]) })
-	var dropped []string
-	var ends []registry.ItemChange
-	for _, id := range earliestFirst {
-		until := time.Unix(state.Revoked[id], 0)
-		if until.After(time.Now()) {
-			break
-		}
-		var h ca.Holder
-		it := items.Get(s.env.Items.Current(), items.HolderKind, id, &h)
-		lifetime := cmp.Or(h.Lifetime, unknownLifetime)
-		outlived := until.Add(-lifetime).Before(clock.Cutoff(lifetime))
-		needsRoom := len(state.Revoked)-len(dropped) > ca.MaxRevoked-spareRevocations
-		if !outlived && !needsRoom {
-			continue
-		}
-		dropped = append(dropped, id)
-		if it != nil {
-			h.Ended = true
-			ends = append(ends, items.Put(items.HolderKind, id, it.Version, h))
-		}
-	}
-	if err := s.env.Items.ChangeInBatches(ctx, ends); err != nil || len(dropped) == 0 {
-		return err
-	}
-	return s.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
-		state = state.Next(time.Now())
-		for _, id := range dropped {
-			delete(state.Revoked, id)
-		}
-		return state, nil
-	})
 }

@@ -79,7 +79,7 @@ func (s *Service) admitHolder(r *http.Request, in ca.Request) (answer ca.Respons
 	repeated := items.Get(s.env.Items.Current(), items.HolderKind, subject.ID, &earlier) != nil
 	_, revoked := state.Revoked[subject.ID]
 	switch {
-	case revoked || repeated && earlier.Token != it.Key:
+	case revoked || earlier.Ended || repeated && earlier.Token != it.Key:
 		return answer, h, Unauthenticated("the key has been used before; make a new one")
 	case repeated:
 		subject, in.Address = earlier.Subject, earlier.Address
@@ -92,8 +92,7 @@ func (s *Service) admitHolder(r *http.Request, in ca.Request) (answer ca.Respons
 		return answer, h, err
 	}
 	h.Address, h.Token = in.Address, it.Key
-	err = s.env.Items.Change(r.Context(), items.Put(items.TokenKind, it.Key, it.Version, g), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h))
-	if err != nil {
+	if err := s.storeHolder(r.Context(), h, items.Put(items.TokenKind, it.Key, it.Version, g)); err != nil {
 		return ca.Response{}, h, err
 	}
 	if slices.Contains(h.Groups, access.GroupMaster) {
@@ -193,18 +192,35 @@ func (s *Service) Renew(r *http.Request, in ca.Request) (ca.Response, error) {
 	if err != nil {
 		return ca.Response{}, err
 	}
-	var earlier ca.Holder
-	items.Get(s.env.Items.Current(), items.HolderKind, h.ID, &earlier)
-	if earlier.Ended {
-		return ca.Response{}, Unauthenticated("the certificate's machine was removed")
-	}
-	h.Succeed(earlier)
 	// The commit also proves that this master still leads, and so knows of every revocation.
-	if err := s.env.Items.Change(r.Context(), items.Put(items.HolderKind, h.ID, registry.AnyVersion, h)); err != nil {
+	if err := s.storeHolder(r.Context(), h); err != nil {
 		return ca.Response{}, err
 	}
 	access.Log(r.Context(), "", access.Object{Name: CertificatePrefix + h.ID}, access.Allowed)
 	return answer, nil
+}
+
+// storeHolder records a new certificate, with other changes. The write is conditional, so that it
+// cannot erase the mark of a holder that has ended meanwhile.
+func (s *Service) storeHolder(ctx context.Context, h ca.Holder, with ...registry.ItemChange) error {
+	for attempt := 1; ; attempt++ {
+		table := s.env.Items.Current()
+		var version uint64
+		if it, found := table.Get(items.HolderKind, h.ID); found {
+			version = it.Version
+		}
+		var earlier ca.Holder
+		if items.Get(table, items.HolderKind, h.ID, &earlier) != nil {
+			h.Succeed(earlier)
+		}
+		if earlier.Ended {
+			return Unauthenticated("the certificate's machine was removed")
+		}
+		err := s.env.Items.Change(ctx, append(slices.Clip(with), items.Put(items.HolderKind, h.ID, version, h))...)
+		if !items.Conflicts(err) || attempt == maxAttempts {
+			return err
+		}
+	}
 }
 
 // AwaitTrust returns the authority once its version is above after. It returns nil after

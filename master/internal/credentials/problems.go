@@ -2,6 +2,7 @@ package credentials
 
 import (
 	"crypto/tls"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +18,7 @@ import (
 )
 
 const (
-	// certificateInterval spares the readers of the problems from decoding every holder each time.
+	// certificateInterval spares the readers of the problems from decoding every slave's holder each time.
 	certificateInterval = 2 * time.Second
 	authorityNotice     = 30 * 24 * time.Hour
 )
@@ -28,6 +29,7 @@ type certificateWatch struct {
 	mu      sync.Mutex
 	own     []offer.Problem
 	holders []mastercore.Problem
+	watched watchedHolders
 	scanned time.Time
 }
 
@@ -64,7 +66,8 @@ func (s *Service) OwnProblems() []offer.Problem {
 // WithHolders adds the problems of other nodes' certificates to the leader's list. Where one has
 // expired, the advice no longer blames the network.
 func (s *Service) WithHolders(list []mastercore.Problem) []mastercore.Problem {
-	w, id, view := &s.watch, s.env.Identity, s.env.Registry()
+	w, id := &s.watch, s.env.Identity
+	list = append(list, s.upkeepProblems()...)
 	if !id.BuiltIn() {
 		return list
 	}
@@ -73,8 +76,10 @@ func (s *Service) WithHolders(list []mastercore.Problem) []mastercore.Problem {
 	if time.Since(w.scanned) >= certificateInterval {
 		state, _ := id.State()
 		w.scanned = time.Now()
-		w.holders = append(slaveCertificateProblems(view), frameworkCertificateProblems(view.Items(), state)...)
-		w.holders = append(w.holders, unregisteredProblems(view.Items(), state, time.Now())...)
+		view := s.env.Registry() // under the lock, so that no view is older than the last
+		watched := w.watched.current(view.Items())
+		w.holders = slices.Concat(slaveCertificateProblems(view), frameworkCertificateProblems(watched, state),
+			unregisteredProblems(watched, state, time.Now()), adminCertificateProblems(watched, state), revocationProblems(state))
 	}
 	expired := map[string]bool{}
 	for _, p := range w.holders {
@@ -115,10 +120,14 @@ func joinTokenCommand(h ca.Holder) string {
 }
 
 func slaveCertificateProblems(view *registry.View) (list []mastercore.Problem) {
-	for it, used := range items.Decoded[slaveHolder](view.Items(), slaveHolderKind) {
+	for record := range view.Slaves() {
+		if record.State == registry.SlaveGone {
+			continue
+		}
+		var used slaveHolder
 		var h ca.Holder
-		record, known := view.Slave(offer.SlaveID(it.Key))
-		if !known || record.State == registry.SlaveGone || items.Get(view.Items(), items.HolderKind, used.Holder, &h) == nil {
+		it := items.Get(view.Items(), slaveHolderKind, string(record.Slave.ID), &used)
+		if it == nil || items.Get(view.Items(), items.HolderKind, used.Holder, &h) == nil {
 			continue
 		}
 		if p := holderProblem(h); p.Code != "" {
@@ -131,9 +140,9 @@ func slaveCertificateProblems(view *registry.View) (list []mastercore.Problem) {
 
 // frameworkCertificateProblems judges the newest certificate of each principal at each address, since a
 // framework that joins again leaves its earlier one behind.
-func frameworkCertificateProblems(table *registry.Items, state ca.State) (list []mastercore.Problem) {
+func frameworkCertificateProblems(watched []ca.Holder, state ca.State) (list []mastercore.Problem) {
 	newest := map[string]ca.Holder{}
-	for _, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
+	for _, h := range watched {
 		name := strings.TrimSpace(h.Principal + " " + h.Address)
 		onlyFramework := slices.Contains(h.Groups, access.GroupFramework) && !slices.Contains(h.Groups, access.GroupSlave)
 		if onlyFramework && h.MayRenewExpired() && h.Expires.After(newest[name].Expires) {
@@ -149,5 +158,28 @@ func frameworkCertificateProblems(table *registry.Items, state ca.State) (list [
 		}
 	}
 	slices.SortFunc(list, func(a, b mastercore.Problem) int { return strings.Compare(a.Subject, b.Subject) })
+	return list[:min(len(list), offer.MaxProblems)]
+}
+
+// adminCertificateProblems warns before the last certificate of an admin expires.
+func adminCertificateProblems(watched []ca.Holder, state ca.State) (list []mastercore.Problem) {
+	trusted := trustedIssuers(state)
+	newest := map[string]ca.Holder{}
+	for _, h := range watched {
+		_, revoked := state.Revoked[h.ID]
+		usable := !revoked && !h.Ended && trusted[h.Issuer]
+		if usable && slices.Contains(h.Groups, access.GroupAdmin) && h.Expires.After(newest[h.Principal].Expires) {
+			newest[h.Principal] = h
+		}
+	}
+	for _, principal := range slices.Sorted(maps.Keys(newest)) {
+		h := newest[principal]
+		if since, due := h.RenewalReminder(h.Expires, time.Now()); due {
+			list = append(list, mastercore.Problem{Name: principal, Problem: offer.Problem{
+				Code: "admin-certificate-expiring", Kind: items.HolderKind, Subject: h.ID, Since: since,
+				Message: "is an admin whose certificate expires at " + h.Expires.UTC().Format(time.RFC3339),
+				Advice:  "Its holder should run meros ca renew. If it is no longer used, run meros ca revoke " + h.ID}})
+		}
+	}
 	return list[:min(len(list), offer.MaxProblems)]
 }

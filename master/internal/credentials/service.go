@@ -30,9 +30,10 @@ type Env struct {
 	NotLeading func() *offer.Refusal
 	Clock      func() *Clock // nil on a follower
 	Registry   func() *registry.View
-	Loaded     func() bool              // any of the log has been applied
+	Level      func() uint32            // of the log; zero until any of it has been applied
 	Reporters  func() []election.Member // the masters, if the elector lists none
 	OnOwnPort  func(*http.Request) bool
+	WantBackup func() // after a change that a restore must not undo
 
 	HasPolicy     func() bool
 	InitialPolicy func() []registry.ItemChange // stored with a new authority
@@ -58,13 +59,17 @@ type Service struct {
 	joining sync.Mutex // so that joins do not compete for a token's uses
 
 	// These belong to Run.
-	swept  *registry.View // the last view that revokeGoneSlaves finished
-	stored [2]uint64      // versions of the item and of the identity's state that agreed
+	swept        *registry.View  // the last view that endGoneSlaves finished
+	awaitingRoom map[string]bool // gone slaves that it skips until the next pruning
+	pruned       time.Time
+	pruneError   error
+	stored       [2]uint64 // versions of the item and of the identity's state that agreed
 
 	mu       sync.Mutex
 	slaves   map[offer.SlaveID]slaveHolder  // that are not yet in the registry
 	unlisted map[string][]*x509.Certificate // by holder ID; see recordUnlisted
+	failures failureStreak
 }
 
 // New returns a Service.
-func New(env Env) *Service { return &Service{env: env} }
+func New(env Env) *Service { return &Service{env: env, awaitingRoom: map[string]bool{}} }

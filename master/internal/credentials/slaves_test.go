@@ -23,7 +23,7 @@ func TestHasSuccessor(t *testing.T) {
 		for _, result := range state.Apply(entry) {
 			require.Nil(t, result.Err)
 		}
-		require.Equal(t, want, hasSuccessor(state.View(), "s-1", "a"))
-		require.False(t, hasSuccessor(state.View(), "s-1", "b"))
+		require.Equal(t, want, holdersInUse(state.View()).hasSuccessor(state.View(), "s-1", "a"))
+		require.False(t, holdersInUse(state.View()).hasSuccessor(state.View(), "s-1", "b"))
 	}
 }

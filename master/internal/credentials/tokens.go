@@ -142,7 +142,7 @@ func (s *Service) revoked(table *registry.Items, credential string) bool {
 	if id, ok := strings.CutPrefix(credential, CertificatePrefix); ok && s.env.Identity.BuiltIn() {
 		state, _ := s.env.Identity.State()
 		_, revoked := state.Revoked[id]
-		return revoked
+		return revoked || s.hasEnded(id)
 	}
 	return false
 }
@@ -167,7 +167,7 @@ func (s *Service) TokenPrincipal(r *http.Request) (access.Principal, error) {
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && err == nil && !from.Addr().Unmap().IsLoopback() {
 		return access.Principal{}, errors.New("a token is accepted only over TLS or on loopback; revoke this one, which was sent in plain text")
 	}
-	if !s.env.Loaded() {
+	if s.env.Level() == 0 {
 		return access.Principal{}, access.ErrUnavailable
 	}
 	it, g, err := s.awaitGrant(r.Context(), text)

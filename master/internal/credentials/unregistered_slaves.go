@@ -7,7 +7,6 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/mastercore"
-	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -21,13 +20,9 @@ const (
 )
 
 // unregisteredProblems lists the nodes that have joined, but that no other list knows.
-func unregisteredProblems(table *registry.Items, state ca.State, now time.Time) (list []mastercore.Problem) {
-	registered := map[string]bool{}
-	for _, used := range items.Decoded[slaveHolder](table, slaveHolderKind) {
-		registered[used.Holder] = true
-	}
-	for _, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
-		if _, revoked := state.Revoked[h.ID]; revoked || registered[h.ID] {
+func unregisteredProblems(watched []ca.Holder, state ca.State, now time.Time) (list []mastercore.Problem) {
+	for _, h := range watched {
+		if _, revoked := state.Revoked[h.ID]; revoked {
 			continue
 		}
 		if p, listed := unregisteredProblem(h, now); listed && len(list) < offer.MaxProblems {

@@ -1,13 +1,17 @@
 package credentials
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/items"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -16,8 +20,8 @@ const (
 
 	upkeepInterval = 500 * time.Millisecond
 	pruneInterval  = 10 * time.Minute
-	// goneGrace lets a slave that was marked gone hear of it before its connection is closed.
-	goneGrace = 2 * time.Second
+	// pruneRetry follows a failed pruning, and failingAfter makes failures a problem.
+	pruneRetry, failingAfter = 10 * time.Second, time.Minute
 )
 
 // Run applies the committed authority to this master's identity. While the master leads, it also
@@ -30,7 +34,8 @@ func (s *Service) Run(ctx context.Context) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	var adopted uint64
-	var pruned time.Time
+	var checked endedCheck
+	s.refuseEnded(&checked)
 	for {
 		table, changed := s.env.Items.Watch()
 		if it, ok := table.Get(items.AuthorityKind, ""); ok && it.Version != adopted && s.env.Identity.BuiltIn() {
@@ -47,17 +52,76 @@ func (s *Service) Run(ctx context.Context) {
 			continue
 		case <-tick.C:
 		}
-		if !s.env.Leads() {
-			continue
+		s.refuseEnded(&checked)
+		var err error
+		if s.env.Leads() {
+			err = s.upkeep(ctx)
 		}
-		err := errors.Join(s.keepAuthority(ctx), s.env.ForgetLaterSlaves(ctx))
-		if err == nil && time.Since(pruned) > pruneInterval/2 {
-			pruned, err = time.Now(), s.pruneExpired(ctx)
+		if ctx.Err() != nil || !s.env.Leads() {
+			err = nil
 		}
-		if err != nil && ctx.Err() == nil && s.env.Leads() {
-			s.env.Log.Warn("failed to update tokens and certificates; will try again", "err", err)
-		}
+		s.recordUpkeep(err)
 	}
+}
+
+// An endedCheck is the state by which the open connections were last checked.
+type endedCheck struct {
+	table *registry.Items
+	level uint32
+}
+
+func (s *Service) refuseEnded(last *endedCheck) {
+	now := endedCheck{s.env.Items.Current(), s.env.Level()}
+	loading := now.level == 0 // the check must be in place before the first records arrive
+	if s.env.Identity.BuiltIn() && (loading || now != *last) {
+		*last = now
+		s.env.Identity.RefuseEnded(s.hasEnded)
+	}
+}
+
+// upkeep prunes whatever else fails, because a step may fail for lack of room.
+func (s *Service) upkeep(ctx context.Context) error {
+	err := errors.Join(s.keepAuthority(ctx), s.env.ForgetLaterSlaves(ctx))
+	pause := pruneInterval / 2
+	if s.pruneError != nil {
+		pause = pruneRetry
+	}
+	if time.Since(s.pruned) > pause {
+		s.pruned = time.Now()
+		s.pruneError = s.pruneExpired(ctx)
+	}
+	return errors.Join(err, s.pruneError)
+}
+
+// A failureStreak is a run of failed rounds of upkeep. It is zero after a success.
+type failureStreak struct {
+	first, last time.Time
+	cause       string
+}
+
+func (s *Service) recordUpkeep(err error) {
+	s.mu.Lock()
+	earlier := s.failures
+	s.failures = failureStreak{}
+	if err != nil {
+		s.failures = failureStreak{cmp.Or(earlier.first, time.Now()), time.Now(), err.Error()}
+	}
+	s.mu.Unlock()
+	if err != nil && err.Error() != earlier.cause {
+		s.env.Log.Warn("failed to update tokens and certificates; will try again", "err", err)
+	}
+}
+
+func (s *Service) upkeepProblems() []mastercore.Problem {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := s.failures
+	if f.last.Sub(f.first) < failingAfter {
+		return nil
+	}
+	return []mastercore.Problem{{Problem: offer.Problem{Code: "credential-upkeep-failing", Kind: "cluster", Since: f.first,
+		Message: "cannot update its tokens and certificates: " + strings.ReplaceAll(f.cause, "\n", "; "),
+		Advice:  "Removed nodes may keep their certificates meanwhile. Remove the cause; the leader keeps trying."}}}
 }
 
 func (s *Service) keepAuthority(ctx context.Context) error {
@@ -67,7 +131,7 @@ func (s *Service) keepAuthority(ctx context.Context) error {
 	if err := s.storeAuthority(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.recordOwnAddress(ctx), s.followMembers(ctx), s.recordUnlisted(ctx), s.storeSlaveHolders(ctx), s.revokeGoneSlaves(ctx),
+	return errors.Join(s.recordOwnAddress(ctx), s.followMembers(ctx), s.recordUnlisted(ctx), s.storeSlaveHolders(ctx), s.endGoneSlaves(ctx),
 		s.env.RevokeFormerMasters(ctx))
 }
 

@@ -107,4 +107,9 @@ type Certificate struct {
 	Issuer  string    `json:"issuer"`
 	Expires time.Time `json:"expires"`
 	Revoked bool      `json:"revoked,omitempty"`
+	// Ended means that its slave was marked gone. Masters refuse it, and other nodes do if it is Revoked.
+	Ended bool `json:"ended,omitempty"`
+	// DepartedSlave is the ID of its slave, if that has left or was pruned. The certificate is valid,
+	// but does not hold up the retirement of its authority.
+	DepartedSlave string `json:"departed_slave,omitempty"`
 }
