@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -56,9 +58,14 @@ func listCertificates(cmd *cobra.Command, c *client.Client, _ []string) error {
 	signer := status.Authorities[len(status.Authorities)-1].Fingerprint
 	return cmdutil.PrintList(cmd, status.Certificates, "ID\tPRINCIPAL\tGROUPS\tADDRESS\tEXPIRES\tSTATE", func(cert pki.Certificate) []string {
 		state := "valid"
-		if cert.Revoked {
+		switch {
+		case cert.Revoked:
 			state = "revoked"
-		} else if cert.Issuer != signer {
+		case cert.Ended:
+			state = "ended"
+		case cert.DepartedSlave != "":
+			state = "departed"
+		case cert.Issuer != signer:
 			state = "previous CA"
 		}
 		return []string{cert.ID, cert.Principal, cmp.Or(strings.Join(cert.Groups, ","), "-"), cmp.Or(cert.Address, "-"), cert.Expires.Format(time.RFC3339), state}
@@ -114,18 +121,44 @@ func retireCA(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return fmt.Errorf("no backup has the present CA yet: %w; repair that and try again, or use --force", err)
 		}
 	}
+	before, err := caStatus(cmd, c)
+	if err != nil {
+		return err
+	}
 	if err := c.Do(cmd.Context(), http.MethodPost, "/ca/retire", map[string]bool{"force": force}, nil); err != nil {
 		return err
 	}
 	cmdutil.PrintLine(cmd.OutOrStdout(), "retired the previous CA")
+	if names := lockedOut(before); names != "" {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "these can return only with a new join token: %s", names)
+	}
 	return renewIfOwn(cmd, c) // which also drops that CA from the context
+}
+
+// lockedOut names the holders that a retirement locks out.
+func lockedOut(status pki.Status) string {
+	const maxNamed = 20
+	signer := status.Authorities[len(status.Authorities)-1].Fingerprint
+	var names []string
+	for _, cert := range status.Certificates {
+		switch {
+		case cert.Issuer == signer || cert.Revoked || cert.Ended:
+		case cert.DepartedSlave != "":
+			names = append(names, strings.TrimSpace("slave "+cert.DepartedSlave+" "+cert.Address))
+		case !slices.Contains(cert.Groups, access.GroupMaster): // a master signs its own
+			names = slices.Insert(names, 0, strings.TrimSpace(cert.Principal+" "+cert.Address))
+		}
+	}
+	if len(names) > maxNamed {
+		names = append(names[:maxNamed], fmt.Sprintf("and %d more", len(names)-maxNamed))
+	}
+	return strings.Join(names, ", ")
 }
 
 // ownCredentials returns the directory of the command's certificate, if meros login made that.
 func ownCredentials(cmd *cobra.Command) (dir string, ok bool) {
 	cert, _ := cmd.Flags().GetString("tls-cert")
-	dir = filepath.Dir(cert)
-	return dir, filepath.Base(cert) == ca.IdentityFile && filepath.Base(filepath.Dir(dir)) == "credentials"
+	return filepath.Dir(cert), cmdutil.IsLogin(cert)
 }
 
 func renewIfOwn(cmd *cobra.Command, c *client.Client) error {

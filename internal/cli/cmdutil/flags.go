@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -49,6 +50,7 @@ func (f *TLSFlags) Config() (*tls.Config, error) {
 		if f.Credentials, err = f.Load(nil); err != nil {
 			return nil, err
 		}
+		remindToRenew(os.Stderr, f.Credentials, time.Now())
 	}
 	return f.Credentials.TLS(), nil
 }

@@ -1,0 +1,23 @@
+package cmdutil
+
+import (
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+// IsLogin reports whether meros login made a certificate's file.
+func IsLogin(cert string) bool {
+	return filepath.Base(cert) == ca.IdentityFile && filepath.Base(filepath.Dir(filepath.Dir(cert))) == "credentials"
+}
+
+// remindToRenew warns of a login that expires soon, after which it could not be renewed.
+func remindToRenew(w io.Writer, c *pki.Credentials, now time.Time) {
+	leaf := ca.Of(c.TLS()).Leaf()
+	if _, due := ca.SubjectOf(leaf).RenewalReminder(leaf.NotAfter, now); due && IsLogin(c.Files().Cert) {
+		PrintNotice(w, "warning: your certificate expires at %s; run meros ca renew", leaf.NotAfter.Format(time.RFC3339))
+	}
+}
