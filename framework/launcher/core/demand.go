@@ -31,7 +31,8 @@ type demand struct {
 	seq      uint64    // likewise
 	serial   uint64    // unique
 	since    time.Time // when its first unit was submitted
-	class    *class    // if its limits depend on where the tasks of its set are
+	created  time.Time
+	class    *class // if its limits depend on where the tasks of its set are
 
 	head, tail *unit // see insert
 	count      int
@@ -119,7 +120,7 @@ func (c *Core) joinDemand(u *unit) {
 	if k.limited {
 		d = k.demand
 	}
-	if d == nil || !interchangeable(d.head, u) || !k.limited && u.submitted.Sub(d.since).Abs() > joinWindow {
+	if d == nil || !interchangeable(d.head, u) || !k.limited && !c.inJoinWindow(d, u) {
 		d = c.newDemand(r, u)
 	}
 	d.insert(u)
@@ -144,7 +145,7 @@ func (c *Core) newDemand(r *role, u *unit) *demand {
 	all := &c.demands
 	all.serial++
 	d := &demand{id: offer.DemandID(u.id + "#" + strconv.FormatUint(all.serial, 36)), role: r, priority: u.priority, seq: u.seq,
-		place: u.place(), serial: all.serial, since: u.submitted}
+		place: u.place(), serial: all.serial, since: u.submitted, created: c.now}
 	if r.newest == nil {
 		r.newest = map[lane]*demand{}
 	}

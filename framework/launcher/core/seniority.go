@@ -36,6 +36,16 @@ type lane struct {
 
 func (u *unit) lane() lane { return lane{u.first.class.function, u.workflow != 0} }
 
+// manyDemands is the number from which workflows of different ages share a demand. Each step would
+// otherwise have its own, and cost the master a grant.
+const manyDemands = 256
+
+// inJoinWindow reports whether a unit is close enough in time to the newest demand of its lane.
+func (c *Core) inJoinWindow(d *demand, u *unit) bool {
+	crowded := u.workflow != 0 && len(c.demands.byID) >= manyDemands
+	return u.submitted.Sub(d.since).Abs() <= joinWindow || crowded && c.now.Sub(d.created) <= joinWindow
+}
+
 // predecessor returns the unit behind which u joins a demand, or nil if u comes first. It searches from
 // both ends: as a rule u belongs to one of the oldest workflows or to the newest.
 func (d *demand) predecessor(u *unit) *unit {
