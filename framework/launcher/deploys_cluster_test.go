@@ -1,0 +1,232 @@
+package launcher_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/internal/inlinecall"
+	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/testutil/workflows"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const deployedWorkers = 3
+
+var errOutage = errors.New("the other system is down")
+
+// A deployment is a simulated cluster whose workers run the builds of a story. Its first slave has no
+// functions, like a node that only serves requests.
+type deployment struct {
+	*fleet
+	story
+	world              *sim.World
+	oldBuild, newBuild *sim.Build
+	client             *workflows.Program
+	workers            []int // the slaves' numbers; empty while they are scaled to zero
+
+	calls   []string
+	ledger  workflows.Ledger
+	down    map[string]bool  // the IDs of the statements whose steps fail
+	attempt envelope.Attempt // of the function that is running
+	// diverged has the calls that met a breaking edit beyond their history. They have run the new code,
+	// so the old code may be unable to end them.
+	diverged map[string]workflows.Edit
+	broken   *breach
+}
+
+// A worldTaker gets the world of a frameworktest.Cluster.
+type worldTaker struct {
+	*testing.T
+	world *sim.World
+}
+
+func (w *worldTaker) Inspect(world *sim.World) { w.world = world }
+
+func newDeployment(t *testing.T, s story) *deployment {
+	taker := &worldTaker{T: t}
+	cluster := frameworktest.New(taker, frameworktest.Config{Seed: s.seed, Slaves: 1, Faults: frameworktest.Calm, Keep: -1,
+		Resources: resource.Must("cpus:2;mem:1024"),
+		Runs: func(random *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
+			return time.Duration(10+random.IntN(300)) * time.Millisecond, offer.Exit{}
+		}})
+	d := &deployment{fleet: &fleet{Cluster: cluster, t: t}, story: s, world: taker.world,
+		ledger: workflows.Ledger{}, down: map[string]bool{}, diverged: map[string]workflows.Edit{}}
+	d.world.Install(0, &sim.Build{})
+	d.client, d.oldBuild = d.compile(s.original, "aaaaaaaaaaaa")
+	_, d.newBuild = d.compile(s.edited, "bbbbbbbbbbbb")
+	if s.plant == buildsLookAlike {
+		_, d.newBuild = d.compile(s.edited, "aaaaaaaaaaaa")
+	}
+	d.cfg.FailUnknownFunctions = s.plant == unknownFunctionsFail
+	d.l = append(d.l, d.launcher())
+	d.f = append(d.f, d.Start(framework.Config{Name: "jobs", StandBy: true}, d.l[0]))
+	d.rollOut(d.oldBuild)
+	d.submitCalls(1) // a function that has never been served is unknown
+	d.Run(5 * time.Second)
+	return d
+}
+
+func (d *deployment) compile(code workflows.Code, digest string) (*workflows.Program, *sim.Build) {
+	p := workflows.Compile(code, workflows.Environment{Apply: d.apply, Nap: 20 * time.Second,
+		Reach: func(call string, i int) { d.noteDivergence(call, code.Statements[i:]) }})
+	runners := map[string]inlinecall.Runner{code.Name: runnerOf(d.t, p.Workflow), warmcall.Worker: nil}
+	for name, f := range p.Steps {
+		runners[name] = runnerOf(d.t, f)
+	}
+	if f := p.Retyped; f != nil {
+		runners[f.Name()] = runnerOf(d.t, f)
+	}
+	run := func(t *offer.Task) ([]byte, bool) {
+		given, input := envelope.Split(t.Data)
+		var err error
+		d.attempt, err = envelope.ParseAttempt(given)
+		require.NoError(d.t, err)
+		st := runners[t.Function](inlinecall.WithProgram(d.t.Context(), digest), t.ID, given, input)
+		return st.Data, st.State == offer.Finished
+	}
+	return p, &sim.Build{Digest: digest + envelope.BuildSuffix, Functions: slices.Sorted(maps.Keys(runners)), Results: run}
+}
+
+func runnerOf[In, Out any](t *testing.T, f *task.Function[In, Out]) inlinecall.Runner {
+	inlinecall.Enable()
+	var none In
+	_, err := f.Task("", none)
+	require.NoError(t, err)
+	return inlinecall.Find(f.Name())
+}
+
+func (d *deployment) apply(id string) error {
+	_, key, _ := strings.Cut(id, ":")
+	if d.down[key] && !d.ledger[id] {
+		return errOutage
+	}
+	d.ledger[id] = true
+	return nil
+}
+
+func (d *deployment) make(m move) {
+	switch m.verb {
+	case "submit":
+		d.submitCalls(3)
+	case "signal":
+		d.signalAll()
+	case "canary":
+		d.scaleUp(d.oldBuild)
+		d.replace(d.workers[m.choice%deployedWorkers], d.newBuild)
+	case "deploy":
+		d.rollOut(d.newBuild)
+	case "rollback":
+		d.rollOut(d.oldBuild)
+	case "scale-to-zero":
+		for _, i := range d.workers {
+			d.world.RemoveSlave(i)
+			require.NoError(d.t, d.world.Operate(message.Operate{Verb: message.VerbMarkGone, Slave: d.world.SlaveID(i)}))
+		}
+		d.workers = nil
+	case "takeover":
+		d.restart(0)
+	case "failover":
+		d.world.KillLeader(time.Second)
+	case "outage":
+		d.down[fmt.Sprint("s", m.choice)] = true
+	case "repair":
+		clear(d.down)
+	case "retry-all":
+		d.admin(0, queue.Admin{Op: queue.RetryAll})
+		if d.plant == retriesRunKeptSteps {
+			for _, j := range d.list(jobs.Filter{States: []jobs.State{jobs.Failed}}) {
+				d.request(queue.Admin{Op: queue.Retry, ID: j.ID})
+			}
+		}
+	case "retry-each":
+		for _, call := range d.calls {
+			d.request(queue.Admin{Op: queue.Retry, ID: call})
+		}
+	default:
+		d.t.Fatalf("unknown move %q", m.verb)
+	}
+}
+
+// request sends an operation that is refused for some calls, such as those that have succeeded.
+func (d *deployment) request(op queue.Admin) { d.l[0].SendAdmin(op, func(queue.Answer, error) {}) }
+
+func (d *deployment) submitCalls(n int) {
+	for range n {
+		id := fmt.Sprint("call", len(d.calls))
+		call, err := d.client.Workflow.Task(id, 0)
+		require.NoError(d.t, err)
+		require.NoError(d.t, d.submit(0, call))
+		d.calls = append(d.calls, id)
+	}
+}
+
+func (d *deployment) signalAll() {
+	for _, s := range d.original.Statements {
+		for _, call := range d.calls {
+			if s.Kind == workflows.Signal {
+				d.request(queue.Admin{Op: queue.Send, ID: call, Signal: &jobs.Signal{Name: s.ID, Payload: []byte("true")}})
+			}
+		}
+	}
+}
+
+func (d *deployment) rollOut(b *sim.Build) {
+	for _, i := range d.workers {
+		d.replace(i, b)
+	}
+	d.scaleUp(b)
+}
+
+// replace restarts a worker with a build. The calls of every second one end with it, as in a container.
+func (d *deployment) replace(i int, b *sim.Build) {
+	if i%2 == 0 {
+		d.LoseSlave(i, time.Second)
+	} else {
+		d.CrashSlave(i, time.Second)
+	}
+	d.world.Install(i, b)
+	d.Run(3 * time.Second)
+}
+
+func (d *deployment) scaleUp(b *sim.Build) {
+	for len(d.workers) < deployedWorkers {
+		i := d.Slaves()
+		d.world.AddSlave(sim.Machine{})
+		d.world.Install(i, b)
+		d.workers = append(d.workers, i)
+		d.Until(time.Hour, func() bool { return d.world.SlaveID(i) != "" })
+	}
+}
+
+func (d *deployment) list(f jobs.Filter) []jobs.Job {
+	return d.admin(0, queue.Admin{Op: queue.List, Query: jobs.Query{Filter: f, Limit: jobs.MaxLimit}}).Jobs
+}
+
+func (d *deployment) openJobs() []jobs.Job {
+	return d.list(jobs.Filter{States: slices.DeleteFunc(jobs.States(), jobs.State.Ended)})
+}
+
+// awaitRest gives every call that can end the time for that.
+func (d *deployment) awaitRest() {
+	for end := d.Now().Add(3 * time.Minute); d.Now().Before(end) && len(d.openJobs()) > 0; {
+		d.Run(20 * time.Second)
+	}
+	d.checkSafety()
+}

@@ -1,0 +1,103 @@
+package launcher_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/testutil/workflows"
+)
+
+// A breach is a broken rule of the test of deploys.
+type breach struct{ rule, detail string }
+
+func (d *deployment) report(rule string, j jobs.Job) {
+	if d.broken == nil {
+		d.broken = &breach{rule, fmt.Sprintf("%s is %s after %d attempts: %s %s", j.ID, j.State, j.Attempts, j.Why, j.Error)}
+	}
+}
+
+// noteDivergence is called when an attempt reaches the first of the remaining statements.
+func (d *deployment) noteDivergence(call string, remaining []workflows.Statement) {
+	stored := func(s workflows.Statement) bool {
+		return slices.ContainsFunc(d.attempt.Children, func(o envelope.Outcome) bool { return o.Key == s.ID && !o.Restart }) ||
+			slices.ContainsFunc(d.attempt.Answers, func(a envelope.Answer) bool { return a.ID == s.ID }) ||
+			slices.Contains(d.attempt.Cleanups, s.ID)
+	}
+	s := remaining[0]
+	withinHistory := stored(s) || s.Edit == workflows.Panic && slices.ContainsFunc(remaining, stored)
+	if s.Edit.Breaks() && !withinHistory {
+		d.diverged[call] = s.Edit
+	}
+}
+
+// checkSafety holds at any time.
+func (d *deployment) checkSafety() {
+	for _, j := range d.list(jobs.Filter{TopLevel: true}) {
+		// These two edits are bugs even with a single build, where they are ordinary errors.
+		panics, misreads := d.diverged[j.ID] == workflows.Panic, d.diverged[j.ID] == workflows.ChangeResult
+		mayFail := panics || misreads || strings.Contains(j.Error, errOutage.Error())
+		switch {
+		case d.ledger.Doubled(d.original, j.ID) && !misreads:
+			d.report("a step and its fallback have both taken effect", j)
+		case !j.State.Ended() || j.State == jobs.Failed && mayFail:
+		case d.ledger.Undone(d.original, j.ID):
+			d.report("a clean-up has run although no step had failed", j)
+		case j.State != jobs.Succeeded:
+			d.report("a call has failed although no step had", j)
+		}
+	}
+}
+
+// checkNothingIsHidden holds at rest: a problem names the function of each job that has not ended,
+// unless that waits for its children.
+func (d *deployment) checkNothingIsHidden() {
+	open := d.openJobs()
+	if len(open) == 0 {
+		return
+	}
+	var problems strings.Builder
+	for _, p := range d.world.Leading().Problems() {
+		fmt.Fprintln(&problems, p.Subject, p.Message)
+	}
+	for _, j := range open {
+		isParent := slices.ContainsFunc(open, func(child jobs.Job) bool { return child.Parent == j.ID })
+		if !isParent && !strings.Contains(problems.String(), j.Name) {
+			d.report("a call stands still, and no problem names it", j)
+		}
+	}
+}
+
+// checkNothingIsParked holds soon after a rollback.
+func (d *deployment) checkNothingIsParked() {
+	for _, j := range d.list(jobs.Filter{TopLevel: true, States: []jobs.State{jobs.BackingOff}}) {
+		if j.Reason == jobs.ReasonParked && d.diverged[j.ID] == "" {
+			d.report("a call is still parked after the rollback", j)
+		}
+	}
+}
+
+// checkEnds holds at rest after a rollback.
+func (d *deployment) checkEnds(retried bool) {
+	for _, call := range d.calls {
+		switch j := d.inspect(0, call); {
+		case d.diverged[call] != "":
+		case !j.State.Ended():
+			d.report("a call has not ended after the rollback", j)
+		case j.State == jobs.Succeeded:
+			var result workflows.Result
+			require.NoError(d.t, json.Unmarshal(j.Result, &result))
+			if err := d.ledger.CheckResult(d.original, call, result); err != nil {
+				j.Error = err.Error()
+				d.report("a call has the wrong result", j)
+			}
+		case retried && !d.ledger.Undone(d.original, call):
+			d.report("a retry after the repair has not helped", j)
+		}
+	}
+}
