@@ -167,6 +167,7 @@ func (d *Detector) live() error {
 	if err := s.wait(d.ctx); err != nil {
 		return err
 	}
+	d.wg.Go(func() { d.closeWhenSilent(s) })
 	if err := s.authenticate(); err != nil {
 		return s.explain(d.address.Path, err)
 	}
@@ -180,6 +181,23 @@ func (d *Detector) live() error {
 		case <-s.ended:
 			return errSession
 		case <-changed:
+		}
+	}
+}
+
+// closeWhenSilent gives up a session that no server has answered for a whole timeout. A rebuilt
+// ensemble hangs up on a session that has seen a higher zxid, and never says that it has expired.
+func (d *Detector) closeWhenSilent(s *session) {
+	for {
+		lease := s.lease.Load() // each answer extends it
+		select {
+		case <-s.ended:
+			return
+		case <-time.After(max(d.cfg.SessionTimeout, s.timeout())):
+		}
+		if s.lease.Load() == lease {
+			s.close()
+			return
 		}
 	}
 }

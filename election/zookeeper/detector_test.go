@@ -1,10 +1,13 @@
 package zookeeper
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -101,4 +104,35 @@ func TestRecordsThatMesosWrites(t *testing.T) {
 		_, err := unpackInfo([]byte(data))
 		require.Error(t, err, data)
 	}
+}
+
+// A new ensemble hangs up on a session that has seen a higher zxid, and never says that it has expired.
+func TestDetector_FollowsARebuiltEnsemble(t *testing.T) {
+	t.Parallel()
+	lost, rebuilt := startEnsemble(t, 1), startEnsemble(t, 1)
+	var current atomic.Pointer[server]
+	current.Store(lost[0])
+	d, err := NewDetector(DetectorConfig{Address: url(lost, "/c"), SessionTimeout: 3 * time.Second,
+		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", current.Load().address)
+		}})
+	require.NoError(t, err)
+	defer d.Close()
+	first := startMember(t, 0, Config{Address: url(lost, "/c")})
+	term := first.next()
+	for range 100 {
+		term = commit(t, term, "raises the zxid", first)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	leader, err := d.Detect(ctx, election.Peer{})
+	require.NoError(t, err)
+
+	require.NoError(t, first.stop())
+	current.Store(rebuilt[0])
+	lost[0].Kill()
+	startMember(t, 1, Config{Address: url(rebuilt, "/c")}).next()
+	leader, err = d.Detect(ctx, leader)
+	require.NoError(t, err)
+	require.Equal(t, "127.0.0.1:5051", leader.Address)
 }
