@@ -108,7 +108,8 @@ func flagHelp(cmd *cobra.Command) string {
 	var b strings.Builder
 	sections, shared := FlagSections(cmd)
 	for _, s := range sections {
-		fmt.Fprintf(&b, "%s:\n%s\n", s.Title, s.Flags.FlagUsages())
+		usages := strings.ReplaceAll(s.Flags.FlagUsages(), " (default [])", "") // pflag omits that only for its own lists
+		fmt.Fprintf(&b, "%s:\n%s\n", s.Title, usages)
 	}
 	if len(shared) > 0 {
 		fmt.Fprintf(&b, "Connection (see meros help %s):\n", connectionTopic)

@@ -80,6 +80,7 @@ Start with:
 		}
 	}
 	cmdutil.AcceptSizeUnits(root)
+	cmdutil.AcceptLines(root)
 	groupCommands(root)
 	cmdutil.SuggestCommands(root)
 	work.CompleteNames(root)
