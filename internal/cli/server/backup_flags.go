@@ -17,11 +17,13 @@ import (
 
 // placeFlags give access to a place of backups.
 type placeFlags struct {
+	cmd         *cobra.Command
 	credentials string
 	keyFile     string
 }
 
 func (f *placeFlags) add(cmd *cobra.Command) {
+	f.cmd = cmd
 	addBucketCredentials(cmd, &f.credentials, "backup-credentials")
 }
 
@@ -30,7 +32,7 @@ func (f *placeFlags) addKey(cmd *cobra.Command) {
 }
 
 func (f *placeFlags) opener() storeOpener {
-	return storeOpener{what: "backup place", flag: "backup-credentials", credentials: f.credentials}
+	return storeOpener{cmd: f.cmd, what: "backup place", flag: "backup-credentials", credentials: f.credentials}
 }
 
 // open returns a place to read. A directory must exist, so that a typo does not pass for an empty place.

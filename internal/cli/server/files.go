@@ -20,6 +20,7 @@ import (
 )
 
 type fileStoreFlags struct {
+	cmd         *cobra.Command
 	store       string
 	credentials string
 	limitMiB    int64
@@ -33,6 +34,7 @@ func (f *fileStoreFlags) add(cmd *cobra.Command) {
 }
 
 func (f *fileStoreFlags) addCredentials(cmd *cobra.Command) {
+	f.cmd = cmd
 	addBucketCredentials(cmd, &f.credentials, "files-credentials")
 }
 
@@ -55,13 +57,14 @@ func (f *fileStoreFlags) configure(cfg *master.Config) (err error) {
 }
 
 func (f *fileStoreFlags) open(text string) (filestore.Store, error) {
-	return storeOpener{what: "file store", flag: "files-credentials", credentials: f.credentials}.open(text)
+	return storeOpener{cmd: f.cmd, what: "file store", flag: "files-credentials", credentials: f.credentials}.open(text)
 }
 
 // A storeOpener opens a directory or a bucket, for files or for backups.
 type storeOpener struct {
-	what        string // in errors
-	flag        string // the name of the flag that gave credentials
+	cmd         *cobra.Command // for warnings
+	what        string         // in errors
+	flag        string         // the name of the flag that gave credentials
 	credentials string
 }
 
@@ -71,6 +74,9 @@ func (f storeOpener) open(text string) (filestore.Store, error) {
 		dir, err := filepath.Abs(text)
 		if info, missing := os.Stat(dir); err != nil || missing == nil && !info.IsDir() {
 			return nil, cmdutil.Usagef("%s %q: %s", f.what, text, allowed)
+		}
+		if err := f.checkMeansDirectory(text, dir); err != nil {
+			return nil, err
 		}
 		return filestore.Dir(dir), nil
 	}
@@ -95,6 +101,32 @@ func (f storeOpener) open(text string) (filestore.Store, error) {
 		return nil, &cmdutil.UsageError{Err: err}
 	}
 	return store, nil
+}
+
+// checkMeansDirectory refuses a relative path that looks like another tool's notation, unless its
+// directory is in use already.
+func (f storeOpener) checkMeansDirectory(text, dir string) error {
+	var advice string
+	switch first, _, _ := strings.Cut(text, "/"); {
+	case filepath.IsAbs(text):
+		return nil
+	case strings.HasPrefix(strings.ToLower(first), "s3:"):
+		advice = "write a bucket as s3://BUCKET/PREFIX"
+	case strings.Contains(first, ":"), strings.HasPrefix(first, `\\`):
+		advice = "mount a remote directory, and give its mount point"
+	case strings.HasPrefix(first, "~"), strings.HasPrefix(first, "$"):
+		advice = "only a shell expands ~ and $, so give the absolute path"
+	default:
+		return nil
+	}
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		cmdutil.PrintNotice(f.cmd.ErrOrStderr(), "warning: %s %q is the local directory %s, which has data and stays in use; %s", f.what, text, dir, advice)
+		return nil
+	}
+	if at := strings.LastIndex(text, "@"); at >= 0 { // a key may precede it
+		text = "..." + text[at:]
+	}
+	return cmdutil.Usagef("%s %q: %s; for a local directory of that name, begin with ./", f.what, text, advice)
 }
 
 // defaultRegion returns $AWS_REGION, unless that would redirect one of Amazon's regional endpoints.
