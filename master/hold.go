@@ -3,6 +3,7 @@ package master
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
@@ -32,6 +33,21 @@ func (m *Master) Hold(ctx context.Context) (hold.Report, error) {
 // Call it on the leader.
 func (m *Master) Resume(ctx context.Context, r hold.Resumption) error {
 	return m.operate(ctx, "resume", message.Operate{Verb: message.VerbResume, Framework: r.Framework, Force: r.Confirmed})
+}
+
+// checkLaterSlaves refuses an unconfirmed resume while slaves are missing that the core does not know.
+func (ep *epoch) checkLaterSlaves(call message.Operate) *offer.Refusal {
+	if call.Verb != message.VerbResume || call.Force {
+		return nil
+	}
+	view := ep.m.fsm.view()
+	var report hold.Report
+	restore.AddLaterSlaves(&report, view)
+	record, onHold := view.Items().Hold()
+	if onHold && !slices.Contains(record.Resumed, call.Framework) && report.MissingCount > 0 {
+		return offer.Refuse(offer.ReasonConditionFailed, mastercore.ResumeUnknown)
+	}
+	return nil
 }
 
 // askForHold has the loop's goroutine, the only one that may call the core, make a report.

@@ -250,6 +250,10 @@ func (ep *epoch) envelope(m message.Message) message.Envelope {
 // operate queues an operator's call. It calls answer exactly once, at the latest when the epoch
 // ends.
 func (ep *epoch) operate(ctx context.Context, principal string, call message.Operate, answer func(*offer.Refusal)) {
+	if refusal := ep.checkLaterSlaves(call); refusal != nil {
+		answer(refusal)
+		return
+	}
 	release, err := ep.m.access.calls.Take(ctx, "operator calls", ep.m.cfg.MaxCalls)
 	if err != nil {
 		answer(refusalOf(err))

@@ -88,6 +88,7 @@ func TestRestore_ListsTheSlavesOfNewerBackups(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []hold.Slave{{ID: "s-2", Hostname: "late", HadVolumes: true}}, report.Missing)
 		require.Equal(t, 1, report.MissingCount)
+		require.ErrorContains(t, y.m.Resume(t.Context(), hold.Resumption{}), "not all slaves")
 
 		for _, host := range []string{"early", "late"} {
 			y.dial("slave").register(offer.Slave{Hostname: host, Resources: resource.Must("cpus:1;mem:64")})
@@ -98,7 +99,7 @@ func TestRestore_ListsTheSlavesOfNewerBackups(t *testing.T) {
 		require.Empty(t, report.Missing)
 
 		require.Equal(t, 1, y.m.CountItems("later-slave"))
-		require.NoError(t, y.m.Resume(t.Context(), hold.Resumption{}))
+		require.NoError(t, y.m.Resume(t.Context(), hold.Resumption{Confirmed: true}))
 		time.Sleep(time.Hour)
 		require.Zero(t, y.m.CountItems("later-slave"))
 	})

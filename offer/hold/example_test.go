@@ -27,7 +27,7 @@ func Example() {
 	case report.MissingCount > 0:
 		fmt.Println(report.MissingCount, "slaves are missing")
 	default:
-		// Without Confirmed, this is refused if it would end work.
+		// Without Confirmed, this is refused if it might end work.
 		if err := c.Resume(ctx, hold.Resumption{}); err != nil {
 			log.Print(err)
 		}

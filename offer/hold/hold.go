@@ -6,7 +6,7 @@
 //
 //	report, err := c.Hold(ctx)
 //	if err == nil && report.OnHold && report.MissingCount == 0 {
-//		err = c.Resume(ctx, hold.Resumption{}) // refused if it would end work
+//		err = c.Resume(ctx, hold.Resumption{}) // refused if it might end work
 //	}
 package hold
 
@@ -35,6 +35,9 @@ type Report struct {
 	// knows. They may have newer data than the others, and so may slaves that joined after that backup.
 	Missing      []Slave `json:"missing_slaves,omitempty"`
 	MissingCount int     `json:"missing_count"`
+	// Settling says that Endings and the frameworks' Ends may still grow. It lasts for 15 s after the
+	// restore, and while a held framework has tasks, for 10 s after it or a slave has returned.
+	Settling bool `json:"settling,omitempty"`
 	// Frameworks are those that are not resumed yet.
 	Frameworks []Framework `json:"frameworks,omitempty"`
 	// Endings are the tasks and executors that the master ends at the resume.
@@ -55,6 +58,8 @@ type Framework struct {
 	ID        offer.FrameworkID `json:"id"`
 	Name      string            `json:"name"`
 	Connected bool              `json:"connected"`
+	// Unreported says that it has tasks and is not connected, so nobody knows which of them it will end.
+	Unreported bool `json:"unreported,omitempty"`
 	// Demands counts its demands that wait at the master.
 	Demands int `json:"demands,omitempty"`
 	// Starts and Ends are what it announces for the resume, as sentences. The launcher, Marathon,
@@ -73,12 +78,13 @@ type Ending struct {
 	Cause string `json:"cause"`
 }
 
-// A Resumption says what to resume. The zero value is the whole cluster, unless that would end work.
+// A Resumption says what to resume. The zero value is the whole cluster, unless that might end work.
 type Resumption struct {
 	// Framework resumes only that framework. Drains, preemption, pools, pruning and the collection of
 	// files wait for the whole cluster.
 	Framework offer.FrameworkID
 	// Confirmed accepts that work ends: the Report's Endings, and its frameworks' Ends. Without it such
-	// a resume is refused with offer.ReasonConditionFailed.
+	// a resume is refused with offer.ReasonConditionFailed. So is a resume whose effect is unknown,
+	// because of Missing, Settling or Unreported.
 	Confirmed bool
 }

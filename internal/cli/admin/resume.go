@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -17,7 +19,8 @@ func newResume() *cobra.Command {
 	cmd := cmdutil.ClientCommand("resume [FRAMEWORK]", "End the hold of a restored cluster", resume)
 	cmd.Long = `End the hold of a cluster that was restored or copied from a backup. The command shows the missing slaves
 and the work that would start or end, and asks for confirmation. Without a terminal, it needs --yes if
-work would end.
+work would end, or if a missing slave or framework leaves that unknown. Without --yes, it first waits up
+to 30s for returning slaves and frameworks to report.
 
 With FRAMEWORK, an id or a name, only that framework is resumed. Drains, preemption, pools and the
 collection of files wait for the whole cluster.`
@@ -37,7 +40,7 @@ func resume(cmd *cobra.Command, c *client.Client, args []string) error {
 		r.Framework = id
 		what, again = "framework "+string(id), again+" "+string(id)
 	}
-	report, err := c.Hold(ctx)
+	report, err := settledHold(cmd, c)
 	if err != nil {
 		return err
 	}
@@ -55,11 +58,33 @@ func resume(cmd *cobra.Command, c *client.Client, args []string) error {
 	}
 	err = c.Resume(ctx, r)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Reason == offer.ReasonConditionFailed {
-		return fmt.Errorf("%s stays on hold, because resuming would end work; to confirm that, run: %s", what, again)
+		return fmt.Errorf("%s stays on hold, because resuming may end work; to confirm that, run: %s", what, again)
 	}
 	if err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is resumed\n", what)
 	return err
+}
+
+const (
+	settleWait = 30 * time.Second
+	settlePoll = 250 * time.Millisecond
+)
+
+// settledHold waits for the reports on which a confirmation rests, unless --yes has given one.
+func settledHold(cmd *cobra.Command, c *client.Client) (hold.Report, error) {
+	ctx := cmd.Context()
+	report, err := c.Hold(ctx)
+	if yes, _ := cmd.Flags().GetBool("yes"); yes || !report.Settling {
+		return report, err
+	}
+	cmdutil.PrintNotice(cmd.ErrOrStderr(), "waiting for slaves and frameworks to report")
+	for end := time.Now().Add(settleWait); err == nil && report.Settling && time.Now().Before(end); {
+		if !retry.Sleep(ctx, settlePoll) {
+			return report, ctx.Err()
+		}
+		report, err = c.Hold(ctx)
+	}
+	return report, err
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,12 +18,15 @@ func TestResume_NeedsConfirmationToEndWork(t *testing.T) {
 	const report = `{"on_hold":true,"missing_count":1,"missing_slaves":[{"id":"s-2","hostname":"b","had_volumes":true}],
 		"frameworks":[{"id":"f-1","name":"web","connected":true,"starts":["service /a starts instances: 2"]},{"id":"f-2","name":"batch"}],
 		"ending_count":1,"endings":[{"framework":"f-2","task":"t\u001b1","slave":"s-1","cause":"its framework asked for it"}]}`
+	var asked atomic.Int32
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var call struct {
 			Force     bool
 			Framework string `json:"framework_id"`
 		}
 		switch {
+		case r.URL.Path == "/hold" && asked.Add(1) == 1:
+			fmt.Fprint(w, `{"on_hold":true,"settling":true}`)
 		case r.URL.Path == "/hold":
 			fmt.Fprint(w, report)
 		case r.Method == http.MethodGet:
@@ -51,6 +55,7 @@ func TestResume_NeedsConfirmationToEndWork(t *testing.T) {
 	require.Contains(t, out, "framework f-2 (batch), so its work is not known")
 	require.Contains(t, out, "web: service /a starts instances: 2")
 	require.Contains(t, out, "of f-2 on s-1: its framework asked for it")
+	require.Regexp(t, "Would end: +unknown work, because missing slaves", out)
 	require.NotContains(t, out, "\x1b")
 
 	out, err = run("--yes")

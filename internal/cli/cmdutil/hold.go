@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/offer"
@@ -32,6 +33,9 @@ func HoldRows(r hold.Report, only offer.FrameworkID) [][]string {
 			text += ", which has volumes"
 		}
 		missing = append(missing, text)
+	}
+	if why := whyEndsAreUnknown(r, only); why != "" {
+		ends = append(ends, "unknown work, because "+why)
 	}
 	unlistedEnds := r.EndingCount - len(r.Endings)
 	for _, e := range r.Endings {
@@ -68,6 +72,20 @@ func HoldRows(r hold.Report, only offer.FrameworkID) [][]string {
 	}
 	rows = appendHoldPart(rows, "Would start:", starts, 0)
 	return appendHoldPart(rows, "Would end:", ends, unlistedEnds)
+}
+
+// whyEndsAreUnknown says why a resume may end work that the report does not list, or returns "".
+func whyEndsAreUnknown(r hold.Report, only offer.FrameworkID) string {
+	unreported := func(f hold.Framework) bool { return f.Unreported && (only == "" || f.ID == only) }
+	switch {
+	case r.MissingCount > 0:
+		return "missing slaves have not reported their tasks"
+	case slices.ContainsFunc(r.Frameworks, unreported):
+		return "a missing framework has tasks"
+	case r.Settling:
+		return "slaves and frameworks need a few more seconds to report"
+	}
+	return ""
 }
 
 func appendHoldPart(rows [][]string, heading string, lines []string, unlisted int) [][]string {

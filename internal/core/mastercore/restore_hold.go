@@ -187,6 +187,9 @@ func (c *Core) operateResume(m *message.Operate, to answerTo) {
 	case !m.Force && c.resumeEndsWork(only):
 		c.answer(to, offer.Refuse(offer.ReasonConditionFailed, "resuming would end work, which cannot be undone; review meros status, and confirm the resume"))
 		return
+	case !m.Force && c.resumeIsUnknown(only):
+		c.answer(to, offer.Refuse(offer.ReasonConditionFailed, ResumeUnknown))
+		return
 	}
 	resume := &resumption{to: to}
 	change := registry.EndHold()

@@ -1,6 +1,8 @@
 package mastercore
 
 import (
+	"time"
+
 	"github.com/meros-project/meros/offer"
 	holdapi "github.com/meros-project/meros/offer/hold"
 )
@@ -36,6 +38,7 @@ func (c *Core) HoldReport() holdapi.Report {
 			}
 		}
 	}
+	r.Settling = c.holdIsSettling()
 	demands := map[offer.FrameworkID]int{} // never ranged over
 	v.queue.Scan(func(_ uint64, d *QueuedDemand) bool {
 		demands[d.Framework]++
@@ -47,7 +50,7 @@ func (c *Core) HoldReport() holdapi.Report {
 		}
 		if f.state == frameworkLive && f.onHold {
 			r.Frameworks = append(r.Frameworks, holdapi.Framework{ID: f.info.ID, Name: f.info.Name, Connected: f.conn != 0,
-				Demands: demands[f.info.ID], Starts: f.announced(resumeStartsCode), Ends: f.announced(resumeEndsCode)})
+				Unreported: f.unreported(), Demands: demands[f.info.ID], Starts: f.announced(resumeStartsCode), Ends: f.announced(resumeEndsCode)})
 		}
 	}
 	c.eachEnding(0, func(e holdapi.Ending) {
@@ -79,6 +82,45 @@ func (c *Core) resumeEndsWork(only uint32) (ends bool) {
 	c.eachEnding(only, func(holdapi.Ending) { ends = true })
 	c.eachHeld(only, func(_ uint32, f *framework) { ends = ends || len(f.announced(resumeEndsCode)) > 0 })
 	return ends
+}
+
+// reportTime is how long a held framework gets to learn its tasks and announce which it will end.
+// Ours look every 5 s, and report within 2 s more.
+const reportTime = 10 * time.Second
+
+// ResumeUnknown is the refusal of an unconfirmed resume whose effect is not known.
+const ResumeUnknown = "resuming may end work, because not all slaves and frameworks have reported; review meros status, and wait or confirm the resume"
+
+// resumeIsUnknown reports whether resuming a framework, or with zero the cluster, may end work that
+// nobody has announced.
+func (c *Core) resumeIsUnknown(only uint32) bool {
+	unknown := c.holdIsSettling()
+	for _, s := range c.slaves.all() {
+		unknown = unknown || s.missing()
+	}
+	c.eachHeld(only, func(_ uint32, f *framework) { unknown = unknown || f.unreported() })
+	return unknown
+}
+
+func (f *framework) unreported() bool { return f.conn == 0 && f.tasks.head != 0 }
+
+// holdIsSettling reports whether reports may be on their way: from slaves that the registry lacks, or
+// from frameworks whose tasks have only just become known.
+func (c *Core) holdIsSettling() bool {
+	recent := func(r registrations) bool {
+		return r.first != 0 && c.tick < max(r.first, r.last)+moment(reportTime)
+	}
+	slaveReturned := false
+	for _, s := range c.slaves.all() {
+		slaveReturned = slaveReturned || recent(s.registered)
+	}
+	settling := c.slaveIDs.waiting
+	c.eachHeld(0, func(_ uint32, f *framework) {
+		if f.tasks.head != 0 && (slaveReturned || recent(f.registered)) {
+			settling = true
+		}
+	})
+	return settling
 }
 
 // eachHeld visits the held frameworks, or only one of them if that is not zero.

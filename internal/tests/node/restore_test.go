@@ -149,7 +149,7 @@ func TestRestore_Replicas(t *testing.T) {
 	require.True(t, view.Items().OnHold())
 
 	require.False(t, all[1].identity().Revoked(former))
-	testenv.Eventually(t, "the cluster resumes", func() bool { return all.leader().Resume(bounded(t), hold.Resumption{}) == nil })
+	testenv.Eventually(t, "the cluster resumes", func() bool { return all.leader().Resume(bounded(t), hold.Resumption{Confirmed: true}) == nil })
 	testenv.Eventually(t, "the former master is revoked", func() bool { return all[1].identity().Revoked(former) })
 	for _, r := range all {
 		require.False(t, all[1].identity().Revoked(r.identity().Leaf()))
