@@ -188,3 +188,16 @@ type Snapshotter interface {
 	// leader takes snapshots, other masters return ErrDeposed.
 	TakeSnapshot(ctx context.Context) error
 }
+
+// Restorable is implemented by electors that keep the log outside the masters' directories, so that
+// meros.Restore can write a backup there. Both methods work without Run, and do not use up its one call.
+type Restorable interface {
+	// HasCluster reports whether the log has a seed or an entry. While it has neither and the place
+	// for backups holds one, a node waits for a restore instead of founding an empty cluster.
+	HasCluster(ctx context.Context) (bool, error)
+	// Seed begins an empty log with a state, which may be far larger than MaxEntry. Each later Run
+	// gives it to StateMachine.Restore first, and numbers entries above index, which is positive.
+	// Seed fails if there is a cluster. It takes effect wholly or not at all, and may be repeated
+	// after an error. The caller releases state.
+	Seed(ctx context.Context, index uint64, state Snapshot) error
+}

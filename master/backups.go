@@ -87,7 +87,8 @@ func (m *Master) Backup(ctx context.Context) (BackupInfo, error) {
 }
 
 func (m *Master) newBackups() *backupwriter.Service {
-	env := backupwriter.Env{ClusterName: m.cfg.ClusterName, FileStore: m.cfg.LocalFiles, SecretKeys: m.cfg.SecretKeys,
+	env := backupwriter.Env{Elector: m.cfg.Election,
+		ClusterName: m.cfg.ClusterName, FileStore: m.cfg.LocalFiles, SecretKeys: m.cfg.SecretKeys,
 		Identity: m.identity, Items: m.items, Log: m.log,
 		Address: m.address, Term: m.term, NotLeading: m.notLeading, Leader: m.Leader, Members: m.Members,
 		Registry: m.fsm.viewWithIndex, Authority: m.credentials.Authority, Files: m.files.server}

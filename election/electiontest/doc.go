@@ -5,7 +5,8 @@
 // Each check makes a fresh cluster of the masters that it is given, runs them in this process, resigns, stops, starts again and, where a
 // [Master] can be, cuts them off, and compares what proposers were told with what every master applied. Histories of what was read and
 // written while all this happened must be linearizable. A resignation must hand leadership over, rather than be waited out, and electors that
-// implement [election.Transferer] hand it to the master that is named.
+// implement [election.Transferer] hand it to the master that is named. Those that implement
+// [election.Restorable] go on from a seeded state, and never overwrite a cluster.
 //
 // To test fencing, the suite blocks the leader in Apply until another master has taken over, and then
 // proposes in the old term. It waits 5 s for that, so give the electors a shorter lease in the test.

@@ -84,6 +84,13 @@ func (l *Ledger) epoch() uint64 {
 	return l.state.Reign
 }
 
+// position returns the index of the last entry, which is zero right after a snapshot, and the values.
+func (l *Ledger) position() (uint64, map[string]string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.last, maps.Clone(l.state.Values)
+}
+
 // restores counts the snapshots that were taken over.
 func (l *Ledger) restores() int {
 	l.mu.Lock()

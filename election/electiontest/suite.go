@@ -65,6 +65,7 @@ var checks = []check{
 	{"an entry that is too large is refused", tooLarge},
 	{"a snapshot equals the replay of what it covers", snapshots},
 	{"what was committed survives the end of every master", survives},
+	{seededLog, seeded},
 	{"an entry may hold any bytes", binary},
 	{"Propose neither blocks nor calls done itself", asynchronous},
 	{"a leader that was replaced unawares commits nothing", fenced},
@@ -110,7 +111,9 @@ func (k check) try(t testing.TB, masters []Master, patience time.Duration) (fail
 			}
 			c.nodes = append(c.nodes, &node{Master: m, index: len(c.nodes)})
 		}
-		c.startAll()
+		if k.name != seededLog {
+			c.startAll()
+		}
 		k.run(c)
 		c.stopAll()
 		c.verify()
@@ -302,6 +305,9 @@ func survives(c *cluster) {
 		r := c.next()
 		for i := range 10 {
 			c.propose(&r, fmt.Sprintf("life %d, %d", round, i))
+		}
+		if log, ok := c.nodes[0].elector.(election.Restorable); ok {
+			c.requireOccupied(log)
 		}
 		c.stopAll()
 		c.startAll()

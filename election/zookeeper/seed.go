@@ -15,6 +15,8 @@ import (
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
+var _ election.Restorable = (*Elector)(nil)
+
 // Seed creates a cluster at cfg.Address, which must be empty or missing. Its state is snap, at the
 // positive log index index. Start the masters with that address and empty directories; they are
 // refused until Seed has returned nil. It may be repeated after an error, and waits for an

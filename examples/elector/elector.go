@@ -1,6 +1,6 @@
 // Package elector is an elector of one's own: masters elect whoever holds a lease in a store that they share, and keep the log there.
 //
-// store.go is what stands for the store, and elector.go is the elector.
+// store.go is what stands for the store, elector.go is the elector, and restore.go takes a backup.
 package elector
 
 import (
@@ -35,6 +35,10 @@ func (e *Elector) Run(ctx context.Context, env election.Env) (err error) {
 		return errors.New("elector: Run was called twice")
 	}
 	defer close(e.terms)
+	base, err := e.s.open().restore(env.StateMachine)
+	if err != nil {
+		return err
+	}
 	t := &term{}                   // the present reign of this master, or the last attempt at one
 	var offer chan<- election.Term // nil if there is none to be announced
 	var ready time.Time            // when this master may lead again
@@ -57,10 +61,10 @@ func (e *Elector) Run(ctx context.Context, env election.Env) (err error) {
 		for _, r := range fresh {
 			var result any
 			if applied++; err == nil {
-				result, err = env.StateMachine.Apply(uint64(applied), r.entry)
+				result, err = env.StateMachine.Apply(base+uint64(applied), r.entry)
 			}
 			if r.by.e == e && err == nil {
-				r.done(uint64(applied), result, nil)
+				r.done(base+uint64(applied), result, nil)
 			} else if r.by.e == e {
 				r.done(0, nil, election.ErrUnknown)
 			}

@@ -16,6 +16,8 @@ const (
 // watch. That only the holder of the lease appends is seen to by the store, and not by anybody's clock.
 type Store struct {
 	mu      sync.Mutex
+	used    bool // it has a seed, or a master has run on it
+	seed    seed
 	log     []record
 	holder  *term // of the lease; nil if nobody leads
 	expires time.Time

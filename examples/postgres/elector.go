@@ -89,6 +89,13 @@ func (e *Elector) Run(ctx context.Context, env election.Env) error {
 		holder, entries, err := e.store.read(ctx, e.applied)
 		e.report(ctx, err)
 		e.setLeader(holder)
+		if err == nil && e.applied == 0 { // after the read, because no seed can follow an entry
+			if err := e.restoreSeed(ctx); ctx.Err() != nil {
+				return nil
+			} else if err != nil {
+				return fmt.Errorf("postgres: read the restored state: %w", err)
+			}
+		}
 		if err := e.apply(entries); err != nil {
 			return err
 		}

@@ -22,6 +22,8 @@ import (
 	server "github.com/meros-project/meros/internal/testutil/postgres"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/backup"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/slave"
@@ -145,4 +147,42 @@ func TestElector_SecuredCluster(t *testing.T) {
 	stored, err := next.Policy()
 	require.NoError(t, err)
 	require.Equal(t, policy, stored)
+}
+
+func TestElector_Restore(t *testing.T) {
+	url := server.Start(t).URL
+	key, err := backup.NewKey()
+	require.NoError(t, err)
+	place := filestore.Dir(t.TempDir())
+	on := func(schema string) meros.Config {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		return meros.Config{NoSlave: true, NoConsole: true, Backups: master.Backups{Place: place, Keys: key.Public()},
+			Master: master.Config{Listener: ln, Election: postgres.New(connect(t, url, schema, nil), ttl)}}
+	}
+	runUntil := func(cfg meros.Config, what string, done func(*master.Master) bool) {
+		node, err := meros.New(cfg)
+		require.NoError(t, err)
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() { ended <- node.Run(ctx) }()
+		testenv.Eventually(t, what, func() bool { return node.Master() != nil && done(node.Master()) })
+		stop()
+		require.NoError(t, <-ended)
+	}
+	runUntil(on("lost"), "a backup has the secret", func(m *master.Master) bool {
+		if _, err := m.SetSecret(t.Context(), "db", []byte("hunter2")); err != nil {
+			return false
+		}
+		_, err := m.Backup(t.Context())
+		return err == nil
+	})
+
+	cfg := on("rebuilt")
+	_, err = meros.Restore(t.Context(), cfg, master.RestoreOptions{Key: key})
+	require.NoError(t, err)
+	runUntil(cfg, "the restored cluster leads, and has the secret", func(m *master.Master) bool {
+		report, _ := m.Hold(t.Context())
+		return report.OnHold && len(m.Secrets()) == 1
+	})
 }

@@ -13,6 +13,7 @@ import (
 const schema = `
 SELECT pg_advisory_xact_lock(hashtext('meros'));
 CREATE TABLE IF NOT EXISTS meros_log (index bigint PRIMARY KEY, entry bytea NOT NULL);
+CREATE TABLE IF NOT EXISTS meros_seed (part serial PRIMARY KEY, index bigint NOT NULL, content bytea NOT NULL);
 CREATE TABLE IF NOT EXISTS meros_lease (token text, holder text, expires timestamptz, last_index bigint);
 INSERT INTO meros_lease SELECT '', '', '-infinity', 0 WHERE NOT EXISTS (SELECT FROM meros_lease)`
 
@@ -51,7 +52,7 @@ func firstBatch(entries [][]byte) (n int, full bool) {
 
 var errFenced = errors.New("another master holds the lease")
 
-// A store is the two tables. Each call has half of the lease's time.
+// A store is the tables. Each call has half of the lease's time.
 type store struct {
 	db     *pgxpool.Pool
 	holder string

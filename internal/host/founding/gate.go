@@ -75,7 +75,7 @@ func (g *gate) check(ctx context.Context) string {
 		g.objection = ""
 	default:
 		g.objection = fmt.Sprintf("%s holds backups, so no new cluster is founded. If all masters are lost, run for one of them: %s "+
-			"(in Go: meros.Restore).%s For a new cluster, give the masters another place", place, g.cfg.restoreCommand(), g.cfg.credentialsHint())
+			"(in Go, and with an elector of your own: meros.Restore).%s For a new cluster, give the masters another place", place, g.cfg.restoreCommand(), g.cfg.credentialsHint())
 	}
 	g.listed = time.Now()
 	return g.objection
@@ -148,7 +148,7 @@ func (g *gate) startAfterRestore(ctx context.Context) error {
 func (g *gate) wouldFound(ctx context.Context) (bool, error) {
 	c := g.cfg
 	if !c.usesRaft() {
-		log, ok := c.Elector.(externalLog)
+		log, ok := c.Elector.(election.Restorable)
 		if !ok {
 			return false, nil
 		}

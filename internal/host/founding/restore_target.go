@@ -15,12 +15,6 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// An externalLog is an elector that keeps its log outside the master's directory, as ZooKeeper's does.
-type externalLog interface {
-	HasCluster(context.Context) (bool, error)
-	Seed(ctx context.Context, index uint64, state election.Snapshot) error
-}
-
 // externalLogTimeout bounds the wait for an ensemble that does not answer.
 const externalLogTimeout = 30 * time.Second
 
@@ -61,16 +55,16 @@ func (c Settings) targetDirectory(target *master.RestoreTarget) error {
 }
 
 func (c Settings) targetExternalLog(ctx context.Context, target *master.RestoreTarget) error {
-	log, ok := c.Elector.(externalLog)
+	log, ok := c.Elector.(election.Restorable)
 	if !ok {
-		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("Config.Master.Election: %T lacks the methods HasCluster and Seed; use master.Restore", c.Elector))
+		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("Config.Master.Election: %T does not implement election.Restorable; see docs/plugins.md", c.Elector))
 	}
 	target.Seed = log.Seed
 	ctx, cancel := context.WithTimeout(ctx, externalLogTimeout)
 	defer cancel()
 	found, err := log.HasCluster(ctx)
 	if found {
-		return offer.Refuse(offer.ReasonInUse, "the elector's path holds a cluster; give the masters an empty path")
+		return offer.Refuse(offer.ReasonInUse, "the elector's log holds a cluster; give the masters an empty path or database")
 	}
 	return err
 }

@@ -39,6 +39,7 @@ type Env struct {
 	FileStore   string // where the files of jobs are
 	SecretKeys  []offer.Secret
 	Identity    *ca.Identity // may be nil
+	Elector     election.Elector
 	Items       items.Table
 	Log         *slog.Logger
 
@@ -165,7 +166,7 @@ func (s *Service) Figures() []metrics.Figure {
 // Problems lists backups that fail, are late or are not written at all.
 func (s *Service) Problems() []offer.Problem {
 	if schedule := s.current(); schedule != nil {
-		return schedule.problems()
+		return append(schedule.problems(), electorProblems(s.env.Elector, schedule.writer.term.Since)...)
 	}
 	if s.cfg.Place == nil {
 		return nil
