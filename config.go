@@ -57,8 +57,9 @@ type Config struct {
 	// Defaults to none.
 	Backups master.Backups
 	// RestoreKeyFile has the backups' private key. Replicas that have all lost their directories then
-	// restore the newest backup by themselves, if it is of the same Masters. That trusts anyone who can
-	// write to the place. It is hidden from confined tasks. Defaults to none: they wait for [Restore].
+	// restore the newest backup by themselves, if it is of the same Masters and secret. That trusts
+	// anyone who can write to the place. The key must fit one of Backups.Keys, and is hidden from
+	// confined tasks. Defaults to none: they wait for [Restore].
 	RestoreKeyFile string
 
 	// Secret makes the nodes in Masters form a secured cluster with no other step, and readmits one that

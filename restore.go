@@ -21,7 +21,7 @@ import (
 // need not be stopped. Restore writes nothing until the backup has been verified, and may be repeated
 // after an error or a crash. Errors about the backup match those of package master/backup.
 //
-// An elector in Config.Master.Election needs the methods HasCluster and Seed of ZooKeeper's.
+// An elector in Config.Master.Election must implement election.Restorable.
 func Restore(ctx context.Context, cfg Config, opts master.RestoreOptions) (master.Restored, error) {
 	restored, err := restore(ctx, cfg, opts, master.RestoreTarget{})
 	if err != nil {
@@ -107,8 +107,14 @@ func (c Config) checkRestoreKey() error {
 	if c.RestoreKeyFile == "" {
 		return nil
 	}
-	if _, err := backup.ReadKey(c.RestoreKeyFile); err != nil {
+	key, err := backup.ReadKey(c.RestoreKeyFile)
+	if err != nil {
 		return badField("RestoreKeyFile", c.RestoreKeyFile, err.Error())
+	}
+	recipients, _ := backups.ParseRecipients(c.backups().Keys) // Validate has checked them
+	if !recipients.Include(key) {
+		return badField("RestoreKeyFile", c.RestoreKeyFile, fmt.Sprintf("has the private key of %v, which is none of Backups.Keys (--backup-key); "+
+			"it must decrypt the backups that this node writes", key))
 	}
 	return nil
 }

@@ -37,8 +37,8 @@ func (g *gate) beforeReplicasFound(ctx context.Context, promised bool) (waiting 
 	return fmt.Sprintf("the restore without a command failed: %v; %s", g.failure, waiting), nil
 }
 
-// restoreUnasked restores the newest backup if it is of exactly these replicas. With other names this
-// might be a staging cluster, which would outrank the real one.
+// restoreUnasked restores the newest backup if it is of exactly these replicas. With other names or
+// another secret this might be a staging cluster, which would outrank the real one.
 func (g *gate) restoreUnasked(ctx context.Context) error {
 	c := g.cfg
 	key, err := backup.ReadKey(c.RestoreKeyFile)
@@ -60,6 +60,14 @@ func (g *gate) restoreUnasked(ctx context.Context) error {
 	}
 	if names := newest.Head.Names; !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(c.Masters))) {
 		return fmt.Errorf("backup %s is of the replicas [%s], and not of these", info.ID, strings.Join(names, ","))
+	}
+	secrets, err := c.Secrets()
+	if err != nil {
+		return err
+	}
+	if !newest.Head.FitsSecrets(secrets) {
+		return fmt.Errorf("backup %s is of replicas with another secret. If this is a staging cluster, do not restore it: "+
+			"give it a place of its own, and see meros backup copy --help", info.ID)
 	}
 	c.Logger.Warn("every replica is empty; restoring the newest backup", "backup", info.ID, "taken", info.Taken)
 	restored, err := g.restore(ctx, master.RestoreOptions{Key: key})

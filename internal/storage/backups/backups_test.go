@@ -573,3 +573,14 @@ func FuzzKey(f *testing.F) {
 		}
 	})
 }
+
+func TestParseKey_LineEnds(t *testing.T) {
+	key := newFixture(t).key
+	for _, end := range []string{"\r", "\r\n"} {
+		read, err := ParseKey(bytes.ReplaceAll(key.Text(), []byte("\n"), []byte(end)))
+		require.NoError(t, err)
+		require.Equal(t, key.Public(), read.Public())
+		_, err = ParseKey([]byte("# a comment" + end + "nonsense"))
+		require.ErrorContains(t, err, "line 2 ")
+	}
+}

@@ -19,6 +19,7 @@
 //
 //   - info.go: what a backup says of itself; the errors; the limits.
 //   - key.go: private and public keys.
+//   - secrets.go: how a backup identifies the replicas' secrets.
 //   - list.go: the plain list; which backup is the newest.
 //   - object.go: encrypted objects; what counts as damage.
 //   - write.go: when a file is copied again.

@@ -55,13 +55,15 @@ type Info struct {
 	Level uint32 `json:"level"`
 	// Taken is when the state was read, by the leader's clock.
 	Taken time.Time `json:"taken"`
-	// Reason is "schedule", "request", "change" of the CA or of the backups' keys or a revoked token, or
-	// "retry" after a backup that failed or lacked files.
+	// Reason is "schedule", "request", "change" (of the CA, the backups' keys or the replicas' secrets,
+	// or a revoked token), or "retry" after a backup that failed or lacked files.
 	Reason string `json:"reason"`
 	// Authority is the version of the built-in CA's state, and zero without that CA.
 	Authority int64 `json:"authority,omitempty"`
 	// Keys has the beginning of each public key to which the backup is encrypted.
 	Keys []string `json:"keys"`
+	// SecretsTag changes within a series when the replicas' secrets do, and reveals nothing of them.
+	SecretsTag string `json:"secrets_tag,omitempty"`
 	// StateBytes is the size of the replicated state.
 	StateBytes int64 `json:"state_bytes"`
 	// Files counts the jobs' files, a pack of small ones as one. FileBytes is their size.
@@ -87,6 +89,8 @@ type Head struct {
 	Masters []Master `json:"masters"`
 	// Names are the listed names of replicas, and empty for masters that share no secret.
 	Names []string `json:"names,omitempty"`
+	// SecretDigests identify the replicas' secrets. Older backups have none.
+	SecretDigests []string `json:"secret_digests,omitempty"`
 	// NextSlave and NextFramework are the ID counters.
 	NextSlave     uint64 `json:"next_slave"`
 	NextFramework uint64 `json:"next_framework"`
@@ -125,11 +129,13 @@ type storedHead struct {
 // namePattern matches IDs and series.
 var namePattern = regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{6}$`)
 
+const nameLayout = "20060102T150405Z"
+
 // NewName returns a name for a backup or a series.
 func NewName(now time.Time) string {
 	var suffix [3]byte
 	_, _ = rand.Read(suffix[:]) // never fails
-	return now.UTC().Format("20060102T150405Z") + "-" + hex.EncodeToString(suffix[:])
+	return now.UTC().Format(nameLayout) + "-" + hex.EncodeToString(suffix[:])
 }
 
 func compareAge(a, b Info) int {

@@ -46,7 +46,8 @@ func ParseKey(text []byte) (Key, error) {
 		return Key{}, fmt.Errorf("the backup key has more than %d bytes", MaxKeyFile)
 	}
 	var key Key
-	for n, line := range strings.Split(string(bytes.TrimPrefix(text, []byte("\ufeff"))), "\n") {
+	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(text), "\ufeff"))
+	for n, line := range strings.Split(lines, "\n") {
 		line = strings.ToUpper(strings.TrimSpace(line))
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
@@ -170,6 +171,11 @@ func parseRecipient(key string) (age.Recipient, error) {
 
 // Abbreviated returns the keys as Info.Keys has them.
 func (r Recipients) Abbreviated() []string { return abbreviate(r.public) }
+
+// Include reports whether a private key decrypts what is encrypted to r.
+func (r Recipients) Include(key Key) bool {
+	return slices.ContainsFunc(key.public, func(public string) bool { return slices.Contains(r.public, public) })
+}
 
 // encryptedSize returns the size of an age file, each of whose chunks has a tag.
 func (r Recipients) encryptedSize(plain int64) int64 {

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/master/filestore"
 )
@@ -267,4 +268,16 @@ func (l Listing) CheckOwner(clusterID string) error {
 // InSeries returns the backups of one series, the oldest first.
 func (l Listing) InSeries(series string) []Info {
 	return slices.DeleteFunc(slices.Clone(l.Backups), func(i Info) bool { return i.Series != series })
+}
+
+// SeriesBegan returns a time by which the series of a listed backup had begun. The series' name has
+// the second, which outlasts its first backups.
+func (l Listing) SeriesBegan(of Info) time.Time {
+	first := l.InSeries(of.Series)[0].Taken
+	date, _, _ := strings.Cut(of.Series, "-")
+	named, err := time.Parse(nameLayout, date)
+	if began := named.Add(time.Second); err == nil && began.Before(first) {
+		return began
+	}
+	return first
 }

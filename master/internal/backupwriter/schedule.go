@@ -126,12 +126,13 @@ func (s *backupSchedule) next(ctx context.Context) (reason string, at time.Time)
 	}
 	due := s.scheduled.Add(s.writer.cfg.Every)
 	sameKeys := slices.Equal(state.last.Keys, s.writer.recipients.Abbreviated())
+	sameSecrets := state.last.SecretsTag == s.writer.secretsTag()
 	switch {
 	case state.failure != nil && !due.After(s.notBefore):
 		return backups.ReasonSchedule, s.notBefore
 	case !due.After(s.notBefore) || !due.After(time.Now()):
 		return backups.ReasonSchedule, due
-	case s.revoked || !sameKeys || state.last.Authority != caStateVersion(s.writer.env.Items.Current()):
+	case s.revoked || !sameKeys || !sameSecrets || state.last.Authority != caStateVersion(s.writer.env.Items.Current()):
 		return backups.ReasonChange, s.notBefore
 	case state.failure != nil || state.last.FilesError != "":
 		return backups.ReasonRetry, s.notBefore

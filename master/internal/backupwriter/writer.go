@@ -141,7 +141,7 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 	view, index := w.env.Registry()
 	info := backups.Info{Series: w.series.Name, Cluster: w.env.ClusterName, ClusterID: string(w.term.Cluster),
 		Reign: view.Header().Reign, Index: index, Level: view.Header().Level, Taken: time.Now().UTC().Truncate(time.Millisecond),
-		Reason: reason, Authority: caStateVersion(view.Items()), FilesOmitted: w.cfg.OmitFiles}
+		Reason: reason, Authority: caStateVersion(view.Items()), SecretsTag: w.secretsTag(), FilesOmitted: w.cfg.OmitFiles}
 	head, err := w.head(ctx, view)
 	if err != nil {
 		return backups.Info{}, err
@@ -165,6 +165,14 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 	return info, withStall(ctx, err)
 }
 
+// secretsTag is empty unless the masters are replicas.
+func (w *backupWriter) secretsTag() string {
+	if replicas := w.env.Identity.Replicas(); replicas != nil {
+		return backups.SecretsTag(w.series.Salt, replicas.Secrets)
+	}
+	return ""
+}
+
 // caStateVersion returns the version of the built-in CA's state, and zero without one.
 func caStateVersion(table *registry.Items) int64 {
 	var state struct{ Version int64 }
@@ -183,6 +191,7 @@ func (w *backupWriter) head(ctx context.Context, view *registry.View) (backups.H
 	}
 	if replicas := w.env.Identity.Replicas(); replicas != nil {
 		head.Names = replicas.Names
+		head.SecretDigests = backups.SecretDigests(replicas.Secrets)
 	}
 	members, err := w.env.Members(ctx)
 	if err != nil {
