@@ -207,8 +207,9 @@ func (r nodeRefusal) problem(node nodeClaim, holder *registry.SlaveRecord) offer
 		}
 	case r.reason == offer.ReasonOldReign:
 		p.Code = "node-of-later-restore"
-		p.Advice = "If the masters of that restore still run, stop these. Otherwise correct this host's clock, " +
-			"and restore again with this release: the new epoch is taken from the clock."
+		p.Advice = "If the masters of that restore still run and have the work that you need, stop these. " +
+			"To keep the work of these masters, stop the others and run: meros backup create. Without a place for backups, save a snapshot. " +
+			"Then stop these masters too, and restore again from exactly that backup, by its ID, on a host whose clock is right; see docs/backups.md."
 	case r.reason == offer.ReasonSlaveGone:
 		p.Severity, p.Advice = offer.SeverityInfo, "To use its host again, "+newSlaveAdvice
 	case r.reason == offer.ReasonUnknownID:

@@ -23,6 +23,6 @@ func (s *Slave) checkLaterRestore(ctx context.Context, address string) error {
 		return nil
 	}
 	return offer.Refuse(offer.ReasonOldReign, fmt.Sprintf("slave: master %s leads in epoch %d, but this slave has followed a later restore, in epoch %d. "+
-		"Unless the masters of that restore still run, restore the snapshot again with the newest release's command, "+
-		"on a host whose clock is right; older masters can start on the result", address, answer.Reign, seen))
+		"Unless the masters of that restore still run, take a new backup or snapshot of this master, "+
+		"and restore that with the newest release's command, on a host whose clock is right; older masters can start on the result", address, answer.Reign, seen))
 }

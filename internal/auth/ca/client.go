@@ -64,6 +64,8 @@ type Trust struct {
 	State
 	// CallerAddress is the address that is recorded with the caller's certificate, if any.
 	CallerAddress string `json:"caller_address,omitempty"`
+	// CallerSuperseded says that the caller was a master before a restore, and is no member now.
+	CallerSuperseded bool `json:"caller_superseded,omitempty"`
 }
 
 // A StatusError is a master's refusal.

@@ -35,6 +35,8 @@ type Identity struct {
 
 	replicas *Replicas // nil without a secret
 
+	tokenMasters []string // of the join token that the node was started with; never stored
+
 	contactsMu sync.Mutex
 	contacts   []string
 

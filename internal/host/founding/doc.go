@@ -12,7 +12,7 @@
 //   - replica_log.go: logs that a replica must not start with.
 //   - replica_move.go: renamed replicas.
 //   - replica_recertify.go: a restored replica whose certificate was revoked.
-//   - joining.go: the ID of a master that joins with a token.
+//   - joining.go: the ID of a master that joins with a token; a former log beside a new token.
 //   - shared_listener.go: keeping the port open until the master takes it.
 //
 // The protocol by which replicas agree on a founder is in internal/auth/replica.

@@ -1,7 +1,10 @@
 package founding
 
 import (
+	"context"
 	"crypto/rand"
+	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -25,4 +28,22 @@ func (c Settings) ReplacesMember(address string) bool {
 	id := ca.Of(c.Credentials.TLS())
 	state, _ := id.State()
 	return id.WantsVote() && slices.Contains(state.Masters, address)
+}
+
+// checkNotSuperseded refuses a master that was given a token of a restored cluster, but has kept its
+// former log. With the other former masters it would elect a second leader.
+func (c Settings) checkNotSuperseded(ctx context.Context) error {
+	hasLog := c.usesRaft() && c.hasMasterDir() && restoreDir(c.raftDir()).has(raftLogFile)
+	if !hasLog || c.Credentials == nil {
+		return nil
+	}
+	objection := ca.Of(c.Credentials.TLS()).CheckNotSuperseded(ctx, c.Address)
+	if objection == nil {
+		return nil
+	}
+	if members, _ := raft.StoredMembers(c.raftDir()); len(members) == 0 {
+		return nil // it waits to be added, or the elector reports a log that cannot be read
+	}
+	return fmt.Errorf("meros: %w. To join that cluster, move the contents of %s and %s aside, and start with a new join token",
+		objection, c.raftDir(), filepath.Dir(c.Credentials.Files().Key))
 }

@@ -38,6 +38,9 @@ func Prepare(ctx context.Context, c Settings, hooks Hooks) (Start, error) {
 	if c.isReplica() {
 		return joinReplicas(ctx, c, hooks, g)
 	}
+	if err := c.checkNotSuperseded(ctx); err != nil {
+		return Start{}, err
+	}
 	start := Start{Raft: c.Raft}
 	err := g.await(ctx, &start.Raft)
 	return start, err

@@ -46,7 +46,13 @@ func (d restoreDir) checkEmpty() error {
 	remains := (d.has(raftJournalFile) || d.has(raftSnapshotsDir)) && !d.has(restoredDir)
 	if d.has(raftLogFile) || remains || otherElector {
 		return offer.Refuse(offer.ReasonInUse, fmt.Sprintf("%s has a master's log, and nothing was changed; "+
-			"stop that master and move the directory aside, or choose another", d))
+			"stop that master and move the directory's contents aside, or choose another directory", d))
+	}
+	// For a dynamic user, systemd makes the directory a link to this one. It does not start the service if both exist.
+	private := restoreDir(d.path("..", "private", filepath.Base(string(d))))
+	if _, err := os.Stat(private.path(raftLogFile)); err == nil {
+		return offer.Refuse(offer.ReasonInUse, fmt.Sprintf("%s has a master's log, which systemd would use in place of %s, and nothing was changed; "+
+			"stop that master and move %[1]s aside", private, d))
 	}
 	return nil
 }

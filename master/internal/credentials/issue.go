@@ -237,7 +237,9 @@ func (s *Service) AwaitTrust(r *http.Request, after int64) (*ca.Trust, error) {
 		if state.Version > after {
 			var h ca.Holder
 			items.Get(s.env.Items.Current(), items.HolderKind, subject.ID, &h)
-			return &ca.Trust{State: StateFor(subject, state), CallerAddress: h.Address}, nil
+			_, isFormer := s.env.Items.Current().Get(items.FormerMasterKind, subject.ID)
+			superseded := isFormer && !slices.Contains(state.Masters, h.Address)
+			return &ca.Trust{State: StateFor(subject, state), CallerAddress: h.Address, CallerSuperseded: superseded}, nil
 		}
 		select {
 		case <-changed:

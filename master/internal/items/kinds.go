@@ -12,3 +12,7 @@ const (
 
 // PolicyKey is the key of the access policy.
 const PolicyKey = "cluster"
+
+// FormerMasterKind has an item, by holder ID, for each master's certificate from before a restore.
+// Its value is the date.
+const FormerMasterKind = "former-master"

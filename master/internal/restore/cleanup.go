@@ -22,13 +22,13 @@ type Cleanup struct {
 func (c Cleanup) RevokeFormerMasters(ctx context.Context) error {
 	table := c.Items.Current()
 	// The restored master may have been started with the credentials that it had before.
-	if own, isFormer := table.Get(formerMasterKind, ca.SubjectOf(c.Identity.Leaf()).ID); isFormer {
+	if own, isFormer := table.Get(items.FormerMasterKind, ca.SubjectOf(c.Identity.Leaf()).ID); isFormer {
 		return c.Items.Change(ctx, items.Delete(own))
 	}
 	if table.OnHold() {
 		return nil
 	}
-	for it := range table.OfKind(formerMasterKind) {
+	for it := range table.OfKind(items.FormerMasterKind) {
 		state, _ := c.Identity.State()
 		_, revoked := state.Revoked[it.Key]
 		var h ca.Holder
@@ -48,7 +48,7 @@ func (c Cleanup) RevokeFormerMasters(ctx context.Context) error {
 // hasRejoined reports whether a former master is a member again with the certificate that it kept.
 func hasRejoined(table *registry.Items, state ca.State, former ca.Holder) bool {
 	for _, h := range items.Decoded[ca.Holder](table, items.HolderKind) {
-		_, isFormer := table.Get(formerMasterKind, h.ID)
+		_, isFormer := table.Get(items.FormerMasterKind, h.ID)
 		_, revoked := state.Revoked[h.ID]
 		isSuccessor := h.Address == former.Address && slices.Contains(h.Groups, access.GroupMaster)
 		if isSuccessor && !isFormer && !revoked {

@@ -19,10 +19,6 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-// formerMasterKind has an item, by holder ID, for each master's certificate from before a restore.
-// Its value is the date.
-const formerMasterKind = "former-master"
-
 // credentialKinds are the items that a restore takes from the newest backup, so that it undoes no
 // revocation of a certificate, a token or a replica.
 var credentialKinds = []string{items.HolderKind, items.TokenKind, items.BarredKind}
@@ -163,7 +159,7 @@ func (r *restoration) credentialChanges(saved savedAuthority) (changes []registr
 		}
 	}
 	for _, h := range saved.masters() {
-		changes = append(changes, items.Put(formerMasterKind, h.ID, registry.AnyVersion, time.Now().UTC()))
+		changes = append(changes, items.Put(items.FormerMasterKind, h.ID, registry.AnyVersion, time.Now().UTC()))
 	}
 	return changes
 }

@@ -3,11 +3,9 @@ package restore
 import (
 	"os"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -39,17 +37,4 @@ func FuzzPlaceRecord(f *testing.F) {
 			require.LessOrEqual(t, max(record.NextSlave, record.NextFramework), uint64(maxRecordedID))
 		}
 	})
-}
-
-// A rehearsal that was restored into the original's place must not pass for its newest backup.
-func TestRivalOf(t *testing.T) {
-	at := func(series string, hour int64) backups.Info {
-		return backups.Info{Series: series, Taken: time.Unix(3600*hour, 0)}
-	}
-	restored := at("restored", 2)
-	_, found := rivalOf(restored, []backups.Info{at("original", 1), at("restored", 5), restored})
-	require.False(t, found)
-	rival, found := rivalOf(restored, []backups.Info{at("original", 1), at("original", 3), restored})
-	require.True(t, found)
-	require.Equal(t, at("original", 3), rival)
 }

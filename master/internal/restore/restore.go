@@ -37,7 +37,9 @@ func FromBackup(ctx context.Context, env Env, opts Options, target Target) (Resu
 		r.values.Files = stores.ScratchValues(filepath.Dir(filepath.Clean(env.ValueDir)), env.MemoryBudget)
 		defer r.values.Files.Close()
 	}
-	for _, step := range []func(context.Context) error{r.check, r.chooseBackup, r.chooseFileStore, r.readState, r.verifyFiles, r.prepareState, r.write} {
+	steps := []func(context.Context) error{r.check, r.chooseBackup, r.chooseFileStore, r.readState, r.checkAbandoned,
+		r.verifyFiles, r.prepareState, r.write}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return Result{}, err
 		}
@@ -79,37 +81,6 @@ func (r *restoration) check(context.Context) error {
 		return invalidRestore("Config.Backups.Place %q: belongs to the original; give the copy another place, or none", own)
 	}
 	return errors.Join(offer.ValidateID("Config.ClusterName", r.env.ClusterName), ca.CheckAddress(r.env.Advertise))
-}
-
-func (r *restoration) chooseBackup(ctx context.Context) (err error) {
-	if r.listing, err = backups.List(ctx, r.opts.From); err != nil {
-		return err
-	}
-	info, err := r.listing.Find(r.opts.Backup)
-	if err != nil {
-		return err
-	}
-	if rival, found := rivalOf(info, r.listing.Backups); found && r.opts.Backup == "" {
-		return invalidRestore("backup %s is of the latest restore, but a cluster from before that restore wrote backup %s later; "+
-			"name the one that you want", info.ID, rival.ID)
-	}
-	if !r.target.Copy && info.Cluster != r.env.ClusterName {
-		return fmt.Errorf("%w: backup %s is of cluster %q, but --cluster (in Go: Config.Name) is %q", backups.ErrForeign, info.ID, info.Cluster, r.env.ClusterName)
-	}
-	r.result.Backup = info
-	r.backup, err = backups.Open(ctx, r.opts.From, info, r.opts.Key)
-	return err
-}
-
-// rivalOf returns the latest backup that another series wrote after newest. There is one if the
-// original went on beside a restored cluster, whose epoch is higher.
-func rivalOf(newest backups.Info, all []backups.Info) (rival backups.Info, found bool) {
-	for _, other := range all {
-		if other.Series != newest.Series && other.Taken.After(newest.Taken) {
-			rival, found = other, true
-		}
-	}
-	return rival, found
 }
 
 func (r *restoration) chooseFileStore(context.Context) error {

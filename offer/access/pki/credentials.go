@@ -59,8 +59,9 @@ func Load(f Files) (*Credentials, error) {
 type Config struct {
 	// Dir holds the credentials, for one process at a time. It is created with mode 0700. Required.
 	Dir string
-	// Token is a join token. It is used only if Dir has no credentials, or they have expired or were
-	// refused by the masters. Defaults to none.
+	// Token is a join token. It is spent only if Dir has no credentials, or they have expired or were
+	// refused by the masters. A master with a log asks the token's masters whether a restore has
+	// replaced it. Defaults to none.
 	Token string
 	// Address is the HOST:PORT that the node advertises. Its host goes into the certificate. It is
 	// required for a master, a slave that is to be dialled, and a framework that serves HTTPS. A
@@ -131,6 +132,9 @@ func Open(ctx context.Context, cfg Config) (*Credentials, error) {
 	}
 	if host != "" && id.Leaf().VerifyHostname(host) != nil {
 		return nil, fmt.Errorf("pki: the certificate in %s is not for host %s (it has: %v); %s", cfg.Dir, host, subject.Hosts, adviceForOtherHost(cfg, id))
+	}
+	if token, err := ca.ParseToken(cfg.Token); err == nil {
+		id.SetTokenMasters(token.Masters)
 	}
 	identity := filepath.Join(cfg.Dir, ca.IdentityFile)
 	return &Credentials{id, Files{CA: filepath.Join(cfg.Dir, ca.CAFile), Cert: identity, Key: identity, Domain: Domain}}, nil
