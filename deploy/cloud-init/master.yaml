@@ -23,7 +23,12 @@ write_files:
       EnvironmentFile=/etc/meros/master.env
       LoadCredential=token:/etc/meros/master.token
       ExecStart=/usr/local/bin/meros master --listen ${MEROS_LISTEN} --work-dir %S/meros-master --audit-log %S/meros-master/audit.log --join-token file://${CREDENTIALS_DIRECTORY}/token
-      DynamicUser=yes
+      # deploy/install creates this user.
+      User=meros-master
+      ProtectSystem=strict
+      PrivateTmp=yes
+      NoNewPrivileges=yes
+      RestrictSUIDSGID=yes
       StateDirectory=meros-master
       StateDirectoryMode=0700
       PrivateDevices=yes
@@ -41,5 +46,6 @@ runcmd:
   - address=$(hostname -I | cut -d ' ' -f 1):5050
   - echo "MEROS_LISTEN=$address" > /etc/meros/master.env
   - test -s /etc/meros/master.token || (umask 077 && /usr/local/bin/meros init --work-dir /var/lib/meros-master --listen "$address" > /root/meros-init.txt)
+  - systemd-sysusers --inline 'u meros-master - "Meros master"'
   - systemctl daemon-reload
   - systemctl enable --now meros-master

@@ -40,6 +40,9 @@ func TestTheBackupsPageRuns(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(p.here["cluster.secret"], []byte("6f1c0a9e4b7d2835c1e0f9a8b7d6e5f4"), 0o600))
 	for _, line := range commandsOf(t, "docs/backups.md") {
+		if strings.HasPrefix(line, "sudo ") { // internal/tests/systemd runs it
+			continue
+		}
 		t.Log(line)
 		p.run(strings.Fields(line)[1:])
 	}

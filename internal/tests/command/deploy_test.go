@@ -82,7 +82,8 @@ var directives = map[string]map[string]string{
 	"Install": {"WantedBy": `multi-user\.target`},
 	"Service": {
 		"EnvironmentFile": `/etc/meros/(master|slave)\.env`, "LoadCredential": `[a-z.]+:/etc/meros/[a-z.]+`, "ExecStart": `/usr/local/bin/meros .+`,
-		"DynamicUser": `yes`, "StateDirectory": `meros-(master|slave)`, "StateDirectoryMode": `07[0-7][0-7]`, "PrivateDevices": `yes`, "ProtectHome": `yes`,
+		"User": `meros-master`, "ProtectSystem": `strict`, "PrivateTmp": `yes`, "NoNewPrivileges": `yes`, "RestrictSUIDSGID": `yes`,
+		"StateDirectory": `meros-(master|slave)`, "StateDirectoryMode": `07[0-7][0-7]`, "PrivateDevices": `yes`, "ProtectHome": `yes`,
 		"LimitNOFILE": `\d+`, "Restart": `always`, "RestartSec": `\d+`, "KillMode": `process`, "OOMPolicy": `continue`, "TasksMax": `infinity`,
 	},
 }

@@ -31,12 +31,18 @@ const (
 	aliceUnit    = "/etc/systemd/system/alice.service"
 )
 
-func TestUnitsInVM(t *testing.T) {
-	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "cksum", "systemd-run")
+// newGuest returns a guest that can run deploy/install.
+func newGuest(t *testing.T) *vm.Systemd {
+	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "cksum", "mktemp", "systemd-run", "systemd-sysusers")
 	binary := filepath.Join(t.TempDir(), "meros")
 	require.NoError(t, testenv.BuildMeros(t.Context(), binary))
 	guest.Program("/kit/meros", binary)
 	guest.Copy("/deploy", "../../../deploy")
+	return guest
+}
+
+func TestUnitsInVM(t *testing.T) {
+	guest := newGuest(t)
 	guest.Write(aliceUnit, aliceService)
 	guest.Boot("TestFirstBoot")
 	guest.Boot("TestSecondBoot")
@@ -117,7 +123,7 @@ func TestSecondBoot(t *testing.T) {
 	checkSharedFiles(t)
 }
 
-// checkSharedFiles follows docs/files.md on a master that has run as a dynamic user.
+// checkSharedFiles follows docs/files.md on a master that has run as another user.
 func checkSharedFiles(t *testing.T) {
 	const shared, unit = "/srv/meros-files", "/etc/systemd/system/meros-master.service"
 	write(t, "/etc/passwd", read(t, "/etc/passwd")+"\nmeros:x:900:900::/:/bin/sh\n")
@@ -136,7 +142,7 @@ func checkSharedFiles(t *testing.T) {
 
 func inGuest(t *testing.T) {
 	if !vm.Inside() {
-		t.Skip("runs in the VM, from TestUnitsInVM")
+		t.Skip("runs in the VM")
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
