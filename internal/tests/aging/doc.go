@@ -1,0 +1,8 @@
+// Package aging tests that an old cluster works like a new one. Real nodes with TLS, a queue, Marathon,
+// Chronos and a controller run in virtual time, while an operator makes, uses and removes everything
+// through the command line. The result is compared with a new cluster that has the same live things.
+//
+// Caps and retention times are scaled down, the network is in memory, and tasks have no processes.
+//
+//	go test -tags integration ./internal/tests/aging -v -rounds 25   # -v lists the tables that have grown
+package aging

@@ -1,0 +1,51 @@
+//go:build integration
+
+package aging
+
+// history names the parts of the snapshot and the fields in the heap that keep the past on purpose,
+// each with its bound. The comparison leaves them out.
+var history = map[string]string{
+	"*registry.KeyRecord":        "registry.MaxKeys",
+	"*registry.GoneRecord":       "registry.MaxGone",
+	"item usage":                 "the retention of meros usage",
+	"holder of a pool's machine": "two days by the date",
+	"store headroom/":            "8 MiB for each store",
+
+	"registry.State.keys":               "registry.MaxKeys",
+	"registry.State.history":            "registry.MaxKeys",
+	"registry.View.history":             "registry.MaxKeys",
+	"registry.store.table":              "the snapshot, which is compared by itself",
+	"raft.logCache.entries":             "the cache's size",
+	"raft.journaledStore.recent":        "the entries since the last checkpoint",
+	"raft.inventory.entries":            "the log, up to Config.SnapshotThreshold",
+	"mastercore.Core.sets":              "offer.MaxDemands unused budgets for each framework",
+	"mastercore.framework.budgets":      "the same",
+	"master.eventLog.ring":              "a ring",
+	"mastercore.taskTable.records":      "Config.MaxCompletedTasks for each framework",
+	"mastercore.resourceTable.interner": "those tasks",
+	"mastercore.labelTable.interner":    "those tasks",
+	"mastercore.viewData.tasks":         "those tasks",
+	"mastercore.viewData.resources":     "those tasks",
+	"mastercore.viewData.labels":        "those tasks",
+	"mastercore.usageStore.records":     "the retention of meros usage",
+	"allocator.internTable.info":        "Hierarchical.collectGarbage",
+	"allocator.internTable.memo":        "Hierarchical.collectGarbage",
+	"allocator.internTable.index":       "Hierarchical.collectGarbage",
+	"console.statusLog.chunks":          "the most recent statuses",
+	"console.history.samples":           "the most recent samples",
+	"review.Client.answers":             "a cache of limited size",
+
+	"frameworkcore.deliveries.updates":          "the most recent statuses",
+	"frameworkcore.deliveries.recent":           "the most recent statuses",
+	"frameworkcore.demands.budgets":             "offer.MaxDemands",
+	"launcher.Launcher.budgets":                 "offer.MaxDemands",
+	"launcher/core.Core.wipes":                  "maxWipes",
+	"launcher/core.Core.replaced":               "maxReplaced",
+	"launcher/core.Core.replacedOrder":          "maxReplaced",
+	"launcher/core.Core.lineages":               "the most recent failures",
+	"launcher/core.Core.savedHistories":         "the most recent failures",
+	"launcher/core.Core.records":                "forgetFailures",
+	"launcher/core.clusterOutcomes.lastSuccess": "forgetFailures",
+	"chronos/core.Core.deleted":                 "maxDeleted",
+	"controller.leadership.answered":            "maxAnswered",
+}
