@@ -135,6 +135,8 @@ func (c *cluster) runFramework(n int) {
 	name := fmt.Sprintf("run-%05d", n)
 	c.send(c.lastConn, &message.Subscribe{Framework: offer.Framework{Name: name, Roles: []string{name}, FailoverTimeout: 10 * year}})
 	c.pass(time.Second)
+	// The planner has tables only once it has seen a demand. This one fits no slave.
+	c.send(c.lastConn, &message.Demands{Declare: []offer.Demand{{ID: "large", Units: []offer.Unit{{Resources: resource.Must("cpus:64"), Count: 1}}}}})
 	c.toSlave(slavecore.Exited{Container: c.container, Known: true})
 	c.pass(time.Second)
 	require.Equal(c.t, n, c.finished)
