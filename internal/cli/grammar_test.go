@@ -17,7 +17,7 @@ import (
 var withoutJSON = map[string]string{
 	"serves":          "master, slave, dev, marathon, chronos",
 	"prints its help": "acl, backup, slurm, snapshot, tenant",
-	"passes on data":  "run, exec, attach, logs, fetch, ca pem",
+	"passes on data":  "run, exec, attach, logs, fetch, batch history, ca pem",
 	"only confirms what its exit status says": "acl remove, batch pause, batch resume, ca retire, ca revoke, ca rotate, context delete, " +
 		"context set, context use, deactivate, delete, drain, gone, jobs delete, pool delete, reactivate, resume, " +
 		"secret delete, slurm install, teardown, tenant allow, " +

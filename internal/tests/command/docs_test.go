@@ -159,6 +159,13 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	for _, flags := range []string{"", " -timeout 1h -seed 7 -seeds 24 -shrink", " -v -history 'init: backup, lose 7'"} {
 		table["go test -tags integration ./internal/tests/disasters"+flags] = there("internal/tests/disasters/*_test.go")
 	}
+	for _, flags := range []string{"", " -v -timeout 1h -seed 7 -seeds 4 -keep 2s"} {
+		table["go test -tags integration ./internal/tests/capacity"+flags] = there("internal/tests/capacity/*_test.go")
+	}
+	table["go test -tags integration ./internal/tests/deploys"] = there("internal/tests/deploys/*_test.go")
+	table["go test ./framework/launcher -run 'TestDeploys$' -deploys.seed 100 -deploys.seeds 500"] = func(t *testing.T, line string) {
+		shell(t, strings.Replace(line, "500", "1", 1))
+	}
 	for _, flags := range []string{"", " -embedded -detach"} {
 		table["go run ./internal/tests/multihost/run -hard"+flags] = there(hardClusterTest) // which starts both
 	}

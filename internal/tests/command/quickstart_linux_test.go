@@ -59,7 +59,7 @@ func (q *quickstart) run(line string) {
 	case line == "export CGO_ENABLED=0":
 		shell(t, line)
 	case line == "go install ./cmd/meros": // which the README's test does
-		require.FileExists(t, "main.go")
+		require.FileExists(t, filepath.Join(root, "cmd/meros/main.go"))
 	case strings.HasPrefix(line, "CGO_ENABLED=0 GOOS=linux GOARCH=amd64 go build -o kit/meros "):
 		shell(t, "CGO_ENABLED=0 go list -deps "+words[len(words)-1])
 		shell(t, "install -D "+binary+" "+filepath.Join(q.dir, "kit/meros"))
