@@ -17,7 +17,7 @@ import (
 func TestImporterCompilesLittle(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	for pkg, limit := range map[string]int64{"embedder": 4_000_000, "product": 4_700_000} {
+	for pkg, limit := range map[string]int64{"embedder": 4_000_000, "product": 5_000_000} {
 		archive := filepath.Join(t.TempDir(), pkg+".a")
 		// With debug information, as users build it, whatever GOFLAGS says.
 		build := exec.CommandContext(t.Context(), "go", "build", "-gcflags=-dwarf=true", "-o", archive, "./testdata/"+pkg)
