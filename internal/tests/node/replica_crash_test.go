@@ -22,7 +22,7 @@ import (
 
 const crashVariable = "TEST_CRASHING_REPLICA"
 
-// A crashPlan describes a replica's process, which kills itself when it logs Step for the Nth time.
+// A crashPlan describes a replica's process, which kills itself when it logs the victims' Nth Step.
 type crashPlan struct {
 	Dir, Self string
 	Names     []string
@@ -36,13 +36,21 @@ func (p *crashPlan) Write(line []byte) (int, error) {
 	if !bytes.Contains(line, []byte(p.Step)) {
 		return n, err
 	}
-	p.Nth--
-	if p.Nth == 0 && os.Mkdir(filepath.Join(p.Shared, "crashed"), 0o700) == nil {
+	if p.Nth > 0 && p.countStep() == p.Nth && os.Mkdir(filepath.Join(p.Shared, "crashed"), 0o700) == nil {
 		self, _ := os.FindProcess(os.Getpid())
 		_ = self.Kill()
 		select {}
 	}
 	return n, err
+}
+
+// countStep returns how often the victims have logged Step, this time included.
+func (p *crashPlan) countStep() int {
+	n := 1
+	for os.IsExist(os.Mkdir(filepath.Join(p.Shared, fmt.Sprint("step", n)), 0o700)) {
+		n++
+	}
+	return n
 }
 
 // runCrashingReplica makes one write as soon as the cluster confirms any.
@@ -100,7 +108,7 @@ func TestReplicas_CrashAtEachStepOfTheFounding(t *testing.T) {
 		{0, "founding the cluster", 1},
 		{0, "msg=serving", 1},
 		{0, "issued a certificate to a replica", 1},
-		{0, "issued a certificate to a replica", 2},
+		{anyReplica, "issued a certificate to a replica", 2}, // the first to join can issue it too
 		{2, "joining the cluster", 1},
 		{1, "msg=serving", 1},
 		{anyReplica, "msg=leading", 1},
