@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/api/problemlist"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
@@ -157,15 +158,19 @@ func withoutFailedTransfers(list []mastercore.Problem) []mastercore.Problem {
 	return slices.DeleteFunc(list, func(p mastercore.Problem) bool { return p.Code == "slave-transfer-failing" })
 }
 
-// aboutAnyTenant are the problems whose message, after its first colon, names the work of any tenant.
-var aboutAnyTenant = []string{"volume-nearly-full", "slave-transfer-failing", "slave-pull-failing", "slave-fetch-failing"}
-
 // visibleProblems returns a copy of list with the problems that the caller of ctx may see.
 func visibleProblems(ctx context.Context, list []mastercore.Problem) []mastercore.Problem {
 	list = slices.DeleteFunc(slices.Clone(list), func(p mastercore.Problem) bool { return !seesProblem(ctx, p) })
 	for i, p := range list {
-		if slices.Contains(aboutAnyTenant, p.Code) && !access.Can(ctx, access.ViewFramework, access.Object{}) {
-			list[i].Message, _, _ = strings.Cut(p.Message, ":")
+		entry := problemlist.Lookup(p.Code)
+		namesAnyTenant := p.Framework == nil && entry.Audience == problemlist.Operators
+		if !namesAnyTenant || access.Can(ctx, access.ViewFramework, access.Object{}) {
+			continue
+		}
+		list[i].Message = entry.TenantMessage
+		list[i].Advice = "An operator sees the details."
+		if p.Name != "" {
+			list[i].Message = "(" + p.Name + ") " + entry.TenantMessage
 		}
 	}
 	return list
@@ -183,7 +188,7 @@ func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 		return true
 	case !access.RunsForOthers(f):
 		return false
-	case p.Code == "framework-disconnected" || p.Code == "launcher-paused": // every tenant's work waits
+	case problemlist.Lookup(p.Code).Audience == problemlist.Users:
 		return access.Can(ctx, access.UseService, access.OfFramework(*f))
 	case p.Kind == "task":
 		return access.Can(ctx, access.ViewFramework, access.OfTask(*f, offer.TaskID(p.Subject)))

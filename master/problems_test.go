@@ -181,32 +181,25 @@ func TestProblems_TenantsSeeTheirOwn(t *testing.T) {
 	})
 }
 
-func TestProblems_TenantsDoNotSeeWhoseVolumeIsFull(t *testing.T) {
+// However a slave words these problems, none of its words reach a tenant.
+func TestProblems_TenantsDoNotSeeWhoseWorkASlaveNames(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newSecured(t, servicePolicy(), master.Config{})
 		slave, _ := s.slave()
-		slave.send(&message.Pong{Problems: []offer.Problem{{Code: "volume-nearly-full",
-			Message: "has a nearly full volume: v of /bob/db holds 90 % of its 100 MiB"}}})
-		time.Sleep(time.Second)
-		_, body := s.ask("alice", "GET /problems", "")
-		require.Contains(t, body, "has a nearly full volume")
-		require.NotContains(t, body, "/bob/db")
-		_, body = s.ask("operator", "GET /problems", "")
-		require.Contains(t, body, "/bob/db")
-	})
-}
-
-func TestProblems_TenantsDoNotSeeWhoseImageFails(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		s := newSecured(t, servicePolicy(), master.Config{})
-		slave, _ := s.slave()
-		slave.send(&message.Pong{Problems: []offer.Problem{{Code: "slave-pull-failing",
-			Message: "has failed to pull an image 3 times in a row: image bob/secret: timed out"}}})
-		time.Sleep(time.Second)
-		_, body := s.ask("alice", "GET /problems", "")
-		require.Contains(t, body, "3 times in a row")
-		require.NotContains(t, body, "bob/secret")
-		_, body = s.ask("operator", "GET /problems", "")
-		require.Contains(t, body, "bob/secret")
+		for code, want := range map[string]string{
+			"volume-nearly-full": "has a nearly full volume",
+			"slave-pull-failing": "keeps failing to pull an image",
+			"port-taken":         "has a port conflict",
+			"private-port-open":  "runs a private task",
+			"of-a-newer-release": "has a problem",
+		} {
+			slave.send(&message.Pong{Problems: []offer.Problem{{Code: code, Message: "runs /bob/db: it fails", Advice: "Kill /bob/db."}}})
+			time.Sleep(time.Second)
+			_, body := s.ask("alice", "GET /problems", "")
+			require.Contains(t, body, ") "+want)
+			require.NotContains(t, body, "/bob/db")
+			_, body = s.ask("operator", "GET /problems", "")
+			require.Contains(t, body, "runs /bob/db: it fails")
+		}
 	})
 }

@@ -10,9 +10,6 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// maxProblems is how many problems the overview lists, and how many notices; see problemlist.Shorten.
-const maxProblems = 10
-
 // A trouble is a problem, with the page that shows more.
 type trouble struct {
 	offer.Problem
@@ -38,12 +35,13 @@ func (o *overview) addProblems(q *request) {
 
 func troublesOf(list []mastercore.Problem) (troubles []trouble) {
 	problemOf := func(p mastercore.Problem) offer.Problem { return p.Problem }
-	shown, omitted := problemlist.Shorten(problemlist.CausesFirst(list, problemOf), maxProblems, problemOf)
-	for _, p := range shown {
-		troubles = append(troubles, troubleOf(p))
+	for _, line := range problemlist.Group(problemlist.CausesFirst(list, problemOf), problemOf) {
+		t := troubleOf(line.First)
+		t.Text += clip(400, line.More)
+		troubles = append(troubles, t)
 	}
-	if len(omitted) > 0 {
-		more := plural(len(list)-len(shown), "more problem")
+	if len(troubles) < len(list) {
+		more := plural(len(list)-len(troubles), "more problem")
 		troubles = append(troubles, trouble{Tone: idle, Text: "meros status --json lists " + more + " with these codes."})
 	}
 	return troubles

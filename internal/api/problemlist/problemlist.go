@@ -1,8 +1,9 @@
-// Package problemlist orders and shortens a list of problems for meros status and the console. Its
-// functions take any element type, with a function that returns an element's problem.
+// Package problemlist has the table of all problems, and orders and groups a list of them for meros
+// status and the console. A list has any element type, with a function that returns an element's problem.
 package problemlist
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -56,40 +57,44 @@ func lostSlavesFirst[T any](list []T, problemOf func(T) offer.Problem) []T {
 	return append(first, rest...)
 }
 
-// Omitted counts the problems of one code that Shorten has left out.
-type Omitted struct {
-	Code  string
-	Count int
+const (
+	minGroup = 5 // so many problems of one kind share a line
+	maxNamed = 5 // further subjects that the line names
+)
+
+// A Line shows one problem, and may stand for more of its kind.
+type Line[T any] struct {
+	First T
+	More  string // empty, or the end of the line, as in "; and 4 more: b, c, d, e"
 }
 
-// Shorten cuts the most frequent codes until at most limit problems remain. It keeps the first problem
-// of every code, also if that exceeds the limit.
-func Shorten[T any](list []T, limit int, problemOf func(T) offer.Problem) (shown []T, omitted []Omitted) {
-	counts := map[string]int{}
-	for _, e := range list {
-		counts[problemOf(e).Code]++
+// Group gives many problems of one code and severity a single line, in the place of the first. It is
+// only for display, and the list must hold only what the reader may see.
+func Group[T any](list []T, problemOf func(T) offer.Problem) (lines []Line[T]) {
+	kindOf := func(e T) [3]string {
+		p := problemOf(e)
+		return [3]string{p.Code, string(p.Severity), p.Kind}
 	}
-	each := limit
-	for each > 1 && sumUpTo(counts, each) > limit {
-		each--
-	}
-	seen := map[string]int{}
+	subjects := map[[3]string][]string{}
 	for _, e := range list {
-		code := problemOf(e).Code
-		seen[code]++
-		switch {
-		case seen[code] <= each:
-			shown = append(shown, e)
-		case seen[code] == each+1:
-			omitted = append(omitted, Omitted{code, counts[code] - each})
+		subjects[kindOf(e)] = append(subjects[kindOf(e)], problemOf(e).Subject)
+	}
+	for _, e := range list {
+		switch all := subjects[kindOf(e)]; {
+		case len(all) >= minGroup:
+			lines = append(lines, Line[T]{First: e, More: describeMore(all[1:])})
+			delete(subjects, kindOf(e))
+		case len(all) > 0:
+			lines = append(lines, Line[T]{First: e})
 		}
 	}
-	return shown, omitted
+	return lines
 }
 
-func sumUpTo(counts map[string]int, each int) (sum int) {
-	for _, n := range counts {
-		sum += min(n, each)
+func describeMore(subjects []string) string {
+	named := subjects
+	if len(named) > maxNamed {
+		named = append(named[:maxNamed:maxNamed], "...")
 	}
-	return sum
+	return fmt.Sprintf("; and %d more: %s", len(subjects), strings.Join(named, ", "))
 }

@@ -30,19 +30,24 @@ func TestCausesFirst(t *testing.T) {
 	}
 }
 
-func TestShorten(t *testing.T) {
-	for name, c := range map[string]struct {
-		list, shown string
-		omitted     []Omitted
-	}{
-		"Fits":        {"a a a b", "a a a b", nil},
-		"OneCode":     {"a:1 a:2 a:3 a:4 a:5", "a:1 a:2 a:3 a:4", []Omitted{{"a", 1}}},
-		"RareCode":    {"a a a a a b", "a a a b", []Omitted{{"a", 2}}},
-		"TwoFrequent": {"a a a a a b b b", "a a b b", []Omitted{{"a", 3}, {"b", 1}}},
-		"ManyCodes":   {"a a b c d e", "a b c d e", []Omitted{{"a", 1}}},
+func TestGroup(t *testing.T) {
+	withSeverity := func(text string) offer.Problem {
+		p := parse(text)
+		if p.Subject == "down" {
+			p.Severity = offer.SeverityCritical
+		}
+		return p
+	}
+	for list, want := range map[string]string{
+		"a:1 a:2 a:3 a:4 b":           "a:1|a:2|a:3|a:4|b",
+		"a:1 b a:2 a:3 a:4 a:5 c":     "a:1; and 4 more: 2, 3, 4, 5|b|c",
+		"a:1 a:2 a:3 a:4 a:5 a:6 a:7": "a:1; and 6 more: 2, 3, 4, 5, 6, ...",
+		"a:1 a:2 a:3 a:4 a:5 a:down":  "a:1; and 4 more: 2, 3, 4, 5|a:down",
 	} {
-		shown, omitted := Shorten(strings.Fields(c.list), 4, parse)
-		require.Equal(t, strings.Fields(c.shown), shown, name)
-		require.Equal(t, c.omitted, omitted, name)
+		var got []string
+		for _, line := range Group(strings.Fields(list), withSeverity) {
+			got = append(got, line.First+line.More)
+		}
+		require.Equal(t, want, strings.Join(got, "|"))
 	}
 }

@@ -33,7 +33,7 @@ type Streak struct {
 	interval time.Duration // between the last two
 }
 
-// String continues a sentence such as "has failed to pull an image". The error follows the first colon.
+// String continues a sentence such as "has failed to pull an image".
 func (s Streak) String() string {
 	return fmt.Sprintf("%d times in a row: %.350s", s.Count, s.Err.Error())
 }

@@ -29,7 +29,8 @@ func TestProblemRows_ManyEffectsDoNotHideTheirCause(t *testing.T) {
 	}
 	list[14].Code = "slave-unreachable"
 	rows := problemRows("Problems:", list)
-	require.Len(t, rows, 11)
+	require.Len(t, rows, 3)
 	require.Contains(t, rows[0][1], "[slave-unreachable")
-	require.Equal(t, "and 5 more of demand-infeasible (--json lists all)", rows[10][1])
+	require.Contains(t, rows[1][1], "; and 13 more")
+	require.Equal(t, "--json lists all 15.", rows[2][1])
 }

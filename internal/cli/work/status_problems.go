@@ -70,21 +70,22 @@ func problemOf(p client.ClusterProblem) offer.Problem { return p.Problem }
 // problemRows gives the same advice only once. Advice may name its subject, so the code cannot decide.
 func problemRows(heading string, list []client.ClusterProblem) (rows [][]string) {
 	advised := map[string]bool{}
-	shown, omitted := problemlist.Shorten(problemlist.CausesFirst(list, problemOf), cmdutil.MaxProblemsShown, problemOf)
-	for _, p := range shown {
+	lines := problemlist.Group(problemlist.CausesFirst(list, problemOf), problemOf)
+	for _, line := range lines {
+		p := line.First
 		age := ""
 		if !p.Since.IsZero() {
 			age = ", " + max(time.Since(p.Since), 0).Round(time.Second).String()
 		}
-		rows = append(rows, []string{heading, fmt.Sprintf("%s [%s, %s%s]", p, p.Code, p.Severity, age)})
+		rows = append(rows, []string{heading, fmt.Sprintf("%s [%s, %s%s]%s", p, p.Code, p.Severity, age, line.More)})
 		if p.Advice != "" && !advised[p.Advice] {
 			rows = append(rows, []string{"", "  " + p.Advice})
 		}
 		heading = ""
 		advised[p.Advice] = true
 	}
-	for _, o := range omitted {
-		rows = append(rows, []string{"", fmt.Sprintf("and %d more of %s (--json lists all)", o.Count, o.Code)})
+	if len(lines) < len(list) {
+		rows = append(rows, []string{"", fmt.Sprintf("--json lists all %d.", len(list))})
 	}
 	return rows
 }

@@ -162,7 +162,7 @@ var rooms = []room{
 	{path: "master", ours: []string{"internal/base/osfile", "internal/host/memory", "internal/storage/valuefiles", "internal/auth/taskcred", "internal/core/taskdefaults", "internal/storage/backups", "internal/api/top", "internal/api/tunnel", "internal/base/addrscope", "internal/base/runclock", "master/pool", "internal/core/poolcore", "internal/proto/files", "master/filestore", "internal/api/fileserver", "internal/storage/history", "offer/...", "election", "internal/core/message", "internal/core/registry", "internal/core/mastercore",
 		"internal/host/runloop", "internal/proto/wire", "internal/proto/transport/...", "internal/api/masterhttp", "internal/api/metrics", "internal/base/invariant", "internal/host/recording",
 		"internal/auth/ca", "internal/api/httpguard", "internal/api/review", "internal/auth/replica", "internal/auth/signon", "internal/api/console/host", "internal/api/batchhost",
-		"internal/storage/integrity", "master/internal/..."}},
+		"internal/api/problemlist", "internal/storage/integrity", "master/internal/..."}},
 	{path: "master/internal/items", ours: []string{"election", "internal/core/registry", "offer/..."}},
 	{path: "master/internal/duty", ours: []string{"internal/core/mastercore", "internal/core/registry", "offer/..."}},
 	{path: "master/internal/stores", ours: []string{"election", "internal/api/masterhttp", "internal/api/metrics", "internal/base/osfile", "internal/core/mastercore",

@@ -79,7 +79,6 @@ func (f *fullVolumes) publish(now time.Time) {
 	}
 	p := offer.Problem{Code: "volume-nearly-full", Severity: offer.SeverityWarning,
 		Advice: "Delete data or raise the volume's size: a task that exceeds it is killed. meros volumes shows the use."}
-	// The masters hide what follows the colon from tenants.
 	if len(all) == 1 {
 		p.Message = "has a nearly full volume: " + named[0]
 	} else if len(all) > 1 {
