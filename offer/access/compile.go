@@ -21,7 +21,7 @@ const (
 // Compile checks a policy's values and indexes its rules. The table shares memory with p, which must
 // not be changed afterwards. Unlike Validate, it accepts a policy without an admin.
 func Compile(p *Policy) (*Table, error) {
-	t := &Table{policy: p, subjects: map[subjectName]*subject{}}
+	t := &Table{policy: p, subjects: map[subjectName]*subject{}, assigned: map[string]bool{}}
 	switch Mode(strings.ToLower(string(p.Mode))) {
 	case "", Enforce:
 	case AuditOnly:
@@ -36,6 +36,9 @@ func Compile(p *Policy) (*Table, error) {
 	for i := range p.Rules {
 		if err := c.addRule(fmt.Sprintf("rule %d: ", i+1), int32(i+1), &p.Rules[i]); err != nil {
 			return nil, err
+		}
+		for _, text := range slices.Concat(p.Rules[i].Apps, p.Rules[i].Roles) {
+			t.assign(text)
 		}
 	}
 	for i, l := range p.Limits {

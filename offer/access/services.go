@@ -124,19 +124,25 @@ func (t Terms) listsGroupOf(app string) bool {
 // assigns reports whether a rule lists apps or roles that cover a path. Names that no rule covers
 // are free, so frameworks keep the discovery info that they had.
 func (t *Table) assigns(path string) bool {
-	covers := func(text string) bool {
-		prefix, star := strings.CutSuffix(strings.ToLower(strings.TrimPrefix(text, "/")), "*")
-		if prefix == "" || prefix == "*" {
-			return false // everything, or the default role
-		}
-		return star && strings.HasPrefix(path, prefix) || strings.HasPrefix(path+"/", strings.TrimSuffix(prefix, "/")+"/")
-	}
-	for i := range t.policy.Rules {
-		if r := &t.policy.Rules[i]; slices.ContainsFunc(r.Apps, covers) || slices.ContainsFunc(r.Roles, covers) {
+	path += "/"
+	for end := range len(path) {
+		if t.assigned[path[:end+1]] {
 			return true
 		}
 	}
 	return false
+}
+
+// assign notes the prefix of the paths that a rule's app or role covers.
+func (t *Table) assign(text string) {
+	prefix, star := strings.CutSuffix(strings.ToLower(strings.TrimPrefix(text, "/")), "*")
+	if prefix == "" || prefix == "*" {
+		return // everything, or the default role
+	}
+	if !star { // only a star matches within a label
+		prefix = strings.TrimSuffix(prefix, "/") + "/"
+	}
+	t.assigned[prefix] = true
 }
 
 func parsePortRange(text string) (first, last uint16, ok bool) {

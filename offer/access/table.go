@@ -15,6 +15,7 @@ type Table struct {
 	fallback *Table // decides in audit mode
 	builtIn  bool
 	terms    termIndex
+	assigned map[string]bool // prefixes of the service paths that rules cover
 }
 
 type subjectName struct {
