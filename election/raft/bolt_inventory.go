@@ -59,10 +59,11 @@ func (v *inventory) has(index uint64) bool {
 	return found
 }
 
-func (v *inventory) add(l *hraft.Log) {
-	v.remove(l.Index)
-	e := summarize(l)
-	v.entries[l.Index] = e
+func (v *inventory) add(l *hraft.Log) { v.put(l.Index, summarize(l)) }
+
+func (v *inventory) put(index uint64, e entrySummary) {
+	v.remove(index)
+	v.entries[index] = e
 	v.digest += digestPart(e.checksum)
 	v.bytes += int64(e.size)
 }
@@ -76,8 +77,16 @@ func (v *inventory) remove(index uint64) {
 }
 
 // seal returns the seal that the transaction with this ID must write.
-func (v *inventory) seal(transaction uint64) []byte {
-	digest := v.digest
+func (v *inventory) seal(transaction uint64) []byte { return v.sealWith(&inventory{}, transaction) }
+
+// sealWith is seal for a transaction that also stores the added entries.
+func (v *inventory) sealWith(added *inventory, transaction uint64) []byte {
+	digest := v.digest + added.digest
+	for index := range added.entries {
+		if replaced, found := v.entries[index]; found {
+			digest -= digestPart(replaced.checksum)
+		}
+	}
 	for key, value := range v.values {
 		digest += digestPart(integrity.Checksum([]byte(key), []byte{0}, value))
 	}

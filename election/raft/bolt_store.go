@@ -28,7 +28,7 @@ var errNotFound = raftboltdb.ErrKeyNotFound // the library compares its text
 
 // A boltStore keeps the log, the term and the vote in raft.db with hashicorp/raft-boltdb, and adds
 // the detection of damage that the library lacks. The file is verified before the library sees it,
-// each entry is compared with its checksum when it is read, and each write is followed by a seal;
+// each entry is compared with its checksum when it is read, and each write is sealed;
 // see bolt_inventory.go.
 type boltStore struct {
 	path string
@@ -192,20 +192,6 @@ func databaseOf(lib *raftboltdb.BoltStore) *bbolt.DB {
 		return nil
 	}
 	return (*bbolt.DB)(field.UnsafePointer())
-}
-
-func (s *boltStore) StoreLog(l *hraft.Log) error { return s.StoreLogs([]*hraft.Log{l}) }
-
-func (s *boltStore) StoreLogs(logs []*hraft.Log) error {
-	return s.write(func() error {
-		if err := s.lib.StoreLogs(logs); err != nil {
-			return err
-		}
-		for _, l := range logs {
-			s.inventory.add(l)
-		}
-		return nil
-	})
 }
 
 func (s *boltStore) DeleteRange(first, last uint64) error {

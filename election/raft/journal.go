@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	hraft "github.com/hashicorp/raft"
+
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // A journaledStore puts a write-ahead journal in front of the bbolt file, which flushes the disk
@@ -132,7 +134,7 @@ func (s *journaledStore) writeDurably(b []byte, at int64) error {
 	if _, err := s.file.WriteAt(b, at); err != nil {
 		return err
 	}
-	return syncData(s.file)
+	return osfile.SyncData(s.file)
 }
 
 // nextGeneration begins a new generation. The old one must be in bbolt. A restart replays it again

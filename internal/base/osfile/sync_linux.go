@@ -1,4 +1,4 @@
-package raft
+package osfile
 
 import (
 	"errors"
@@ -6,9 +6,9 @@ import (
 	"syscall"
 )
 
-// syncData flushes a file's data but not its modification time. The file's length must not have
-// changed.
-func syncData(f *os.File) error {
+// SyncData flushes a file's data and length, but not its modification time. That saves a commit of
+// the file system's journal if the length has not changed.
+func SyncData(f *os.File) error {
 	for {
 		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {
 			return err

@@ -1,8 +1,8 @@
 //go:build !linux
 
-package raft
+package osfile
 
 import "os"
 
-// syncData flushes what was written to a file.
-func syncData(f *os.File) error { return f.Sync() }
+// SyncData flushes what was written to a file.
+func SyncData(f *os.File) error { return f.Sync() }
