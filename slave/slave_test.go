@@ -380,7 +380,8 @@ func TestADiskThatFailsEndsTheSlaveBeforeAnythingIsStarted(t *testing.T) {
 		b, err := os.ReadFile(s.workDir.Journal())
 		require.NoError(t, err)
 		flushed, _, _ := s.journal.Sizes()
-		return int64(len(b)) == flushed && slices.ContainsFunc(loaded.Records, func(r slavecore.Record) bool { return r.RecordKind() == slavecore.RecordRegistered })
+		written := len(strings.TrimRight(string(b), "\x00"))
+		return int64(written) <= flushed && slices.ContainsFunc(loaded.Records, func(r slavecore.Record) bool { return r.RecordKind() == slavecore.RecordRegistered })
 	})
 	require.NoError(t, s.journal.Close()) // no write succeeds any more
 	m.send(launch(command("t-1", "x")))

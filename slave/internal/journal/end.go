@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -43,11 +44,20 @@ func decodeEnd(b []byte) uint64 {
 type Contents struct {
 	intact    []byte
 	Records   []slavecore.Record
-	TornBytes int // bytes after intact, from a write that was never flushed
+	TornBytes int // bytes between intact and the padding, from a write that was never flushed
 }
 
 // Load reads and checks a journal without changing it.
 func Load(path string) (Contents, error) {
+	contents, err := load(path)
+	if err != nil {
+		// Beside a running slave, one read may see padding and then a later block.
+		return load(path)
+	}
+	return contents, nil
+}
+
+func load(path string) (Contents, error) {
 	// The end file comes first: a running slave may append in between.
 	end, err := os.ReadFile(path + endSuffix)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +77,8 @@ func Load(path string) (Contents, error) {
 		return Contents{}, fmt.Errorf("slave: journal %s: offset %d: damaged or truncated: %d bytes had been flushed "+
 			"(%s; removing only %s keeps the records before the damage)", path, length, flushed, wayOut, path+endSuffix)
 	}
-	return Contents{intact: file[:length], Records: records, TornBytes: len(file) - length}, nil
+	torn := bytes.TrimRight(file[length:], "\x00")
+	return Contents{intact: file[:length], Records: records, TornBytes: len(torn)}, nil
 }
 
 // markEnd records that length bytes are flushed. A failure leaves an earlier length, which is safe.

@@ -14,7 +14,7 @@ import (
 )
 
 // flushedJournal returns a work directory whose journal has three records from a rewrite and two
-// appended ones, as a killed slave leaves it.
+// appended ones, as a stopped slave leaves it.
 func flushedJournal(t *testing.T) (dir, path string) {
 	dir = t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "meta"), 0o700))
@@ -25,6 +25,7 @@ func flushedJournal(t *testing.T) (dir, path string) {
 	require.NoError(t, j.rewrite(records[:3]))
 	require.NoError(t, j.write(records[3:4]))
 	require.NoError(t, j.write(records[4:]))
+	j.trimPadding()
 	require.NoError(t, j.Close())
 	return dir, path
 }
@@ -73,7 +74,7 @@ func TestJournalTornTailIsNotDamage(t *testing.T) {
 		got, err := Load(path)
 		require.NoError(t, err)
 		require.Len(t, got.Records, 5)
-		require.Equal(t, cut-len(flushed), got.TornBytes)
+		require.Equal(t, len(bytes.TrimRight(longer[len(flushed):cut], "\x00")), got.TornBytes)
 		after, err := os.ReadFile(path)
 		require.NoError(t, err)
 		require.Equal(t, longer[:cut], after, "Load changes nothing")

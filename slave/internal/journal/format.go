@@ -17,6 +17,7 @@ import (
 // A body is a sequence of records, each preceded by its length as u32. All numbers are big-endian.
 // A crash can tear only the last block, because the one before it was flushed first. Each block
 // records its own offset, so an intact block after a broken one proves later corruption.
+// Zeros may follow the last block.
 const (
 	journalMagic = "MEROSJL1"
 	blockMagic   = 0x4d4a_b10c

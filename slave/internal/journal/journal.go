@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,10 @@ import (
 
 const maxKeptBuffer = 8 << 20 // larger write buffers are not reused
 
+// ackDelay is how long acknowledgements wait for another write, to share its flush. If a crash loses
+// one, the slave only sends its status update again.
+const ackDelay = 20 * time.Millisecond
+
 // Reserve is how many bytes are preallocated past the journal's end, so that status updates
 // can be recorded on a full disk.
 const Reserve = 1 << 20
@@ -30,7 +35,7 @@ const Reserve = 1 << 20
 type Journal struct {
 	path        string
 	file        journalFile
-	size        int64 // of the file
+	size        int64 // of the file, without its padding
 	base        int64 // size after it was last rewritten
 	open        func(path string, flag int) (journalFile, error)
 	OnDone      func(token uint64, err error) // acknowledges this checkpoint and all earlier ones, on the journal's goroutine
@@ -42,6 +47,7 @@ type Journal struct {
 	records     []slavecore.Record
 
 	end      *os.File // the end file; nil if there was no room for it
+	padded   int64    // the offset up to which zeros were written
 	reserved int64    // the offset up to which blocks are preallocated
 	// OnFull is called before a write that found no room is repeated. ctx ends when the journal
 	// closes.
@@ -52,19 +58,12 @@ type Journal struct {
 	compactions uint64 // counts compactions
 	TornBytes   int    // bytes of a torn tail that were discarded at open
 
-	mu     sync.Mutex
-	queue  []Item
-	closed bool
-	wake   chan struct{}
-	done   chan struct{}
-}
-
-type journalFile interface {
-	WriteAt(b []byte, offset int64) (int, error)
-	Fd() uintptr
-	Truncate(size int64) error
-	Sync() error
-	Close() error
+	mu       sync.Mutex
+	queue    []Item
+	closed   bool
+	ackTimer *time.Timer // wakes the writer for queued acknowledgements; nil if there are none
+	wake     chan struct{}
+	done     chan struct{}
 }
 
 // An Item is a checkpoint or, with replace, the new content of the whole journal.
@@ -92,7 +91,7 @@ func Open(path string) (*Journal, []slavecore.Record, error) {
 
 func newJournal(path string) *Journal {
 	j := &Journal{path: path, wake: make(chan struct{}, 1), done: make(chan struct{}), OnTimed: func(time.Duration) {}}
-	j.open = func(path string, flag int) (journalFile, error) { return os.OpenFile(path, os.O_WRONLY|flag, 0o600) }
+	j.open = openDataFile
 	j.OnFull = func(context.Context, int, error) {}
 	j.OnFlushed, j.BeforeWrite = func([]slavecore.Record) {}, func() {}
 	j.closing, j.cancel = context.WithCancel(context.Background())
@@ -141,9 +140,22 @@ func (j *Journal) read() ([]slavecore.Record, error) {
 // Enqueue queues checkpoints, in order.
 func (j *Journal) Enqueue(items ...Item) {
 	j.mu.Lock()
+	defer j.mu.Unlock()
 	j.queue = append(j.queue, items...)
-	j.mu.Unlock()
-	j.wakeWriter()
+	if slices.ContainsFunc(items, Item.isUrgent) {
+		j.wakeWriter()
+	} else if j.ackTimer == nil {
+		j.ackTimer = time.AfterFunc(ackDelay, j.wakeWriter)
+	}
+}
+
+func (i Item) isUrgent() bool {
+	for _, r := range i.Records {
+		if r.RecordKind() != slavecore.RecordAcked {
+			return true
+		}
+	}
+	return i.replace
 }
 
 // Replace queues a compaction. The records stand for everything that was queued before.
@@ -174,6 +186,10 @@ func (j *Journal) Run() {
 		j.mu.Lock()
 		items, closed := j.queue, j.closed
 		j.queue, taken = taken[:0], items
+		if j.ackTimer != nil {
+			j.ackTimer.Stop()
+			j.ackTimer = nil
+		}
 		j.mu.Unlock()
 		for len(items) > 0 {
 			items, failure = j.writeBatch(items, failure)
@@ -247,6 +263,9 @@ func (j *Journal) write(records []slavecore.Record) error {
 func (j *Journal) flushBlock(b []byte, offset int64) error {
 	for attempt := 0; ; attempt++ {
 		_, err := j.file.WriteAt(b, offset)
+		if err == nil && attempt == 0 {
+			j.pad(offset + int64(len(b)))
+		}
 		if err == nil {
 			err = j.file.Sync()
 		}
@@ -327,6 +346,7 @@ func (j *Journal) rewrite(records []slavecore.Record) error {
 	j.compactions++
 	j.mu.Unlock()
 	j.markEnd(size)
+	j.padded = 0
 	j.reserved = 0
 	j.reserve(size)
 	return nil
@@ -340,6 +360,7 @@ func (j *Journal) Stop() error {
 	j.cancel()
 	j.wakeWriter()
 	<-j.done
+	j.trimPadding()
 	return j.Close()
 }
 

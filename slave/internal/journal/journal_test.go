@@ -335,7 +335,7 @@ func TestAJournalWithAnyBitFlippedIsRefusedOrCutAndSaidSo(t *testing.T) {
 		}
 		require.GreaterOrEqual(t, at, ends[2], "byte %d: what comes before the last block is never left out", at)
 		require.Equal(t, whole[:3], containersOf(t, records), "byte %d", at)
-		require.Equal(t, len(file)-ends[2], j.TornBytes, "byte %d", at)
+		require.Equal(t, len(bytes.TrimRight(damaged[ends[2]:], "\x00")), j.TornBytes, "byte %d", at)
 		require.NoError(t, j.Close())
 	}
 }
