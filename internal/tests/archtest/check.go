@@ -84,6 +84,7 @@ func check(files []file) []string {
 			bad = append(bad, checkCalls(f)...)
 		}
 		bad = append(bad, checkHTTPClients(f)...)
+		bad = append(bad, checkTestVariables(f)...)
 	}
 	return bad
 }
@@ -171,6 +172,26 @@ func checkHTTPClients(f file) []string {
 		if literal, ok := n.(*ast.CompositeLit); ok && literal.Type != nil {
 			if name := types.ExprString(literal.Type); name == "http.Client" || name == "http.Transport" {
 				bad = append(bad, fmt.Sprintf("%s builds an %s: use %s", f.name, name, httpClients))
+			}
+		}
+		return true
+	})
+	return bad
+}
+
+// testVariables weaken every node of a process: they bypass the guard on connections, or shorten limits.
+var testVariables = map[string]bool{"dial.Substitute": true, "runclock.Speedup": true, "ca.MaxRevoked": true}
+
+// checkTestVariables looks for an assignment to one of them outside a test.
+func checkTestVariables(f file) []string {
+	var bad []string
+	ast.Inspect(f.syntax, func(n ast.Node) bool {
+		if assignment, ok := n.(*ast.AssignStmt); ok {
+			for _, target := range assignment.Lhs {
+				name := types.ExprString(target)
+				if testVariables[name] || testVariables[f.syntax.Name.Name+"."+name] {
+					bad = append(bad, fmt.Sprintf("%s sets %s: only a test may", f.name, name))
+				}
 			}
 		}
 		return true

@@ -115,6 +115,7 @@ func TestBreachesAreFound(t *testing.T) {
 		{"cmd/meros", `import "github.com/meros-project/meros/internal/testutil/testenv"`, "only tests and benchmarks"},
 		{"internal/bench", `import "github.com/meros-project/meros/internal/tests/multihost"`, "nothing imports a test suite"},
 		{"master", "import \"net/http\"\nvar c = &http.Client{}", "use internal/base/httpclient"},
+		{"master", "func f() { runclock.Speedup = 2 }", "only a test may"},
 		{"brandnew", `import "fmt"`, "has no room"},
 	} {
 		dir := t.TempDir()
