@@ -212,7 +212,7 @@ func (m *Master) checkCall(ctx context.Context, call *message.Operate) error {
 		}
 		return checkRoles(ctx, access.SetRole, roles, "")
 	case message.VerbDrain, message.VerbDeactivate, message.VerbReactivate, message.VerbMarkGone, message.VerbSchedule, message.VerbMachinesDown,
-		message.VerbMachinesUp:
+		message.VerbMachinesUp, message.VerbMarkGoneIfLost:
 		return access.Check(ctx, access.ManageSlaves, access.Object{Slave: call.Slave})
 	}
 	return access.Check(ctx, access.ManageMasters, access.Object{}) // a verb without a case is for admins

@@ -172,6 +172,7 @@ func messageRows() []messageRow {
 		{func(alice, _ offer.FrameworkID) message.Message {
 			return &message.Operate{Verb: message.VerbKill, Framework: alice, Task: "none"}
 		}, owner},
+		fixed(&message.Operate{Verb: message.VerbMarkGoneIfLost, Slave: "s-99"}, operators),
 		fixed(&message.Operate{Verb: 200}, admins),
 	}
 	for verb := message.VerbDrain; verb < message.VerbKill; verb++ {

@@ -20,7 +20,7 @@ var operateVerbs = map[string]message.Verb{
 	"drain": message.VerbDrain, "deactivate": message.VerbDeactivate, "reactivate": message.VerbReactivate, "gone": message.VerbMarkGone,
 	"teardown": message.VerbTeardown, "kill": message.VerbKill, "destroy-volumes": message.VerbDestroy, "unreserve": message.VerbUnreserve,
 	"weight": message.VerbSetWeight, "quota": message.VerbSetQuota, "preempt": message.VerbSetPreempt, "time-limits": message.VerbSetTimeLimits,
-	"resume": message.VerbResume,
+	"resume": message.VerbResume, "gone-if-lost": message.VerbMarkGoneIfLost,
 }
 
 // An operateRequest is the body of POST /operate. Only the fields of its verb are read.

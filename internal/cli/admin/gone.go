@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -119,7 +120,7 @@ func selectUnreachable(cmd *cobra.Command, c *client.Client, age time.Duration) 
 	return selected, nil
 }
 
-// markGoneUnlessChanged looks again, because a slave may return while the user reads the list.
+// markGoneUnlessChanged looks again, because a slave may return and be lost anew while the user reads the list.
 func markGoneUnlessChanged(cmd *cobra.Command, c *client.Client, listed client.Slave) error {
 	now, err := c.FindSlave(cmd.Context(), string(listed.ID))
 	switch {
@@ -130,5 +131,19 @@ func markGoneUnlessChanged(cmd *cobra.Command, c *client.Client, listed client.S
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "skipping slave %s, which has changed meanwhile and is %s", listed.ID, now.State)
 		return nil
 	}
-	return c.MarkGone(cmd.Context(), listed.ID)
+	return markGoneIfLost(cmd, c, listed.ID)
+}
+
+// markGoneIfLost leaves the last check to the leader, which orders it with the slave's return.
+func markGoneIfLost(cmd *cobra.Command, c *client.Client, id offer.SlaveID) error {
+	err := c.Do(cmd.Context(), http.MethodPost, "/operate", map[string]any{"verb": "gone-if-lost", "slave_id": id}, nil)
+	refusal, refused := errors.AsType[*client.Error](err)
+	switch {
+	case refused && refusal.Reason == offer.ReasonConditionFailed:
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "skipping %s", refusal.Message)
+		return nil
+	case refused && refusal.Reason == offer.ReasonInvalidField: // it does not know the verb
+		return errors.New("the leading master is too old for --unreachable-for; upgrade it, or name each slave")
+	}
+	return err
 }

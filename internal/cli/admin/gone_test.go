@@ -7,19 +7,28 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 func TestGone_Selection(t *testing.T) {
 	t.Parallel()
 	const lost = `"state":"unreachable","since":"2020-01-01T00:00:00Z"`
 	ids, removed := regexp.MustCompile(`s-\d`), make(chan string, 100)
+	var tooOld atomic.Bool
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
+		conditional := strings.Contains(string(body), "gone-if-lost")
 		switch {
+		case tooOld.Load() && conditional:
+			http.Error(w, fmt.Sprintf(`{"error":"verb","reason":%q}`, offer.ReasonInvalidField), http.StatusBadRequest)
+		case conditional && string(ids.Find(body)) == "s-0": // it returns after the last look
+			http.Error(w, fmt.Sprintf(`{"error":"is back","reason":%q}`, offer.ReasonConditionFailed), http.StatusConflict)
 		case r.URL.Path == "/operate":
 			removed <- string(ids.Find(body))
 		case r.Method != http.MethodGet || strings.HasPrefix(r.URL.Path, "/service/"):
@@ -27,7 +36,7 @@ func TestGone_Selection(t *testing.T) {
 		case r.URL.Query().Get("slave_id") == "s-2": // it returns after it was listed
 			fmt.Fprint(w, `{"slaves":[{"id":"s-2","state":"connected"}]}`)
 		default:
-			fmt.Fprintf(w, `{"slaves":[{"id":"s-1",%[1]s},{"id":"s-2",%[1]s},{"id":"s-3",%[1]s,"strands_volumes":true},
+			fmt.Fprintf(w, `{"slaves":[{"id":"s-0",%[1]s},{"id":"s-1",%[1]s},{"id":"s-2",%[1]s},{"id":"s-3",%[1]s,"strands_volumes":true},
 				{"id":"s-4","state":"connected","since":"2020-01-01T00:00:00Z"},{"id":"s-5","state":"unreachable","since":%[2]q}]}`,
 				lost, time.Now().Format(time.RFC3339))
 		}
@@ -51,11 +60,16 @@ func TestGone_Selection(t *testing.T) {
 	}
 	shown, err := gone("--unreachable-for 24h")
 	require.ErrorContains(t, err, "nothing was removed")
-	require.Equal(t, []string{"s-1", "s-2"}, shown)
+	require.Equal(t, []string{"s-0", "s-1", "s-2"}, shown)
 	require.Empty(t, removed)
 
 	_, err = gone("--unreachable-for 24h --yes")
 	require.NoError(t, err)
 	require.Len(t, removed, 1)
 	require.Equal(t, "s-1", <-removed)
+
+	tooOld.Store(true)
+	_, err = gone("--unreachable-for 24h --yes")
+	require.ErrorContains(t, err, "too old")
+	require.Empty(t, removed)
 }

@@ -74,7 +74,7 @@ func (c *Core) operate(principal string, m *message.Operate, to answerTo) {
 	case message.VerbSchedule, message.VerbMachinesDown, message.VerbMachinesUp:
 		c.operateMaintenance(m, to)
 	case message.VerbDrain, message.VerbDeactivate, message.VerbReactivate, message.VerbMarkGone, message.VerbReserve, message.VerbUnreserve,
-		message.VerbCreate, message.VerbDestroy:
+		message.VerbCreate, message.VerbDestroy, message.VerbMarkGoneIfLost:
 		c.operateSlave(m, to)
 	default:
 		c.answer(to, offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("verb %d is not known", m.Verb)))
@@ -89,11 +89,12 @@ type slaveCall struct {
 
 func (c *Core) operateSlave(m *message.Operate, to answerTo) {
 	n, s, ok := c.slaveOf(m.Slave)
+	marksGone := m.Verb == message.VerbMarkGone || m.Verb == message.VerbMarkGoneIfLost
 	switch {
-	case !ok || s.state == slaveAbsent && m.Verb != message.VerbMarkGone: // frameworks may still wait for a pruned slave
+	case !ok || s.state == slaveAbsent && !marksGone: // frameworks may still wait for a pruned slave
 		c.answer(to, offer.Refuse(offer.ReasonUnknownID, "slave "+short(string(m.Slave))+": is not known"))
 		return
-	case s.state == slaveGone && m.Verb == message.VerbMarkGone:
+	case s.state == slaveGone && marksGone:
 		c.answer(to, nil)
 		return
 	case s.state == slaveGone:
@@ -119,12 +120,29 @@ func (c *Core) operateSlave(m *message.Operate, to answerTo) {
 		c.activateSlave(n, s, to, false)
 	case message.VerbReactivate:
 		c.activateSlave(n, s, to, true)
+	case message.VerbMarkGoneIfLost:
+		if bad := s.checkLost(); bad != nil {
+			c.answer(to, bad)
+			return
+		}
+		fallthrough
 	case message.VerbMarkGone:
 		if s.state == slaveAbsent {
 			s.info = offer.Slave{ID: m.Slave, Hostname: string(m.Slave)} // its name is forgotten
 		}
 		c.markGone(n, s, to)
 	}
+}
+
+// checkLost refuses a slave that an operator may give up only by name.
+func (s *slave) checkLost() *offer.Refusal {
+	switch {
+	case s.state != slaveUnreachable && s.state != slaveAbsent:
+		return offer.Refuse(offer.ReasonConditionFailed, "slave "+string(s.info.ID)+": is not unreachable")
+	case s.mayHaveVolumes():
+		return offer.Refuse(offer.ReasonConditionFailed, "slave "+string(s.info.ID)+": has persistent volumes")
+	}
+	return nil
 }
 
 var verbKinds = map[message.Verb]offer.OperationKind{message.VerbReserve: offer.OperationReserve, message.VerbUnreserve: offer.OperationUnreserve,

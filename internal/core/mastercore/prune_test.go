@@ -117,3 +117,30 @@ func TestPrune_EphemeralSlaves(t *testing.T) {
 		})
 	}
 }
+
+func TestGoneIfLost(t *testing.T) {
+	const (
+		joined = "c1 register h1 cpus:4;disk:10; "
+		lost   = "c1 closes; idle 20m"
+		back   = "; c2 reregister s-1 h1 cpus:4;disk:10"
+		call   = "operate gone-if-lost slave=s-1"
+	)
+	for name, c := range map[string]struct {
+		script, answer string
+		gone           bool
+	}{
+		"Lost":        {joined + lost, "answer done", true},
+		"Pruned":      {joined + lost + "; idle 2h", "answer done", true},
+		"Repeated":    {joined + lost + "; " + call, "answer done", true},
+		"Returned":    {joined + lost + back, "is not unreachable", false},
+		"Returning":   {joined + lost + "; manual" + back, "is not unreachable", false},
+		"WithAVolume": {joined + createVolume + lost + "; leader", "has persistent volumes", false},
+		"OnHold":      {joined + lost + "; save; restore hold", OnHoldAdvice, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := runPruneScript(t, Config{PruneAge: time.Hour}, c.script)
+			require.Contains(t, w.line(call)+w.line("commit"), c.answer)
+			require.Equal(t, c.gone, w.state.View().Gone("s-1"))
+		})
+	}
+}

@@ -69,6 +69,8 @@ func (c *Core) checkOnHold(m *message.Operate) *offer.Refusal {
 		return refusalOnHold("take machines down")
 	case message.VerbDestroy: // by the restored records, the newest copy of a moved volume is an orphan
 		return refusalOnHold("destroy volumes")
+	case message.VerbMarkGoneIfLost: // since the backup, the slave may have returned and been given volumes
+		return refusalOnHold("remove a selection of slaves")
 	}
 	return nil
 }

@@ -690,7 +690,7 @@ func (w *world) operate(f []string) *message.Operate {
 		"gone": message.VerbMarkGone, "teardown": message.VerbTeardown, "weight": message.VerbSetWeight, "quota": message.VerbSetQuota,
 		"reserve": message.VerbReserve, "unreserve": message.VerbUnreserve, "create": message.VerbCreate, "destroy": message.VerbDestroy,
 		"preempt": message.VerbSetPreempt, "quotas": message.VerbSetQuotas, "schedule": message.VerbSchedule, "down": message.VerbMachinesDown,
-		"up": message.VerbMachinesUp, "kill": message.VerbKill, "resume": message.VerbResume}
+		"up": message.VerbMachinesUp, "kill": message.VerbKill, "resume": message.VerbResume, "gone-if-lost": message.VerbMarkGoneIfLost}
 	m := &message.Operate{Seq: 7, Verb: verbs[plain[0]], Slave: offer.SlaveID(named["slave"]), Framework: offer.FrameworkID(named["framework"]), Role: named["role"]}
 	if named["grace"] != "" {
 		m.Drain.MaxGrace = w.duration(named["grace"])

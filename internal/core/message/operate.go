@@ -29,6 +29,8 @@ const (
 	VerbKill          // Framework, Task
 	VerbSetTimeLimits // Role, Times
 	VerbResume        // Framework, or empty for the whole cluster; Force confirms the work that ends
+
+	VerbMarkGoneIfLost // Slave; refused if it has returned or has volumes
 )
 
 // Operate is one operator's call; only the fields that the verb names are read. Answered by Operated with the same Seq.
