@@ -35,6 +35,9 @@ type Store interface {
 	String() string
 }
 
+// ErrArchived is matched by the error of Get for a file in cold storage, such as S3 Glacier.
+var ErrArchived = errors.New("it is archived, and can be read only after the bucket has restored it")
+
 // Dir is a Store in a directory. Several masters need one that they share, as over NFS.
 type Dir string
 

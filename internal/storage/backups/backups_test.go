@@ -351,11 +351,11 @@ func TestRetention(t *testing.T) {
 		Retention
 		have, kept string
 	}{
-		{Retention{0, 0}, "1s 1s", "1s"},
-		{Retention{2, 0}, "1s 2s 3s 3c 3c 3c 3r", "2s 3s 3c 3c 3r"},
-		{Retention{1, 3}, "1s 2s 2s 5s 5s 9s 9s", "2s 5s 9s"},
-		{Retention{1, 0}, "1s 2s 3s! 4s!", "2s 4s!"},
-		{Retention{1, 2}, "1s 9s 2s 2s", "9s 2s"},
+		{Retention{}, "1s 1s", "1s"},
+		{Retention{Keep: 2, Days: 0}, "1s 2s 3s 3c 3c 3c 3r", "2s 3s 3c 3c 3r"},
+		{Retention{Keep: 1, Days: 3}, "1s 2s 2s 5s 5s 9s 9s", "2s 5s 9s"},
+		{Retention{Keep: 1, Days: 0}, "1s 2s 3s! 4s!", "2s 4s!"},
+		{Retention{Keep: 1, Days: 2}, "1s 9s 2s 2s", "9s 2s"},
 	} {
 		var backups []Info
 		for name := range strings.FieldsSeq(c.have) {

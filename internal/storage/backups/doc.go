@@ -22,7 +22,8 @@
 //   - secrets.go: how a backup identifies the replicas' secrets.
 //   - list.go: the plain list; which backup is the newest.
 //   - object.go: encrypted objects; what counts as damage.
-//   - write.go: when a file is copied again.
+//   - write.go: when a file is copied again, or left out.
+//   - place.go: what differs between a directory and a bucket.
 //   - pace.go: how fast a backup is written, and how long it may stall.
 //   - read.go: verifying, and restoring files.
 //   - prune.go: which backups are kept.

@@ -56,7 +56,7 @@ type Info struct {
 	// Taken is when the state was read, by the leader's clock.
 	Taken time.Time `json:"taken"`
 	// Reason is "schedule", "request", "change" (of the CA, the backups' keys or the replicas' secrets,
-	// or a revoked token), or "retry" after a backup that failed or lacked files.
+	// or a revoked token), or "retry" after a backup that failed, lacked files or vanished.
 	Reason string `json:"reason"`
 	// Authority is the version of the built-in CA's state, and zero without that CA.
 	Authority int64 `json:"authority,omitempty"`
@@ -142,9 +142,12 @@ func compareAge(a, b Info) int {
 	return cmp.Or(cmp.Compare(a.Reign, b.Reign), cmp.Compare(a.Index, b.Index), cmp.Compare(a.ID, b.ID))
 }
 
-const listsDir = "backups/"
+const (
+	listsDir   = "backups/"
+	allDataDir = "data/"
+)
 
-func dataDir(series string) string  { return "data/" + series + "/" }
+func dataDir(series string) string  { return allDataDir + series + "/" }
 func filesDir(series string) string { return dataDir(series) + "files/" }
 
 func listKey(i Info) string  { return listsDir + i.Series + "/" + i.ID }

@@ -182,9 +182,10 @@ type Listing struct {
 	Place string
 	// Backups are in order, the oldest first.
 	Backups []Info
-	// Unreadable has an error for each list that is damaged or of a later format.
+	// Unreadable has an error for each list that is damaged, archived or of a later format.
 	Unreadable []error
 
+	keys           []string // of all lists, sorted
 	unreadableKeys []string // in the order of Unreadable
 }
 
@@ -192,21 +193,16 @@ type Listing struct {
 // named like a list, such as an editor's or a copying tool's.
 func List(ctx context.Context, place filestore.Store) (Listing, error) {
 	l := Listing{Place: place.String()}
-	var keys []string
-	err := place.List(ctx, listsDir, func(key string, _ int64) {
-		series, id, _ := strings.Cut(strings.TrimPrefix(key, listsDir), "/")
-		if namePattern.MatchString(series) && namePattern.MatchString(id) {
-			keys = append(keys, key)
-		}
-	})
+	keys, err := listKeys(ctx, place)
 	if err != nil {
 		return l, fmt.Errorf("list the backups in %s: %w", place, err)
 	}
+	l.keys = keys
 	for _, key := range keys {
 		switch read, err := readList(ctx, place, key, false); {
 		case err == nil:
 			l.Backups = append(l.Backups, read.info)
-		case errors.Is(err, ErrDamaged), errors.Is(err, ErrNewer):
+		case errors.Is(err, ErrDamaged), errors.Is(err, ErrNewer), errors.Is(err, filestore.ErrArchived):
 			l.Unreadable = append(l.Unreadable, err)
 			l.unreadableKeys = append(l.unreadableKeys, key)
 		case !errors.Is(err, fs.ErrNotExist): // or it has just been deleted
@@ -215,6 +211,23 @@ func List(ctx context.Context, place filestore.Store) (Listing, error) {
 	}
 	slices.SortFunc(l.Backups, compareAge)
 	return l, nil
+}
+
+func listKeys(ctx context.Context, place filestore.Store) (keys []string, err error) {
+	err = place.List(ctx, listsDir, func(key string, _ int64) {
+		series, id, _ := strings.Cut(strings.TrimPrefix(key, listsDir), "/")
+		if namePattern.MatchString(series) && namePattern.MatchString(id) {
+			keys = append(keys, key)
+		}
+	})
+	slices.Sort(keys)
+	return keys, err
+}
+
+// Outdated reports whether the place answers, and has gained or lost a list. It reads none of them.
+func (l Listing) Outdated(ctx context.Context, place filestore.Store) bool {
+	keys, err := listKeys(ctx, place)
+	return err == nil && !slices.Equal(keys, l.keys)
 }
 
 // Empty reports whether the place has no backup, not even a damaged one.

@@ -53,10 +53,14 @@ func (s *supervised) Delete(ctx context.Context, key string) error {
 }
 
 func (s *supervised) List(ctx context.Context, prefix string, found func(string, int64)) error {
-	return s.Store.List(ctx, prefix, func(key string, size int64) {
+	return s.Store.List(ctx, prefix, s.withProgress(found))
+}
+
+func (s *supervised) withProgress(found func(string, int64)) func(string, int64) {
+	return func(key string, size int64) {
 		s.progress()
 		found(key, size)
-	})
+	}
 }
 
 type pacedReader struct {

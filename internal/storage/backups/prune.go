@@ -1,8 +1,11 @@
 package backups
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -22,6 +25,8 @@ type Retention struct {
 	Keep int
 	// Days is how many days keep their last backup. Days without a backup do not count.
 	Days int
+	// Missing is the ID of a backup whose list has vanished, or empty. The list may be on its way back.
+	Missing string
 }
 
 // split takes backups in order. The newest always stays, and so does the newest with all its files.
@@ -53,7 +58,7 @@ func (r Retention) split(backups []Info) (kept, expired []Info) {
 
 // Prune deletes the expired backups of one series, and the objects that no other backup lists. It
 // needs no key. No Writer of the series may be at work. It calls confirm between looking and deleting,
-// which must fail if another master may have begun to write, or if nothing may be deleted.
+// which must fail if another master may have begun to write. It also aborts abandoned uploads.
 //
 // While a list of the series is unreadable, the objects that it might name stay.
 func Prune(ctx context.Context, place filestore.Store, series string, r Retention, confirm func() error) (deleted []Info, err error) {
@@ -62,10 +67,10 @@ func Prune(ctx context.Context, place filestore.Store, series string, r Retentio
 		return nil, err
 	}
 	kept, expired := r.split(listing.InSeries(series))
-	if len(kept) == 0 {
-		return nil, nil
-	}
 	used, unreadable := findUsed(ctx, place, series, kept, listing)
+	if r.Missing != "" {
+		used.spare(ctx, place, r.Missing)
+	}
 	var unused []string
 	err = place.List(ctx, dataDir(series), func(key string, _ int64) {
 		if used.excludes(key) {
@@ -76,6 +81,9 @@ func Prune(ctx context.Context, place filestore.Store, series string, r Retentio
 		return nil, fmt.Errorf("list %s: %w", dataDir(series), err)
 	}
 	if len(expired) == 0 && len(unused) == 0 {
+		return nil, cmp.Or(unreadable, abortAbandoned(ctx, place))
+	}
+	if listing.Outdated(ctx, place) { // as when a mount has returned, whose objects would all look unused
 		return nil, unreadable
 	}
 	if err := confirm(); err != nil {
@@ -94,7 +102,7 @@ func Prune(ctx context.Context, place filestore.Store, series string, r Retentio
 		}
 	}
 	removeDirs(ctx, place, series, unused)
-	return expired, unreadable
+	return expired, cmp.Or(unreadable, abortAbandoned(ctx, place))
 }
 
 // removeDirs removes the directories of deleted heads and states, which a filestore.Dir would keep
@@ -143,8 +151,16 @@ func findUsed(ctx context.Context, place filestore.Store, series string, kept []
 	return used, unreadable
 }
 
+// spare keeps what the absent list of a backup might name, unless the backup's state is gone too.
+func (u *usedObjects) spare(ctx context.Context, place filestore.Store, id string) {
+	u.ids[id] = true
+	if _, err := place.Size(ctx, stateKey(Info{Series: u.series, ID: id})); !errors.Is(err, fs.ErrNotExist) {
+		u.files = nil
+	}
+}
+
 // excludes reports whether key is an object of this format that no list names.
-func (u usedObjects) excludes(key string) bool {
+func (u *usedObjects) excludes(key string) bool {
 	if name, isFile := parseFileName(u.series, key); isFile {
 		return u.files != nil && !u.files[name]
 	}

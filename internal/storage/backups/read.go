@@ -145,15 +145,15 @@ func (b *Backup) VerifyState(ctx context.Context) error {
 	return b.wrap(discard(b.openOwn(ctx, stateKey(b.Info))))
 }
 
-// DropDamagedFiles verifies every file, and returns an error for each damaged one. RestoreFiles then
-// leaves those out. A failure of the place is no damage, and drops nothing.
+// DropDamagedFiles verifies every file, and returns an error for each damaged or archived one.
+// RestoreFiles then leaves those out. A failure of the place is no damage, and drops nothing.
 func (b *Backup) DropDamagedFiles(ctx context.Context) (damaged []error, err error) {
 	var sound []fileName
 	for _, name := range b.files {
 		switch err := discard(b.openFile(ctx, name)); {
 		case err == nil:
 			sound = append(sound, name)
-		case errors.Is(err, ErrDamaged):
+		case errors.Is(err, ErrDamaged), errors.Is(err, filestore.ErrArchived):
 			damaged = append(damaged, err)
 		default:
 			return nil, b.wrap(err)

@@ -2,10 +2,12 @@ package backups
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 
 	"github.com/meros-project/meros/master/filestore"
@@ -24,6 +26,10 @@ type Writer struct {
 	files      []fileName
 	lacking    string             // the whole reason, of which info.FilesError is the public part
 	stored     map[fileName]int64 // the size of each copy in the series; nil until a file is added
+	free       func() int64       // the place's free bytes
+	// refusedSize is that of the smallest file that the place has refused, or math.MaxInt64. Only
+	// smaller ones are tried after it, so a place that is full or down costs few attempts.
+	refusedSize int64
 }
 
 // NewWriter begins the backup that info describes. It fills in the ID, the keys and the sizes. The
@@ -31,7 +37,8 @@ type Writer struct {
 func NewWriter(place filestore.Store, recipients Recipients, salt []byte, info Info) *Writer {
 	info.ID = NewName(info.Taken)
 	info.Keys = recipients.Abbreviated()
-	return &Writer{place: place, recipients: recipients, namingKey: recipients.namingKey(salt), info: info}
+	return &Writer{place: place, recipients: recipients, namingKey: recipients.namingKey(salt), info: info,
+		free: func() int64 { return freeBytes(place) }, refusedSize: math.MaxInt64}
 }
 
 // WriteState calls state twice, because a bucket needs the size in advance.
@@ -45,7 +52,11 @@ func (w *Writer) WriteState(ctx context.Context, state io.WriterTo) (err error) 
 	})
 	defer stop()
 	key := stateKey(w.info)
-	return w.recipients.put(ctx, w.place, key, key, w.info.StateBytes, &sizedReader{content, w.info.StateBytes})
+	err = w.recipients.put(ctx, w.place, key, key, w.info.StateBytes, &sizedReader{content, w.info.StateBytes})
+	if err != nil {
+		removeEmptyParent(w.place, key)
+	}
+	return err
 }
 
 // pipe returns a reader of what write writes. Its stop waits for write to return.
@@ -71,8 +82,8 @@ type File struct {
 	Open func() (io.ReadCloser, int64, error)
 }
 
-// AddFile copies a file unless the series has a whole copy. A file that cannot be read is counted as
-// missing, because the state is worth having without it; only a failure of the place is an error.
+// AddFile copies a file unless the series has a whole copy that is not archived. A file that cannot be
+// read or does not fit is counted as missing, because the state is worth having without it.
 func (w *Writer) AddFile(ctx context.Context, f File) error {
 	if len(w.files) == maxFiles {
 		w.Lack(1, fmt.Errorf("a backup holds at most %d files", maxFiles))
@@ -84,16 +95,13 @@ func (w *Writer) AddFile(ctx context.Context, f File) error {
 	name := nameOf(w.namingKey, f.Key)
 	// A larger copy is of a pack that has lost unused files since. A smaller one is truncated.
 	if w.stored[name] < w.recipients.objectSize(f.Key, f.Size) {
-		unreadable, err := w.copyFile(ctx, name, f)
+		err := w.copyFile(ctx, name, f)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if unreadable != nil {
-			w.Lack(1, unreadable)
-			return nil
-		}
 		if err != nil {
-			return err
+			w.Lack(1, err)
+			return nil
 		}
 	}
 	w.files = append(w.files, name)
@@ -107,7 +115,7 @@ func (w *Writer) listCopies(ctx context.Context) error {
 		return nil
 	}
 	stored := map[fileName]int64{}
-	err := w.place.List(ctx, filesDir(w.info.Series), func(key string, size int64) {
+	err := listUnarchived(ctx, w.place, filesDir(w.info.Series), func(key string, size int64) {
 		if name, ok := parseFileName(w.info.Series, key); ok {
 			stored[name] = size
 		}
@@ -119,16 +127,32 @@ func (w *Writer) listCopies(ctx context.Context) error {
 	return nil
 }
 
-// copyFile returns the errors of the file store and of the place.
-func (w *Writer) copyFile(ctx context.Context, name fileName, f File) (unreadable, err error) {
+// reserve is the room that files leave: for two more backups of this size, and for this one's head and list.
+func (w *Writer) reserve() int64 {
+	const headBytes, listLineBytes = 64 << 10, 80
+	headAndList := headBytes + listLineBytes*int64(len(w.files)+len(w.stored))
+	return 2*w.info.StateBytes + 3*headAndList
+}
+
+// FilledPlace reports whether the place has refused a file, so that the others may have taken all its room.
+func (w *Writer) FilledPlace() bool { return w.refusedSize != math.MaxInt64 }
+
+func (w *Writer) copyFile(ctx context.Context, name fileName, f File) error {
+	needed := w.recipients.objectSize(f.Key, f.Size) + w.reserve()
+	if f.Size >= w.refusedSize || needed > w.free() {
+		return fmt.Errorf("the place has no room for the %d bytes of %s beside the next backups", f.Size, f.Key)
+	}
 	content, size, err := f.Open()
 	if err != nil {
-		return err, nil
+		return err
 	}
 	defer content.Close()
 	source := &watchedReader{ctx: ctx, r: &sizedReader{content, size}}
 	err = w.recipients.put(ctx, w.place, name.key(w.info.Series), f.Key, size, source)
-	return source.err, err
+	if err != nil && source.err == nil {
+		w.refusedSize = f.Size
+	}
+	return cmp.Or(source.err, err)
 }
 
 // digestPattern matches a file's digest, with which a reader of the list could confirm a guessed content.

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -100,6 +101,9 @@ func (s *store) Argument() string {
 func (s *store) String() string { return "s3://" + s.bucket + "/" + s.prefix }
 
 func translate(err error) error {
+	if minio.ToErrorResponse(err).Code == "InvalidObjectState" {
+		return fmt.Errorf("%w: %v", filestore.ErrArchived, err)
+	}
 	if err != nil && minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
 		return fmt.Errorf("%w: %v", fs.ErrNotExist, err)
 	}
@@ -141,12 +145,22 @@ func (s *store) Delete(ctx context.Context, key string) error {
 }
 
 func (s *store) List(ctx context.Context, prefix string, found func(string, int64)) error {
+	return s.listExcept(ctx, prefix, nil, found)
+}
+
+// ListUnarchived is List without the storage classes that cannot be read at once.
+func (s *store) ListUnarchived(ctx context.Context, prefix string, found func(string, int64)) error {
+	return s.listExcept(ctx, prefix, []string{"GLACIER", "DEEP_ARCHIVE"}, found)
+}
+
+func (s *store) listExcept(ctx context.Context, prefix string, classes []string, found func(string, int64)) error {
 	client, err := s.clients.get(ctx)
 	if err != nil {
 		return err
 	}
 	for o := range client.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
-		if err = cmp.Or(err, o.Err); err == nil {
+		err = cmp.Or(err, o.Err)
+		if err == nil && !slices.Contains(classes, o.StorageClass) {
 			found(strings.TrimPrefix(o.Key, s.prefix), o.Size)
 		}
 	}

@@ -1,0 +1,80 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/master/filestore"
+)
+
+// A bucket is what package s3 offers beyond filestore.Store.
+type bucket interface {
+	ListUnarchived(ctx context.Context, prefix string, found func(key string, size int64)) error
+	AbortAbandoned(ctx context.Context, prefix string) (refused int, err error)
+}
+
+func unsupervised(place filestore.Store) filestore.Store {
+	if s, ok := place.(*supervised); ok {
+		return s.Store
+	}
+	return place
+}
+
+// listUnarchived leaves out the objects that a restore could not read.
+func listUnarchived(ctx context.Context, place filestore.Store, prefix string, found func(string, int64)) error {
+	b, ok := unsupervised(place).(bucket)
+	if !ok {
+		return place.List(ctx, prefix, found)
+	}
+	if s, ok := place.(*supervised); ok {
+		found = s.withProgress(found)
+	}
+	return b.ListUnarchived(ctx, prefix, found)
+}
+
+// abortAbandoned discards the uploads of dead leaders, also of those before a restore. It fails only
+// if it has seen one that stays, because keys that may not list uploads are good enough for backups.
+func abortAbandoned(ctx context.Context, place filestore.Store) error {
+	b, ok := unsupervised(place).(bucket)
+	if !ok {
+		return nil
+	}
+	for _, prefix := range []string{allDataDir, listsDir} {
+		if refused, err := b.AbortAbandoned(ctx, prefix); refused > 0 {
+			return fmt.Errorf("abort %d unfinished uploads: %w", refused, err)
+		}
+	}
+	return nil
+}
+
+// freeBytes returns math.MaxInt64 for a place that does not say, such as a bucket.
+func freeBytes(place filestore.Store) int64 {
+	if dir, ok := unsupervised(place).(filestore.Dir); ok {
+		if free, total := osfile.Space(string(dir)); total > 0 {
+			return free
+		}
+	}
+	return math.MaxInt64
+}
+
+// removeEmptyParent undoes the directory that a failed write has made, which no listing would show.
+func removeEmptyParent(place filestore.Store, key string) {
+	if dir, ok := unsupervised(place).(filestore.Dir); ok {
+		_ = os.Remove(filepath.Dir(filepath.Join(string(dir), key)))
+	}
+}
+
+// Probe checks that a place has the list and the state of a backup. It reads neither.
+func Probe(ctx context.Context, place filestore.Store, series, id string) error {
+	info := Info{Series: series, ID: id}
+	for _, key := range []string{listKey(info), stateKey(info)} {
+		if _, err := place.Size(ctx, key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
