@@ -75,7 +75,7 @@ func (b Backups) withDefaults() Backups {
 }
 
 // Backup writes a backup to Config.Backups.Place, with everything that was committed before the call.
-// If files of jobs cannot be read it still succeeds, and sets FilesError. It refuses with
+// If files of jobs cannot be copied it still succeeds, and sets FilesError. It refuses with
 // offer.ReasonNotLeader on a follower, and with ReasonUnsupported without a place. The backup goes on
 // if ctx ends.
 func (m *Master) Backup(ctx context.Context) (BackupInfo, error) {
@@ -84,6 +84,13 @@ func (m *Master) Backup(ctx context.Context) (BackupInfo, error) {
 		return info, fmt.Errorf("master: write a backup: %w", err)
 	}
 	return info, nil
+}
+
+func (m *Master) createBackup(ctx context.Context, forgetMissing bool) (any, error) {
+	if forgetMissing {
+		return m.backups.ReplaceMissing(ctx)
+	}
+	return m.Backup(ctx)
 }
 
 func (m *Master) newBackups() *backupwriter.Service {

@@ -50,6 +50,7 @@ func (m *Master) listDuties() []dutyHooks {
 			leaderProblems: adding(m.limits.NearlyFull),
 		},
 		{ // after the files, which a backup copies
+			run:      m.backups.Run,
 			begin:    m.backups.Begin,
 			lead:     func(ctx context.Context, _ *epoch) { m.backups.Lead(ctx) },
 			problems: m.backups.Problems,

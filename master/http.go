@@ -123,7 +123,7 @@ func (m *Master) newHandler() http.Handler {
 		Secrets:     m.secretSource(),
 		Levels:      masterhttp.LevelSource{Record: m.levels.record, Confirm: m.ConfirmUpgraded},
 		Credentials: taskPrincipals{m}.certify,
-		Backups:     masterhttp.BackupSource{Status: m.backups.Status, Create: func(ctx context.Context) (any, error) { return m.Backup(ctx) }},
+		Backups:     masterhttp.BackupSource{Status: m.backups.Status, Create: m.createBackup},
 		Pools:       poolSource{m},
 		Tunnels:     masterhttp.TunnelSource{Relay: m.tunnels.relay, Accept: m.tunnels.broker.Accept},
 		SSO:         m.ssoSource(),

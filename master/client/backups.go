@@ -26,11 +26,21 @@ type Backup struct {
 // CreateBackup has the leader write a backup to its configured place, and waits for as long as that
 // takes. The backup has everything that was committed before the call.
 func (c *Client) CreateBackup(ctx context.Context) (Backup, error) {
+	return c.createBackup(ctx, "/backups")
+}
+
+// ReplaceMissingBackups is CreateBackup, and also ends the problem backup-missing. Call it when the
+// place is the right one, and the backups that it has lost will not return.
+func (c *Client) ReplaceMissingBackups(ctx context.Context) (Backup, error) {
+	return c.createBackup(ctx, "/backups?forget_missing=true")
+}
+
+func (c *Client) createBackup(ctx context.Context, path string) (Backup, error) {
 	var answer struct {
 		Backup
 		Error, Reason string
 	}
-	err := c.Stream(ctx, http.MethodPost, "/backups", nil, func(r io.Reader) error {
+	err := c.Stream(ctx, http.MethodPost, path, nil, func(r io.Reader) error {
 		if err := json.NewDecoder(io.LimitReader(r, maxResponse)).Decode(&answer); err != nil {
 			return fmt.Errorf("wait for the backup: %w", err)
 		}

@@ -11,12 +11,12 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-// BackupSource is what the routes of backups need from the master. A request has no parameters, so
-// no caller can choose where a backup goes or who can read it.
+// BackupSource is what the routes of backups need from the master. No caller can choose
+// where a backup goes or who can read it.
 type BackupSource struct {
 	Status func() BackupStatus
 	// Create returns the description of a new backup.
-	Create func(context.Context) (any, error)
+	Create func(ctx context.Context, forgetMissing bool) (any, error)
 }
 
 // A BackupStatus is the answer to GET /backups.
@@ -47,7 +47,7 @@ func (h *handler) createBackup(w http.ResponseWriter, r *http.Request) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		info, err = h.s.Backups.Create(r.Context())
+		info, err = h.s.Backups.Create(r.Context(), r.URL.Query().Get("forget_missing") == "true")
 	}()
 	begun := sendBlanksUntil(w, done)
 	switch {

@@ -79,8 +79,13 @@ func writeNewBackupKey(path string) (backup.Key, error) {
 }
 
 func newBackupCreate() *cobra.Command {
+	var forgetMissing bool
 	cmd := cmdutil.ClientCommand("create", "Have the leader write a backup now", func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		b, err := c.CreateBackup(cmd.Context())
+		create := c.CreateBackup
+		if forgetMissing {
+			create = c.ReplaceMissingBackups
+		}
+		b, err := create(cmd.Context())
 		if err != nil {
 			return cmdutil.OrUpgrade(err)
 		}
@@ -89,6 +94,7 @@ func newBackupCreate() *cobra.Command {
 	})
 	cmd.Long = `Have the leader write a backup to the place of its --backup, and wait until it is there. It has everything that was
 confirmed before this command. The exit status is 1 also if the backup lacks files of jobs.`
+	cmd.Flags().BoolVar(&forgetMissing, "forget-missing", false, "give up the backups that the place has lost, which ends the problem backup-missing")
 	cmdutil.AddJSON(cmd)
 	return cmd
 }

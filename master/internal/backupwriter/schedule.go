@@ -3,7 +3,6 @@ package backupwriter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -53,8 +52,9 @@ type backupState struct {
 }
 
 type backupRequest struct {
-	reason string
-	answer chan backupAnswer // buffered
+	reason        string
+	forgetMissing bool
+	answer        chan backupAnswer // buffered
 }
 
 type backupAnswer struct {
@@ -79,8 +79,8 @@ func (s *backupSchedule) update(change func(*backupState)) {
 }
 
 // request waits for a backup that begins after the call. Requests that wait together share one.
-func (s *backupSchedule) request(ctx context.Context, reason string) (backups.Info, error) {
-	r := backupRequest{reason, make(chan backupAnswer, 1)}
+func (s *backupSchedule) request(ctx context.Context, r backupRequest) (backups.Info, error) {
+	r.answer = make(chan backupAnswer, 1)
 	for requests := s.requests; ; requests = nil {
 		select {
 		case requests <- r:
@@ -96,6 +96,8 @@ func (s *backupSchedule) request(ctx context.Context, reason string) (backups.In
 
 func (s *backupSchedule) run(ctx context.Context) {
 	defer close(s.ended)
+	checks := time.NewTicker(s.writer.cfg.checkInterval())
+	defer checks.Stop()
 	for ctx.Err() == nil {
 		_, changed := s.writer.env.Items.Watch()
 		reason, at := s.next(ctx)
@@ -103,6 +105,10 @@ func (s *backupSchedule) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-changed:
+		case <-checks.C:
+			if s.opened {
+				s.writer.checkPlace(ctx)
+			}
 		case <-s.revocations:
 			s.revoked = true
 		case r := <-s.requests:
@@ -134,7 +140,7 @@ func (s *backupSchedule) next(ctx context.Context) (reason string, at time.Time)
 		return backups.ReasonSchedule, due
 	case s.revoked || !sameKeys || !sameSecrets || state.last.Authority != caStateVersion(s.writer.env.Items.Current()):
 		return backups.ReasonChange, s.notBefore
-	case state.failure != nil || state.last.FilesError != "":
+	case state.failure != nil || state.last.FilesError != "" || s.writer.replaceLast:
 		return backups.ReasonRetry, s.notBefore
 	}
 	return backups.ReasonSchedule, due
@@ -151,7 +157,8 @@ func (s *backupSchedule) attempt(ctx context.Context, reason string, waiting []b
 	waiting = append(waiting, s.takeRequests()...)
 	if err == nil {
 		s.revoked = false // a failure is retried anyway
-		info, err = s.writer.write(ctx, reason)
+		forgetMissing := slices.ContainsFunc(waiting, func(r backupRequest) bool { return r.forgetMissing })
+		info, err = s.writer.write(ctx, reason, forgetMissing)
 	}
 	if ctx.Err() != nil {
 		return // the requests learn that from ended
@@ -160,7 +167,7 @@ func (s *backupSchedule) attempt(ctx context.Context, reason string, waiting []b
 	for _, r := range waiting {
 		r.answer <- backupAnswer{info, err}
 	}
-	if err == nil {
+	if s.opened {
 		s.prune(ctx)
 	}
 }
@@ -255,9 +262,6 @@ func (s *backupSchedule) prune(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	if errors.Is(err, errBackupsHeld) {
-		err = nil
-	}
 	if err != nil {
 		s.writer.term.Log.Warn("failed to delete old backups", "err", err)
 	}
@@ -278,7 +282,8 @@ func (s *backupSchedule) problems() (list []offer.Problem) {
 	if state.failure != nil {
 		add(offer.Problem{Code: "backup-failed", Since: state.since,
 			Message: "cannot write a backup: " + state.failure.Error(),
-			Advice:  "Repair the place, or give the masters another with --backup. The leader keeps trying. To try at once, run: meros backup create"})
+			Advice: "Repair the place, or give the masters another with --backup. If it is full, restart them with a lower " +
+				"--backup-keep and --backup-keep-days: expired backups are deleted first. The leader keeps trying. To try at once, run: meros backup create"})
 	}
 	// One interval is the normal age, and the next backup needs time to finish.
 	lateAt := cmp.Or(state.last.Taken, s.writer.term.Since).Add(cfg.Every + max(cfg.Every, time.Minute))
@@ -293,7 +298,7 @@ func (s *backupSchedule) problems() (list []offer.Problem) {
 	if state.last.FilesError != "" {
 		add(offer.Problem{Code: "backup-incomplete", Since: state.last.Taken,
 			Message: "lacks files of jobs in its last backup: " + state.last.FilesError,
-			Advice:  "The leader tries again. Repair the file store, or forget the jobs whose files are damaged."})
+			Advice:  "The leader tries again. Repair the file store, give the place more room, or forget the jobs whose files are damaged or too large."})
 	}
 	if other := s.writer.sharer.Load(); other != nil {
 		add(offer.Problem{Code: "backup-place-shared", Since: other.Taken,
@@ -306,5 +311,5 @@ func (s *backupSchedule) problems() (list []offer.Problem) {
 			Message: "cannot delete old backups in " + cfg.Place.String() + ": " + state.pruneError.Error(),
 			Advice:  "Let the masters delete there, and move away any list that is named as damaged. With --backup-keep -1 they delete nothing."})
 	}
-	return list
+	return slices.Concat(list, s.writer.seriesProblems(), s.writer.rivalProblems())
 }

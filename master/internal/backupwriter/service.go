@@ -58,6 +58,8 @@ type Service struct {
 	cfg      Settings
 	env      Env
 	schedule atomic.Pointer[backupSchedule] // of the last epoch; nil without a place
+	unseen   atomic.Pointer[offer.Problem]  // nil while this host has the last backup
+	probing  chan error                     // the result of the probe in flight, or nil; it belongs to Run
 
 	mu sync.Mutex
 	// idleReign is another master's epoch that has not taken up the series, as seen since idleSince.
@@ -92,6 +94,15 @@ func (s *Service) current() *backupSchedule {
 
 // Request waits for a backup that begins after the call.
 func (s *Service) Request(ctx context.Context, reason string) (backups.Info, error) {
+	return s.request(ctx, backupRequest{reason: reason})
+}
+
+// ReplaceMissing writes a backup, and with it gives up those that the place has lost.
+func (s *Service) ReplaceMissing(ctx context.Context) (backups.Info, error) {
+	return s.request(ctx, backupRequest{reason: backups.ReasonRequest, forgetMissing: true})
+}
+
+func (s *Service) request(ctx context.Context, r backupRequest) (backups.Info, error) {
 	if s.cfg.Place == nil {
 		return backups.Info{}, offer.Refuse(offer.ReasonUnsupported,
 			"the cluster has no place for backups: start every master with --backup and --backup-key (in Go: Config.Backups)")
@@ -100,7 +111,7 @@ func (s *Service) Request(ctx context.Context, reason string) (backups.Info, err
 	if schedule == nil {
 		return backups.Info{}, s.env.NotLeading()
 	}
-	return schedule.request(ctx, reason)
+	return schedule.request(ctx, r)
 }
 
 // NoteRevokedToken asks for a backup without waiting for it, so that a restore does not revive the token.
@@ -163,13 +174,36 @@ func (s *Service) Figures() []metrics.Figure {
 		Help: "Unix time at which the newest backup was taken. Only a leader that knows of a backup has it."}}
 }
 
-// Problems lists backups that fail, are late or are not written at all.
+// Problems lists backups that fail, are late, have vanished or are not written at all.
 func (s *Service) Problems() []offer.Problem {
+	list := s.writingProblems()
+	if unseen := s.unseen.Load(); unseen != nil {
+		list = append(list, *unseen)
+	}
+	return list
+}
+
+// droppedNoticeTime is how long after the last backup a leader without a place says so.
+const droppedNoticeTime = 7 * 24 * time.Hour
+
+func (s *Service) droppedPlaceNotices() []offer.Problem {
+	term := s.env.Term()
+	if term == nil {
+		return nil
+	}
+	series := seriesIn(s.env.Items.Current(), term.Cluster, term.Reign)
+	if time.Since(series.Last.Taken) > droppedNoticeTime {
+		return nil
+	}
+	return []offer.Problem{placeChanged(term.Since, series, "its leader has no place and writes none")}
+}
+
+func (s *Service) writingProblems() []offer.Problem {
 	if schedule := s.current(); schedule != nil {
 		return append(schedule.problems(), electorProblems(s.env.Elector, schedule.writer.term.Since)...)
 	}
 	if s.cfg.Place == nil {
-		return nil
+		return s.droppedPlaceNotices()
 	}
 	since, idle := s.leaderIdleSince()
 	if !idle || time.Since(since) < time.Minute {

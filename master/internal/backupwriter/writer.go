@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,24 +24,6 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// backupSeriesKind is one item with an empty key, a backupSeries.
-const backupSeriesKind = "backup-series"
-
-// A backupSeries names the prefix under which this cluster writes, and alone may delete. It is a
-// stored format.
-type backupSeries struct {
-	Name    string          `json:"name"`
-	Cluster offer.ClusterID `json:"cluster"`
-	Reign   uint64          `json:"reign"` // of the last leader that had a place
-	Salt    []byte          `json:"salt"`  // hides the digests of files in the names of their copies
-}
-
-// continuesIn reports whether an epoch follows this series without a restore in between. Elections
-// add one to the epoch, and every kind of restore adds at least registry.SkippedReigns.
-func (s backupSeries) continuesIn(cluster offer.ClusterID, reign uint64) bool {
-	return s.Cluster == cluster && reign >= s.Reign && reign-s.Reign < registry.SkippedReigns/2
-}
-
 // A backupWriter writes and deletes the backups of one epoch, one at a time.
 type backupWriter struct {
 	term       *duty.Term
@@ -48,6 +31,15 @@ type backupWriter struct {
 	cfg        Settings
 	recipients backups.Recipients
 	series     backupSeries
+	listing    backups.Listing // the last one
+	// inherited has the IDs of other series' backups in the first listing, and is nil before it.
+	inherited map[string]bool
+	// replaceLast is true from the loss of the last backup until the next is written.
+	replaceLast bool
+	// stateFirst is true after files have left an attempt no room to finish. The next copies none.
+	stateFirst bool
+	rival      atomic.Pointer[backups.Info]  // see noteRival; nil without one
+	moved      atomic.Pointer[offer.Problem] // nil unless this leader has another place than the last
 	// sharer is a backup of another cluster that the last listing had beside this one's, or nil.
 	sharer atomic.Pointer[backups.Info]
 	// scanLimit is the time for finding the pinned files; zero until a scan has needed more than its budget.
@@ -66,22 +58,14 @@ func (w *backupWriter) confirm(ctx context.Context) error {
 
 // takeUpSeries continues the series, or begins one. It fails until the registry has the built-in CA.
 func (w *backupWriter) takeUpSeries(ctx context.Context) error {
-	reign := w.term.Reign
-	var series backupSeries
-	var version uint64
-	if it, found := w.env.Items.Current().Get(backupSeriesKind, ""); found {
-		version = it.Version
-	}
-	if items.Get(w.env.Items.Current(), backupSeriesKind, "", &series) == nil || !series.continuesIn(w.term.Cluster, reign) {
+	series := w.recordedSeries()
+	if series.Name == "" {
 		series = backupSeries{Name: backups.NewName(time.Now()), Cluster: w.term.Cluster, Salt: []byte(rand.Text())}
 	}
-	if series.Reign != reign {
-		series.Reign = reign
-		if err := w.env.Items.Change(ctx, items.Put(backupSeriesKind, "", version, series)); err != nil {
-			return fmt.Errorf("record the series of backups: %w", err)
-		}
+	series.Reign = w.term.Reign
+	if err := w.saveSeries(ctx, series); err != nil {
+		return err
 	}
-	w.series = series
 	if !w.env.Identity.BuiltIn() {
 		return nil
 	}
@@ -89,7 +73,8 @@ func (w *backupWriter) takeUpSeries(ctx context.Context) error {
 	return err
 }
 
-// readPlace returns the backups of this series. It refuses the place of another cluster.
+// readPlace returns the backups of this series, and compares them with the log. It refuses
+// the place of another cluster.
 func (w *backupWriter) readPlace(ctx context.Context) ([]backups.Info, error) {
 	ctx, place, stop := backups.Supervise(ctx, w.cfg.Place)
 	defer stop()
@@ -97,10 +82,38 @@ func (w *backupWriter) readPlace(ctx context.Context) ([]backups.Info, error) {
 	if err == nil {
 		err = listing.CheckOwner(string(w.term.Cluster))
 	}
-	if err == nil {
-		w.noteSharer(listing.Backups)
+	if err != nil {
+		return nil, withStall(ctx, err)
 	}
-	return listing.InSeries(w.series.Name), withStall(ctx, err)
+	w.noteSharer(listing.Backups)
+	w.noteRival(listing.Backups)
+	existing := listing.InSeries(w.series.Name)
+	if err := w.compareWithLog(ctx, existing); err != nil {
+		return nil, err
+	}
+	w.listing = listing
+	return existing, nil
+}
+
+// checkPlace reads the place again if its lists have changed. Failures are left to Service.Run and
+// to the next backup.
+func (w *backupWriter) checkPlace(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	listed := slices.ContainsFunc(w.listing.Backups, func(i backups.Info) bool { return i.ID == w.series.Last.ID })
+	if !listed || w.listing.Outdated(ctx, w.cfg.Place) {
+		_, _ = w.readPlace(ctx)
+	}
+}
+
+// requireSamePlace keeps a backup's list from going to another disk than its state did.
+func (w *backupWriter) requireSamePlace(ctx context.Context) error {
+	last := w.series.Last.ID
+	w.checkPlace(ctx)
+	if w.series.Last.ID != last {
+		return errors.New("it was emptied, mounted or unmounted during the backup")
+	}
+	return nil
 }
 
 func (w *backupWriter) noteSharer(all []backups.Info) {
@@ -119,17 +132,22 @@ func withStall(ctx context.Context, err error) error {
 	return err
 }
 
-func (w *backupWriter) write(ctx context.Context, reason string) (backups.Info, error) {
+func (w *backupWriter) write(ctx context.Context, reason string, forgetMissing bool) (backups.Info, error) {
 	existing, err := w.readPlace(ctx)
 	if err != nil {
 		return backups.Info{}, err
 	}
+	_ = w.prune(ctx) // for room; the one after the attempt reports a failure
 	info, err := w.writeObjects(ctx, reason)
 	if err != nil {
 		return backups.Info{}, fmt.Errorf("%s: %w", w.cfg.Place, err)
 	}
+	if err := w.remember(ctx, info, forgetMissing); err != nil {
+		return backups.Info{}, err
+	}
 	if len(existing) == 0 { // another cluster may have found the place empty too
 		_, _ = w.readPlace(ctx) // the next backup reports a failure
+		w.replaceLast = false   // a place that keeps nothing gets no more than its schedule
 	}
 	return info, nil
 }
@@ -147,6 +165,7 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 		return backups.Info{}, err
 	}
 	files := w.pinFiles(ctx, view)
+	files.noRoom = w.stateFirst
 
 	ctx, place, stop := backups.Supervise(ctx, w.cfg.Place)
 	defer stop()
@@ -156,12 +175,16 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 	if err == nil {
 		err = files.copyTo(ctx, out)
 	}
+	if err == nil {
+		err = w.requireSamePlace(ctx)
+	}
 	if err == nil { // a later leader would have deleted these objects as abandoned
 		err = w.confirm(ctx)
 	}
 	if err == nil {
 		info, err = out.Finish(ctx, head)
 	}
+	w.stateFirst = err != nil && out.FilledPlace()
 	return info, withStall(ctx, err)
 }
 
@@ -235,6 +258,7 @@ type pinnedFiles struct {
 	// budget bounds the time for copying, so that a large store does not hold up backups of the state.
 	// The next backup goes on where this one stopped.
 	budget time.Duration
+	noRoom bool // for new copies
 }
 
 var errCopyPostponed = errors.New("they have not all been copied yet")
@@ -281,6 +305,9 @@ func (p pinnedFiles) copyTo(ctx context.Context, out *backups.Writer) error {
 	for _, key := range slices.Sorted(maps.Keys(p.objects)) {
 		size := p.objects[key]
 		open := func() (io.ReadCloser, int64, error) {
+			if p.noRoom {
+				return nil, 0, errors.New("the place refused them in the last attempt, and may be full")
+			}
 			if time.Now().After(deadline) {
 				return nil, 0, errCopyPostponed
 			}
@@ -293,21 +320,18 @@ func (p pinnedFiles) copyTo(ctx context.Context, out *backups.Writer) error {
 	return nil
 }
 
-var errBackupsHeld = errors.New("the cluster is on hold")
-
-// prune deletes this series' expired backups, except on hold.
+// prune deletes what failed attempts have left, and this series' expired backups. None expires on hold.
 func (w *backupWriter) prune(ctx context.Context) error {
 	if w.cfg.Keep < 0 {
 		return nil
 	}
 	ctx, place, stop := backups.Supervise(ctx, w.cfg.Place)
 	defer stop()
-	deleted, err := backups.Prune(ctx, place, w.series.Name, backups.Retention{Keep: w.cfg.Keep, Days: w.cfg.KeepDays}, func() error {
-		if w.env.Items.Current().OnHold() {
-			return errBackupsHeld
-		}
-		return w.confirm(ctx)
-	})
+	retention := backups.Retention{Keep: w.cfg.Keep, Days: w.cfg.KeepDays, Missing: w.series.Missing.ID}
+	if w.env.Items.Current().OnHold() {
+		retention.Keep = math.MaxInt
+	}
+	deleted, err := backups.Prune(ctx, place, w.series.Name, retention, func() error { return w.confirm(ctx) })
 	for _, info := range deleted {
 		w.term.Log.Info("deleted an old backup", "backup", info.ID)
 	}
