@@ -82,8 +82,8 @@ func (l *Launcher) Retry(ctx context.Context, id string) error {
 	return err
 }
 
-// RetryWithKeptSteps is Retry, but also runs the failed steps that a workflow has handled. If it has
-// turned to a fallback, both then take effect.
+// RetryWithKeptSteps is Retry, but also runs the failed steps that a workflow has handled, and repeats
+// a last wait whose timeout it has handled. If it has turned to a fallback, both then take effect.
 func (l *Launcher) RetryWithKeptSteps(ctx context.Context, id string) error {
 	_, err := l.admin(ctx, queue.Admin{Op: queue.Retry, ID: id, AllSteps: true})
 	return err

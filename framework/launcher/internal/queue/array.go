@@ -196,7 +196,7 @@ func (q *Queue) reopenArrayOf(member *record) {
 	switch {
 	case array == nil || !array.isArray():
 	case array.state > succeeded && q.checkRetry(array) == nil:
-		q.reopen(array)
+		q.reopen(array, false)
 		q.start(array)
 	case !array.settled():
 		array.run.failedBytes = max(array.run.failedBytes-int(member.bytes), 0)

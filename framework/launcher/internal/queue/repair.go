@@ -88,7 +88,7 @@ func (q *Queue) retry(j *record, allSteps bool) (changed bool, err error) {
 	j.retryParked()
 	settled := j.settled()
 	if settled {
-		q.reopen(j)
+		q.reopen(j, allSteps)
 	}
 	if j.isArray() {
 		changed = q.retryMembers(j, allSteps)
@@ -162,7 +162,7 @@ func (q *Queue) checkRetry(j *record) error {
 }
 
 // reopen undoes the end of a settled job. The caller starts it.
-func (q *Queue) reopen(j *record) {
+func (q *Queue) reopen(j *record, allSteps bool) {
 	q.chargeParent(j, -1)
 	r := j.run
 	if r.started != 0 {
@@ -171,7 +171,7 @@ func (q *Queue) reopen(j *record) {
 	*r = run{attempts: r.attempts, started: r.started, past: r.past, progress: r.progress, group: r.group,
 		expanded: r.expanded, made: r.made, suspended: q.childrenOf(j.id) != nil}
 	j.tied, j.deserted, j.read, j.satisfied = false, false, false, 0
-	j.resetForRetry()
+	j.resetForRetry(allSteps)
 	j.leaveList()
 	q.setState(j, blocked)
 	q.register(j)

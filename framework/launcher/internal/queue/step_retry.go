@@ -92,6 +92,19 @@ func (q *Queue) keptSteps(j *record) (ids []string) {
 	return ids
 }
 
+// goesOn reports whether a suspension adds to its workflow's history.
+func goesOn(report *envelope.Report) bool {
+	return len(report.Batch) > 0 || report.Wait != nil || report.Cleanup != nil
+}
+
+// noteHandledTimeout precedes the steps and the wait of a suspension.
+func (q *Queue) noteHandledTimeout(j *record, report *envelope.Report) {
+	if last := j.flow().lastTimeout(); last != nil && !last.Handled && goesOn(report) {
+		last.Handled = true
+		q.write(j) // the store must not get the next step sooner
+	}
+}
+
 // noteHandledSteps precedes the steps and the wait of a suspension.
 func (q *Queue) noteHandledSteps(j *record, report *envelope.Report) {
 	if !q.hasFailedSteps(j) {
@@ -101,7 +114,6 @@ func (q *Queue) noteHandledSteps(j *record, report *envelope.Report) {
 	s := q.failedStepsOf(j, earlier)
 	j.editExtra().FailedSteps = s
 	q.write(j) // the store must not get a fallback sooner
-	goesOn := len(report.Batch) > 0 || report.Wait != nil || report.Cleanup != nil
 	oldWorker := report.Failures == nil
 	q.eachFailedStep(j, func(i int, step *record) {
 		shownPending := s.Restart.Has(i) && j.run.attempts > s.StaleAttempt
@@ -109,7 +121,7 @@ func (q *Queue) noteHandledSteps(j *record, report *envelope.Report) {
 		case oldWorker && shownPending: // it waits for the step, and will not report it
 			s.Restart.Remove(i)
 			_, _ = q.retry(step, s.All) // one that cannot be retried keeps its result
-		case goesOn && (oldWorker || report.Failures.Has(i)):
+		case goesOn(report) && (oldWorker || report.Failures.Has(i)):
 			s.Handled.Add(i)
 			s.Restart.Remove(i)
 		}

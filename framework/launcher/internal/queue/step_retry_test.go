@@ -12,7 +12,10 @@ import (
 	"github.com/meros-project/meros/internal/base/envelope"
 )
 
-var writeStepsFixture = flag.String("write-steps-fixture", "", "write the records of TestFailedSteps_OpensFixture to this new file")
+var (
+	writeStepsFixture   = flag.String("write-steps-fixture", "", "write the records of TestFailedSteps_OpensFixture to this new file")
+	writeTimeoutFixture = flag.String("write-timeout-fixture", "", "write the records of TestHandledTimeout_OpensFixture to this new file")
+)
 
 // failuresRead returns the positions in the option read, or nil with worker=old.
 func (p *player) failuresRead() envelope.ChildSet {
@@ -38,13 +41,9 @@ func TestFailedSteps_OpensFixture(t *testing.T) {
 			suspend a.2 wait=nap for=1h read=0
 			pause f
 			retry a`)
-		text, _ := json.MarshalIndent(p.store, "", " ")
-		require.NoError(t, os.WriteFile(*writeStepsFixture, append(text, '\n'), 0o644))
+		p.saveStore(*writeStepsFixture)
 	}
-	p := newPlayer(t)
-	text, err := os.ReadFile("testdata/records/failed-steps.json")
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(text, &p.store))
+	p := openFixture(t, "failed-steps.json")
 	require.Contains(t, p.run("start\npass for=59m\nunpause f"), "launch a.3 job=a handled:TASK_FAILED unread:restart\n")
 	require.Contains(t, p.run("suspend a.3 children=unread wait=nap for=1h\npass for=1m"), "unread:pending nap=over\n")
 	require.Equal(t, []string{"a:handled"}, p.q.keptSteps(p.q.jobs["a"]))
@@ -75,4 +74,41 @@ func TestFailedSteps_RestartWithAColdInput(t *testing.T) {
 	p.run("pause f\nsuspend a.3 children=x input=2 times=3000\ntakeover\nunpause f")
 	_, input := envelope.Split(p.running["a:x.2"].Data)
 	require.Len(t, input, 3000)
+}
+
+const approvalTimesOut = "start\nsubmit a\nsuspend a wait=approval signal=s for=1s program=old\npass for=1s\n"
+
+// A workflow that has acted on a timeout must not take the other branch too.
+func TestHandledTimeout_IsKept(t *testing.T) {
+	for _, goOn := range []string{"children=reject\nfinish a:reject\nfail a.3", "wait=nap for=1h\ncancel a"} {
+		for retry, answers := range map[string]int{"retry a": 1, "retry a all=yes": 0} {
+			p := newPlayer(t)
+			p.run(approvalTimesOut + "suspend a.2 " + goOn + "\ntakeover\n" + retry)
+			require.Len(t, p.given(p.runningIDs()[0]).Answers, answers, "%s, %s", goOn, retry)
+		}
+	}
+}
+
+func TestHandledTimeout_OpensFixture(t *testing.T) {
+	if *writeTimeoutFixture != "" {
+		p := newPlayer(t)
+		p.run(approvalTimesOut + "suspend a.2 children=reject\nfinish a:reject\nfail a.3")
+		p.saveStore(*writeTimeoutFixture)
+	}
+	p := openFixture(t, "handled-timeout.json")
+	p.run("start\nretry a")
+	require.Len(t, p.given("a.4").Answers, 1)
+}
+
+func (p *player) saveStore(path string) {
+	text, _ := json.MarshalIndent(p.store, "", " ")
+	require.NoError(p.t, os.WriteFile(path, append(text, '\n'), 0o644))
+}
+
+func openFixture(t *testing.T, name string) *player {
+	p := newPlayer(t)
+	text, err := os.ReadFile("testdata/records/" + name)
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &p.store))
+	return p
 }

@@ -32,6 +32,8 @@ type answer struct {
 	ID, Child, Signal string
 	Received          int // the position in flow.Signals, from 1; 0 for none
 	Race              bool
+	// Handled says that the job has stored a step, a wait or a clean-up after this wait timed out.
+	Handled bool
 }
 
 // timedOut is false for a sleep.
@@ -82,6 +84,7 @@ func (q *Queue) childByKey(j *record, key string) *record {
 // so nothing in it is trusted.
 func (q *Queue) enterSuspension(j *record, report *envelope.Report) error {
 	q.noteHandledSteps(j, report)
+	q.noteHandledTimeout(j, report)
 	if err := q.addChildren(j, report); err != nil {
 		return err
 	}
@@ -234,8 +237,9 @@ func (q *Queue) endFlow(j *record) {
 }
 
 // resetForRetry gives a job that is retried a new deadline and a new place under its limit. If its last
-// wait timed out, it waits again, or it would only fail in the same way.
-func (j *record) resetForRetry() {
+// wait timed out, it waits again, or it would only fail in the same way. A timeout that it has handled
+// is kept like a failed step, unless all is set.
+func (j *record) resetForRetry(all bool) {
 	if j.opts().limit.InProgress > 0 {
 		j.editExtra().Retried = j.run.attempts
 	}
@@ -247,7 +251,18 @@ func (j *record) resetForRetry() {
 		return
 	}
 	j.run.suspended = false // it may not wait for all of its children
-	if n := len(f.Answers); n > 0 && f.Answers[n-1].timedOut() {
-		f.Answers = f.Answers[:n-1]
+	if last := f.lastTimeout(); last != nil && (all || !last.Handled) {
+		f.Answers = f.Answers[:len(f.Answers)-1]
 	}
+}
+
+// lastTimeout returns the last answer if its wait has timed out, or else nil. It accepts nil.
+func (f *flow) lastTimeout() *answer {
+	if f == nil || len(f.Answers) == 0 {
+		return nil
+	}
+	if last := &f.Answers[len(f.Answers)-1]; last.timedOut() {
+		return last
+	}
+	return nil
 }
