@@ -13,7 +13,7 @@ import (
 const parkDelay = 10 * time.Second
 
 // ParkOnPanic returns f such that any panic parks the call instead of failing it. The call then waits
-// for another build of the program, or for a retry.
+// for another build of the program, or for a retry. A member of a group still fails.
 //
 // Unlike With, it defines the function anew, so pass its result to Funcs.
 func (f *Function[In, Out]) ParkOnPanic() *Function[In, Out] {

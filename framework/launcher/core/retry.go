@@ -181,6 +181,7 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	case u.requeued > 0 && u.requeued == u.attempt:
 		return true, until, "it was requeued"
 	case report == nil:
+	case report.Fault != "" && u.group: // no queue parks a group, so the fault is a failure
 	case report.Kind == envelope.Postponed:
 		return true, c.now.Add(min(report.After, maxTime)), "it asked to run again later"
 	case report.Kind == envelope.Suspended && u.gated && !u.group:

@@ -61,6 +61,27 @@ func (j *record) faultOf(report *envelope.Report) *envelope.Report {
 	return nil
 }
 
+// probeHasCrashed reports whether an attempt without a report would cost a parked workflow a retry,
+// although no new program has announced itself. The function may have run all the same, so this is
+// only for calls that are replayed anyway.
+func (q *Queue) probeHasCrashed(j *record, o *core.Outcome) bool {
+	if !j.isParked() || q.historySize(j) == 0 || q.atMostOnce(j) {
+		return false
+	}
+	counted := o.Failures > j.run.failures || o.Losses > j.run.losses
+	broke := o.Status.State.Terminal() && o.Status.State != offer.Finished
+	return counted && broke && o.Status.Reason != offer.ReasonMaxCompletionTimeReached
+}
+
+// lastFault returns a report that leaves the call parked for the same reason.
+func (p *parking) lastFault() *envelope.Report {
+	fault := &envelope.Report{Fault: envelope.FaultChanged, Text: p.Why, Stack: p.Stack}
+	if n := len(p.Unable); n > 0 {
+		fault.Program = p.Unable[n-1]
+	}
+	return fault
+}
+
 // A changedStep is the error for a child that exists with another function or input.
 type changedStep struct {
 	error

@@ -40,7 +40,7 @@ func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Repor
 	case q.historySize(j) == before && !mayRestartSteps:
 	case foreign:
 		j.editExtra().Program = envelope.MixedPrograms
-	case report.Program != "" && j.extras().Build == "":
+	case report.Program != "" && (before == 0 || j.extras().Build == ""):
 		x := j.editExtra()
 		x.Program, x.Build = report.Program, o.Build
 	}

@@ -120,6 +120,9 @@ func (q *Queue) stallAttempt(j *record, o *core.Outcome, report *envelope.Report
 		return false
 	}
 	fault := j.faultOf(report)
+	if report == nil && q.probeHasCrashed(j, o) {
+		fault = j.parking().lastFault()
+	}
 	noWorker := o.Status.Reason == offer.ReasonFunctionUnknown && q.awaitsWorker(j, o.Build)
 	if fault == nil && !noWorker {
 		return false

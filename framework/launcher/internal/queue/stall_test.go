@@ -6,13 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
@@ -126,6 +126,55 @@ func TestPark_PanicIsNotRepeated(t *testing.T) {
 	}
 }
 
+func TestPark_CrashedProbeUsesNoRetry(t *testing.T) {
+	p := newPlayer(t)
+	p.run(oldHistory + "park a.3 program=new fault=panic\npass for=5s")
+	for i, end := range []offer.State{offer.Failed, offer.Gone} {
+		p.report(offer.TaskID(fmt.Sprint("a.", 4+i)), end, nil)
+		p.settle()
+		require.Contains(t, p.run("reasons"), "a: backing_off parked", end)
+		p.run("pass for=5s")
+	}
+	require.Zero(t, p.q.jobs["a"].run.failures+p.q.jobs["a"].run.losses)
+	require.Equal(t, []string{"new"}, p.given("a.6").Unable)
+	require.False(t, p.given("a.6").TryAgain)
+
+	p.report("a.6", offer.Running, envelope.Report{Kind: envelope.Running, Program: "newer"}.Encode())
+	p.report("a.6", offer.Failed, nil)
+	p.settle()
+	require.Equal(t, []offer.TaskID{"a:undo~cleanup"}, p.runningIDs(), "another program has run the function")
+}
+
+func TestPark_LostProbeMayHaveRun(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start")
+	once := function("a", "f", "")
+	once.Retry = &core.Retry{Losses: core.Never}
+	p.must(Action{}, once)
+	p.run("suspend a wait=nap program=old\npark a.2 program=new\npass for=5s")
+	p.report("a.3", offer.Gone, nil)
+	p.settle()
+	require.Equal(t, failed, p.q.jobs["a"].state)
+}
+
+// No stall shows or wakes a group, so it would run again for ever.
+func TestPark_MemberOfAGroupFails(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start")
+	group := &core.Group{ID: "g", Tasks: []core.Task{function("a", "f", ""), function("b", "f", "")}}
+	p.request(Action{}, []Spec{{Group: group}}, func(_ Answer, err error) { require.NoError(t, err) })
+	p.settle()
+	p.run("park a program=new fault=panic")
+	require.Equal(t, failed, p.q.jobs["g"].state)
+}
+
+// A retry takes back a wait that has timed out, which may have been the whole history.
+func TestPark_NewHistoryHasANewAuthor(t *testing.T) {
+	p := newPlayer(t)
+	p.run(approvalTimesOut + "fail a.2\nretry a\nsuspend a.3 wait=nap program=new")
+	require.Equal(t, "new", p.given("a.4").Program)
+}
+
 func TestNoWorker_CallsOfAServedFunctionWait(t *testing.T) {
 	p := newPlayer(t)
 	p.run("start\nsubmit first\nfinish first\nforget first\ntakeover\nsubmit a")
@@ -184,17 +233,13 @@ func TestVersion_ProgramOfEarlierReleaseParks(t *testing.T) {
 }
 
 func TestPark_OpensFixture(t *testing.T) {
-	p := newPlayer(t)
 	if *writeParkedFixture != "" {
+		p := newPlayer(t)
 		p.run(oldHistory + "park a.3 program=new fault=panic\nsubmit g name=g\nfinish g\nforget g\n" +
 			"submit b\nsuspend b wait=meros-version-2 program=new\nsuspend b.2 wait=w signal=s program=new")
-		text, _ := json.MarshalIndent(p.store, "", " ")
-		require.NoError(t, os.WriteFile(*writeParkedFixture, append(text, '\n'), 0o644))
-		p = newPlayer(t)
+		p.saveStore(*writeParkedFixture)
 	}
-	text, err := os.ReadFile("testdata/records/parked.json")
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(text, &p.store))
+	p := openFixture(t, "parked.json")
 	require.Contains(t, p.run("start\nsubmit g name=g\nrefuse g\nreasons"), "g: waiting no_worker")
 
 	count := func(states ...job.State) job.Count { return p.q.count(&job.Filter{States: states}, "").Counts[0] }
