@@ -101,3 +101,10 @@ func (d *deployment) checkEnds(retried bool) {
 		}
 	}
 }
+
+// checkAllHaveEnded holds at rest while both builds run. It covers the calls that a rollback cannot free.
+func (d *deployment) checkAllHaveEnded() {
+	for _, j := range d.openJobs() {
+		d.report("a call has not ended although both builds run", j)
+	}
+}

@@ -138,5 +138,11 @@ func (s story) play(t *testing.T) *breach {
 	d.awaitRest()
 	d.checkEnds(true)
 	d.checkNothingIsHidden()
+
+	if len(d.openJobs()) > 0 {
+		d.make(move{verb: "canary"})
+		d.awaitRest()
+		d.checkAllHaveEnded()
+	}
 	return d.broken
 }
