@@ -24,6 +24,8 @@ func TestBatch_StepsOfWorkflows(t *testing.T) {
 			posts <- r.URL.RequestURI()
 		case strings.HasSuffix(r.URL.Path, "/jobs/order"):
 			answer = jobapi.Job{ID: "order", State: jobapi.Failed, KeptSteps: []string{"order:charge"}}
+		case strings.HasSuffix(r.URL.Path, "/jobs/order/history"):
+			answer = json.RawMessage(`{"id":"order","for":9007199254740993}`)
 		case query.Has("steps") && query.Get("name") == "on-release-6":
 			w.WriteHeader(http.StatusBadRequest)
 			answer = map[string]string{"error": `parameter steps="true": must be one of state, name`}
@@ -36,6 +38,7 @@ func TestBatch_StepsOfWorkflows(t *testing.T) {
 	run := func(line string) string {
 		var out strings.Builder
 		cmd := newBatch()
+		cmd.AddCommand(newBatchHistory())
 		cmd.SetArgs(append(strings.Fields(line), "--master", server.URL, "--launcher", server.URL))
 		cmd.SetOut(&out)
 		cmd.SetErr(&out)
@@ -46,6 +49,8 @@ func TestBatch_StepsOfWorkflows(t *testing.T) {
 	require.Contains(t, run("--state waiting"), "order:charge")
 	require.NotContains(t, run("list"), "order:charge")
 	require.Contains(t, run("--name on-release-6"), "error: <nil>")
+
+	require.Regexp(t, `^\{\s*"id": ?"order",\s*"for": ?9007199254740993\s*\}\nerror: <nil>$`, run("history order"))
 
 	require.Contains(t, run("retry order"), "has handled the failure of order:charge")
 	require.Regexp(t, `/order/retry$`, <-posts)
