@@ -392,7 +392,9 @@ func (c *conn) refuseTasks(op *offer.Operation, denials []error) (rest []offer.T
 		if refusal, ok := why.(*offer.Refusal); ok {
 			status.Reason, status.Message = refusal.Reason, refusal.Message
 		}
-		c.sendNow(c.epoch.envelope(&message.Update{Status: status}))
+		update := &message.Update{Status: status}
+		c.epoch.m.problems.launches.observe(c.peer.id.Load(), update)
+		c.sendNow(c.epoch.envelope(update))
 	}
 	return rest
 }

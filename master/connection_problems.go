@@ -51,7 +51,8 @@ func (w *dropWatch) record(now time.Time, c *conn, cause error) {
 	}
 }
 
-func (w *dropWatch) count(now time.Time, p droppedPeer, cause error) {
+// count adds to a peer's series, and returns its length.
+func (w *dropWatch) count(now time.Time, p droppedPeer, cause error) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.peers == nil {
@@ -68,15 +69,23 @@ func (w *dropWatch) count(now time.Time, p droppedPeer, cause error) {
 	s.count++
 	s.last, s.cause = now, cause
 	w.peers[p] = s
+	return s.count
 }
 
 func (s dropSeries) over(now time.Time) bool { return now.Sub(s.last) >= dropMemory }
 
-func (w *dropWatch) problems(now time.Time) (list []mastercore.Problem) {
+// current returns a copy of the series that are not over.
+func (w *dropWatch) current(now time.Time) map[droppedPeer]dropSeries {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for p, s := range w.peers {
-		if s.count < unstableDrops || s.over(now) {
+	all := maps.Clone(w.peers)
+	maps.DeleteFunc(all, func(_ droppedPeer, s dropSeries) bool { return s.over(now) })
+	return all
+}
+
+func (w *dropWatch) problems(now time.Time) (list []mastercore.Problem) {
+	for p, s := range w.current(now) {
+		if s.count < unstableDrops {
 			continue
 		}
 		cause := fmt.Sprintf("%.200q", s.cause) // a peer can choose the text

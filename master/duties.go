@@ -58,6 +58,7 @@ func (m *Master) listDuties() []dutyHooks {
 		{lead: func(ctx context.Context, _ *epoch) { m.leadBatch(ctx) }},
 		{lead: func(ctx context.Context, ep *epoch) { m.wg.Go(func() { ep.leadPools(ctx) }) }},
 		{leaderProblems: adding(func() []mastercore.Problem { return m.problems.drops.problems(time.Now()) })},
+		{leaderProblems: adding(m.problems.launches.problems)},
 		{leaderProblems: adding(m.throttlingProblems)},
 		{run: m.levels.run, leaderProblems: adding(m.levels.problems)},
 		{

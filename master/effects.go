@@ -70,6 +70,7 @@ func (ep *epoch) collectEffects(effects []mastercore.Effect) {
 				continue
 			}
 			ep.refusals.observe(c, e.Message)
+			ep.m.problems.launches.observe(c.peer.id.Load(), e.Message)
 			if msg := ep.m.access.tenants.withhold(ep, c, e.Message); msg != nil {
 				c.send(ep.envelope(ep.m.withMasters(c, withDate(msg))))
 				ep.touch(c)
@@ -107,6 +108,9 @@ func (ep *epoch) betweenBatches() {
 	ep.answerExplainRequest()
 	ep.answerSurveyRequest()
 	ep.answerHoldRequest()
+	for _, n := range ep.m.problems.launches.takeEvents() {
+		ep.logEvent(n)
+	}
 	ep.reportIdle()
 	if !ep.propose.ready() {
 		return

@@ -19,7 +19,8 @@ import (
 
 func (m *Master) problemSource() masterhttp.ProblemSource {
 	return masterhttp.ProblemSource{
-		List: m.listProblems,
+		List:     m.listProblems,
+		Answered: m.problems.launches.observe,
 		Own: func(ctx context.Context) masterhttp.ProblemList {
 			leader, _ := m.leaderMessage()
 			return masterhttp.ProblemList{Leader: leader.Address, Time: time.Now(), Room: m.limits.Room(),

@@ -19,8 +19,9 @@ type problemState struct {
 	leaderChanged time.Time
 	wins          []time.Time // of this master's recent elections
 
-	drops dropWatch // has its own lock
-	dials dialWatch // likewise
+	drops    dropWatch       // has its own lock
+	dials    dialWatch       // likewise
+	launches refusedLaunches // likewise
 }
 
 // unstableWins is more elections than one master wins in a failover or a rolling restart.

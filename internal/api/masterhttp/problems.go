@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/metrics"
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -40,6 +41,8 @@ type ProblemSource struct {
 	Own func(context.Context) ProblemList
 	// Counted returns the problems that this master's metrics count. Optional.
 	Counted func(*mastercore.View) []Problem
+	// Answered sees what the scheduler API answers without the core, as to a task that it cannot read. Optional.
+	Answered func(*offer.FrameworkID, message.Message)
 }
 
 // OwnProblemsPath is where masters ask each other.

@@ -422,6 +422,9 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Cal
 			if u, is := m.(*message.Update); is {
 				u.Status.Time = time.Now()
 			}
+			if observe := h.s.Problems.Answered; observe != nil {
+				observe(&id, m)
+			}
 		}
 		select {
 		case s.answers <- answers:

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -115,6 +116,8 @@ func TestAFrameworkSpeaksHTTP(t *testing.T) {
 	links := make(chan *link, 10)
 	principal := "ops"
 	s := source(aView(t))
+	var observed atomic.Int32
+	s.Problems.Answered = func(*offer.FrameworkID, message.Message) { observed.Add(1) }
 	s.Framework = func(*http.Request) (masterhttp.Link, string) {
 		l := newLink()
 		links <- l
@@ -158,6 +161,7 @@ func TestAFrameworkSpeaksHTTP(t *testing.T) {
 	require.Equal(t, "202 ", c.refused(`{"type":"ACCEPT","framework_id":{"value":"f-1"},"accept":{"offer_ids":[{"value":"o"}],"operations":[{"type":"LAUNCH","launch":{"task_infos":[
 		{"name":"t","task_id":{"value":"t"},"agent_id":{"value":"s"},"command":{"value":""}}]}}]}}`))
 	require.Equal(t, "TASK_ERROR", event(t, r)["update"].(map[string]any)["status"].(map[string]any)["state"])
+	require.EqualValues(t, 1, observed.Load(), "the master hears of the refusal too")
 	require.Empty(t, (<-l.sent).(*message.Accept).Operations)
 
 	for _, bad := range []struct {
