@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"path"
+	"strings"
 
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/api/problemlist"
@@ -54,18 +55,20 @@ func troubleOf(p mastercore.Problem) trouble {
 	case f == nil && p.Kind == "slave":
 		t.Link = link("slave", "id", p.Subject)
 	case f == nil:
+	case p.Kind == "task":
+		t.Link = link("task", "framework", f.ID, "id", p.Subject)
+	case p.Kind == "demand":
+		t.Link = link("queue", "q", p.Subject)
+	case f.WebURL == "": // the pages below ask its API
+		t.Link = link("tasks", "framework", f.ID)
 	case p.Kind == "service" || p.Kind == "deployment":
 		t.Link = link("services", "framework", f.ID, "q", p.Subject) // which lists pods too
 	case p.Kind == "object" && f.ServesKind():
 		t.Link = link("object", "framework", f.ID, "name", path.Base(p.Subject))
 	case p.Kind == "job" && jobclient.IsLauncher(f.Labels):
 		t.Link = link("batch", "framework", f.ID, "q", p.Subject)
-	case p.Kind == "job":
+	case p.Kind == "job" && strings.Contains(strings.ToLower(f.Name), "chronos"):
 		t.Link = link("job", "framework", f.ID, "name", p.Subject)
-	case p.Kind == "task":
-		t.Link = link("task", "framework", f.ID, "id", p.Subject)
-	case p.Kind == "demand":
-		t.Link = link("queue", "q", p.Subject)
 	default:
 		t.Link = link("tasks", "framework", f.ID)
 	}
