@@ -13,10 +13,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A job of {{ $labels.function }} has waited for {{ $value | humanizeDuration }}."}
-      - alert: MerosJobsFailing
+      - alert: MerosJobsFailing # a series that is new counts in full: increase() misses its first value
         expr: |
-          sum by (launcher, function) (rate(meros_launcher_jobs_ended_total{outcome="failed"}[10m]))
-            / sum by (launcher, function) (rate(meros_launcher_jobs_ended_total[10m])) > 0.05
+          sum by (launcher, function) (
+            (meros_launcher_jobs_ended_total{outcome="failed"} unless meros_launcher_jobs_ended_total offset 10m)
+              or increase(meros_launcher_jobs_ended_total{outcome="failed"}[10m]))
+          / sum by (launcher, function) (
+            (meros_launcher_jobs_ended_total unless meros_launcher_jobs_ended_total offset 10m)
+              or increase(meros_launcher_jobs_ended_total[10m])) > 0.05
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $value | humanizePercentage }} of the jobs of {{ $labels.function }} fail for good."}

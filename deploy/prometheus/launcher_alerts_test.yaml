@@ -48,3 +48,15 @@ tests:
         exp_alerts:
           - exp_labels: {launcher: jobs, function: bad, severity: warning}
             exp_annotations: {summary: "A job of bad has run for 20m 0s."}
+  # After a restart, all calls of a rare function fail before its series is first scraped.
+  - interval: 1m
+    input_series:
+      - {series: 'meros_launcher_jobs_ended_total{launcher="jobs",function="rare",outcome="failed"}', values: "0 stale _x18 50x20"}
+      - {series: 'meros_launcher_jobs_ended_total{launcher="jobs",function="rare",outcome="succeeded"}', values: "1 stale _x18 0x20"}
+    alert_rule_test:
+      - alertname: MerosJobsFailing
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {launcher: jobs, function: rare, severity: warning}
+            exp_annotations: {summary: "100% of the jobs of rare fail for good."}
+      - {alertname: MerosJobsFailing, eval_time: 35m}
