@@ -37,8 +37,6 @@ type leader struct {
 
 	peers    map[framework.Instance]*peer
 	replying bool // a timer will send the peers' replies
-
-	stopCleanupTimer func() // see reportFailedCleanup; nil before its first call
 }
 
 // serving reports whether the queue takes requests. It accepts nil.
@@ -192,7 +190,9 @@ func (ld *leader) perform(effects []queue.Effect) {
 		case queue.Holding:
 			ld.announceHold(e)
 		case queue.CleanupFailed:
-			ld.reportFailedCleanup(e)
+			l.log.Warn("a job has ended without all of its clean-ups", "job", e.Job, "cleanups", e.IDs)
+		case queue.Failures:
+			ld.reportFailures(e)
 		case queue.TroubledPeriodics:
 			ld.reportPeriodics(e)
 		case queue.Pauses:

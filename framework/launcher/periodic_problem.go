@@ -34,8 +34,12 @@ func (ld *leader) reportPeriodics(e queue.TroubledPeriodics) {
 func periodicProblems(p *job.Periodic, flag string) (list []offer.Problem) {
 	s := &p.Status
 	if s.Blocker != "" {
+		effect := "starts no runs, because"
+		if p.Overlap == "" {
+			effect = "has no Overlap, and keeps adding runs although"
+		}
 		list = append(list, offer.Problem{Code: "job-overrun", Severity: offer.SeverityWarning, Kind: "job", Subject: p.Name,
-			Message: fmt.Sprintf("starts no runs, because %s has not ended", s.Blocker),
+			Message: fmt.Sprintf("%s %s has not ended", effect, s.Blocker),
 			Advice:  "If the run hangs, give the schedule's task a timeout, and run: meros batch cancel " + shellword.Quote(s.Blocker) + flag})
 	}
 	if s.Failures == 0 {

@@ -147,7 +147,7 @@ func TestOnFailure_FailedCleanupIsAProblem(t *testing.T) {
 	})
 	var problems json.RawMessage
 	require.NoError(t, masters.Do(ctx, "GET", "/problems", nil, &problems))
-	require.Contains(t, string(problems), "meros batch --failed")
+	require.Regexp(t, "meros batch retry '?t:room~cleanup'? --launcher functions", string(problems))
 }
 
 func TestDocsSnippetsOfWorkflowsRun(t *testing.T) {

@@ -58,6 +58,7 @@
 //	wait.go, signal.go     sleeps, waits for signals or the first child; named signals
 //	cleanup.go             the children that run when a job fails or is cancelled
 //	program.go, version.go which programs have written a call's history; counts by version
+//	failures.go            which failed calls and clean-ups are problems
 //	stall.go               calls that no deployed program can run, and the probes that wake them
 //	park.go, no_worker.go  the two causes: code that does not fit a history; a missing function
 //	deadline.go            the deadline of a whole job

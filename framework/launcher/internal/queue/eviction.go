@@ -42,9 +42,11 @@ func (q *Queue) evictOldest(failedToo bool) bool {
 		}
 	}
 	switch {
+	case j == nil && r.uncleaned.head != nil:
+		q.expireJob(r.uncleaned.head)
 	case j == nil:
 		return false
-	case j.opts().depth > 0 && !q.pinned(j): // its parent has read it, and nobody submits its ID
+	case j.opts().depth > 0 && !q.pinned(j) && !q.hasFailedCleanup(j): // its parent has read it, and nobody submits its ID
 		q.deleteJob(j, nil)
 	default:
 		q.expireEarly(j)

@@ -28,12 +28,13 @@ type index struct {
 	all      term
 	topLevel term
 	names    ordered.Map[string, *term]
-	terms    map[termKey]*term // of labels and parents
+	terms    map[termKey]*term // of labels, of parents, and of all clean-ups
 }
 
 type termKey struct {
-	label  resource.Label
-	parent string
+	label    resource.Label
+	parent   string
+	cleanups bool
 }
 
 // A term is the jobs that have one name, label or parent.
@@ -82,6 +83,9 @@ func termKeys(j *record) (keys []termKey) {
 	}
 	if j.options.parent != "" {
 		keys = append(keys, termKey{parent: j.options.parent})
+	}
+	if j.isCleanup() {
+		keys = append(keys, termKey{cleanups: true})
 	}
 	for _, l := range j.options.labels {
 		if key := (termKey{label: l}); !slices.Contains(keys, key) {

@@ -228,6 +228,7 @@ func (q *Queue) finish(j *record) {
 func (q *Queue) settle(j *record) {
 	q.setState(j, j.run.finalState())
 	q.countEnd(j)
+	q.countStreak(j)
 	q.unregister(j)
 	q.chargeParent(j, 1)
 	q.recountFamily(j)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // The operations on the status of a periodic. Admin.ID is its name.
@@ -22,12 +22,14 @@ const (
 const (
 	// overrunAfter is how long a run may hold up the next one without a problem.
 	overrunAfter = time.Minute
+	// maxHungScan bounds the jobs of one periodic that are looked at to find one that hangs.
+	maxHungScan = 100
 	// maxCountedTimes bounds the work of counting a crontab's times in one gap.
 	maxCountedTimes = 1000
 )
 
 // TroubledPeriodics is the effect that lists the periodics which fail or are held up, whenever that
-// list changes.
+// list changes. Without an Overlap, Status.Blocker is here the run that seems to hang.
 type TroubledPeriodics struct{ List []job.Periodic }
 
 func (TroubledPeriodics) effect() {}
@@ -92,10 +94,9 @@ func (q *Queue) periodicRunSettled(j *record) {
 	}
 	switch s := &p.Status; {
 	case j.state == failed:
-		st := j.run.decisive().status()
 		s.Failures++
 		s.Failed = j.id
-		s.Error = envelope.Truncate(cmp.Or(st.Message, st.State.String()), MaxListedText)
+		s.Error = j.shortError()
 	case j.state == succeeded && s.Failures > 0:
 		*s = job.PeriodicStatus{Paused: s.Paused, Skipped: s.Skipped}
 	default:
@@ -118,6 +119,47 @@ func (q *Queue) blocker(p *periodic) string {
 	return j.id
 }
 
+// hungRun is for a periodic whose runs nothing keeps from piling up. It returns the ID of the oldest
+// run with an attempt, its own or a step's, that has outlasted two due times by overrunAfter, or "".
+func (q *Queue) hungRun(p *periodic) (id string) {
+	runs := q.index.terms[termKey{label: resource.Label{Key: periodicLabel, Value: p.Name}}]
+	bounded := p.Overlap != "" || p.Task.Deadline > 0 || p.Task.Task.MaxCompletion > 0
+	if bounded || q.hold.active {
+		return ""
+	}
+	const begun stateSet = 1<<running | 1<<suspended
+	visited := 0
+	var visit func(jobs *term, run *record)
+	visit = func(jobs *term, run *record) {
+		if jobs.count(begun) == 0 {
+			return
+		}
+		jobs.scan(&selector{states: begun}, 0, true, func(j *record) bool {
+			visited++
+			switch top := cmp.Or(run, j); {
+			case q.periodicOf(top) != p:
+			case j.launched() && p.dueTwiceBetween(j.since, q.now-int64(overrunAfter)):
+				id = top.id
+			default:
+				visit(q.childrenOf(j.id), top)
+			}
+			return id == "" && visited < maxHungScan
+		})
+	}
+	visit(runs, nil)
+	return id
+}
+
+func (p *periodic) dueTwiceBetween(after, until int64) bool {
+	for range 2 {
+		after = p.nextAfter(after)
+		if after == 0 || after > until {
+			return false
+		}
+	}
+	return true
+}
+
 func (q *Queue) describePeriodic(p *periodic) job.Periodic {
 	view := p.Periodic
 	view.Task = core.Task{Task: offer.Task{Name: NameOf(&p.Task)}, Role: p.Task.Role}
@@ -132,8 +174,13 @@ func (q *Queue) describePeriodic(p *periodic) job.Periodic {
 func (q *Queue) reportPeriodics() {
 	var list []job.Periodic
 	for _, p := range q.periodics.Values() {
-		if !p.Status.Paused && (p.Status.Failures > 0 || q.blocker(p) != "") {
-			list = append(list, q.describePeriodic(p))
+		if p.Status.Paused {
+			continue
+		}
+		if late := cmp.Or(q.blocker(p), q.hungRun(p)); p.Status.Failures > 0 || late != "" {
+			view := q.describePeriodic(p)
+			view.Status.Blocker = late
+			list = append(list, view)
 		}
 	}
 	same := func(a, b job.Periodic) bool { return a.Name == b.Name && a.Status == b.Status }

@@ -92,3 +92,27 @@ func TestStatus_OpensFixture(t *testing.T) {
 	p.q.jobs["large"].describeSpec(&large)
 	require.Equal(t, "mem:300", large.Resources)
 }
+
+func TestPeriodic_ReportsAHungRunWithoutOverlap(t *testing.T) {
+	const run = "p-20260101T001000Z"
+	for name, c := range map[string]struct {
+		options, then string
+		hangs         bool
+	}{
+		"Runs":       {hangs: true},
+		"StepRuns":   {then: "suspend " + run + " children=c\n", hangs: true},
+		"Sleeps":     {then: "suspend " + run + " wait=nap for=5h\n"},
+		"HasTimeout": {options: " max_time=1h"},
+	} {
+		p := newPlayer(t)
+		p.run("start\nset_periodic p every=10m" + c.options + "\npass for=10m\n" + c.then + "pass for=20m")
+		require.Empty(t, p.q.troubled.List, name)
+		p.run("takeover\npass for=70s")
+		if c.hangs {
+			require.Len(t, p.q.troubled.List, 1, name)
+			require.Equal(t, run, p.q.troubled.List[0].Status.Blocker)
+			p.run("cancel " + run + "\npass for=5s")
+		}
+		require.Empty(t, p.q.troubled.List, name)
+	}
+}

@@ -79,10 +79,12 @@ type Queue struct {
 	backlog   backlog
 	hold      hold
 	stalls    stalls
-	versions  map[string]map[int]int // the open calls with a history, by name and version
+	versions  map[string]map[int]int            // the open calls with a history, by name and version
+	streaks   ordered.Map[string, *FailedCalls] // by name: the failures since its last success
 	stats     stats
 	troubled  *TroubledPeriodics // the last one; nil before the first
 	pauses    *Pauses            // likewise
+	failures  *Failures          // likewise
 	values    values
 	account   account
 	lines     lines
@@ -109,6 +111,7 @@ func New(cfg Config) *Queue {
 		templates: templates{byText: map[string]*template{}},
 		index:     index{terms: map[termKey]*term{}, names: ordered.NewMap[string, *term]()},
 		dispatch:  dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}, paused: ordered.NewMap[string, *heap]()},
+		streaks:   ordered.NewMap[string, *FailedCalls](),
 		stalls:    newStalls(),
 		versions:  map[string]map[int]int{},
 		periodics: ordered.NewMap[string, *periodic](),
@@ -236,6 +239,7 @@ func (q *Queue) tick() {
 		q.reportPeriodics()
 		q.reportPauses()
 		q.reportStalled()
+		q.reportFailures()
 		q.forgetIdleNames()
 	}
 }

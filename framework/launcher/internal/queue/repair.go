@@ -173,6 +173,7 @@ func (q *Queue) reopen(j *record, allSteps bool) {
 	j.tied, j.deserted, j.read, j.satisfied = false, false, false, 0
 	j.resetForRetry(allSteps)
 	j.leaveList()
+	q.releaseUncleaned(j)
 	q.setState(j, blocked)
 	q.register(j)
 	q.recountFamily(j)

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// uncleanedShare bounds retention.uncleaned to that fraction of KeepCount and KeepBytes.
+const uncleanedShare = 8
+
 // retention decides which settled records expire. A record is in one of its lists, unless it is pinned
 // or being deleted.
 type retention struct {
@@ -18,6 +21,8 @@ type retention struct {
 	// spared has results that the limits would have expired, but that nobody has read and that are
 	// younger than KeepAtLeast. They do not count against the limits, and slow submissions instead.
 	spared expiryList
+	// uncleaned has the jobs that would have expired, but whose failed clean-up somebody must see to.
+	uncleaned expiryList
 
 	// expired is the latest end time of a record that has expired, and expiring the same including
 	// deletions that are not committed yet.
@@ -29,7 +34,7 @@ type retention struct {
 
 // listed returns the number and the size of the records that count against the limits.
 func (r *retention) listed() (count, bytes int) {
-	for _, l := range [...]*expiryList{&r.others, &r.failed, &r.steps, &r.members} {
+	for _, l := range [...]*expiryList{&r.others, &r.failed, &r.steps, &r.members, &r.uncleaned} {
 		count += l.count
 		bytes += l.bytes
 	}
@@ -222,6 +227,8 @@ func (q *Queue) expire() {
 		over := count > cfg.KeepCount || bytes > cfg.KeepBytes
 		many := func(l *expiryList) bool { return l.count > cfg.KeepCount/2 || l.bytes > cfg.KeepBytes/2 }
 		switch failed, other := r.failed.head, r.oldestOther(); {
+		case r.uncleaned.count > cfg.KeepCount/uncleanedShare || r.uncleaned.bytes > cfg.KeepBytes/uncleanedShare:
+			q.expireJob(r.uncleaned.head)
 		case failed != nil && q.endedAgo(failed, cfg.KeepFailedFor):
 			q.expireJob(failed)
 		case other != nil && q.endedAgo(other, cfg.KeepFor):
@@ -246,8 +253,10 @@ func endedFirst(a, b *record) *record {
 	return a
 }
 
-// expireJob takes a record off its list, and deletes it unless it is pinned or protected.
+// expireJob takes a record off its list, and deletes it unless it is pinned, protected or kept as
+// uncleaned.
 func (q *Queue) expireJob(j *record) {
+	wasKept := j.list == &q.retention.uncleaned
 	j.leaveList()
 	switch r := &q.retention; {
 	case q.pinnedByParent(j):
@@ -255,9 +264,28 @@ func (q *Queue) expireJob(j *record) {
 	case j.pinnedByDependent() || q.pinnedByChildren(j):
 	case q.protected(j):
 		q.spare(j)
+	case !wasKept && q.hasFailedCleanup(j):
+		r.uncleaned.link(j, r.uncleaned.tail, nil)
 	default:
 		r.expiring = max(r.expiring, j.run.ended)
 		q.deleteJob(j, nil)
+	}
+}
+
+// hasFailedCleanup reports whether a descendant of a job is a clean-up that has failed.
+func (q *Queue) hasFailedCleanup(j *record) bool {
+	return slices.ContainsFunc(q.childrenIn(j, allStates), func(child *record) bool {
+		isOne := child.isCleanup() && child.state == failed && !child.deleting
+		return isOne || q.hasFailedCleanup(child)
+	})
+}
+
+// releaseUncleaned has the ancestors of a job that is retried or forgotten looked at again.
+func (q *Queue) releaseUncleaned(j *record) {
+	for up := q.parentOf(j); up != nil; up = q.parentOf(up) {
+		if up.list == &q.retention.uncleaned {
+			q.retainFirst(up)
+		}
 	}
 }
 
@@ -291,6 +319,7 @@ func (q *Queue) forget(j *record, r *Request) {
 		q.journal.urgent = q.journal.appended
 	default:
 		q.deleteJob(j, r)
+		q.releaseUncleaned(j)
 		q.journal.prompt = true
 	}
 }

@@ -1,0 +1,30 @@
+package launcher
+
+import (
+	"fmt"
+
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/base/shellword"
+	"github.com/meros-project/meros/offer"
+)
+
+// reportFailures lists failures whose errors perhaps nobody reads.
+func (ld *leader) reportFailures(e queue.Failures) {
+	flag := launcherFlag(ld.l.name())
+	var list []offer.Problem
+	for _, f := range e.Cleanups {
+		list = append(list, offer.Problem{Code: "cleanup-failed", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name, Since: f.Since,
+			Message: fmt.Sprintf("has failed as a clean-up: %s; failed: %d", f.Error, f.Count),
+			Advice:  "Clean up by hand and forget its workflow, or remove the cause and run: meros batch retry " + shellword.Quote(f.ID) + flag})
+	}
+	for _, f := range e.Failing {
+		message := fmt.Sprintf("has failed %d calls in a row", f.Count)
+		if f.Error != "" {
+			message += "; last error: " + f.Error
+		}
+		list = append(list, offer.Problem{Code: "calls-failing", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name, Since: f.Since,
+			Message: message,
+			Advice:  "Repair it, and retry or forget the calls. To list them, run: meros batch --failed --name " + shellword.Quote(f.Name) + flag})
+	}
+	ld.l.note("report problems", ld.session.SetProblems("failures", list))
+}

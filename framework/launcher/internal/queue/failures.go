@@ -1,0 +1,101 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+const (
+	// minFailing is how many calls of a function must fail in a row before it is reported.
+	minFailing = 5
+	// maxFailures bounds each list of Failures, and maxCleanupScan the clean-ups that it counts.
+	maxFailures    = 12
+	maxCleanupScan = 2000
+)
+
+// Failures is the effect that lists the functions with failed clean-ups, and those whose calls all
+// fail, whenever a list changes. Both follow from the records, so a new leader reports them too.
+type Failures struct{ Cleanups, Failing []FailedCalls }
+
+func (Failures) effect() {}
+
+// FailedCalls counts failed calls of one function. ID and Error are those of one of them.
+type FailedCalls struct {
+	Name, ID, Error string
+	Count           int
+	Since           time.Time
+}
+
+// countStreak counts a settled job towards the failures in a row of its function. The failure of a
+// child is left to its parent, and that of a periodic's run to the periodic.
+func (q *Queue) countStreak(j *record) {
+	if j.state == succeeded {
+		q.streaks.Delete(j.name())
+		return
+	}
+	isCall := j.template != nil && j.template.function && j.opts().parent == ""
+	if j.state != failed || !isCall || q.periodicOf(j) != nil {
+		return
+	}
+	s, known := q.streaks.Get(j.name())
+	if !known {
+		s = &FailedCalls{Name: j.name(), Since: timeOf(j.run.ended)}
+		q.streaks.Set(s.Name, s)
+	}
+	s.Count++
+	s.ID = j.id
+}
+
+// failingFunctions also shortens the streaks whose calls were retried or forgotten, or have expired.
+func (q *Queue) failingFunctions() (list []FailedCalls) {
+	for _, s := range q.streaks.Values() {
+		jobs, _ := q.index.names.Get(s.Name)
+		s.Count = min(s.Count, jobs.count(1<<failed))
+		if s.Count == 0 {
+			q.streaks.Delete(s.Name)
+		}
+		if s.Count < minFailing || len(list) == maxFailures {
+			continue
+		}
+		if j := q.jobs[s.ID]; j != nil && j.state == failed {
+			s.Error = j.shortError()
+		}
+		list = append(list, *s)
+	}
+	return list
+}
+
+func (q *Queue) failedCleanups() (list []FailedCalls) {
+	cleanups := q.index.terms[termKey{cleanups: true}]
+	if cleanups.count(1<<failed) == 0 {
+		return nil
+	}
+	visited := 0
+	cleanups.scan(&selector{states: 1 << failed}, 0, true, func(j *record) bool {
+		if i := slices.IndexFunc(list, func(f FailedCalls) bool { return f.Name == j.name() }); i >= 0 {
+			list[i].Count++
+		} else if len(list) < maxFailures {
+			list = append(list, FailedCalls{Name: j.name(), ID: j.id, Error: j.shortError(), Count: 1, Since: timeOf(j.run.ended)})
+		}
+		visited++
+		return visited < maxCleanupScan
+	})
+	return list
+}
+
+// shortError returns the beginning of a failed job's error.
+func (j *record) shortError() string {
+	st := j.run.decisive().status()
+	return envelope.Truncate(cmp.Or(st.Message, st.State.String()), MaxListedText)
+}
+
+func (q *Queue) reportFailures() {
+	now, last := Failures{Cleanups: q.failedCleanups(), Failing: q.failingFunctions()}, q.failures
+	if last == nil || !slices.Equal(now.Cleanups, last.Cleanups) || !slices.Equal(now.Failing, last.Failing) {
+		q.failures = &now
+		q.effect(now)
+	}
+}
