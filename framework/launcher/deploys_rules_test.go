@@ -63,7 +63,9 @@ func (d *deployment) checkNothingIsHidden() {
 	}
 	var problems strings.Builder
 	for _, p := range d.world.Leading().Problems() {
-		fmt.Fprintln(&problems, p.Subject, p.Message)
+		if p.Code != "calls-failing" && p.Code != "cleanup-failed" { // these are about calls that have ended
+			fmt.Fprintln(&problems, p.Subject, p.Message)
+		}
 	}
 	for _, j := range open {
 		isParent := slices.ContainsFunc(open, func(child jobs.Job) bool { return child.Parent == j.ID })
