@@ -28,6 +28,7 @@ func newCore(cfg Config, scheduler Scheduler) (*frameworkcore.Core, error) {
 		Nonce:       offer.UUID(random[:16]),
 		Drains:      drains,
 		OwnFailures: !allFailures,
+		Answers:     true,
 		Seed:        seed,
 	})
 }

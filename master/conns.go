@@ -219,6 +219,10 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 		case *message.Operate:
 			m.dispatchOperate(ctx, c, msg)
 			continue
+		case *message.Subscribe:
+			if !msg.AnswersHeartbeats() {
+				c.t.BoundUnacknowledged()
+			}
 		case *message.Alive:
 			c.left = c.left || msg.Leaving
 		}

@@ -157,6 +157,7 @@ func (m *Master) frameworkLink(r *http.Request) (masterhttp.Link, string) {
 	l := newFrameworkLink(near)
 	id := mastercore.ConnID(m.accepted.Add(1))
 	transport.NoStranger(r.Context()) // it counts as a node's connection from now on
+	transport.BoundUnacknowledgedHTTP(r.Context())
 	caller, _ := access.PrincipalFrom(r.Context())
 	l.SetAccount(m.queues.Account(caller.Name))
 	l.served.Go(func() {

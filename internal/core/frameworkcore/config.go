@@ -24,6 +24,9 @@ type Config struct {
 	Drains bool
 	// OwnFailures spares the framework the loss of slaves on which it has no task.
 	OwnFailures bool
+	// Answers makes a framework without offer.StandBy answer heartbeats too, so that the master
+	// notices its silence.
+	Answers bool
 	// Seed seeds the jitter of retries.
 	Seed uint64
 

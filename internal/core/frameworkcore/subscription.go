@@ -35,7 +35,7 @@ func (c *Core) subscribe() {
 	c.attempts++
 	c.subscribeSent = true
 	c.send(&message.Subscribe{Nonce: c.cfg.Nonce, Framework: c.framework, Suppressed: c.suppress.list(c.framework.Roles), Led: c.hasLed,
-		Drains: c.cfg.Drains, Windowed: true, OwnFailures: c.cfg.OwnFailures})
+		Drains: c.cfg.Drains, Windowed: true, OwnFailures: c.cfg.OwnFailures, Answers: c.cfg.Answers})
 	wait := c.cfg.SubscribeBackoff << min(c.attempts, 16)
 	c.subscribeAt = c.now.Add(c.jitter(min(wait, c.cfg.SubscribeBackoffMax)))
 }
@@ -94,7 +94,8 @@ func (c *Core) handleMessage(ev FromMaster) {
 		c.handleError(m)
 		return
 	case *message.Heartbeat:
-		if c.subscribed && c.framework.Capabilities.Has(offer.StandBy) {
+		probed := c.framework.Capabilities.Has(offer.StandBy) || c.cfg.Answers && !c.teardown.requested
+		if c.subscribed && probed {
 			c.send(&message.Alive{})
 		}
 		if m.Reconciled != 0 && c.subscribed {

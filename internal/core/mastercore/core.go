@@ -103,6 +103,7 @@ type conn struct {
 	ownLosses  bool     // the framework needs to hear only of the lost slaves that it has used
 	inverse    bool     // the framework understands inverse offers
 	windowed   bool     // the framework limits its launches in flight
+	answers    bool     // the framework answers heartbeats
 	backlogged bool     // the last Backlog was Full
 	heardAt    moment   // of its last message
 	principal  string

@@ -70,6 +70,7 @@
 //   - volume_list.go: which volumes a framework is shown, and for which slaves that is complete.
 //   - failover_timeout.go: when a disconnected framework is removed, also across elections; how
 //     often a framework gets a heartbeat.
+//   - framework_silence.go: heartbeats; when a connected framework is listed as silent.
 //   - standby.go: when a standby instance takes over from a silent or disconnected one.
 //   - framework.go: dispatch of a framework's calls; suppress, revive and changes of its roles.
 //   - remove_framework.go: what a teardown or removal does: it kills the tasks and retires the ID.

@@ -3,7 +3,6 @@ package mastercore
 import (
 	"time"
 
-	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer/allocator"
 )
@@ -75,12 +74,8 @@ func (c *Core) handleFrameworkTimer(n uint32, f *framework) {
 		c.recordExpiry(f)
 		c.proposeRemoval(n, f, answerTo{})
 	default:
-		next := f.lastSent + moment(c.cfg.Heartbeat)
-		if next <= c.tick {
-			c.sendToFramework(f, &message.Heartbeat{})
-			next = c.in(c.cfg.Heartbeat)
-		}
-		c.setFrameworkTimer(n, f, next)
+		c.probeFramework(f)
+		c.setFrameworkTimer(n, f, f.lastSent+moment(c.cfg.Heartbeat))
 	}
 }
 

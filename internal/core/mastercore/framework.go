@@ -52,6 +52,7 @@ type framework struct {
 	removed    moment // when it was retired
 	awaySince  moment // when it last disconnected; zero if not under this leader
 
+	probe    probe
 	problems []offer.Problem // as its present connection has reported; replaced as a whole
 	budgets  []*taskSet      // that it has declared; not read by views
 
@@ -95,6 +96,7 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		cn.inverse, cn.drains = m.Inverse, m.Drains
 		cn.ownLosses = m.OwnFailures
 		cn.windowed = m.Windowed
+		cn.answers = m.AnswersHeartbeats()
 		c.subscribe(id, cn, m)
 		return
 	}
@@ -114,6 +116,7 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 	}
 	n := cn.of
 	f.unanswered = 0
+	f.probe = probe{}
 	c.observeCallSizes(cn, m)
 	switch m.(type) {
 	case *message.Accept, *message.Decline, *message.Revive, *message.Suppress:

@@ -127,6 +127,8 @@ func (v *viewData) frameworkProblems(add func(*offer.Framework, offer.Problem)) 
 		case f.conn == 0:
 			add(nil, offer.Problem{Code: "framework-disconnected", Severity: offer.SeverityWarning, Kind: "framework", Subject: string(f.info.ID),
 				Since: v.timeOf(max(f.awaySince, 1)), Message: "is disconnected", Advice: v.absenceAdvice(f)})
+		case f.probe.silentSince != 0:
+			v.silenceProblems(f, add)
 		default:
 			for _, p := range f.problems {
 				add(&f.info, p)

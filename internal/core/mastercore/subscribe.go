@@ -308,6 +308,7 @@ func (c *Core) completeSubscription(sub *subscription, f *framework) {
 	}
 	cn.kind, cn.of, cn.pending, cn.accept, cn.instance = connFramework, sub.n, false, nil, sub.instance
 	f.conn, f.deadline, f.unanswered = sub.conn, 0, 0
+	f.probe = probe{}
 	f.registered.add(c.tick, f.registered.first != 0)
 	c.replaceInfo(f, sub.info, sub.suppressed)
 	c.sendToFramework(f, &message.Subscribed{ID: f.info.ID, Services: true, Heartbeat: c.cfg.Heartbeat, Demands: c.planner.alloc != nil, Problems: true, Slaves: true, Volumes: true,

@@ -23,6 +23,13 @@ type Subscribe struct {
 	Windowed bool
 	// OwnFailures says that the framework needs a slave's Failure only if it may have tasks there.
 	OwnFailures bool
+	// Answers says that the session answers each Heartbeat with Alive, even without offer.StandBy.
+	Answers bool
+}
+
+// AnswersHeartbeats reports whether the master can tell a quiet session from a dead one.
+func (m *Subscribe) AnswersHeartbeats() bool {
+	return m.Answers || m.Framework.Capabilities.Has(offer.StandBy)
 }
 
 // Accept uses offers of one slave and role for operations; what is left is declined with Filter. A large one travels in parts: each but

@@ -78,7 +78,7 @@ type Relay struct {
 	Data     []byte
 }
 
-// Alive answers Heartbeat, in the name of an instance that others stand by for: one that is silent is replaced.
+// Alive answers Heartbeat. A silent instance is listed as a problem, or replaced if others stand by.
 // With Leaving it is the instance's last message before a clean stop.
 type Alive struct{ Leaving bool }
 

@@ -11,6 +11,8 @@ type holdKey struct{}
 
 // A hold is what one HTTP connection keeps until it is closed.
 type hold struct {
+	conn net.Conn
+
 	mu      sync.Mutex
 	release func() // nil while it keeps nothing
 	closed  bool
@@ -24,7 +26,7 @@ func trackConns(srv *http.Server) {
 		if connContext != nil {
 			ctx = connContext(ctx, c)
 		}
-		h := &hold{}
+		h := &hold{conn: c}
 		holds.Store(c, h)
 		return context.WithValue(ctx, holdKey{}, h)
 	}

@@ -271,7 +271,7 @@ func masterToSlave(t *[256]kind[message.Message]) {
 }
 
 func frameworkMessages(t *[256]kind[message.Message]) {
-	t[message.KindSubscribe] = msg(fields(9, func(c *codec, v *message.Subscribe) {
+	t[message.KindSubscribe] = msg(fields(10, func(c *codec, v *message.Subscribe) {
 		c.uuid(&v.Nonce)
 		c.framework(&v.Framework)
 		list(c, &v.Suppressed, text)
@@ -281,6 +281,7 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 		c.flag(&v.Adopt)
 		c.flag(&v.Windowed)
 		c.flag(&v.OwnFailures)
+		c.flag(&v.Answers)
 	}))
 	t[message.KindAccept] = msg(fields(7, func(c *codec, v *message.Accept) {
 		number(c, &v.Part)
