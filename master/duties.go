@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/master/internal/duty"
+	"github.com/meros-project/meros/master/internal/restore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -32,6 +33,7 @@ func adding(more func() []mastercore.Problem) problemEditor {
 // listDuties returns all that a master does beside its elector, core and listeners. Each kind of
 // hook is called in this order. All duties stop together, after the leader's last writes.
 func (m *Master) listDuties() []dutyHooks {
+	headcount := restore.Headcount{Items: m.items, Masters: func() int { return len(m.peerReports()) + 1 }}
 	return []dutyHooks{
 		{run: m.runAccess},
 		{run: m.console.run},
@@ -68,6 +70,10 @@ func (m *Master) listDuties() []dutyHooks {
 		{
 			run:            func(ctx context.Context) { m.problems.dials.run(ctx, m) },
 			leaderProblems: adding(m.problems.dials.problems),
+		},
+		{
+			lead:           func(ctx context.Context, _ *epoch) { m.wg.Go(func() { headcount.Lead(ctx) }) },
+			leaderProblems: adding(headcount.Problems),
 		},
 		{leaderProblems: m.withRefusals},
 		{leaderProblems: withoutFailedTransfers},

@@ -78,3 +78,31 @@ func TestProblems_AdviceForLackOfRoom(t *testing.T) {
 	do("place", "")
 	require.Contains(t, advice("deployment-stuck"), "Correct the new version")
 }
+
+func TestProblems_AnAppLacksInstancesOnHold(t *testing.T) {
+	w := newWorld(t, Config{Seed: 1})
+	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
+	shortageAfter := func(d time.Duration) string {
+		w.pass(d)
+		for _, p := range w.c.problems {
+			if p.Code == "service-unavailable" {
+				return string(p.Severity) + ": " + p.Message
+			}
+		}
+		return ""
+	}
+	w.epoch = 1
+	w.begin()
+	do("create", `{"id":"web","cmd":"serve","instances":2}`)
+	do("place", "")
+	do("run", "web1 web2")
+	do("save", "")
+	w.run(t, &datadriven.TestData{Cmd: "restore", CmdArgs: []datadriven.CmdArg{{Key: "hold"}}})
+	require.Empty(t, shortageAfter(20*time.Second), "slaves may still return")
+	do("run", "web1 web2")
+	require.Empty(t, shortageAfter(time.Minute))
+	do("end", "web1")
+	require.Contains(t, shortageAfter(10*time.Second), "warning: has 1 of 2")
+	do("end", "web2")
+	require.Contains(t, shortageAfter(10*time.Second), "critical: has 0 of 2")
+}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -45,12 +46,13 @@ func (c *Core) clusterResumed() {
 	}
 }
 
-// holdProblems announces what the resume will start and end.
+// holdProblems announces what the resume will start and end, and then lists the apps that lack
+// instances meanwhile.
 func (c *Core) holdProblems() []offer.Problem {
 	if !c.onHold() {
 		return nil
 	}
-	var starts, ends []offer.Problem
+	var starts, ends, short []offer.Problem
 	survivors := map[string]int{} // by app
 	for _, s := range c.restore.survivors.Values() {
 		if a, _ := c.ownerOfTask(s.task); a != nil && a.want.def != nil {
@@ -60,6 +62,7 @@ func (c *Core) holdProblems() []offer.Problem {
 		}
 	}
 	for _, a := range c.apps.Values() {
+		short = append(short, c.shortageOnHold(a, survivors[a.id])...)
 		active := a.count(0, terminating|inactive)
 		if missing := a.target() - active + a.waiting; missing > 0 {
 			starts = append(starts, recovery.StartsOnResume("service", a.id, fmt.Sprintf("starts instances: %d", missing)))
@@ -81,7 +84,23 @@ func (c *Core) holdProblems() []offer.Problem {
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 	}
-	return append(firstAnnounced(ends), firstAnnounced(starts)...)
+	return slices.Concat(firstAnnounced(ends), firstAnnounced(starts), short)
+}
+
+// shortageOnHold reports an app that lacks instances, once slaves have had time to return. Tasks
+// from after the save count as available, because they may be serving.
+func (c *Core) shortageOnHold(a *app, survivors int) []offer.Problem {
+	serving := a.count(available, 0) + survivors + len(a.strays)
+	if serving >= a.target() || c.now.Sub(c.restore.since) < startAllowance {
+		return nil
+	}
+	severity := offer.SeverityWarning
+	if serving == 0 {
+		severity = offer.SeverityCritical
+	}
+	return []offer.Problem{{Code: "service-unavailable", Severity: severity, Kind: "service", Subject: a.id,
+		Message: fmt.Sprintf("has %d of %d instances available; the cluster is on hold", serving, a.target()),
+		Advice:  "No instance starts until an operator resumes Marathon or the whole cluster."}}
 }
 
 // replacedAsUnknown is true of every instance without volumes in a copy, which has none of their slaves.

@@ -173,6 +173,9 @@ func (r *restoration) prepareState(ctx context.Context) error {
 	}
 	r.checkAddresses(authority)
 	now := time.Now()
+	if err := r.state.PutItems(expectMasters(len(r.backup.Head.Masters), r.target, now)...); err != nil {
+		return err
+	}
 	err = r.state.Restore(registry.Restoration{
 		Reign: registry.RestoredReign(max(r.backup.Reign, reached.Reign), now),
 		Floor: registry.Counters{Slave: reached.NextSlave, Framework: reached.NextFramework},
