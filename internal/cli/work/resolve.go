@@ -206,6 +206,7 @@ func (r *resolver) askMarathon(ctx context.Context, known *inventory, _ string) 
 	if known.marathon, err = r.find(ctx, marathonName); err == nil {
 		known.apps, err = known.marathon.marathon().Refs(ctx)
 	}
+	known.appsListed = err == nil
 	return err
 }
 
@@ -214,7 +215,7 @@ func (s *restSession) askChronos(ctx context.Context, known *inventory, _ string
 	if known.chronos, err = s.find(ctx, chronosName); err == nil {
 		err = known.chronos.do(ctx, http.MethodGet, "/v1/scheduler/jobs/summary", nil, &answer)
 	}
-	known.jobs = answer.Jobs
+	known.jobs, known.jobsListed = answer.Jobs, err == nil
 	return err
 }
 

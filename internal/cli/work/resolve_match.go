@@ -115,6 +115,18 @@ type inventory struct {
 	apps              []marathonapi.Ref
 	jobs              []chronos.Summary
 	batch             []jobapi.Job // those that the launcher has matched
+
+	appsListed, jobsListed bool // Marathon, or Chronos, has answered
+}
+
+const detailDeleted = "deleted"
+
+// unlistedDetail describes an app or a job that is known only by its tasks.
+func unlistedDetail(answered bool, scheduler string) string {
+	if answered {
+		return detailDeleted
+	}
+	return "unknown without an answer from " + scheduler
 }
 
 // candidates returns all that name fits, of one kind or, if only is empty, of any. The tasks of a
@@ -204,7 +216,7 @@ func (v *inventory) appsNamed(name string) []*subject {
 	whole, ofMarathon := "/"+strings.TrimPrefix(lower, "/"), v.runBy(marathonName)
 	app := func(id string) *subject {
 		if found[id] == nil && id != "" && (id == whole || path.Base(id) == lower) {
-			found[id] = &subject{kind: kindApp, id: id, match: byName, ended: true, detail: "deleted",
+			found[id] = &subject{kind: kindApp, id: id, match: byName, ended: true, detail: unlistedDetail(v.appsListed, "Marathon"),
 				owns: func(t client.Task) bool { return ofMarathon(t) && appOf(t) == id }}
 			if name != lower {
 				found[id].match = byFoldedName
@@ -232,7 +244,7 @@ func (v *inventory) jobsNamed(name string) []*subject {
 	found, ofChronos := map[string]*subject{}, v.runBy(chronosName)
 	job := func(id string) *subject {
 		if m := matchOf(name, "", id); found[id] == nil && m != noMatch {
-			found[id] = &subject{kind: kindJob, id: id, match: m, ended: true, detail: "deleted",
+			found[id] = &subject{kind: kindJob, id: id, match: m, ended: true, detail: unlistedDetail(v.jobsListed, "Chronos"),
 				owns: func(t client.Task) bool { return ofChronos(t) && jobOf(t) == id }}
 		}
 		return found[id]
@@ -254,7 +266,10 @@ func (v *inventory) jobsNamed(name string) []*subject {
 func (s *subject) add(t client.Task) {
 	s.tasks = append(s.tasks, t)
 	if s.ended && !t.State.Terminal() {
-		s.ended, s.detail = false, "running"
+		s.ended = false
+		if s.detail == detailDeleted {
+			s.detail = "running"
+		}
 	}
 }
 

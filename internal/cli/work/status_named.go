@@ -29,7 +29,7 @@ type namedStatus struct {
 	Job     *chronos.Job        `json:"job,omitempty"`
 	Tasks   []client.Task       `json:"tasks"`
 
-	Problems []client.ClusterProblem `json:"problems,omitempty"` // of an app
+	Problems []client.ClusterProblem `json:"problems,omitempty"` // of an app, or of a scheduler that does not answer
 }
 
 // show prints the status of what a name stands for.
@@ -52,6 +52,9 @@ func (r *resolver) show(name string) error {
 		status.State = s.runState()
 		rows, err = r.describeRun(s, status)
 	case s.api == nil:
+		problems, _ := r.master.Problems(r.cmd.Context()) // its tasks are useful without them
+		status.Problems = problemsOfScheduler(s, problems)
+		rows = problemRows("Problems:", status.Problems)
 	case s.kind == kindApp:
 		rows, err = r.describeApp(s, status)
 	default:
@@ -154,6 +157,17 @@ func problemsOfApp(s *subject, all []client.ClusterProblem) (own []client.Cluste
 			ofScheduler = p.Framework == s.tasks[0].Framework
 		}
 		if ofScheduler && p.Subject == s.id && p.Code != "service-unavailable" {
+			own = append(own, p)
+		}
+	}
+	return own
+}
+
+// problemsOfScheduler returns the problems of the framework that runs an app's or a job's tasks.
+func problemsOfScheduler(s *subject, all []client.ClusterProblem) (own []client.ClusterProblem) {
+	for _, p := range all {
+		runs := slices.ContainsFunc(s.tasks, func(t client.Task) bool { return t.Framework == p.Framework })
+		if runs && p.Kind == "framework" {
 			own = append(own, p)
 		}
 	}

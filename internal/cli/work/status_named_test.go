@@ -18,3 +18,12 @@ func TestStatus_AppHasOnlyItsOwnProblems(t *testing.T) {
 	app := &subject{kind: kindApp, id: "/web", tasks: []client.Task{{Framework: "f-1"}}}
 	require.Equal(t, all[:1], problemsOfApp(app, all))
 }
+
+func TestStatus_AppIsDeletedOnlyIfMarathonSaysSo(t *testing.T) {
+	crashed := client.Task{ID: "web.0b1c2d3e-0000-4000-8000-000000000001", Framework: "f-1", State: offer.Failed, Healthy: new(true)}
+	known := inventory{tasks: []client.Task{crashed}}
+	require.Equal(t, "unknown without an answer from Marathon", known.appsNamed("web")[0].detail)
+	require.Equal(t, "-", healthOf(crashed))
+	known.appsListed = true
+	require.Equal(t, "deleted", known.appsNamed("web")[0].detail)
+}

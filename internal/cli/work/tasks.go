@@ -106,7 +106,7 @@ func (f *tasksFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 
 func healthOf(t client.Task) string {
 	switch {
-	case t.Healthy == nil:
+	case t.Healthy == nil, *t.Healthy && t.State.Terminal(): // its end may wait behind an unacknowledged status
 		return "-"
 	case *t.Healthy:
 		return "healthy"
