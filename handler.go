@@ -54,6 +54,8 @@ func (n *Node) serve(w http.ResponseWriter, r *http.Request) {
 		n.workerServices().ServeHTTP(w, r)
 	case n.cfg.NoMaster && s != nil:
 		n.workerSlave().ServeHTTP(w, r)
+	case n.awaitsFounding.Load() != nil && !n.ended.Load():
+		unavailable(w, ca.ErrReplicaWaits.Error())
 	default:
 		unavailable(w, "the node is not running a master or a slave")
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/auth/ca"
 )
 
 // serveProbe answers the liveness and readiness routes for the whole node.
@@ -36,7 +37,7 @@ func (n *Node) waitingHandler(ready func() bool) http.Handler {
 		if httpguard.IsProbe(r) {
 			n.serveProbe(w, r)
 		} else {
-			unavailable(w, "this replica has not joined a cluster yet")
+			unavailable(w, ca.ErrReplicaWaits.Error())
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/offer"
 )
@@ -44,6 +45,7 @@ type sender interface {
 type client struct {
 	mu       sync.Mutex
 	instance sender // nil outside Serve
+	started  bool   // Serve was called
 	stopped  bool
 }
 
@@ -54,6 +56,7 @@ func (c *client) attach(in sender) bool {
 		return false
 	}
 	c.instance, c.stopped = in, false
+	c.started = true
 	return true
 }
 
@@ -93,6 +96,11 @@ func (c *client) call(ctx context.Context, q core.Request) (core.Reply, error) {
 		case <-ctx.Done():
 		}
 		forget()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.started {
+		return core.Reply{}, fmt.Errorf("controller: no leading instance has answered: %s: %w", recovery.NotStarted, ctx.Err())
 	}
 	return core.Reply{}, fmt.Errorf("controller: no leading instance has answered: %w", ctx.Err())
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/batchhost"
@@ -196,7 +197,7 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 		return c.answer, c.err
 	case <-ctx.Done():
 		l.durable.deliver(letter{call: c, left: true})
-		return queue.Answer{}, context.Cause(ctx)
+		return queue.Answer{}, l.explainWait(ctx)
 	}
 }
 
@@ -258,4 +259,16 @@ func (l *Launcher) post(r Request) error {
 
 func invalid(format string, args ...any) error {
 	return offer.Refuse(offer.ReasonInvalidField, "launcher: "+fmt.Sprintf(format, args...))
+}
+
+// explainWait returns the error of a call whose context has ended.
+func (l *Launcher) explainWait(ctx context.Context) error {
+	in := &l.durable.inbox
+	in.mu.Lock()
+	started := in.session != nil || l.running.Load() != nil
+	in.mu.Unlock()
+	if started || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return context.Cause(ctx)
+	}
+	return fmt.Errorf("launcher: %s: %w", recovery.NotStarted, context.Cause(ctx))
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/offer"
 )
@@ -98,13 +100,17 @@ func (c *Client) diagnose(ctx context.Context, address string, err error) error 
 		return &SecurityError{address, s.Problem, s.Err}
 	}
 	var op *net.OpError
+	untrusted := errors.As(err, new(*tls.CertificateVerificationError))
+	rejected := strings.Contains(err.Error(), "remote error: tls:")
 	switch {
-	case errors.As(err, new(*tls.CertificateVerificationError)):
+	case (untrusted || rejected) && isWaitingReplica(ctx, address):
+		err = ca.ErrReplicaWaits
+	case untrusted:
 		return &SecurityError{address, ServerNotTrusted, err}
-	case strings.Contains(err.Error(), "remote error: tls:"):
+	case rejected:
 		return &SecurityError{address, ClientNotTrusted, err}
 	case errors.As(err, &op) && op.Op == "dial", ctx.Err() != nil:
-	case c.cfg.TLS == nil && speaksTLS(ctx, address):
+	case c.cfg.TLS == nil && certificateAt(ctx, address) != nil:
 		return &SecurityError{address, ServerWantsTLS, nil}
 	case c.cfg.TLS != nil && speaksPlain(ctx, address):
 		return &SecurityError{address, ServerHasNoTLS, nil}
@@ -114,13 +120,17 @@ func (c *Client) diagnose(ctx context.Context, address string, err error) error 
 
 const diagnoseTimeout = 2 * time.Second
 
-// speaksTLS reports whether a TLS server listens at the address. Only a handshake is sent.
-func speaksTLS(ctx context.Context, address string) bool {
+func isWaitingReplica(ctx context.Context, address string) bool {
+	cert := certificateAt(ctx, address)
+	return cert != nil && cert.Subject.CommonName == ca.WaitingReplica
+}
+
+// certificateAt returns the unverified certificate of a TLS server, or nil. Only a handshake is sent.
+func certificateAt(ctx context.Context, address string) (seen *x509.Certificate) {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
-	seen := false
 	d := tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, // the connection is not used
-		VerifyConnection: func(tls.ConnectionState) error { seen = true; return nil }}}
+		VerifyConnection: func(s tls.ConnectionState) error { seen = s.PeerCertificates[0]; return nil }}}
 	if conn, err := d.DialContext(ctx, "tcp", address); err == nil {
 		_ = conn.Close()
 	}

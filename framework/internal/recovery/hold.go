@@ -25,3 +25,7 @@ func EndsOnResume(kind, subject, message string) offer.Problem {
 	return offer.Problem{Code: "resume-ends-work", Severity: offer.SeverityInfo, Kind: kind, Subject: subject, Message: message,
 		Advice: "Define again what must go on, before you resume."}
 }
+
+// NotStarted explains a call that timed out before its framework ran. A node starts no framework
+// while it waits for a restore, and cannot tell the framework so.
+const NotStarted = "not started yet; its node may wait for the other replicas or for the restore of a backup, as its log says"

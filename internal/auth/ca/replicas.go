@@ -100,6 +100,13 @@ func (e Enrollment) Complete(dir string, answer Response, seed *Seed, contacts [
 	return create(dir, stored{State: answer.State, Contacts: contacts, Seal: answer.Seal, Seed: seed, Joined: true, Member: seed != nil}, cert)
 }
 
+// WaitingReplica is the common name in the certificate of TemporaryTLS.
+const WaitingReplica = "a replica that has not joined"
+
+// ErrReplicaWaits explains a WaitingReplica. Its text is fixed, because neither side can authenticate the other.
+var ErrReplicaWaits = errors.New("this replica has not joined a cluster yet: it waits for the other replicas or, " +
+	"if all have lost their directories, for the restore of a backup; its log says what to do")
+
 // TemporaryTLS returns a server's configuration with a certificate that nobody trusts. It fails the
 // handshake of a Client, which would take it for another cluster's master and give up.
 func TemporaryTLS() (*tls.Config, error) {
@@ -108,7 +115,7 @@ func TemporaryTLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	cert, _, err := selfSign(state, seal, Subject{Principal: "a replica that has not joined", Lifetime: year}, now)
+	cert, _, err := selfSign(state, seal, Subject{Principal: WaitingReplica, Lifetime: year}, now)
 	choose := func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if hello.ServerName == masterName {
 			return nil, errors.New("this replica is not a master yet")

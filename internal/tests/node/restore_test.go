@@ -3,27 +3,33 @@ package node_test
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io"
 	"io/fs"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/backup"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -105,6 +111,34 @@ func requireReadableSecret(t *testing.T, m *master.Master) {
 	require.False(t, secrets[0].Unreadable)
 }
 
+func requireCallersHearOfRestore(t *testing.T, waiting *replica) {
+	const want = "the restore of a backup"
+	c, err := client.New(client.Config{Masters: []string{waiting.cfg.Advertise}, TLS: &tls.Config{RootCAs: x509.NewCertPool()}})
+	require.NoError(t, err)
+	defer c.Close()
+	testenv.Eventually(t, "a client names the restore", func() bool {
+		_, err := c.Ping(bounded(t))
+		return err != nil && strings.Contains(err.Error(), want)
+	})
+	require.Contains(t, waiting.answerInProcess("/service/jobs/ping"), want)
+
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+	require.NoError(t, err)
+	require.NoError(t, waiting.node.Register("jobs", jobs.Serve))
+	testenv.Eventually(t, "a call names the restore", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		_, err := jobs.Lookup(ctx, "a")
+		return errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), want)
+	})
+}
+
+func (r *replica) answerInProcess(path string) string {
+	answer := httptest.NewRecorder()
+	r.node.Handler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "http://"+r.cfg.Advertise+path, nil))
+	return answer.Body.String()
+}
+
 // An older backup is restored in a replica that waits, after another was replaced and a token revoked.
 func TestRestore_Replicas(t *testing.T) {
 	testenv.Integration(t)
@@ -133,6 +167,7 @@ func TestRestore_Replicas(t *testing.T) {
 		r.awaitLog("meros backup restore " + opts.From.String())
 		require.NoFileExists(t, filepath.Join(r.cfg.Dir, "master", "raft.db"))
 	}
+	requireCallersHearOfRestore(t, all[0])
 	restored := all[1].mustRestore(master.RestoreOptions{Key: opts.Key, Backup: older.ID})
 	require.Empty(t, restored.Warnings)
 	require.EqualValues(t, older.ClusterID, restored.ClusterID)
@@ -358,6 +393,8 @@ func TestFounding_ListedMastersJoinTheRestoredOne(t *testing.T) {
 	}
 	all[0].mustRestore(opts)
 	require.NoError(t, all[0].outcome())
+	lacksMasters := func() bool { return strings.Contains(all[0].answerInProcess("/problems"), "of its 3 masters") }
+	testenv.Eventually(t, "the missing masters are listed", lacksMasters)
 	for _, r := range all[1:] {
 		testenv.Eventually(t, "the empty master runs", func() bool { return r.node.Master() != nil })
 		r.stop().start()
@@ -368,6 +405,11 @@ func TestFounding_ListedMastersJoinTheRestoredOne(t *testing.T) {
 		})
 		require.NoError(t, r.outcome())
 	}
+	testenv.Eventually(t, "the masters are complete", func() bool {
+		view, _ := all.registry()
+		_, expected := view.Items().Get("expected-masters", "all")
+		return !expected && !lacksMasters()
+	})
 	all[0].stop()
 	view, _ := all[1:].registry()
 	require.EqualValues(t, info.ClusterID, view.ClusterID())
