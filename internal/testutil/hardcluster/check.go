@@ -84,6 +84,7 @@ type verdict struct {
 	out           io.Writer
 	lost, unknown int
 	cancelled     int
+	silent        int // standstills without a problem
 	lostEntries   map[entry]bool
 }
 
@@ -145,14 +146,15 @@ func (c *Cluster) check(r *request) error {
 	if err := c.checkDatabase(r.ctx, v, ignored, *accept); err != nil {
 		return err
 	}
+	c.checkProgress(r.ctx, v, c.as(*user), entries)
 	if *accept {
 		if err := c.ledger.remove(v.lostEntries); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(r.out, "check confirmed=%d lost=%d unknown=%d cancelled=%d\n", len(entries), v.lost, v.unknown, v.cancelled)
+	fmt.Fprintf(r.out, "check confirmed=%d lost=%d unknown=%d cancelled=%d silent=%d\n", len(entries), v.lost, v.unknown, v.cancelled, v.silent)
 	switch {
-	case v.lost > 0:
+	case v.lost > 0 || v.silent > 0:
 		return statusLost
 	case v.unknown > 0:
 		return statusUnknown

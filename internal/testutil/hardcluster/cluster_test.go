@@ -127,6 +127,10 @@ func TestCluster_Standard(t *testing.T) {
 	u.eventually(0, "on s3 curl -sf --noproxy '*' http://s1:10080", "hello from shop_web")
 	require.Contains(t, u.expect(2, "kill m4"), "allowed: m1, m2")
 
+	// A sample of TestOutages, with a limit that a busy machine meets.
+	u.awaitHealth()
+	u.play(startTimeout, outageOf(u.host("marathon"), "power-off"), outageOf(u.host("chronos"), "pause"))
+
 	u.expect(0, "slow -delay 100ms -rate 5M -buffer 1M m2")
 	u.expectRoundTrip("m2:5050", 200*time.Millisecond)
 	u.expect(0, "cut m2")

@@ -33,7 +33,7 @@ func commands() []command {
 		{"as", "USER[@HOST] COMMAND...", "run a command with a user's login; a new name starts with none", nil},
 		{"on", "HOST COMMAND...", "run a command on a host, in its home directory", nil},
 		{"status", "", "show the nodes, the faults and the load", (*Cluster).status},
-		{"check", "[FLAGS]", "say whether confirmed work or data was lost; exit with 1 if so, with 3 if unknown", (*Cluster).check},
+		{"check", "[FLAGS]", "say whether confirmed work or data was lost, or stands still unlisted; exit with 1 if so, with 3 if unknown", (*Cluster).check},
 		{"kill", "HOSTS", "send the node SIGKILL; its tasks go on", eachHost(kill)},
 		{"stop", "HOSTS", "send the node SIGTERM, and wait for it", eachHost(stop)},
 		{"power-off", "HOSTS", "kill the node and its tasks, and change the boot ID", eachHost(powerOff)},

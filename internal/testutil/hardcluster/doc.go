@@ -14,6 +14,7 @@
 //	embedded.go  the variant of internal/tests/multihost/product, with its work
 //	load.go      the load, and the ledger of what the cluster has confirmed
 //	check.go     comparing the cluster with the ledger and the database's journal
+//	standstill.go  work that stands still while no problem is listed
 //	control.go   the socket, and the table of commands
 //	faults.go    the commands that change nodes and links
 //	describe.go  the instructions and the status

@@ -82,6 +82,14 @@ type load struct {
 	every     time.Duration
 	failures  int
 	lastError string
+	failing   map[*kind]bool // its last submission failed
+}
+
+// isFailing is false under a load so light that a check may see no further attempt.
+func (l *load) isFailing(k *kind) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failing[k] && l.every*time.Duration(len(l.failing)) < standstillLimit
 }
 
 func (c *Cluster) submit(ctx context.Context, k *kind) error {
@@ -117,6 +125,10 @@ func (c *Cluster) setLoad(every time.Duration) {
 	}
 	l.mu.Lock()
 	l.every = every
+	l.failing = map[*kind]bool{}
+	for _, k := range c.loadKinds() {
+		l.failing[k] = false
+	}
 	l.mu.Unlock()
 	if every <= 0 {
 		return
@@ -138,11 +150,14 @@ func (c *Cluster) runLoad(ctx context.Context, every time.Duration) {
 			return
 		case <-time.After(every):
 		}
-		if err := c.submit(ctx, kinds[turn%len(kinds)]); err != nil && ctx.Err() == nil {
-			c.load.mu.Lock()
+		k := kinds[turn%len(kinds)]
+		err := c.submit(ctx, k)
+		c.load.mu.Lock()
+		c.load.failing[k] = err != nil
+		if err != nil && ctx.Err() == nil {
 			c.load.failures++
 			c.load.lastError = time.Now().Format(time.TimeOnly) + " " + err.Error()
-			c.load.mu.Unlock()
 		}
+		c.load.mu.Unlock()
 	}
 }
