@@ -246,7 +246,8 @@ type Config struct {
 	// second, and drains itself from 3 minutes before that time. Defaults to none.
 	ReclaimNotice string
 
-	// ExecutorRegistrationTimeout is how long a new executor has to subscribe. Defaults to 1 min.
+	// ExecutorRegistrationTimeout is how long a new executor has to subscribe, from the start of its
+	// process. Defaults to 1 min.
 	ExecutorRegistrationTimeout time.Duration
 	// ExecutorReregistrationTimeout is how long executors have to reconnect after the slave
 	// restarts. Defaults to 2 s.

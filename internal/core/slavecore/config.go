@@ -51,7 +51,8 @@ type Config struct {
 	// PingTimeout is how long the master may be silent before the connection is dropped. Defaults
 	// to the ping limit that the master names, or else to 75 s.
 	PingTimeout time.Duration
-	// ExecutorRegistrationTimeout is how long a new executor has to subscribe. Defaults to 1 min.
+	// ExecutorRegistrationTimeout is how long a new executor has to subscribe, from the start of its
+	// process. Defaults to 1 min.
 	ExecutorRegistrationTimeout time.Duration
 	// ExecutorReregistrationTimeout is how long executors have to reconnect after the slave
 	// restarts. Defaults to 2 s.

@@ -122,7 +122,6 @@ func (c *Core) startExecutor(e *executor) {
 
 func (c *Core) startExecutorContainer(e *executor, recovered bool) {
 	e.phase, e.submitted = execStarting, true
-	c.timers.arm(&e.timer, c.now.Add(c.cfg.ExecutorRegistrationTimeout))
 	e.granted, e.grantedLimits = e.total, c.limitsOf(e)
 	if !e.begun {
 		e.begun = true
@@ -151,6 +150,9 @@ func (c *Core) forceResize(e *executor) {
 
 func (c *Core) executorStarted(e *executor, where offer.Container) {
 	e.where = &where
+	if e.phase == execStarting { // its downloads had time limits of their own
+		c.timers.arm(&e.timer, c.now.Add(c.cfg.ExecutorRegistrationTimeout))
+	}
 	if e.phase == execStopping && e.sigkilled {
 		c.emit(Kill{Container: e.container, Force: true}) // asked before there was something to kill
 	}
