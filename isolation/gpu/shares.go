@@ -47,13 +47,13 @@ func (i *Isolator) pick(want int) []string {
 		}
 		return free[:want]
 	}
-	// The fuller device goes first, so that others stay idle.
+	// The emptiest device goes first: tasks on one device slow each other down.
 	var best []string
-	most := -1
+	fewest := i.cfg.SharesPerDevice
 	for _, device := range shared {
 		users := len(slices.DeleteFunc(slices.Clone(taken), func(d string) bool { return d != device }))
-		if users > most && users < i.cfg.SharesPerDevice && !slices.Contains(entries, device) {
-			best, most = []string{i.shareOf(device)}, users
+		if users < fewest && !slices.Contains(entries, device) {
+			best, fewest = []string{i.shareOf(device)}, users
 		}
 	}
 	return best

@@ -29,13 +29,13 @@ func takeShare(t *testing.T, i *Isolator, container string) string {
 	return plan.Getenv("MEROS_GPUS")
 }
 
-func TestShares_FillTheFullerDevice(t *testing.T) {
+func TestShares_SpreadOverDevices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := sharing(t, t.TempDir(), 2)
-		require.Equal(t, []string{"b", "b", "c"}, []string{takeShare(t, i, "1"), takeShare(t, i, "2"), takeShare(t, i, "3")})
+		require.Equal(t, []string{"b", "c", "b"}, []string{takeShare(t, i, "1"), takeShare(t, i, "2"), takeShare(t, i, "3")})
 		require.NoError(t, i.Cleanup(t.Context(), "1"))
-		require.NoError(t, i.Cleanup(t.Context(), "2"))
-		require.Equal(t, []string{"c", "b", "b"}, []string{takeShare(t, i, "4"), takeShare(t, i, "5"), takeShare(t, i, "6")})
+		require.NoError(t, i.Cleanup(t.Context(), "3"))
+		require.Equal(t, []string{"b", "b", "c"}, []string{takeShare(t, i, "4"), takeShare(t, i, "5"), takeShare(t, i, "6")})
 		require.ErrorContains(t, i.Prepare(t.Context(), shareSpec("7"), &isolation.Plan{}), "none is free")
 		require.ErrorContains(t, i.Prepare(t.Context(), specOf("two", 2), &isolation.Plan{}), "at most the slave's 1 devices")
 		requireGPUs(t, i, "whole", 1, "a")
@@ -54,5 +54,5 @@ func TestShares_StoredOnesNeedTheSameDivision(t *testing.T) {
 
 	i := sharing(t, dir, 2)
 	require.NoError(t, i.Recover(t.Context(), running))
-	require.Equal(t, "c", takeShare(t, i, "second"))
+	require.Equal(t, []string{"b", "b", "c"}, []string{takeShare(t, i, "2"), takeShare(t, i, "3"), takeShare(t, i, "4")}, "the first has a share of c")
 }
