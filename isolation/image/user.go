@@ -61,7 +61,8 @@ func (i *Isolator) user(root *os.File, spec *isolation.Spec, s *Settings, mapped
 	}
 	switch {
 	case u.UID == 0:
-		return nil, refuseUser(offer.ReasonForbidden, "%s %.100q: tasks may not run as user 0 on this slave", whose, text)
+		return nil, refuseUser(offer.ReasonForbidden, "%s %.100q: tasks may not run as user 0 on this slave "+
+			"(allowed: another user, or a slave with --allow-root-tasks or Process.AllowRoot)", whose, text)
 	case u.GID == 0:
 		return nil, refuseUser(offer.ReasonForbidden, "%s %.100q: tasks may not run as group 0 on this slave (allowed: another one, as in %d:%d)", whose, text, u.UID, u.UID)
 	}

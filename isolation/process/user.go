@@ -56,7 +56,7 @@ func (p *Isolator) user(spec *isolation.Spec) (*isolation.User, error) {
 		return nil, err
 	}
 	if u.UID == 0 && !p.cfg.AllowRoot {
-		return nil, forbidden("user %q: tasks may not run as user 0 on this slave", name)
+		return nil, forbidden("user %q: tasks may not run as user 0 on this slave (allowed: another user, or a slave with --allow-root-tasks or Process.AllowRoot)", name)
 	}
 	return u, nil
 }
