@@ -3,6 +3,7 @@ package task
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"runtime/debug"
 	"sync"
@@ -27,7 +28,7 @@ type host interface {
 // An attempt is one run of a function. It is also the function's context.
 type attempt struct {
 	context.Context
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 	def    *definition
 	id     offer.TaskID
 	host   host
@@ -45,6 +46,15 @@ type attempt struct {
 
 	pager pager
 }
+
+// The causes with which an attempt's context ends. Each wraps context.Canceled, because packages such
+// as net/http return the cause in place of the context's error.
+var (
+	errStopKilled    = fmt.Errorf("%w: %w", context.Canceled, ErrKilled)
+	errStopHung      = fmt.Errorf("%w: %w", context.Canceled, ErrHung)
+	errStopSuspended = fmt.Errorf("%w: %w", context.Canceled, ErrSuspended)
+	errStopWorker    = fmt.Errorf("%w, because its worker is shutting down", errStopKilled)
+)
 
 type attemptKey struct{}
 
@@ -142,7 +152,7 @@ func (a *attempt) finish(result []byte, r *envelope.Report) bool {
 		r.Program = a.program()
 	}
 	a.mu.Unlock()
-	a.cancel()
+	a.cancel(nil)
 	a.host.end(a, result, r)
 	return true
 }

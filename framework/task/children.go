@@ -245,7 +245,7 @@ func (a *attempt) suspend(why pause) {
 		f.suspended, f.pause = true, why
 	}
 	a.mu.Unlock()
-	a.cancel()
+	a.cancel(errStopSuspended)
 }
 
 // WaitAll returns the results of children in their order, or the first error of a Wait.

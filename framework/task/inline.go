@@ -118,7 +118,7 @@ func (d *definition) offerToSimulations() {
 	inlinecall.Remember(d.name, func(ctx context.Context, id offer.TaskID, given, input []byte) offer.Status {
 		j := &inlineJob{inline: new(Inline), record: new(InlineCall), ended: make(chan offer.Status, 1)}
 		a := &attempt{def: d, id: id, host: j}
-		a.Context, a.cancel = context.WithCancel(ctx)
+		a.Context, a.cancel = context.WithCancelCause(ctx)
 		go a.run(given, input)
 		return <-j.ended
 	})

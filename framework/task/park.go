@@ -72,7 +72,7 @@ func (a *attempt) parkLocked(text string) error {
 	if f := a.ensureFamily(); !f.suspended { // a function that goes on after ErrSuspended has made-up values
 		f.suspended, f.fault = true, text
 	}
-	a.cancel()
+	a.cancel(errStopSuspended)
 	return ErrSuspended
 }
 

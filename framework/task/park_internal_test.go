@@ -37,7 +37,7 @@ func (inputHost) receive(context.Context) []byte {
 func attemptAs(t *testing.T, program string, f AnyFunction, given envelope.Attempt) *envelope.Report {
 	j := &inlineJob{inline: new(Inline), record: new(InlineCall), ended: make(chan offer.Status, 1)}
 	a := &attempt{def: f.definition(), id: "w", host: inputHost{j}}
-	a.Context, a.cancel = context.WithCancel(inlinecall.WithProgram(t.Context(), program))
+	a.Context, a.cancel = context.WithCancelCause(inlinecall.WithProgram(t.Context(), program))
 	go a.run(given.Encode(), []byte("1"))
 	return envelope.ParseReport((<-j.ended).Data)
 }

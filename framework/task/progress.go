@@ -149,7 +149,7 @@ func (a *attempt) missedHeartbeat() {
 	}
 	a.mu.Unlock()
 	if first {
-		a.cancel()
+		a.cancel(errStopHung)
 	} else if a.finish(nil, nil) {
 		a.host.abandon()
 	}

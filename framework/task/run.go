@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/timelimit"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/offer"
 )
@@ -52,7 +53,9 @@ func (d *definition) runProcess(ctx context.Context, t function.Task) error {
 	}
 	p := &process{task: t, ended: make(chan error, 1)}
 	a := &attempt{def: d, id: offer.TaskID(t.Task), host: p, pace: paceProcess}
-	a.Context, a.cancel = context.WithCancel(ctx)
+	deadline, _ := ctx.Deadline()
+	a.Context, a.cancel = timelimit.Context(context.WithoutCancel(ctx), deadline)
+	defer context.AfterFunc(ctx, func() { a.cancel(errStopKilled) })()
 	go a.run(t.Envelope, t.Data)
 	return <-p.ended
 }

@@ -71,6 +71,16 @@ func obeyOrder(ctx context.Context, in order) (reply, error) {
 		fmt.Print(strings.Repeat(in.Text, in.Size))
 	case "grow":
 		out.Text = strings.Repeat("x", in.Size)
+	case "cause": // as "hold", but it writes why it was stopped
+		conn, err := net.Dial("tcp", in.Text)
+		if err != nil {
+			return out, err
+		}
+		defer conn.Close()
+		<-ctx.Done()
+		cause := context.Cause(ctx)
+		fmt.Fprint(conn, errors.Is(cause, context.Canceled), errors.Is(cause, task.ErrKilled), errors.Is(cause, task.ErrHung))
+		return out, cause
 	case "hold", "hang":
 		// Reports to the test at the address in Text, and returns when the test hangs up.
 		conn, err := net.Dial("tcp", in.Text)

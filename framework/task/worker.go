@@ -193,7 +193,7 @@ func (w *worker) Kill(_ context.Context, s *executor.Session, id offer.TaskID, _
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if c := w.calls[id]; c != nil {
-		c.attempt.cancel()
+		c.attempt.cancel(errStopKilled)
 		if s.Framework().Capabilities.Has(offer.KillingState) { // or the launcher takes the slave for silent
 			return s.Update(offer.Status{TaskID: id, State: offer.Killing})
 		}
@@ -205,7 +205,7 @@ func (w *worker) Kill(_ context.Context, s *executor.Session, id offer.TaskID, _
 func (w *worker) Shutdown(context.Context, *executor.Session) error {
 	w.mu.Lock()
 	for _, c := range w.calls {
-		c.attempt.cancel()
+		c.attempt.cancel(errStopWorker)
 	}
 	w.mu.Unlock()
 	w.running.Wait()

@@ -61,7 +61,7 @@ func Run(name string, funcs Funcs, in io.ReadCloser) int {
 	signal.Notify(signals, syscall.SIGTERM)
 	go func() { // ends with the process
 		<-signals
-		stop()
+		stop(nil)
 	}()
 	if err := f(ctx, task); err != nil {
 		fmt.Fprintf(os.Stderr, "function %q: %v\n", name, err)

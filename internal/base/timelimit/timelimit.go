@@ -12,14 +12,16 @@ const skew = 10 * time.Millisecond
 // Context returns a context that ends at the deadline, unless that is zero, or when stop is called.
 // A slave asks a task to stop at its deadline, too. Stop lets the deadline win that race, so that a
 // function can tell a timeout from a cancellation by the context's error.
-func Context(parent context.Context, deadline time.Time) (ctx context.Context, stop context.CancelFunc) {
+func Context(parent context.Context, deadline time.Time) (ctx context.Context, stop context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
 	if deadline.IsZero() {
-		return context.WithCancel(parent)
+		return ctx, cancel
 	}
-	ctx, cancel := context.WithDeadline(parent, deadline)
-	return ctx, func() {
+	ctx, release := context.WithDeadline(ctx, deadline)
+	return ctx, func(cause error) {
 		if time.Until(deadline) > skew {
-			cancel()
+			cancel(cause)
+			release()
 		}
 	}
 }
