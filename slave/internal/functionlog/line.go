@@ -40,25 +40,66 @@ func (line forwardedLine) log(to *slog.Logger) {
 // logFields are what a line of task.Logger says about itself.
 type logFields struct{ Level, Function, Job, Task string }
 
-const logValue = `("(?:[^"\\]|\\.)*"|\S+)`
+const (
+	// logWord is a key or a value. slog quotes those with a space, a quote or an equals sign.
+	logWord = `(?:"(?:[^"\\]|\\.)*"|[^\s"=]+)`
+	logAttr = logWord + `=` + logWord
+	logCall = `function=(` + logWord + `) job=(` + logWord + `) task=(` + logWord + `)`
+)
 
 var (
 	// textLevel matches the start of a line of slog's default or text handler.
 	textLevel = lazy.Regexp(`^(?:\S+ \S+ |time=\S+ level=|level=)(DEBUG|INFO|WARN|ERROR)\b`)
-	textCall  = lazy.Regexp(` function=` + logValue + ` job=` + logValue + ` task=` + logValue)
+	// leadingCall reads a line of the text handler, which has only attributes.
+	leadingCall = lazy.Regexp(`^(?:` + logAttr + ` )*?` + logCall)
+	// trailingCall reads a line of the default handler from its end, because the message is not quoted.
+	trailingCall = lazy.Regexp(`^.* ` + logCall + `(?: ` + logAttr + `)*$`)
+	// cutCall reads such a line that was cut within a later attribute.
+	cutCall = lazy.Regexp(`^[^"]* ` + logCall)
 )
 
 // parseLogLine reads the formats of slog's own handlers. Fields that it does not find are empty.
 func parseLogLine(text string) (f logFields) {
 	if strings.HasPrefix(text, "{") {
-		_ = json.Unmarshal([]byte(text), &f) // it keeps the fields of the right type
-		return f
+		return parseJSONLine(text)
 	}
 	if m := textLevel().FindStringSubmatch(text); m != nil {
 		f.Level = m[1]
 	}
-	if m := textCall().FindStringSubmatch(text); m != nil {
+	if m := findCall(text); m != nil {
 		f.Function, f.Job, f.Task = unquoteLogValue(m[1]), unquoteLogValue(m[2]), unquoteLogValue(m[3])
+	}
+	return f
+}
+
+// findCall finds the attributes of task.Logger, and not their likeness in a message or a value.
+func findCall(text string) []string {
+	if !strings.Contains(text, " task=") {
+		return nil
+	}
+	if m := leadingCall().FindStringSubmatch(text); m != nil {
+		return m
+	}
+	if m := trailingCall().FindStringSubmatch(text); m != nil {
+		return m
+	}
+	return cutCall().FindStringSubmatch(text)
+}
+
+// parseJSONLine takes the first value of each key: a record may have a "job" of its own.
+func parseJSONLine(text string) (f logFields) {
+	fields := map[json.Token]*string{"level": &f.Level, "function": &f.Function, "job": &f.Job, "task": &f.Task}
+	d := json.NewDecoder(strings.NewReader(text))
+	_, _ = d.Token() // the opening brace
+	for d.More() {
+		var value any
+		key, err := d.Token()
+		if err != nil || d.Decode(&value) != nil {
+			break
+		}
+		if field := fields[key]; field != nil && *field == "" {
+			*field, _ = value.(string)
+		}
 	}
 	return f
 }
