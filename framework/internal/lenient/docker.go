@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/meros-project/meros/internal/base/dockerparam"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -35,6 +36,9 @@ func (d *Docker) Set(key, value string) error {
 	name, rest, assigns := strings.Cut(value, "=")
 	if strings.Contains(value, "\x00") {
 		return bad("free of zero bytes")
+	}
+	if dockerparam.IsDefault(key, value) {
+		return nil
 	}
 	switch key {
 	case "label":
@@ -101,7 +105,8 @@ func (d *Docker) Set(key, value string) error {
 	case "log-driver", "log-opt":
 		return ErrIgnored
 	default:
-		return errors.New("is not supported (allowed: add-host, dns, env, hostname, label, log-driver, log-opt, shm-size, ulimit, user, volume, workdir)")
+		return errors.New("is not supported (allowed: add-host, dns, env, hostname, label, log-driver, log-opt, shm-size, ulimit, user, volume, workdir, " +
+			dockerparam.Defaults + ")")
 	}
 	return nil
 }

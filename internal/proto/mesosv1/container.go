@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/dockerparam"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,6 +25,9 @@ type container struct {
 // bridges are the names by which clients ask for the network behind the slave's machine. Slaves have no others.
 var bridges = map[string]bool{"mesos-bridge": true, "bridge": true}
 
+// dockerDefault is Docker's other name for its bridge. mesos-compose sends it in every network mode.
+const dockerDefault = "default"
+
 // readContainer takes what a container is to be like; one of Docker's is run like the others. Group names what is shared by the members of a group.
 func readContainer(c *ContainerInfo, group string) (out container, err error) {
 	if c == nil {
@@ -32,12 +36,12 @@ func readContainer(c *ContainerInfo, group string) (out container, err error) {
 	out.hostname = c.GetHostname()
 	switch c.GetType() {
 	case ContainerInfo_DOCKER:
-		err = out.readDocker(c.GetDocker())
+		err = out.readDocker(c.GetDocker(), c.GetNetworkInfos())
 	case ContainerInfo_MESOS:
 		err = out.readImage(c.GetMesos().GetImage())
 	}
 	if err == nil {
-		err = out.readNetworks(c.GetNetworkInfos())
+		err = out.readNetworks(c.GetNetworkInfos(), c.GetType() == ContainerInfo_DOCKER)
 	}
 	if err == nil {
 		err = out.readLinux(c)
@@ -64,18 +68,22 @@ func readContainer(c *ContainerInfo, group string) (out container, err error) {
 	return out, nil
 }
 
-func (out *container) readDocker(d *ContainerInfo_DockerInfo) (err error) {
+func (out *container) readDocker(d *ContainerInfo_DockerInfo, networks []*NetworkInfo) (err error) {
+	namesBridge := len(networks) > 0 && (bridges[networks[0].GetName()] || networks[0].GetName() == dockerDefault)
 	switch {
 	case d.GetPrivileged():
 		return errors.New("docker.privileged: is set (allowed: false)")
-	case len(d.GetParameters()) > 0:
-		return fmt.Errorf("docker.parameters: %d of them (allowed: none, because slaves do not use Docker)", len(d.GetParameters()))
-	case d.GetNetwork() == ContainerInfo_DockerInfo_USER:
+	case d.GetNetwork() == ContainerInfo_DockerInfo_USER && !namesBridge:
 		return errors.New("docker.network USER: user-defined networks are not supported (allowed: HOST, BRIDGE, NONE)")
+	}
+	for i, p := range d.GetParameters() {
+		if !dockerparam.IsDefault(p.GetKey(), p.GetValue()) {
+			return fmt.Errorf("docker.parameters[%d] %.80q: slaves do not use Docker (allowed: %s)", i, p.GetKey()+"="+p.GetValue(), dockerparam.Defaults)
+		}
 	}
 	out.image = &offer.Image{Reference: offer.DockerReference(d.GetImage())}
 	out.network = map[ContainerInfo_DockerInfo_Network]offer.Network{ContainerInfo_DockerInfo_BRIDGE: offer.NetworkBridge,
-		ContainerInfo_DockerInfo_NONE: offer.NetworkNone}[d.GetNetwork()]
+		ContainerInfo_DockerInfo_USER: offer.NetworkBridge, ContainerInfo_DockerInfo_NONE: offer.NetworkNone}[d.GetNetwork()]
 	for i, p := range d.GetPortMappings() {
 		if err = out.lead(p.GetHostPort(), p.GetContainerPort(), p.GetProtocol()); err != nil {
 			return fmt.Errorf("docker.port_mappings[%d].%w", i, err)
@@ -98,7 +106,7 @@ func (out *container) readImage(i *Image) error {
 }
 
 // readNetworks takes at most one network. One without a name is the machine's.
-func (out *container) readNetworks(list []*NetworkInfo) error {
+func (out *container) readNetworks(list []*NetworkInfo, docker bool) error {
 	if len(list) > 1 {
 		return fmt.Errorf("network_infos: %d of them (allowed: one)", len(list))
 	}
@@ -106,6 +114,7 @@ func (out *container) readNetworks(list []*NetworkInfo) error {
 		switch {
 		case bridges[n.GetName()]:
 			out.network = offer.NetworkBridge
+		case docker && n.GetName() == dockerDefault: // docker.network decides
 		case n.GetName() != "":
 			return fmt.Errorf("network_infos[0].name %.60q: slaves have no such network (allowed: mesos-bridge, or none for the machine's own)", n.GetName())
 		}
