@@ -1,10 +1,12 @@
 package spec
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A Change is what a client sent about an app.
@@ -104,7 +106,7 @@ func (o *object) app(base *App, group string) *App {
 	o.upper("killSelection", &a.KillSelection)
 	o.text("role", &a.Role)
 	o.text("principal", &a.Principal)
-	read(o, "resourceLimits", &a.ResourceLimits, "an object such as {\"cpus\":2,\"mem\":\"unlimited\"}")
+	o.limits(&a.ResourceLimits)
 	var tty bool
 	if o.flag("tty", &tty) && tty {
 		o.add(o.path+"/tty", "is true, must be false: slaves have no terminals")
@@ -205,6 +207,18 @@ func (o *object) container() (c *Container, network string) {
 		o.add(o.path+"/linuxInfo", "is %s, must not be set: it is configured on the slaves", shown(raw))
 	}
 	return c, network
+}
+
+func (o *object) limits(to *map[string]ResourceAmount) {
+	o.child("resourceLimits", func(o *object) {
+		*to = map[string]ResourceAmount{}
+		for _, name := range slices.Sorted(maps.Keys(o.fields)) {
+			var limit ResourceAmount
+			if read(o, name, &limit, `"unlimited" or a number from 0.001 to `+resource.MaxScalar.String()) {
+				(*to)[name] = limit
+			}
+		}
+	})
 }
 
 func (o *object) persistent() *Persistent {

@@ -278,7 +278,7 @@ func (o *object) podContainer(bridged bool) PodContainer {
 		o.integer("gpus", &k.Resources.GPUs)
 		o.flag("gpuShare", &k.Resources.GPUShare)
 	})
-	read(o, "resourceLimits", &k.ResourceLimits, `an object such as {"cpus":2,"mem":"unlimited"}`)
+	o.limits(&k.ResourceLimits)
 	o.objects("endpoints", func(o *object) {
 		e := Endpoint{Protocol: []string{"tcp"}}
 		o.text("name", &e.Name)
