@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"reflect"
 	"slices"
@@ -95,6 +96,9 @@ func (a *api) validateJob(t *Task) error {
 // describeJSONError words a decoding error without the names of Go types.
 func describeJSONError(err error) string {
 	const allowedStart = `must be a time such as "2026-03-01T09:00:00Z"`
+	if err == io.EOF {
+		return "it is empty (allowed: a JSON object)"
+	}
 	if e, is := errors.AsType[*time.ParseError](err); is {
 		return fmt.Sprintf("start %.40q: %s", e.Value, allowedStart)
 	}
