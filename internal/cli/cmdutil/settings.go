@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -112,9 +113,23 @@ func ApplyConfigFile(cmd *cobra.Command) error {
 		err = ApplyConfig(cmd, content)
 	}
 	if err != nil {
-		return BadFlag("config", path, err.Error())
+		return BadFlag("config", path, err.Error()+unusualSpaceHint(content))
 	}
 	return nil
+}
+
+// unusualSpaceHint names the first character outside comments that only looks like a space, as text
+// from a web page often has.
+func unusualSpaceHint(content []byte) string {
+	for i, line := range strings.Split(string(content), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		for _, r := range line {
+			if r != ' ' && unicode.Is(unicode.Zs, r) {
+				return fmt.Sprintf("; line %d has a no-break or other special space (%U): replace it with a plain one", i+1, r)
+			}
+		}
+	}
+	return ""
 }
 
 func ApplyConfig(cmd *cobra.Command, content []byte) error {
