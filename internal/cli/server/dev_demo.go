@@ -130,7 +130,7 @@ var demoDefinitions = []struct{ path, json string }{
 	{demoJobs + "iso8601", `{"name": "extract", "schedule": "R//PT1M", "cpus": 0.5, "command": "echo exporting orders; sleep 5"}`},
 	{demoJobs + "dependency", `{"name": "transform", "parents": ["extract"], "cpus": 0.5, "command": "echo joining customers; sleep 5"}`},
 	{demoJobs + "dependency", `{"name": "report", "parents": ["transform"], "command": "echo report sent"}`},
-	{demoJobs + "iso8601", `{"name": "backup", "schedule": "R//PT5M", "retries": 0, "command": "echo 'backup: no space left (this job always fails)' >&2; exit 1"}`},
+	{demoJobs + "iso8601", `{"name": "fails-on-purpose", "schedule": "R//PT5M", "retries": 0, "command": "echo 'this sample shows what a failed job looks like' >&2; exit 1"}`},
 }
 
 // sendDemo sends a definition, and retries while the framework is starting.
