@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/task"
@@ -79,4 +81,38 @@ func TestOutbox_SurvivesAKillAtEveryStep(t *testing.T) {
 	require.Equal(t, committed, column(`SELECT item FROM orders ORDER BY item`))
 	require.Equal(t, committed, column(`SELECT item FROM receipts ORDER BY item`), "one call for each committed order, and no other")
 	require.Equal(t, []string{"stuck"}, column(`SELECT id FROM outbox`))
+}
+
+// Users of PgBouncer choose these modes, in which pgx does not know the types of parameters.
+func TestOutbox_WithoutPreparedStatements(t *testing.T) {
+	server := postgres.Start(t)
+	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
+		ctx := t.Context()
+		cfg, err := pgxpool.ParseConfig(server.URL)
+		require.NoError(t, err)
+		cfg.ConnConfig.DefaultQueryExecMode = mode
+		db, err := pgxpool.NewWithConfig(ctx, cfg)
+		require.NoError(t, err)
+		t.Cleanup(db.Close)
+		_, err = db.Exec(ctx, outboxSchema+`; TRUNCATE outbox`)
+		require.NoError(t, err)
+		for _, item := range []string{"tea", "refused"} {
+			require.NoError(t, pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+				_, err := Enqueue(ctx, tx, sendReceipt, item)
+				return err
+			}), mode)
+		}
+		onlyTea := func(_ context.Context, _ string, input []byte) error {
+			if string(input) != `"tea"` {
+				return errSoldOut
+			}
+			return nil
+		}
+		relay := Relay{DB: db, functions: map[string]submitFunc{sendReceipt.Name(): onlyTea}}
+		_, err = relay.relayBatch(ctx, batchSize)
+		require.NoError(t, err, mode)
+		var left string
+		require.NoError(t, db.QueryRow(ctx, `SELECT string_agg(input::text || error, '') FROM outbox`).Scan(&left))
+		require.Equal(t, `"refused"`+errSoldOut.Error(), left, mode)
+	}
 }

@@ -48,7 +48,8 @@ func Enqueue[In, Out any](ctx context.Context, tx pgx.Tx, f *task.Function[In, O
 	if err != nil {
 		return "", err
 	}
-	_, err = tx.Exec(ctx, `INSERT INTO outbox (id, function, input) VALUES ($1, $2, $3)`, id, f.Name(), input)
+	// Without prepared statements, as behind PgBouncer, pgx would send a []byte as bytea.
+	_, err = tx.Exec(ctx, `INSERT INTO outbox (id, function, input) VALUES ($1, $2, $3)`, id, f.Name(), string(input))
 	return id, err
 }
 
@@ -132,7 +133,7 @@ func (r *Relay) relayBatch(ctx context.Context, size int) (n int, err error) {
 				continue
 			}
 			slog.Warn("failed to submit a row of the outbox; will retry", "id", row.ID, "err", failures[i])
-			changes.Queue(`UPDATE outbox SET due = now() + $2, error = $3 WHERE id = $1`, row.ID, retryAfter, failures[i].Error())
+			changes.Queue(`UPDATE outbox SET due = now() + $2::interval, error = $3 WHERE id = $1`, row.ID, retryAfter, failures[i].Error())
 		}
 		defer reached("deleted")
 		return tx.SendBatch(ctx, &changes).Close()
