@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/tetratelabs/wazero"
+	"github.com/tetratelabs/wazero/api"
+	"github.com/tetratelabs/wazero/experimental"
 	wazerosys "github.com/tetratelabs/wazero/experimental/sys"
 	"github.com/tetratelabs/wazero/experimental/sysfs"
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
@@ -49,7 +51,7 @@ func (m modules) Start(ctx context.Context, spec *isolation.Spec, stdout, stderr
 	engine := wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfig().
 		WithCompilationCache(m.cache).WithMemoryLimitPages(pages).WithCloseOnContextDone(true))
 	_, err = wasi_snapshot_preview1.Instantiate(ctx, engine)
-	module, compileErr := engine.CompileModule(ctx, code)
+	module, compileErr := engine.CompileModule(experimental.WithFunctionListenerFactory(ctx, killCheck{}), code)
 	if err := cmp.Or(err, compileErr); err != nil {
 		return nil, errors.Join(err, engine.Close(ctx))
 	}
@@ -98,6 +100,17 @@ func readModule(spec *isolation.Spec) (code []byte, argv []string, err error) {
 		code, err = root.ReadFile(cmp.Or(program, argv[0]))
 	}
 	return code, argv, err
+}
+
+// killCheck looks for a kill at each function call. wazero looks only in loops, and recursion needs none.
+type killCheck struct{}
+
+func (killCheck) NewFunctionListener(api.FunctionDefinition) experimental.FunctionListener {
+	return experimental.FunctionListenerFunc(func(ctx context.Context, _ api.Module, _ api.FunctionDefinition, _ []uint64, _ experimental.StackIterator) {
+		if ctx.Err() != nil {
+			panic(sys.NewExitError(sys.ExitCodeContextCanceled)) // as WASI's exit ends a module
+		}
+	})
 }
 
 type withoutLinks struct{ wazerosys.FS }

@@ -127,3 +127,22 @@ func TestBesideProcesses(t *testing.T) {
 	}})
 	require.NoError(t, err)
 }
+
+// recursion is a module without a loop that makes billions of calls.
+const recursion = "\x00asm\x01\x00\x00\x00" +
+	"\x01\x08\x02\x60\x00\x00\x60\x01\x7f\x00\x03\x03\x02\x00\x01" + // func _start(); func f(n int32)
+	"\x07\x0a\x01\x06_start\x00\x00\x0a\x1e\x02" +
+	"\x06\x00\x41\x1e\x10\x01\x0b" + // f(30)
+	"\x15\x00\x20\x00\x04\x40\x20\x00\x41\x01\x6b\x10\x01\x20\x00\x41\x01\x6b\x10\x01\x0b\x0b" // if n != 0 { f(n-1); f(n-1) }
+
+func TestKillEndsARecursion(t *testing.T) {
+	sandbox := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(sandbox, "deep.wasm"), []byte(recursion), 0o644))
+	ctx, kill := context.WithCancel(t.Context())
+	defer kill()
+	spec := &isolation.Spec{Sandbox: sandbox, Command: &offer.Command{Arguments: []string{"deep.wasm"}}, Resources: resource.Must("mem:128")}
+	wait, err := modules{cache}.Start(ctx, spec, os.Stdout, os.Stderr)
+	require.NoError(t, err)
+	time.AfterFunc(100*time.Millisecond, kill) // the module cannot say that it has begun
+	require.Equal(t, offer.Exit{Signal: 9}, wait())
+}
