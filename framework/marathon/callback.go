@@ -32,6 +32,9 @@ func (m *Marathon) openCallback(url string, l *listener) bool {
 		poster := web.NewPoster(postTimeout)
 		defer poster.Close()
 		deliver(ctx, l, func(ctx context.Context, data []byte) error {
+			if m.cfg.StrictCompat {
+				data = eventWithoutExtensions(data)
+			}
 			err := poster.Post(ctx, url, "", "", data)
 			if err != nil {
 				m.log.Warn("failed to post an event to a subscriber", "url", url, "err", err)

@@ -49,6 +49,9 @@ type Config struct {
 	// Origins may use the interface from a browser, such as https://ui.example.org; "*" lets all
 	// other pages read. Defaults to none.
 	Origins []string
+	// StrictCompat leaves the keys that Meros adds out of answers and events, unless a request has
+	// ?extensions=true. Some clients fail on unknown keys. Defaults to false.
+	StrictCompat bool
 	// MaxListeners limits the clients of the event stream. Defaults to 100.
 	MaxListeners int
 	// Logger defaults to none.

@@ -151,6 +151,8 @@ type call struct {
 	l *reign
 	w http.ResponseWriter
 	r *http.Request
+
+	hidesExtensions bool // see Config.StrictCompat
 }
 
 // route finds who serves a path.
@@ -160,6 +162,12 @@ func (c *call) route(path string) *spec.Error {
 		_, _ = io.WriteString(c.w, c.m.Describe())
 		return nil
 	}
+	extended, err := c.flag("extensions", false)
+	if err != nil {
+		return err
+	}
+	ownRoute := strings.HasPrefix(path, "/v2/plan") || strings.HasPrefix(path, "/v2/volumes")
+	c.hidesExtensions = c.m.cfg.StrictCompat && !extended && !ownRoute
 	for _, x := range []struct {
 		prefix string
 		serve  func(rest string) *spec.Error
@@ -192,7 +200,12 @@ func (c *call) fail(err error) {
 	c.reply(e.Status, e)
 }
 
-func (c *call) reply(status int, body any) { reply(c.w, status, body) }
+func (c *call) reply(status int, body any) {
+	if c.hidesExtensions {
+		body, _ = withoutExtensions(body)
+	}
+	reply(c.w, status, body)
+}
 
 func reply(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
@@ -262,6 +275,9 @@ func (c *call) do(r Request) (Result, *spec.Error) {
 		defer release()
 	}
 	r.Client, r.Authorize = client(c.r), c.authorizer(terms)
+	if c.hidesExtensions {
+		guardHiddenSettings(&r)
+	}
 	result, bad := c.m.Call(c.r.Context(), r)
 	for _, w := range lenient.WarningHeaders(result.Warnings) {
 		c.w.Header().Add("Warning", w)

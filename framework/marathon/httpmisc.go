@@ -101,6 +101,9 @@ func (c *call) events(path string) *spec.Error {
 			if !c.seesAll(e.subjects) {
 				continue
 			}
+			if c.hidesExtensions {
+				e.data = eventWithoutExtensions(e.data)
+			}
 			patient()
 			_, err = fmt.Fprintf(c.w, "event: %s\ndata: %s\n\n", e.kind, e.data)
 		}

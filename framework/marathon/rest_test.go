@@ -75,7 +75,7 @@ func openChecked(t *testing.T, resources string, checker *access.Checker) *site 
 }
 
 // openAlone is for a test that measures the process, and so runs beside no other.
-func openAlone(t *testing.T, resources string, checker *access.Checker) *site {
+func openAlone(t *testing.T, resources string, checker *access.Checker, options ...func(*marathon.Config)) *site {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	t.Cleanup(func() { cancel(); wg.Wait() })
@@ -96,7 +96,11 @@ func openAlone(t *testing.T, resources string, checker *access.Checker) *site {
 	level := &slog.LevelVar{}
 	level.Set(slog.LevelWarn)
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: level}))
-	s.m, err = marathon.New(marathon.Config{Store: s.disk, Access: checker, Address: door.Listener.Addr().String(), Origins: []string{"https://ui.example", "*"}, Level: level, Logger: log, Framework: framework.Config{Name: "marathon", Masters: s.masters}})
+	cfg := marathon.Config{Store: s.disk, Access: checker, Address: door.Listener.Addr().String(), Origins: []string{"https://ui.example", "*"}, Level: level, Logger: log, Framework: framework.Config{Name: "marathon", Masters: s.masters}}
+	for _, option := range options {
+		option(&cfg)
+	}
+	s.m, err = marathon.New(cfg)
 	require.NoError(t, err)
 	door.Config.Handler = s.m.Handler()
 	door.Start()

@@ -14,6 +14,8 @@ type Claim struct {
 	Definition *spec.App
 	// Grown is what it is to become if nothing changes but that it gets more instances.
 	Grown *spec.App
+	// Previous is the definition that Definition replaces, if any.
+	Previous *spec.App
 }
 
 // claim asks whether the request may change the apps, pods and groups.
@@ -60,6 +62,7 @@ func (c *Core) claimDefinitions(h *change) *spec.Error {
 			continue
 		case from == nil || !def.SameConfig(from):
 			claim.Definition = c.admissible(h, def)
+			claim.Previous = from
 		case def.Instances > from.Instances:
 			claim.Grown = def
 		default:

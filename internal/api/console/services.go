@@ -81,7 +81,9 @@ type stamp = marathonapi.Time
 
 // marathon returns a client for the scheduler. Its requests end with that of the reader.
 func (s scheduler) marathon() marathonapi.Client {
-	return func(_ context.Context, method, path string, in, out any) error { return s.call(method, path, in, out) }
+	return func(_ context.Context, method, path string, in, out any) error {
+		return s.call(method, marathonapi.WithExtensions(path), in, out)
+	}
 }
 
 // Badge sums up the app's health.

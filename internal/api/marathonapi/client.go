@@ -16,6 +16,18 @@ import (
 // out. The command and the console each bring their own connection, credentials and errors.
 type Client func(ctx context.Context, method, path string, in, out any) error
 
+// WithExtensions makes a path of Marathon's API ask for the keys that --strict-compat hides. It
+// returns other paths unchanged.
+func WithExtensions(path string) string {
+	switch {
+	case !strings.HasPrefix(path, "/v2/"):
+		return path
+	case strings.Contains(path, "?"):
+		return path + "&extensions=true"
+	}
+	return path + "?extensions=true"
+}
+
 // The kinds of a Ref.
 const (
 	KindApp = "app"

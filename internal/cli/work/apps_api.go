@@ -219,7 +219,7 @@ func (a *restAPI) send(ctx context.Context, method, path string, in, out any) er
 
 // do is client.Client.Do, with Marathon's details in the message of a refusal.
 func (a *restAPI) do(ctx context.Context, method, path string, in, out any) error {
-	err := a.send(ctx, method, path, in, out)
+	err := a.send(ctx, method, marathonapi.WithExtensions(path), in, out)
 	var said spec.Error
 	if refusal, ok := errors.AsType[*client.Error](err); ok && json.Unmarshal(refusal.Body, &said) == nil {
 		if len(said.Deployments) > 0 {
