@@ -39,6 +39,7 @@ const (
 	AbilityExec                                // checks that run a command
 	AbilityProcess                             // Task.WorkingDir, Rlimits and ShmSize, standard input and terminals
 	AbilityPrincipal                           // Task.Principal
+	AbilityFailedOutputs                       // Files.OutputsOnFailure
 )
 
 // abilityPhrases end the words "a slave", in the order of the bits.
@@ -69,6 +70,7 @@ var abilityPhrases = [...]string{
 	"whose runner runs commands in a container (for a check)",
 	"whose runner sets up a process (for a working directory, rlimits, /dev/shm or input)",
 	"that is upgraded and lets tasks reach its local socket (for a principal)",
+	"that is upgraded (for the outputs of a failed attempt)",
 }
 
 // String describes a slave that has the abilities, as in "a slave whose runner takes secrets".
@@ -150,6 +152,7 @@ func (t *Task) Needs() Needs {
 	need(AbilityFiles, t.NeedsRecentSlave() || t.StopSignal != 0)
 	need(AbilityPrivate, t.Private())
 	need(AbilityDeepOutputs, t.Files != nil && slices.ContainsFunc(t.Files.Outputs, isDeepPattern))
+	need(AbilityFailedOutputs, t.Files != nil && t.Files.OutputsOnFailure)
 	// A function's limits only lift those that its requests imply.
 	need(AbilityLimits, len(t.Limits) > 0 && container.Function == "")
 	need(AbilityDiskIO, t.DiskIO != DiskIO{})

@@ -31,6 +31,8 @@ type Files struct {
 	Logs bool `json:",omitempty"`
 	// Tenant is the principal against whose cap the task's files count. Masters and launchers set it.
 	Tenant string `json:",omitempty"`
+	// OutputsOnFailure also stores Outputs when the command fails or is killed, and then skips missing ones.
+	OutputsOnFailure bool `json:",omitempty"`
 }
 
 // An Input is a file or a tree of files for a task's sandbox. Exactly one of Ref and Job is set.
@@ -59,6 +61,15 @@ type StoredFiles struct {
 	Logs    FileRef `json:"meros_logs,omitempty"`
 }
 
+// A LogRef says where the standard output and error of an attempt are, for Log of package master/client.
+type LogRef struct {
+	// Framework may be empty if no other framework has a task of that ID.
+	Framework FrameworkID `json:"framework,omitempty"`
+	Task      TaskID      `json:"task,omitempty"`
+	// Stored is StoredFiles.Logs, once the attempt has ended.
+	Stored FileRef `json:"stored,omitempty"`
+}
+
 // StoredFilesOf reads the Data of a command's last status. It returns the zero value for other data.
 func StoredFilesOf(data []byte) (s StoredFiles) {
 	if !bytes.HasPrefix(data, []byte(`{"meros_`)) || json.Unmarshal(data, &s) != nil {
@@ -78,6 +89,8 @@ func ValidateFiles(t *Task) error {
 		return fmt.Errorf("inputs: %d of them (allowed: at most %d); pass a directory", len(f.Inputs), MaxInputs)
 	case len(f.Outputs) > MaxOutputs:
 		return fmt.Errorf("outputs: %d of them (allowed: at most %d); name a directory or a pattern", len(f.Outputs), MaxOutputs)
+	case f.OutputsOnFailure && len(f.Outputs) == 0:
+		return fmt.Errorf("outputs on failure: is set without outputs (allowed: with at least one)")
 	case len(f.Inputs) > 0 && t.Command == nil && t.Function == "":
 		return fmt.Errorf("inputs: %d of them in a task of an executor (allowed: in a command or a function)", len(f.Inputs))
 	case (len(f.Outputs) > 0 || f.Logs) && t.Command == nil:

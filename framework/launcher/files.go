@@ -90,7 +90,8 @@ func (l *Launcher) renewFiles(ctx context.Context) {
 }
 
 func filesOf(s *job.Spec) *offer.Files {
-	if f := (&offer.Files{Inputs: s.Inputs, Outputs: s.Outputs, Logs: s.StoreLogs}); f.Transfers() {
+	f := &offer.Files{Inputs: s.Inputs, Outputs: s.Outputs, Logs: s.StoreLogs, OutputsOnFailure: s.OutputsOnFailure}
+	if f.Transfers() || f.OutputsOnFailure {
 		return f
 	}
 	return nil

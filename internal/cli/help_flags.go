@@ -32,7 +32,7 @@ var flagTopics = []struct{ title, patterns string }{
 	{"Membership", "masters expect join gossip* new-member non-voter recover refill-from token zk zk-*"},
 	{"Checks", "check-* health-*"},
 	{"Timeouts", "*-timeout *-interval *-pings *-hold takeover-* overdue-after resume-after max-yield max-preempt-grace lease"},
-	{"Images and files", "image image-* pull in out store-logs files files-* uri volume secret fetch-* proxy-*"},
+	{"Images and files", "image image-* pull in out out-on-failure store-logs files files-* uri volume secret fetch-* proxy-*"},
 	{"Networking", "network publish bridge discovery* dns* local-port-*"},
 	{"Isolation", "isolation *-enforce *-path host-volumes *user-namespace* shared-tmp cgroup-* allow-root-tasks " +
 		"task-capabilities task-devices task-disk task-locked-mem task-processes task-user total-task-mem"},

@@ -144,7 +144,12 @@ func (c *Client) slaveOf(ctx context.Context, task Task) (*Client, error) {
 	if task.SlaveAddress != "" {
 		return c.Slave(Slave{ID: task.Slave, Address: task.SlaveAddress})
 	}
-	slaves, err := c.slaves(ctx, "/slaves?"+url.Values{"slave_id": {string(task.Slave)}}.Encode())
+	var slaves []Slave
+	err := c.throughElection(ctx, func() (again bool, err error) {
+		slaves, err = c.slaves(ctx, "/slaves?"+url.Values{"slave_id": {string(task.Slave)}}.Encode())
+		awaited := len(slaves) == 1 && isRecovering(slaves[0]) && slaves[0].Address == ""
+		return awaited || mayBeElection(err), err
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -138,6 +138,16 @@ type Job struct {
 	History []Attempt `json:"history,omitempty"`
 }
 
+// Log refers to the log of the latest attempt, for Log of package master/client. The job must not come
+// from a list, which has no attempts.
+func (j Job) Log() offer.LogRef {
+	ref := offer.LogRef{Framework: offer.FrameworkID(j.Framework), Stored: j.Logs}
+	if n := len(j.History); n > 0 {
+		ref.Task = offer.TaskID(j.History[n-1].Task)
+	}
+	return ref
+}
+
 // An Attempt is one run of a job. For a group it describes the member that failed, or else the first.
 type Attempt struct {
 	Number int `json:"number"`

@@ -34,6 +34,8 @@ type Spec struct {
 	Inputs    []offer.Input `json:"inputs,omitempty"`
 	Outputs   []string      `json:"outputs,omitempty"`
 	StoreLogs bool          `json:"store_logs,omitempty"`
+	// OutputsOnFailure stores Outputs also if the job fails or is cancelled.
+	OutputsOnFailure bool `json:"outputs_on_failure,omitempty"`
 	// Directory, Stdout, Stderr and Append are for a command, as in core.Process.
 	Directory string `json:"directory,omitempty"`
 	Stdout    string `json:"stdout,omitempty"`

@@ -200,12 +200,14 @@ func (f *runFlags) attachInputs(cmd *cobra.Command, c *client.Client, task *offe
 }
 
 type submitFileFlags struct {
-	outputs []string
-	logs    bool
+	outputs   []string
+	onFailure bool
+	logs      bool
 }
 
 func (f *submitFileFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.outputs, "out", nil, "`PATH` or pattern in the sandbox to store when the command has succeeded, for meros fetch; repeatable; none by default")
+	cmd.Flags().BoolVar(&f.onFailure, "out-on-failure", false, "store what exists of --out also if the command fails or is cancelled")
 	cmd.Flags().BoolVar(&f.logs, "store-logs", false, "store standard output and error at the job's end, so that meros logs works without its slave")
 	cmd.Flags().Lookup("in").Usage = "`PATH` of a file or directory to copy into the sandbox under its name, or batch:JOB to wait for\n" +
 		"that job and get its outputs; repeatable; none by default"
@@ -226,7 +228,10 @@ func checkDeepOutputs(cmd *cobra.Command, c *client.Client, wanted *offer.Files)
 
 // attachFiles uploads the inputs of a submission, and adds its files to it and to its spec.
 func (f *submitFlags) attachFiles(cmd *cobra.Command, c *client.Client, jobs *jobclient.Client, s *jobapi.Submission, spec *offer.Task) error {
-	wanted := offer.Files{Logs: f.files.logs}
+	wanted := offer.Files{Logs: f.files.logs, OutputsOnFailure: f.files.onFailure}
+	if f.files.onFailure && len(f.files.outputs) == 0 {
+		return cmdutil.BadFlag("out-on-failure", "true", "needs --out")
+	}
 	for _, pattern := range f.files.outputs {
 		clean := path.Clean(pattern)
 		if err := offer.ValidateFiles(&offer.Task{Command: &offer.Command{}, Files: &offer.Files{Outputs: []string{clean}}}); err != nil {

@@ -1,7 +1,6 @@
 package work
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"net/http"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -31,7 +29,7 @@ func newFetch() *cobra.Command {
 	cmd := &cobra.Command{Use: "fetch JOB [DIR]", Short: "Download the outputs of a batch job", Args: cmdutil.ArgsOfUse,
 		Long: `Download what a batch job has stored with --out into DIR, by default the current directory. Each member
 of an array gets a directory named after its index. Files that are already there with the same content
-are skipped, so an interrupted download can be repeated. If some members have not succeeded, the outputs of
+are skipped, so an interrupted download can be repeated. If some members have stored none, the outputs of
 the others are downloaded, and the exit status is 1.`,
 		Example: "  meros fetch plot ./results"}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -68,12 +66,14 @@ func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir 
 	if err != nil {
 		return err
 	}
-	sources, err := endedJobs(ctx, jobs, j, 0, jobapi.Succeeded)
+	sources, err := endedJobs(ctx, jobs, j, 0, jobapi.Succeeded, jobapi.Failed, jobapi.Cancelled)
+	sources = slices.DeleteFunc(sources, func(j jobapi.Job) bool { return j.State != jobapi.Succeeded && j.Outputs == "" })
 	switch {
 	case err != nil:
 		return err
-	case j.State != jobapi.Succeeded && (j.Array == nil || len(sources) == 0):
-		return fmt.Errorf("job %s has no outputs: its state is %s, and they are stored when it succeeds; see meros batch show %[1]s", j.ID, j.State)
+	case j.State != jobapi.Succeeded && len(sources) == 0:
+		return fmt.Errorf("job %s has no outputs: its state is %s, and they are stored when it succeeds, or with --out-on-failure when it ends; "+
+			"see meros batch show %[1]s", j.ID, j.State)
 	}
 	var entries []files.Entry
 	for _, source := range sources {
@@ -138,61 +138,18 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 		if err != nil {
 			return i > 0, err // the slave may still have them
 		}
-		if slices.ContainsFunc(tree.Entries, func(e files.Entry) bool { return e.Path == stream+jobvars.LostSuffix }) && opts.Tail == 0 {
+		if _, lost := tree.Find(stream + jobvars.LostSuffix); lost && opts.Tail == 0 {
 			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s: %v", j.ID, client.ErrOutputLost)
 		}
 		prefix := ""
 		if s.batch.Array != nil {
 			prefix = j.ID + " | "
 		}
-		if err := printStream(ctx, t, tree, stream, prefix, opts.Tail, out); err != nil {
+		if err := t.CopyLog(ctx, tree, stream, prefix, opts.Tail, out); err != nil {
 			return true, err
 		}
 	}
 	return true, s.checkComplete(shown, false, r.cmd.ErrOrStderr())
-}
-
-// printStream prints a stream's rotated parts, the oldest first.
-func printStream(ctx context.Context, t *files.Client, tree files.Tree, stream, prefix string, tail int, out io.Writer) error {
-	age := func(e files.Entry) int { n, _ := strconv.Atoi(strings.TrimPrefix(e.Path, stream+".")); return n }
-	parts := slices.DeleteFunc(tree.Entries, func(e files.Entry) bool { return !strings.HasPrefix(e.Path, stream) })
-	slices.SortFunc(parts, func(a, b files.Entry) int { return age(b) - age(a) })
-	var readers []io.Reader
-	for _, e := range parts {
-		r, err := t.Open(ctx, e.Ref)
-		if err != nil {
-			return err
-		}
-		defer r.Close()
-		readers = append(readers, r)
-	}
-	all := bufio.NewReader(io.MultiReader(readers...))
-	if prefix == "" && tail == 0 {
-		_, err := all.WriteTo(out)
-		return err
-	}
-	var last []string
-	for {
-		line, err := all.ReadString('\n')
-		if err != nil && err != io.EOF {
-			return err
-		}
-		if line != "" && prefix != "" {
-			line = prefix + strings.TrimSuffix(line, "\n") + "\n"
-		}
-		if line != "" {
-			last = append(last, line)
-		}
-		if tail != 0 {
-			last = last[max(len(last)-max(tail, 0), 0):]
-		}
-		if tail == 0 || err != nil {
-			if _, failed := io.WriteString(out, strings.Join(last, "")); failed != nil || err != nil {
-				return failed
-			}
-			last = nil
-		}
-	}
 }
 
 // NewFiles returns the command for the file store, without its subcommand move.

@@ -58,6 +58,8 @@ func validateOnSlave(r *acceptState, t *offer.Task) *offer.Refusal {
 		return invalidTask("files or warning: is set, but slave %s is too old for them (allowed: on upgraded slaves)", id)
 	case !r.s.supports(message.FeatureDeepOutputs) && t.Needs().Abilities&offer.AbilityDeepOutputs != 0:
 		return invalidTask("outputs: have **, but slave %s is too old for that (allowed: on upgraded slaves)", id)
+	case t.Files != nil && t.Files.OutputsOnFailure && !r.s.supports(message.FeatureFailedOutputs):
+		return invalidTask("outputs on failure: is set, but slave %s is too old for that (allowed: on upgraded slaves)", id)
 	}
 	return matchRunningExecutor(r, t.Executor)
 }

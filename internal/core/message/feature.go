@@ -29,6 +29,8 @@ const (
 	FeatureRunners
 	// FeaturePrincipal means that the slave gets certificates for Task.Principal.
 	FeaturePrincipal
+	// FeatureFailedOutputs means that the slave obeys Files.OutputsOnFailure.
+	FeatureFailedOutputs
 
 	// AllFeatures are those of this release, which real and simulated slaves announce. It stays last.
 	AllFeatures Features = 1<<iota - 1
@@ -45,6 +47,7 @@ var featureAbilities = [...]struct {
 	{FeatureDiskIO, offer.AbilityDiskIO},
 	{FeatureRunners, offer.AbilityRunner},
 	{FeaturePrincipal, offer.AbilityPrincipal},
+	{FeatureFailedOutputs, offer.AbilityFailedOutputs},
 }
 
 // Support returns which tasks the slave can run. A nil Program is a slave without any feature.

@@ -135,3 +135,13 @@ func Each[T any](ctx context.Context, items []T, f func(context.Context, T) erro
 	wg.Wait()
 	return context.Cause(ctx)
 }
+
+// Find returns the entry of a path.
+func (t Tree) Find(path string) (Entry, bool) {
+	for _, e := range t.Entries {
+		if e.Path == path {
+			return e, true
+		}
+	}
+	return Entry{}, false
+}

@@ -15,11 +15,19 @@ func (c *codec) taskFiles(v *offer.Task) {
 }
 
 func (c *codec) files(v *offer.Files) {
-	o := c.open(4)
+	const released = 4
+	fields := 5
+	if c.enc && !v.OutputsOnFailure {
+		fields = released
+	}
+	o := c.open(fields)
 	list(c, &v.Inputs, (*codec).input)
 	list(c, &v.Outputs, text)
 	c.flag(&v.Logs)
 	text(c, &v.Tenant)
+	if fields > released {
+		c.flag(&v.OutputsOnFailure)
+	}
 	c.shut(o)
 }
 

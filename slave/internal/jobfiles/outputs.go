@@ -23,6 +23,9 @@ import (
 // logsTimeout is how long the end of a failed task waits for an upload of its logs that makes no progress.
 const logsTimeout = 20 * time.Second
 
+// killedTimeout bounds the upload of a killed task's outputs, since other work may wait for its room.
+const killedTimeout = 20 * time.Second
+
 // AfterStoring calls report once what a task leaves is stored, which may be later and on another
 // goroutine. If the slave stops first, its next run adopts the container and comes here again.
 func (s *Store) AfterStoring(ev *slavecore.Exited, report func()) {
@@ -44,6 +47,9 @@ func (s *Store) AfterStoring(ev *slavecore.Exited, report func()) {
 			if stored.Logs, failed = s.upload(ctx, t, selectLogs); failed != nil && s.ctx.Err() == nil {
 				s.env.Log.Warn("failed to store a task's logs", "sandbox", t.sandbox, "err", failed)
 			}
+		}
+		if t.OutputsOnFailure && stored.Outputs == "" {
+			stored.Outputs = s.storeAfterFailure(t)
 		}
 		switch {
 		case s.ctx.Err() != nil:
@@ -73,6 +79,21 @@ func (s *Store) storeSuccess(t *taskFiles, stored *offer.StoredFiles) (err error
 		}
 	}
 	return nil
+}
+
+// storeAfterFailure stores the outputs that exist. An error is only logged, so that the status keeps
+// the cause of the task's own failure.
+func (s *Store) storeAfterFailure(t *taskFiles) offer.FileRef {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	defer context.AfterFunc(t.killed, func() { time.AfterFunc(killedTimeout, cancel) })()
+	failed := &taskFiles{Files: t.Files, sandbox: t.sandbox, killed: ctx, skipMissing: true}
+	choose := func(selection *files.Selection, root *os.Root) error { return s.selectOutputs(failed, selection, root) }
+	ref, err := s.upload(ctx, failed, choose)
+	if err != nil && s.ctx.Err() == nil {
+		s.env.Log.Warn("failed to store a failed task's outputs", "sandbox", t.sandbox, "err", err)
+	}
+	return ref
 }
 
 // upload stores files of a sandbox. The task has chosen all that is in it, and the slave may be root.

@@ -37,11 +37,14 @@ func (s *Store) selectOutputs(t *taskFiles, selection *files.Selection, root *os
 			}
 		}
 		if len(names) == 0 || reservedName.MatchString(names[0]) {
+			if t.skipMissing {
+				continue
+			}
 			return fmt.Errorf("the output %q is missing", text)
 		}
 		if found, err := search.addAll(names); err != nil {
 			return err
-		} else if !found {
+		} else if !found && !t.skipMissing {
 			return fmt.Errorf("the output %q is missing: it matches only inputs that are unchanged", text)
 		}
 	}

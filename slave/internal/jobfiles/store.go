@@ -46,6 +46,8 @@ type taskFiles struct {
 	sandbox string
 	killed  context.Context
 	kill    context.CancelFunc
+
+	skipMissing bool // an output that matches nothing is no error
 }
 
 // Open returns a Store with an empty cache. The caller must close it.

@@ -68,7 +68,11 @@ func (j *record) storedFiles() offer.StoredFiles {
 	if j.run == nil || !j.settled() || j.template == nil || j.template.function {
 		return offer.StoredFiles{}
 	}
-	return offer.StoredFilesOf(j.run.decisive().Data)
+	stored := offer.StoredFilesOf(j.run.decisive().Data)
+	if stored.Outputs == "" && j.run.group { // another member than the first may have failed
+		stored.Outputs = offer.StoredFilesOf(j.run.ends[0].Data).Outputs
+	}
+	return stored
 }
 
 func (j *record) describeFiles(v *job.Job) {
