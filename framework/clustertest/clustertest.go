@@ -31,6 +31,7 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -38,7 +39,7 @@ import (
 //
 // Nodes are numbered from 0. Node i has a master if i < Masters, and a slave if i < Slaves.
 type Config struct {
-	// Masters is the number of masters, at most 9. Defaults to 1.
+	// Masters is the number of masters, at most 9. They share a file store. Defaults to 1.
 	Masters int
 	// Slaves is the number of slaves, at most 1,000. Defaults to 1; negative means none.
 	Slaves int
@@ -268,6 +269,9 @@ func (c *Cluster) nodeConfig(i int, cable *cable) meros.Config {
 	cfg.Master.Network = cable.over(nil)
 	if c.cfg.Configure != nil {
 		c.cfg.Configure(i, &cfg)
+	}
+	if c.cfg.Masters > 1 && !cfg.NoMaster && cfg.Master.Files == nil { // a single master has its own
+		cfg.Master.Files = filestore.Dir(filepath.Join(c.dir, "files"))
 	}
 	if cfg.Slave.Listen == "" && cfg.Slave.Network == nil { // with a Network it has no default
 		cfg.Slave.Listen = "127.0.0.1:0"
