@@ -62,17 +62,13 @@ func twinKind(daemons *controller.Controller[Spec, Status]) controller.Kind[stru
 	return kind
 }
 
-func copyOutput(ctx context.Context, node *meros.Node, t controller.TaskSummary, w io.Writer) error {
+func copyOutput(ctx context.Context, node *meros.Node, log offer.LogRef, w io.Writer) error {
 	masters, err := meros.NewClient(node)
 	if err != nil {
 		return err
 	}
 	defer masters.Close()
-	found, err := masters.FindTask(ctx, "", string(t.ID))
-	if err != nil {
-		return err
-	}
-	return masters.Output(ctx, found, w, client.OutputOptions{Tail: 1000})
+	return masters.Log(ctx, log, w, client.OutputOptions{Tail: 1000})
 }
 
 func TestManual_OneKindFollowsAnother(t *testing.T) {
@@ -94,7 +90,7 @@ func TestManual_OneKindFollowsAnother(t *testing.T) {
 			return false
 		}
 		var out strings.Builder
-		if copyOutput(ctx, node, tasks[0], &out) != nil || out.String() != "hello\n" {
+		if copyOutput(ctx, node, offer.LogRef{Task: tasks[0].ID}, &out) != nil || out.String() != "hello\n" {
 			return false
 		}
 		last = tasks[0].ID
@@ -103,4 +99,48 @@ func TestManual_OneKindFollowsAnother(t *testing.T) {
 	testenv.Eventually(t, "the twin runs", newTaskPrints)
 	require.NoError(t, restart.Send(ctx, twins, "a", "", struct{}{}))
 	testenv.Eventually(t, "it is restarted", newTaskPrints)
+}
+
+func TestCancel_KeepsTheStoredLog(t *testing.T) {
+	t.Parallel()
+	node, ctx := clustertest.Start(t, clustertest.Config{}).Node(0), t.Context()
+	type spec struct{ Cancel, Stop bool }
+	reconcile := func(o *controller.Object[spec, offer.LogRef], p *controller.Pass) error {
+		p.Start("main", "", launcher.Task{Task: offer.Task{Resources: resource.Must("cpus:0.1;mem:32"), Files: &offer.Files{Logs: true},
+			Command: &offer.Command{Shell: true, Value: "echo hello; exec sleep 600"}}})
+		if task, ok := p.Task("main"); ok {
+			o.Status = task.Log()
+		}
+		if o.Spec.Cancel {
+			p.Cancel("main")
+		}
+		if o.Spec.Stop {
+			p.Stop("main")
+		}
+		return nil
+	}
+	builds, err := controller.New(controller.Kind[spec, offer.LogRef]{Name: "build", Reconcile: reconcile}, controller.Config{})
+	require.NoError(t, err)
+	require.NoError(t, node.Register("build", builds.Serve))
+	apply := func(name string, s spec, wantTasks int, wantStored bool) {
+		_, err := builds.Apply(ctx, name, s)
+		require.NoError(t, err)
+		testenv.Eventually(t, "the log is readable", func() bool {
+			o, _ := builds.Get(ctx, name)
+			tasks, _ := builds.Tasks(ctx, name)
+			var out strings.Builder
+			settled := len(tasks) == wantTasks && (o.Status.Stored != "") == wantStored
+			return settled && copyOutput(ctx, node, o.Status, &out) == nil && out.String() == "hello\n"
+		})
+	}
+	for _, name := range []string{"stopped", "deleted"} {
+		apply(name, spec{}, 1, false)
+		apply(name, spec{Cancel: true}, 1, true)
+	}
+	apply("stopped", spec{Cancel: true, Stop: true}, 0, true)
+	require.NoError(t, builds.Delete(ctx, "deleted", controller.DeleteOptions{}))
+	testenv.Eventually(t, "the object is gone", func() bool {
+		_, err := builds.Get(ctx, "deleted")
+		return errors.Is(err, controller.ErrNotFound)
+	})
 }

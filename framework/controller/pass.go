@@ -34,6 +34,14 @@ type Task struct {
 	// that of the one which fares worst: it is TASK_FINISHED only if all are.
 	Places   []launcher.Placed
 	Statuses []offer.Status
+	// Cancelled means that Cancel was called, and Stop not yet.
+	Cancelled bool
+}
+
+// Log refers to the log of its present or last attempt, for Log of package master/client. In the object's
+// status it outlasts the task's record, and keeps a stored log from being deleted.
+func (t Task) Log() offer.LogRef {
+	return offer.LogRef{Task: t.Status.TaskID, Stored: offer.StoredFilesOf(t.Status.Data).Logs}
 }
 
 // Result returns the task's end as a launcher reports it. Its Err says whether the task succeeded, and
@@ -63,7 +71,7 @@ type Pass struct {
 	deferred map[string]core.Start
 
 	splits bool            // see Kind.SplitPasses
-	stops  map[string]bool // the keys in result.Stops
+	stops  map[string]bool // the keys in result.Stops, but not in result.Kept
 	// overflow has the keys of the starts that a pass which splits has left out.
 	overflow map[string]bool
 	named    []bool // for each of in.Tasks, whether the pass has asked for it
@@ -220,9 +228,27 @@ func (p *Pass) Stop(key string) {
 	delete(p.overflow, key)
 	if i := p.started(key); i >= 0 {
 		p.result.Starts = slices.Delete(p.result.Starts, i, i+1)
+	} else if i := slices.Index(p.result.Kept, key); i >= 0 {
+		p.result.Kept = slices.Delete(p.result.Kept, i, i+1)
+		p.stops[key] = true
 	} else if !p.stopped(key) && p.hasRoom() {
 		p.result.Stops = append(p.result.Stops, key)
 		p.stops[key] = true
+	}
+}
+
+// Cancel kills a key's task as Stop does, but keeps its record until Stop. A later pass sees it as Ended,
+// with the log and the outputs that it has stored. Cancel does nothing to a task that has ended.
+func (p *Pass) Cancel(key string) {
+	t, exists := p.Task(key)
+	cancelled := t.Cancelled || slices.Contains(p.result.Kept, key)
+	switch {
+	case !exists:
+		p.Stop(key) // undoes a Start of this pass
+	case t.Ended || cancelled || p.stopped(key):
+	case p.hasRoom():
+		p.result.Stops = append(p.result.Stops, key)
+		p.result.Kept = append(p.result.Kept, key)
 	}
 }
 

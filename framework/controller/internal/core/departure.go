@@ -36,7 +36,7 @@ type absenceRecord struct {
 // tiedTo returns the slaves with whose departure a task may be forgotten: those on which it has
 // ended, or those for which it waits. It returns nil if the task must stay.
 func (t *task) tiedTo() (slaves []offer.SlaveID) {
-	if t.Live || t.Stopping || t.VolumeRole != "" {
+	if t.Live || t.leaving() || t.VolumeRole != "" {
 		return nil
 	}
 	for i, x := range t.template.Tasks() {
@@ -73,7 +73,7 @@ func (c *Core) forgetDeparted(o *object, unnamed []string) (forgot bool) {
 }
 
 func (c *Core) forget(o *object, t *task) {
-	t.Stopping = true
+	t.Stopping, t.Kept = true, false
 	if !t.Ended {
 		c.save(o, o.key(taskPrefix, t), &t.taskRecord)
 		c.effect(Kill{Task: t.ID})

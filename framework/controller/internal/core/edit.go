@@ -110,7 +110,7 @@ func (c *Core) recordAfter(o *object, r *Result, share *Share) (next Record, cha
 func (o *object) stopEntries(r *Result) (changes []keyvalue.Change) {
 	o.eachStopped(r, func(t *task, wipe bool) {
 		next := t.taskRecord
-		next.stop(r, wipe)
+		next.stop(r, t.key, wipe)
 		changes = append(changes, entry(o.key(taskPrefix, t), &next))
 	})
 	return changes
@@ -189,7 +189,7 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 		if !t.Ended && (!t.Stopping || o.Deleting) {
 			kills = append(kills, t)
 		}
-		t.stop(r, wipe)
+		t.stop(r, t.key, wipe)
 	})
 	c.kill(o, kills)
 	o.eachStopped(r, func(t *task, _ bool) { c.settle(o, t) })
@@ -222,11 +222,12 @@ func (o *object) goesBelowBudget(r *Result) bool {
 	return stopsReady && need > 0
 }
 
-func (t *taskRecord) stop(r *Result, wipe bool) {
+func (t *taskRecord) stop(r *Result, key string, wipe bool) {
 	if !t.Stopping {
 		t.BelowBudget = r.belowBudget
 	}
 	t.Stopping, t.Wipe = true, wipe
+	t.Kept = slices.Contains(r.Kept, key)
 }
 
 func (c *Core) kill(o *object, stopped []*task) {

@@ -49,6 +49,8 @@ type Result struct {
 	// Starts have keys without a record. Stops and Wipes are keys that are not stopped, or wiped, yet.
 	Starts       []Start
 	Stops, Wipes []string
+	// Kept are those of Stops whose records stay.
+	Kept []string
 	// Successors are what later passes will start under keys of Stops. They are only checked.
 	Successors []Start
 	Protect    *int

@@ -64,6 +64,8 @@ type taskRecord struct {
 	Why      string            `json:",omitempty"` // how the last attempt ended
 	// Live means that an attempt may be running, and Idle that only the key's volumes are left.
 	Live, Ended, Stopping, Idle bool `json:",omitempty"`
+	// Kept has a Stopping task keep its record until it is stopped again. Older programs drop it.
+	Kept bool `json:",omitempty"`
 	// BelowBudget has the task killed even if the budget needs it.
 	BelowBudget bool `json:",omitempty"`
 	// Wipe destroys the volumes once the task has ended.

@@ -205,9 +205,12 @@ func (t *task) mayDrop() bool {
 	return t.Ended || t.Live && t.VolumeRole == "" && !t.template.leased() && !slices.ContainsFunc(t.Members, answers)
 }
 
+// leaving reports whether the task is stopped, and not merely cancelled.
+func (t *task) leaving() bool { return t.Stopping && !t.Kept }
+
 // settle drops the record of a stopped task when it may. Volumes keep an idle record until they are wiped.
 func (c *Core) settle(o *object, t *task) {
-	if !t.Stopping || t.Idle && !t.Wipe || !t.mayDrop() && !(o.Forced && t.Wipe) {
+	if !t.leaving() || t.Idle && !t.Wipe || !t.mayDrop() && !(o.Forced && t.Wipe) {
 		return
 	}
 	c.bySlave.remove(t)

@@ -21,6 +21,7 @@ type Task struct {
 	Why                              string
 	Places                           []launcher.Placed
 	Statuses                         []offer.Status
+	Cancelled                        bool
 }
 
 // Names returns the names of all objects, sorted.
@@ -56,7 +57,7 @@ func (c *Core) input(o *object) Input {
 
 func (c *Core) viewTask(t *task) Task {
 	v := Task{Key: t.key, Revision: t.Revision, At: t.place(0), Status: t.Members[0].status(), Ready: t.ready(), Draining: c.draining(t),
-		Stopping: t.Stopping, Ended: t.Ended, Failures: t.Progress.Failures, Why: t.Why}
+		Stopping: t.leaving(), Cancelled: t.Kept, Ended: t.Ended, Failures: t.Progress.Failures, Why: t.Why}
 	if t.template.Task != nil {
 		return v
 	}
@@ -123,7 +124,7 @@ func (c *Core) describeTasks(o *object) (rows []kindapi.Task) {
 		for i := 0; i < len(t.Members) && len(rows) < maxListedTasks; i++ {
 			m, at := &t.Members[i], t.place(i)
 			row := kindapi.Task{Key: t.key, Revision: t.Revision, ID: cmp.Or(m.At.Task, t.template.memberID(t.ID, i)), State: kindapi.Waiting,
-				Slave: at.Slave, Hostname: at.Hostname, Ports: at.Ports, Ready: ready, Draining: draining, Stopping: t.Stopping, Ended: t.Ended,
+				Slave: at.Slave, Hostname: at.Hostname, Ports: at.Ports, Ready: ready, Draining: draining, Stopping: t.leaving(), Ended: t.Ended,
 				Failures: t.Progress.Failures, Why: t.Why}
 			if t.Live || t.Ended {
 				row.State = m.State.String()
