@@ -293,7 +293,7 @@ func (l *Launcher) InstanceMessage(_ context.Context, s *framework.Session, from
 	if d == nil {
 		return
 	}
-	f, err := decodeFrame(data, &l.cfg.Core, &d.encoder)
+	f, err := decodeFrame(data, l.placement.Load(), &d.encoder)
 	if err != nil {
 		l.log.Warn("discarding a malformed message from another instance", "err", err)
 		return

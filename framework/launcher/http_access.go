@@ -41,7 +41,7 @@ func (a *api) ownRoles(r *http.Request, action access.Action) ([]string, error) 
 	if err != nil || !terms.Capped() || len(roles) == 0 || slices.Contains(roles, "**") || terms.Allows(action, access.Object{}) {
 		return nil, err
 	}
-	byDefault := append(slices.Clip(a.l.cfg.Core.Roles), resource.AnyRole)[0]
+	byDefault := append(slices.Clip(a.l.placement.Load().Roles), resource.AnyRole)[0]
 	if slices.Contains(roles, resource.AnyRole) || queue.InRoles(roles, byDefault) {
 		roles = append(roles, "", byDefault)
 	}
@@ -277,7 +277,7 @@ func (a *api) admitTask(r *http.Request, t *Task, priority int, retry *Retry) er
 	}
 	defaults := httpaccess.Defaults(terms, access.WriteJob, name)
 	defaults.Apply(&t.Task, &t.Role)
-	home, roles := defaults.Role, append(slices.Clip(a.l.cfg.Core.Roles), resource.AnyRole)
+	home, roles := defaults.Role, append(slices.Clip(a.l.placement.Load().Roles), resource.AnyRole)
 	o := access.Object{Name: name, Task: t.Task.ID}
 	if err := httpaccess.CheckRole(ctx, terms, access.WriteJob, o, t.Role, roles[0]); err != nil {
 		return err

@@ -81,7 +81,7 @@ var specFields = strings.NewReplacer("Task.Task.ID", "id", "Task.Task.MaxComplet
 
 // validateJob checks what taskOf has made, and reports a fault in the terms of a job.Spec.
 func (a *api) validateJob(t *Task) error {
-	err := t.Validate(a.l.cfg.Core)
+	err := t.Validate(*a.l.placement.Load())
 	if err == nil {
 		return nil
 	}

@@ -282,11 +282,14 @@ type Launcher struct {
 	log     *slog.Logger
 	durable *durable                         // nil without a store
 	running atomic.Pointer[framework.Config] // of the latest Run
+	// placement is cfg.Core, with the roles that it has taken from Run.
+	placement atomic.Pointer[core.Config]
 
 	mu      sync.Mutex
 	core    stateMachine
 	session *framework.Session
 	todo    []core.Effect // the core's effects that are not performed yet, in order
+	early   []core.Event  // requests from before the first session; see takeRoles
 	ledger  ledger
 	busy    bool // a handler is running, and will do all that is due before it returns
 
@@ -341,13 +344,14 @@ func New(cfg Config) (*Launcher, error) {
 		l.budget = memory.Detect(cfg.MemoryBudget)
 		l.durable = &durable{l: l, calls: map[uint64]*call{}}
 	}
+	l.placement.Store(&l.cfg.Core)
 	l.reset()
 	return l, nil
 }
 
 // reset gives the Launcher an empty placement core. One with a store starts each session so.
 func (l *Launcher) reset() {
-	cfg := l.cfg.Core
+	cfg := *l.placement.Load()
 	l.takeover = takeover{loading: l.cfg.Load != nil, awaited: map[offer.TaskID]func(){}}
 	if l.durable != nil { // the queue limits the jobs, and decides about unknown tasks
 		cfg.MaxTasks, cfg.KillStrangers, cfg.RetryUnstarted = maxPlaced, false, true
@@ -361,7 +365,9 @@ func (l *Launcher) reset() {
 }
 
 // Run runs the Launcher as a framework until ctx ends, as framework.Run does. Roles default to the
-// Launcher's. With Config.Store it runs as store.Serve does: an instance that is replaced stands by
+// Launcher's. A Launcher without Core.Roles takes those of its first Run, unless they include "*".
+//
+// With Config.Store it runs as store.Serve does: an instance that is replaced stands by
 // again. Requests that still wait when Run returns fail with ErrStopped.
 func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 	d := l.durable
@@ -370,12 +376,15 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 		defer d.setStopped(true)
 	}
 	if len(cfg.Roles) == 0 {
-		cfg.Roles = slices.Clone(l.cfg.Core.Roles)
+		cfg.Roles = slices.Clone(l.placement.Load().Roles)
 	}
 	if cfg.Capabilities == 0 { // the master gives slaves with GPUs to other work last
 		cfg.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
 	}
-	roles := l.cfg.Core.Roles
+	if err := l.takeRoles(cfg.Roles); err != nil {
+		return err
+	}
+	roles := l.placement.Load().Roles
 	if len(roles) == 0 {
 		roles = []string{"*"}
 	}
@@ -392,6 +401,31 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 		cfg.FailoverTimeout = store.DefaultFailoverTimeout(l.cfg.Store) // running tasks outlast a long restart
 	}
 	return store.Serve(ctx, l.cfg.Store, cfg, l, d.detach)
+}
+
+// takeRoles gives a Launcher without roles those of a framework that lacks "*", such as a tenant's.
+func (l *Launcher) takeRoles(roles []string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	cfg := *l.placement.Load()
+	decided := len(cfg.Roles) > 0 || l.session != nil
+	if decided || len(roles) == 0 || slices.Contains(roles, "*") {
+		return nil
+	}
+	cfg.Roles = slices.Clone(roles)
+	if err := cfg.Validate(); err != nil {
+		return err
+	}
+	l.placement.Store(&cfg)
+	adopted := l.takeover
+	l.reset()
+	l.takeover = adopted
+	for _, ev := range l.early { // the core has queued them in the role "*"
+		if err := l.stepCore(l.now(), ev); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Submit queues tasks and does not block. It stops at the first task that is refused, and returns

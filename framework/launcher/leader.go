@@ -85,7 +85,7 @@ func (ld *leader) restore(entries *queue.Outline, storeLimit int64) {
 	}
 	cfg, onHold := &ld.l.cfg, ld.session.OnHold()
 	q := queue.New(queue.Config{
-		Core: cfg.Core, Paused: cfg.Paused, OnHold: onHold, Crontab: ld.crontab,
+		Core: *ld.l.placement.Load(), Paused: cfg.Paused, OnHold: onHold, Crontab: ld.crontab,
 		Memory: ld.l.budget.ForJobs(), ErrFull: errFull, ErrMemory: errMemory, ErrDisk: errDisk,
 		KeepFor: cfg.KeepFor, KeepFailedFor: cfg.KeepFailedFor, KeepAtLeast: cfg.KeepAtLeast,
 		KeepCount: cfg.KeepCount, KeepBytes: cfg.KeepBytes, HotBytes: hot, StoreLimit: storeLimit,

@@ -24,6 +24,7 @@ func (l *Launcher) leader() *leader {
 func (l *Launcher) attach(s *framework.Session) {
 	if l.session != s {
 		l.session, l.timerAt = s, time.Time{} // the timer has ended with its session
+		l.early = nil
 		l.timerCount++
 		l.sendBudgets()
 	}
@@ -38,6 +39,9 @@ func (l *Launcher) ask(ev core.Event) error {
 
 func (l *Launcher) askLocked(ev core.Event) error {
 	err := l.stepCore(l.now(), ev)
+	if err == nil && l.session == nil && l.durable == nil {
+		l.early = append(l.early, ev)
+	}
 	l.schedule()
 	return err
 }

@@ -244,7 +244,7 @@ func (l *Launcher) newCall(action queue.Action, specs []queue.Spec, done func(qu
 	}
 	c := &call{done: done}
 	c.request = &queue.Request{Action: action, Caller: c}
-	return c, c.request.Prepare(specs, &l.cfg.Core, &l.durable.encoder)
+	return c, c.request.Prepare(specs, l.placement.Load(), &l.durable.encoder)
 }
 
 // post sends a request whose answer nobody waits for. Later errors are logged.

@@ -68,12 +68,15 @@ func TestClusterTaskLifecycle(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, l.Submit(launcher.Task{Task: offer.Task{ID: "web-1a2b", Name: "web", Resources: resource.Must("cpus:1;mem:32"),
 		Command: &offer.Command{Shell: true, Value: "seq 3; echo oops >&2; exec sleep 1000"}}}))
-	inBackground(t, func(ctx context.Context) { _ = l.Run(ctx, cluster.Framework("shop")) })
+	cfg := cluster.Framework("shop")
+	cfg.Roles = []string{"shop"} // the launcher takes them, also for the task that it has queued
+	inBackground(t, func(ctx context.Context) { _ = l.Run(ctx, cfg) })
 	awaitEvent("task status web-1a2b TASK_RUNNING")
 
 	task, err := c.FindTask(ctx, "", "web-1")
 	require.NoError(t, err)
 	require.Equal(t, 32.0, task.Resources.Scalar("mem"))
+	require.Equal(t, "shop", task.Role)
 	require.False(t, task.Updated.IsZero())
 	framework, err := c.FindFramework(ctx, "shop")
 	require.NoError(t, err)
