@@ -98,7 +98,8 @@ func (t Terms) CheckFramework(ctx context.Context, f *offer.Framework) error {
 	if _, listed := t.table.MayName(t.principal, f.Name); listed {
 		return nil
 	}
-	return t.Deny(ctx, Subscribe, Object{FrameworkName: f.Name}, "the policy's names do not give it this kind; see meros tenant allow --help")
+	const why = "the policy's names do not give it this kind; an admin can run: meros tenant allow KIND --principal PRINCIPAL"
+	return t.Deny(ctx, Subscribe, Object{FrameworkName: f.Name}, why)
 }
 
 // SharesTasks reports whether the framework of a name runs tasks for others, who may then see and read

@@ -42,3 +42,39 @@ func TestAllowKind(t *testing.T) {
 		require.False(t, named)
 	}
 }
+
+func TestAllowKind_OfOneTenant(t *testing.T) {
+	p := access.Initial()
+	_, err := addTenantRules(p, "shop", "shop", nil)
+	require.NoError(t, err)
+	p.Rules = append(p.Rules, access.Rule{Principals: []string{"marathon"}, Actions: []access.Action{access.UsePrincipal}, TaskPrincipals: []string{"robot"}})
+	for _, want := range []bool{true, false} {
+		changed, err := allowKind(p, "build", []string{"shop"})
+		require.NoError(t, err)
+		require.Equal(t, want, changed)
+	}
+	_, err = addTenantRules(p, "lab", "lab", nil)
+	require.NoError(t, err)
+	_, err = allowKind(p, "cache", []string{"cache"})
+	require.NoError(t, err)
+	for want, args := range map[string][]string{
+		"belongs to the tenant shop": {"build", "lab"},
+		"already has names or rules": {"cache", "shop"},
+		"pass only --principal shop": {"new", "group:shop"},
+		"pass only --principal lab":  {"new", "new", "lab"},
+		"no app with that principal": {"new", "robot"},
+	} {
+		_, err := allowKind(p, args[0], args[1:])
+		require.ErrorContains(t, err, want)
+	}
+
+	table, err := access.Compile(p)
+	require.NoError(t, err)
+	shop, lab := access.Principal{Name: "shop", Groups: []string{"shop"}}, access.Principal{Name: "lab", Groups: []string{"lab"}}
+	require.Empty(t, table.BeyondTenant(shop))
+	require.True(t, table.Decide(shop, access.WriteObject, access.Object{Name: "build/any"}).Allowed)
+	require.False(t, table.Decide(lab, access.WriteObject, access.Object{Name: "build/lab-1"}).Allowed)
+	for _, action := range []access.Action{access.Subscribe, access.RunAs, access.UseSecret} {
+		require.False(t, table.Decide(shop, action, access.Object{Role: "lab", User: "lab", Name: "lab/password"}).Allowed)
+	}
+}

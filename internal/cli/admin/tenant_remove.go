@@ -187,6 +187,9 @@ func (r *tenantRemoval) dropRules(ctx context.Context, drop func(access.Rule, st
 	if p == nil {
 		return nil, errors.New("the policy was removed meanwhile")
 	}
+	p.Names = slices.DeleteFunc(p.Names, func(n access.Reservation) bool {
+		return len(n.Frameworks) == 1 && kindOwner(p, n.Frameworks[0]) == r.name
+	})
 	p.Rules = slices.DeleteFunc(p.Rules, func(rule access.Rule) bool { return drop(rule, r.name) })
 	return p, r.client.Do(ctx, http.MethodPut, fmt.Sprintf("%s?version=%d", masterhttp.PolicyPath, current.Version), p, nil)
 }
