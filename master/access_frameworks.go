@@ -180,5 +180,5 @@ func (m *Master) service(ctx context.Context, name string) (s masterhttp.Service
 	table := m.storedPolicy().table
 	_, listed := table.MayName(access.Principal{}, name)
 	verified := m.verifiesClients() && m.cfg.Authorizer == nil && table.Enforced() && (listed || f.Principal == name)
-	return masterhttp.Service{ID: f.ID, Name: f.Name, URL: f.WebURL, Verified: verified}, access.OfFramework(f.Framework)
+	return masterhttp.Service{ID: f.ID, Name: f.Name, URL: m.apiURL(&f.Framework), Verified: verified}, access.OfFramework(f.Framework)
 }

@@ -86,7 +86,10 @@ func routeRows() []routeRow {
 	add(monitors, "GET /hold")
 	add(admins, "POST /backups")
 	add(public, "GET /tunnel")
-	add(readers, "GET /slaves/{id}/tunnel") // an upgrade needs more
+	add(readers, "GET /slaves/{id}/tunnel", "GET /framework-tunnel") // an upgrade needs more
+	for _, method := range []string{"GET", "POST", "PUT", "DELETE"} {
+		rows = append(rows, routeRow{method + " /frameworks/{id}/api/{path...}", "/frameworks/ALICE/api/x", "", owner})
+	}
 	add(operators, "GET /access/policy")
 	add(admins, "POST /members/level", "POST /members/confirm-upgraded")
 	add(admins, "POST /members", "DELETE /members/{id}", "POST /members/{id}/lead", "POST /tokens", "POST /snapshot", "PUT /access/policy",

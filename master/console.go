@@ -79,7 +79,7 @@ func (m *Master) consoleSource() host.Source {
 		},
 		Drain: m.Drain, Reactivate: m.Reactivate,
 		NewSignIn: m.credentials.NewSignIn, RedeemSignIn: m.credentials.RedeemSignIn, EndSignIn: m.credentials.EndSignIn,
-		OpenTunnel: m.tunnels.dialForConsole, TLSDomain: m.cfg.TLSDomain,
+		OpenTunnel: m.tunnels.dialForConsole, APIURL: m.apiURL, TLSDomain: m.cfg.TLSDomain,
 		SSO: m.consoleSSO(), TLS: m.cfg.TLS, Version: m.cfg.Version,
 	}
 }

@@ -37,6 +37,7 @@ const (
 // newHandler connects the endpoints to this master.
 func (m *Master) newHandler() http.Handler {
 	anonymous, known := transport.NewLimit(maxAnswers, answersEach), newAnswerTurns()
+	apis := newFrameworkTunnels(m)
 	return m.withAuthentication(masterhttp.New(masterhttp.Source{
 		View: func(ctx context.Context) *mastercore.View {
 			ep := m.current.Load()
@@ -125,7 +126,7 @@ func (m *Master) newHandler() http.Handler {
 		Credentials: taskPrincipals{m}.certify,
 		Backups:     masterhttp.BackupSource{Status: m.backups.Status, Create: m.createBackup},
 		Pools:       poolSource{m},
-		Tunnels:     masterhttp.TunnelSource{Relay: m.tunnels.relay, Accept: m.tunnels.broker.Accept},
+		Tunnels:     masterhttp.TunnelSource{Relay: m.tunnels.relay, Accept: m.tunnels.broker.Accept, Attach: apis.attach, Call: apis.call},
 		SSO:         m.ssoSource(),
 		CLI:         m.cliSource(),
 		Compat:      m.compatSource(),

@@ -65,7 +65,11 @@ func (q *request) slaveOf(t *mastercore.Task) remote {
 
 // apiOf returns the API that a framework has registered as its web address.
 func (q *request) apiOf(f *mastercore.Framework) remote {
-	r := remote{q: q, name: "Framework " + clip(80, f.Name), base: strings.TrimRight(f.WebURL, "/")}
+	address := f.WebURL
+	if q.s.src.APIURL != nil {
+		address = q.s.src.APIURL(&f.Framework)
+	}
+	r := remote{q: q, name: "Framework " + clip(80, f.Name), base: strings.TrimRight(address, "/")}
 	u, err := url.Parse(r.base)
 	switch {
 	case !f.Connected:

@@ -5,6 +5,10 @@
 // upgrades a request for [DialBackPath]. The client's TLS session and credentials end at the slave,
 // which checks them as on its own port.
 //
+// A framework that runs as a task has no certificate to serve with. It keeps a tunnel to the leader open,
+// which checks the callers of its API and passes their requests on.
+//
+//   - framework.go: both ends of such a tunnel, and what may pass through it.
 //   - router.go: when a client dials a slave, and when it uses a tunnel.
 //   - broker.go: the master's side: tickets, and the wait for the slave.
 //   - listener.go: the slave's side, and how many tunnels it serves.

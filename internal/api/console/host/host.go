@@ -64,6 +64,8 @@ type Source struct {
 	TLS *tls.Config
 	// TLSDomain is where certificates state their roles; may be empty.
 	TLSDomain string
+	// APIURL returns where a framework's API is. If it is nil, that is the framework's WebURL.
+	APIURL func(*offer.Framework) string
 	// OpenTunnel connects to a slave that cannot be dialled.
 	OpenTunnel func(context.Context, offer.SlaveID) (net.Conn, error)
 	// Version is that of the host program; may be empty.
