@@ -25,6 +25,7 @@ type cluster struct {
 	inContainer bool
 	masterFlags string
 	setUp       string // a shell line of the operator
+	userSetUp   string // and then one of the user
 
 	plugged bool // masters and slaves have the parts of package plugins
 	// If set, it is tried only with these ways and options, separated by blanks.
@@ -109,6 +110,23 @@ var clusters = []cluster{
 		ways:  "run submit gang chronos app pod controller function",
 		options: "env user role constraint cheapest preference runner logs uri in out store-logs secret-env persistent-volume " +
 			"image no-network host-volume health",
+	},
+	{
+		name: "own-apps", about: "a tenant whose controller and launcher run [as its apps](frameworks-as-tasks.md)", masters: 1,
+		slaves: []string{fullSlave}, secure: true,
+		setUp: "meros tenant add team --user daemon --frameworks && meros tenant allow own --principal team",
+		// A tenant's task has a /tmp of its own, so the program is in a volume. Marathon caches the old policy.
+		userSetUp: `cp "$(command -v meros)" shared/meros
+			for name in own team-jobs; do
+				jq -n --arg name $name --arg shared $PWD/shared '{id: "/team/\($name)", cmd: "exec shared/meros app \($name)",
+					principal: "team", instances: 2, cpus: 1, mem: 512,
+					container: {type: "MESOS", volumes: [{hostPath: $shared, containerPath: "shared", mode: "RO"}]}}' >$name.json
+				timeout 120 sh -c "until meros apply --detach $name.json; do sleep 0.5; done" || exit
+			done
+			timeout 120 sh -c 'until meros get own && meros batch --launcher team-jobs; do sleep 0.5; done' && exit
+			meros logs --stderr /team/own; meros logs --stderr /team/team-jobs; false`,
+		ways:    "submit array gang controller group-array controller-app launcher-app",
+		options: "env user role constraint memory ports logs uri in out out-on-failure store-logs secret-env persistent-volume image bridge health",
 	},
 	{
 		name: "slow", masters: 3, slaves: []string{fullSlave}, secure: true, slow: true,

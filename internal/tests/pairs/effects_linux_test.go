@@ -274,3 +274,16 @@ func endsWithNode(w *work) error {
 	}
 	return w.verifySuccess()
 }
+
+const hasOutputs = `grep meros_outputs said && exit
+	meros fetch {id} fetched || {operator} meros fetch --launcher jobs {id} fetched || meros fetch --launcher team-jobs {id} fetched &&
+	grep -r computed fetched`
+
+func failsWithOutputs(w *work) error {
+	w.release()
+	if err := poll("its failure is reported", w.hasFailed); err != nil {
+		return err
+	}
+	_, err := w.shell(hasOutputs)
+	return err
+}

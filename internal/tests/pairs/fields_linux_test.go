@@ -22,7 +22,7 @@ var withoutOption = map[string]string{
 	"Task.ShareCgroups":            "only a scheduler's own LaunchGroup takes it",
 	"Task.Command.SecretVariables": "it changes only what is stored of a variable",
 	"VolumeLabels":                 "Marathon and controllers set it for each persistent volume",
-	"Task.Principal":               "it serves only a scheduler; examples/workers runs one under Marathon",
+	"Task.Principal":               "it serves only a scheduler; the cluster own-apps runs two under Marathon",
 	"VolumesOnly":                  "nothing runs",
 	"Task.Priority Task.Budget Priority Preempt Limit":      "it acts between pieces of work, and a run has one",
 	"AcceptedRoles Policy Set":                              "it only chooses among offers that could all run the task",
@@ -67,7 +67,7 @@ func taskOf(t *testing.T, r run) launcher.Task {
 func singleRuns(c *cluster) (runs []run) {
 	for i := range ways {
 		bare := run{cluster: c, way: &ways[i]}
-		if bare.way.form != goCommand && bare.way.form != goFunction {
+		if bare.way.form != goCommand && bare.way.form != goFunction || !c.matches(bare.way.only) {
 			continue
 		}
 		runs = append(runs, bare)

@@ -285,8 +285,14 @@ var options = []option{
 		submit:  "--out result",
 		task:    `"Files": {"Outputs": ["result"]}`,
 		prelude: `echo computed >$box/result`,
-		after: `grep meros_outputs said && exit
-			meros fetch {id} fetched || {operator} meros fetch --launcher jobs {id} fetched && grep -r computed fetched`,
+		after:   hasOutputs,
+	},
+	{
+		name: "out-on-failure", uses: []string{"end"}, only: "own-apps",
+		submit:  "--out result --out missing --out-on-failure",
+		task:    `"Files": {"Outputs": ["missing", "result"], "OutputsOnFailure": true}`,
+		prelude: `echo computed >$box/result; trap 'exit 3' EXIT`,
+		end:     failsWithOutputs,
 	},
 	{
 		name: "store-logs", uses: []string{"end", "output"},

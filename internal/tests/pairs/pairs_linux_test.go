@@ -89,6 +89,10 @@ func forEach[T any](items []T, atOnce int, do func(T)) {
 }
 
 func (l *lab) tryAll(t *testing.T, runs []run) {
+	if line := l.cluster.userSetUp; line != "" {
+		_, err := l.user.Shell(t.Context(), line)
+		require.NoError(t, err)
+	}
 	var together, alone []run
 	for _, r := range runs {
 		if l.cluster.pooled || slices.ContainsFunc(r.options, func(o *option) bool { return o.alone }) {

@@ -75,6 +75,22 @@ var ways = []way{
 	functionCall(way{name: "function"}),
 	functionCall(way{name: "warm", warm: true}),
 	functionCall(way{name: "workflow", steps: []string{"sleep", "child"}}),
+	{
+		name: "controller-app", form: goCommand, only: "own-apps",
+		start: `jq '.kind = "own"' object >own && meros apply own || exit
+			until meros get own {id} --json >state || exit; jq -e .status.ended state >/dev/null; do sleep 0.5; done
+			jq -e '.status | (.data // "" | @base64d), .failure, .failure == ""' state`,
+		stop:    "meros delete --wipe --detach own {id}",
+		explain: "meros explain own/{id}",
+		logs:    "meros logs own/{id}",
+	},
+	{
+		name: "launcher-app", form: submitFlags, only: "own-apps",
+		start:   "exec meros submit --launcher team-jobs --wait --id {id} --name {id}" + scriptArguments,
+		stop:    "meros batch --launcher team-jobs cancel {id}",
+		explain: "meros batch --launcher team-jobs show {id}",
+		logs:    "meros logs --launcher team-jobs {id}",
+	},
 }
 
 func batchJob(name, flags string, copies int) way {

@@ -114,7 +114,7 @@ func routes(jobs *launcher.Launcher, objects *controller.Controller[Spec, Status
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			answer, err := serve(r)
 			if err != nil {
-				http.Error(w, err.Error(), http.StatusConflict)
+				http.Error(w, err.Error()+"\n"+answer, http.StatusConflict)
 				return
 			}
 			_, _ = io.WriteString(w, answer)

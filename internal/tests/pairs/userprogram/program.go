@@ -12,8 +12,11 @@ import (
 	"github.com/meros-project/meros/slave"
 )
 
+// appCommand is set by app.go, which is left out for the older release.
+var appCommand func(name string) error
+
 // Supervise takes the place of slave.Supervise in the command's main. It adds the functions, and
-// the commands "node" and "echo".
+// the commands "node", "app" and "echo".
 func Supervise(slave.Funcs) {
 	slave.Supervise(task.Funcs(Script, double))
 	if len(os.Args) < 2 {
@@ -22,6 +25,8 @@ func Supervise(slave.Funcs) {
 	switch os.Args[1] {
 	case "node":
 		log.Fatal(runNode(os.Args[2:]))
+	case "app":
+		log.Fatal(appCommand(os.Args[2]))
 	case "echo":
 		log.Fatal(serveEcho(":" + os.Getenv("PORT0")))
 	}
