@@ -25,6 +25,18 @@ type notAllowed string
 
 func (n notAllowed) Error() string { return string(n) }
 
+var errMalformed = errors.New("is not the name of an image (allowed: [HOST/]NAME[:TAG][@DIGEST] with NAME in lower case, layout:/DIRECTORY or archive:/FILE)")
+
+// ValidateReference returns an error if text is the name of no image, whichever registries and
+// directories a slave allows. It does no I/O.
+func ValidateReference(text string) error {
+	host, _, _ := strings.Cut(text, "/") // a slave may have a registry of that name
+	if _, err := parse(StoreConfig{Registries: []Registry{{Host: host}}}, text); errors.Is(err, errMalformed) {
+		return err
+	}
+	return nil
+}
+
 // parse reads a reference and finds out whether it may be used.
 func parse(c StoreConfig, text string) (*reference, error) {
 	kind, path, local := strings.Cut(text, ":/")
@@ -92,7 +104,7 @@ func (r *reference) pinned() bool { return r.folder == "" && isDigest(r.tag) }
 func parseRegistry(c StoreConfig, text string) (*reference, error) {
 	host, name, tag, ok := splitName(expand(c.Registries, text))
 	if !ok {
-		return nil, errors.New("is not the name of an image (allowed: [HOST/]NAME[:TAG][@DIGEST] with NAME in lower case, layout:/DIRECTORY or archive:/FILE)")
+		return nil, errMalformed
 	}
 	r := &reference{name: host + "/" + name + ":" + tag, tag: tag}
 	if isDigest(tag) {

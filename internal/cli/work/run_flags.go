@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -195,6 +196,9 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 		task.Image = &offer.Image{Reference: f.image}
 		if err := offer.ValidateImage(task.Image); err != nil {
 			return offer.Task{}, cmdutil.BadFlag("image", f.image, strings.TrimPrefix(err.Error(), "image.reference"))
+		}
+		if err := image.ValidateReference(f.image); err != nil && f.runner == "" { // a runner may have names of its own
+			return offer.Task{}, cmdutil.BadFlag("image", f.image, err.Error())
 		}
 	}
 	if f.pull != "" {

@@ -148,6 +148,8 @@ func (f *runFlags) warnOfNoRoom(cmd *cobra.Command, c *client.Client, id string,
 	defer cancel()
 	slaves, err := f.nodes(ctx, cmd, c)
 	slaves = slices.DeleteFunc(slaves, jobclient.RuledOut)
+	lacksRunner := func(s client.Slave) bool { return s.Support.Missing(offer.Needs{Runner: f.runner}) != 0 }
+	slaves = slices.DeleteFunc(slaves, lacksRunner)
 	room := jobclient.Room(slaves, spec)
 	if err != nil || room >= f.together() {
 		return
@@ -155,6 +157,9 @@ func (f *runFlags) warnOfNoRoom(cmd *cobra.Command, c *client.Client, id string,
 	needs := spec.Task.Resources.String()
 	for _, text := range f.constrain {
 		needs += ", " + text
+	}
+	if f.runner != "" {
+		needs += fmt.Sprintf(", with the runner %q", f.runner)
 	}
 	if spec.Task.NeedsRecentSlave() && slices.ContainsFunc(slaves, func(s client.Slave) bool { return s.Old }) {
 		needs += ", on an upgraded slave"

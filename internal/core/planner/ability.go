@@ -67,8 +67,10 @@ func (c *supports) get(shape shapeEpoch, slaves iter.Seq2[uint32, Slave]) []offe
 }
 
 // missingAbilities returns what the slaves that are large enough for a demand's units, and pass
-// their constraints, lack to run them. Of those slaves it takes the one that lacks least.
-func (p *Planner) missingAbilities(d *demand) (least offer.Abilities) {
+// their constraints, lack to run them. Of those slaves it takes the one that lacks least. It also
+// returns the runner that the unit names.
+func (p *Planner) missingAbilities(d *demand) offer.Needs {
+	var least offer.Abilities
 	for i := range d.units {
 		u := &d.units[i]
 		if u.waiting() == 0 || !p.needsMore(u.needs, offer.Needs{}) {
@@ -86,10 +88,10 @@ func (p *Planner) missingAbilities(d *demand) (least offer.Abilities) {
 			}
 		}
 		if least != 0 {
-			break
+			return offer.Needs{Abilities: least, Runner: u.needs.Runner}
 		}
 	}
-	return least
+	return offer.Needs{}
 }
 
 // shortfall measures how far a slave is from running a task. One without the task's runner is farthest,

@@ -160,7 +160,11 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 	case causeLentRoom:
 		return "is infeasible: " + p.overReservable(d)
 	case causeUnable:
-		return fmt.Sprintf("is infeasible: %s (%s) needs %v", what, d.describeNext(), p.missingAbilities(d))
+		missing := p.missingAbilities(d)
+		if missing.Abilities == offer.AbilityRunner {
+			return fmt.Sprintf("is infeasible: %s (%s) needs a slave with the runner %.64q", what, d.describeNext(), missing.Runner)
+		}
+		return fmt.Sprintf("is infeasible: %s (%s) needs %v", what, d.describeNext(), missing.Abilities)
 	case causeNoResource:
 		return fmt.Sprintf("is infeasible: no slave has the resource %s, which %s (%s) needs", short(p.missingResource(d)), what, d.describeNext())
 	case causeOverLimit:

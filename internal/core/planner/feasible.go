@@ -86,7 +86,7 @@ func (p *Planner) whyNoSlaveFits(d *demand) cause {
 		return causeBacklog
 	case p.anySlaveSuits(d, isUnfit):
 		return causeUnfit
-	case p.missingAbilities(d) != 0:
+	case p.missingAbilities(d).Abilities != 0:
 		return causeUnable
 	case p.reserving > 0 && p.reserverOfAll(d) != "":
 		return causeReserved
