@@ -48,6 +48,7 @@ func (m *Master) newHandler() http.Handler {
 			defer cancel()
 			return visible(ctx, ep.readView(ctx))
 		},
+		Recovering: m.recoveringView,
 		Turn: func(r *http.Request) (func(), bool) {
 			ctx, cancel := context.WithTimeout(r.Context(), turnTimeout)
 			defer cancel()

@@ -1,6 +1,13 @@
 package master
 
-import "github.com/meros-project/meros/internal/api/masterhttp"
+import (
+	"context"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/api/recovery"
+	"github.com/meros-project/meros/internal/core/mastercore"
+)
 
 func (m *Master) cliSource() masterhttp.CLISource {
 	return masterhttp.CLISource{Service: m.service, Events: m.recentEvents, Top: m.measureUse, History: m.askHistory, KeptOutput: m.keptOutput,
@@ -9,3 +16,19 @@ func (m *Master) cliSource() masterhttp.CLISource {
 
 // recentEvents returns this master's last decisions, oldest first, unfiltered.
 func (m *Master) recentEvents() []masterhttp.Event { return m.events.list() }
+
+// recoveringView implements masterhttp.Source.Recovering. A cluster on hold waits for nobody: its
+// operator needs to see which nodes are missing.
+func (m *Master) recoveringView(ctx context.Context) *mastercore.View {
+	ep := m.current.Load()
+	if ep == nil || time.Since(ep.since) >= recovery.Window {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	v := ep.readView(ctx)
+	if v.OnHold() {
+		return nil
+	}
+	return v
+}

@@ -46,6 +46,10 @@ type Config struct {
 	// AwaitRestart also retries a request for LeaderWait while the masters refuse connections, as
 	// they do during a restart. Default: false, so that a wrong address fails at once.
 	AwaitRestart bool
+	// AwaitRecovery, if set, makes reads wait while slaves and frameworks return to a new leader, for
+	// up to 10 s after its election. Each such read calls it repeatedly, with the reason and the time
+	// waited. Default: nil, so that a task may be missing from an answer just after an election.
+	AwaitRecovery func(reason string, waited time.Duration)
 }
 
 // A Client talks to one cluster. It is safe for concurrent use.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/recovery"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/base/silence"
 )
@@ -19,12 +20,14 @@ import (
 const (
 	maxResponse  = 256 << 20 // of a response that Do decodes
 	maxRedirects = 10
+	// outcomeUnknown is also how a master reports a change during which it was deposed.
+	outcomeUnknown = "the outcome is unknown"
 )
 
 // Do sends a request to the leader. The path begins with a slash and may have a query. Unless they
 // are nil, in is sent as JSON and the response, of up to 256 MiB, is decoded into out; a *[]byte
 // receives it as it is. If a master fails before it has answered, the request is sent to another,
-// so it may be carried out twice.
+// so it may be carried out twice. The error of such a change says that its outcome is unknown.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	ctx, cancel := silence.Limit(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -32,7 +35,16 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	if err != nil {
 		return err
 	}
-	return c.failover(ctx, func(e endpoint) error { return c.exchange(ctx, e, method, path, body, out) })
+	interrupted := false
+	err = c.failover(ctx, func(e endpoint) error {
+		err := c.exchange(ctx, e, method, path, body, out)
+		interrupted = interrupted || errors.As(err, new(unanswered))
+		return err
+	})
+	if err != nil && interrupted && method != http.MethodGet {
+		return fmt.Errorf("%w; an attempt was interrupted, so %s", err, outcomeUnknown)
+	}
+	return err
 }
 
 // Stream is Do for a response of any length, which read consumes. It ends with an error if the
@@ -126,11 +138,6 @@ func (c *Client) newRequest(ctx context.Context, e endpoint, method, path string
 	return req, err
 }
 
-// send returns a successful response, whose body the caller closes. It follows redirects to the leader.
-func (c *Client) send(ctx context.Context, first endpoint, method, path string, body []byte) (*http.Response, error) {
-	return c.sendWithHeader(ctx, first, method, path, nil, body)
-}
-
 func (c *Client) sendWithHeader(ctx context.Context, first endpoint, method, path string, header http.Header, body []byte) (*http.Response, error) {
 	e, target := first, path
 	unreachable := func(err error) error {
@@ -153,9 +160,9 @@ func (c *Client) sendWithHeader(ctx context.Context, first endpoint, method, pat
 		resp, err := c.http.Do(req)
 		switch {
 		case err != nil && e != first:
-			return nil, unreachable(c.diagnose(ctx, e.host, err))
+			return nil, unreachable(markUnanswered(c.diagnose(ctx, e.host, err)))
 		case err != nil:
-			return nil, c.diagnose(ctx, e.host, err)
+			return nil, markUnanswered(c.diagnose(ctx, e.host, err))
 		case resp.StatusCode/100 == 2, resp.StatusCode == http.StatusSwitchingProtocols:
 			if target == path && !c.direct {
 				c.leader.Store(&knownLeader{e, time.Now()})
@@ -165,8 +172,14 @@ func (c *Client) sendWithHeader(ctx context.Context, first endpoint, method, pat
 		rejected := errorOf(resp)
 		notForwarded := e.forwards && resp.Header.Get(httpclient.ForwardHeader) == ""
 		switch status := resp.StatusCode; {
+		case resp.Header.Get(recovery.Header) != "":
+			return nil, recovering(rejected.Message)
 		case status == http.StatusServiceUnavailable, status == http.StatusBadGateway && notForwarded:
-			return nil, fmt.Errorf("%s: %w: %s", e, ErrNoLeader, rejected.Message)
+			err = fmt.Errorf("%s: %w: %s", e, ErrNoLeader, rejected.Message)
+			if status == http.StatusBadGateway || strings.Contains(rejected.Message, outcomeUnknown) {
+				err = unanswered{err}
+			}
+			return nil, err
 		case status == http.StatusTemporaryRedirect, status == http.StatusPermanentRedirect:
 		default:
 			return nil, rejected

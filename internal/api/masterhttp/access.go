@@ -45,6 +45,7 @@ func (h *handler) accessRoutes() []route {
 		{pattern: "DELETE " + PolicyPath, action: access.SetPolicy, serve: h.leading(h.setPolicy)},
 		// Only the leader answers: a follower may not have seen a revocation yet.
 		{pattern: "POST " + review.Path, action: access.Review, serve: h.leading(h.review)},
+		{pattern: "POST /access/admission", action: access.ViewCluster, serve: h.leading(h.admission)},
 		{pattern: "GET /access/whoami", action: access.Public, serve: h.whoami},
 	}
 }

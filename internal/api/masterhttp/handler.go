@@ -23,6 +23,8 @@ import (
 type Source struct {
 	// View returns the core of the present reign as it was a moment ago; nil when this master does not lead.
 	View func(ctx context.Context) *mastercore.View
+	// Recovering returns the unfiltered view while a new leader waits for its peers, and otherwise nil.
+	Recovering func(ctx context.Context) *mastercore.View
 	// Explain says why a framework is offered nothing, in a role or in all, on a slave or on all.
 	Explain func(ctx context.Context, framework offer.FrameworkID, role string, slave offer.SlaveID) (mastercore.Why, error)
 	// Turn waits for the turn of a request whose answer is built whole, which takes time and memory where the cluster is large. It returns false if

@@ -20,6 +20,8 @@ type route struct {
 	scoped bool
 	// body limits the request body in bytes. Zero means maxBody, and ownLimit that serve does it.
 	body int64
+	// learnt says which peers must have returned to a new leader for the answer to be complete.
+	learnt reporters
 }
 
 const ownLimit = -1
@@ -32,17 +34,17 @@ func (h *handler) routes() []route {
 		{pattern: "GET /redirect", action: access.Public, serve: h.toLeader},
 		{pattern: "GET /metrics", action: access.ViewMetrics, serve: h.inTurn(h.metrics)},
 		{pattern: "GET /metrics/snapshot", action: access.ViewMetrics, serve: h.inTurn(h.metricsOfMesos)},
-		{pattern: "GET /state", action: access.ViewCluster, serve: h.view(h.state)},
-		{pattern: "GET /state-summary", action: access.ViewCluster, serve: h.view(h.summary)},
-		{pattern: "GET /slaves", action: access.ViewCluster, serve: h.view(h.slaves)},
-		{pattern: "GET /frameworks", action: access.ViewCluster, serve: h.view(h.frameworks)},
-		{pattern: "GET /tasks", action: access.ViewCluster, serve: h.view(h.tasks)},
-		{pattern: "GET /roles", action: access.ViewCluster, serve: h.view(h.roles)},
-		{pattern: "GET /queue", action: access.ViewCluster, serve: h.view(h.queue)},
+		{pattern: "GET /state", action: access.ViewCluster, learnt: fromAll, serve: h.view(h.state)},
+		{pattern: "GET /state-summary", action: access.ViewCluster, learnt: fromAll, serve: h.view(h.summary)},
+		{pattern: "GET /slaves", action: access.ViewCluster, learnt: fromSlaves, serve: h.view(h.slaves)},
+		{pattern: "GET /frameworks", action: access.ViewCluster, learnt: fromAll, serve: h.view(h.frameworks)},
+		{pattern: "GET /tasks", action: access.ViewCluster, learnt: fromSlaves, serve: h.view(h.tasks)},
+		{pattern: "GET /roles", action: access.ViewCluster, learnt: fromSlaves, serve: h.view(h.roles)},
+		{pattern: "GET /queue", action: access.ViewCluster, learnt: fromAll, serve: h.view(h.queue)},
 		{pattern: "GET /usage", action: access.ViewCluster, serve: h.view(h.usage)},
 		{pattern: "GET /quota", action: access.ViewCluster, serve: h.view(h.quota)},
 		{pattern: "GET /weights", action: access.ViewCluster, serve: h.view(h.weights)},
-		{pattern: "GET /explain", action: access.ViewCluster, serve: h.leading(h.inTurn(h.explain))},
+		{pattern: "GET /explain", action: access.ViewCluster, learnt: fromAll, serve: h.leading(h.inTurn(h.explain))},
 		{pattern: "GET /problems", action: access.ViewCluster, serve: h.problems},
 		{pattern: "GET /members", action: access.ViewCluster, serve: h.members},
 		{pattern: "POST /members", action: access.ManageMasters, serve: h.leading(h.addMember)},
@@ -66,6 +68,9 @@ func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
 func (h *handler) serve() http.Handler {
 	api := http.NewServeMux()
 	for _, r := range h.routes() {
+		if r.learnt != 0 {
+			r.serve = h.whenRecovered(r.learnt, r.serve)
+		}
 		api.Handle(r.pattern, r)
 	}
 	aliased := mesosjson.Below("/master", api)

@@ -27,14 +27,14 @@ type CLISource struct {
 
 func (h *handler) cliRoutes() []route {
 	return []route{
-		{pattern: "GET /events", action: access.ViewCluster, serve: h.leading(h.events)},
+		{pattern: "GET /events", action: access.ViewCluster, learnt: fromSlaves, serve: h.leading(h.events)},
 		{pattern: "GET /hold", action: access.ViewFramework, serve: h.leading(h.inTurn(h.hold))},
-		{pattern: "GET /top", action: access.ViewCluster, serve: h.leading(h.top)},
-		{pattern: "GET /history", action: access.ViewCluster, serve: h.leading(h.history)},
+		{pattern: "GET /top", action: access.ViewCluster, learnt: fromSlaves, serve: h.leading(h.top)},
+		{pattern: "GET /history", action: access.ViewCluster, learnt: fromSlaves, serve: h.leading(h.history)},
 		{pattern: "GET /history/output", action: access.ViewCluster, serve: h.leading(h.keptOutput)},
 		{pattern: "GET /access/services/{name}", action: access.UseService, scoped: true, serve: h.leading(h.service)},
-		{pattern: "GET /services", action: access.ViewCluster, serve: h.view(h.services)},
-		{pattern: "GET /services/{name}", action: access.ViewCluster, serve: h.leading(h.endpoints)},
+		{pattern: "GET /services", action: access.ViewCluster, learnt: fromSlaves, serve: h.view(h.services)},
+		{pattern: "GET /services/{name}", action: access.ViewCluster, learnt: fromSlaves, serve: h.leading(h.endpoints)},
 		// Source.Operate checks the action that belongs to the verb.
 		{pattern: "POST /operate", action: access.ManageSlaves, scoped: true, serve: h.leading(h.operate)},
 	}

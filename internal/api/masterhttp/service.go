@@ -21,9 +21,12 @@ type Service struct {
 // service finds a framework for those who may use its API, which does not need the right to see it.
 func (h *handler) service(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
+	awaited := h.awaited(r, fromFrameworks) // first, or a framework that returns in between would be missed
 	s, o := h.s.CLI.Service(r.Context(), name)
 	switch {
 	case !access.Allow(w, r, access.UseService, o):
+	case s.ID == "" && awaited != "":
+		failRecovering(w, awaited)
 	case s.ID == "":
 		fail(w, http.StatusNotFound, offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("no framework %.80q with an API is connected", name)))
 	default:

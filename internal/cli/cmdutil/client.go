@@ -9,11 +9,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/api/recovery"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -29,6 +31,8 @@ type MasterFlags struct {
 
 	LeaderWait   time.Duration // zero means the client's default
 	AwaitRestart bool          // as in client.Config
+	// Hurried takes what a new leader knows so far, without waiting for its slaves and frameworks.
+	Hurried bool
 
 	learner *masterLearner // nil unless the masters and their CA come from a context
 }
@@ -112,6 +116,9 @@ func (f *MasterFlags) Scheme() string {
 func (f *MasterFlags) With(do func(*client.Client) error) (err error) {
 	cfg := client.Config{Masters: f.Addresses, TLSDomain: f.TLS.Domain, Insecure: f.TLS.Insecure, LeaderWait: f.LeaderWait,
 		AwaitRestart: f.AwaitRestart}
+	if !f.Hurried {
+		cfg.AwaitRecovery = announceRecovery(os.Stderr)
+	}
 	if cfg.Token, err = f.readToken(); err != nil {
 		return err
 	}
@@ -145,6 +152,16 @@ func (f *MasterFlags) With(do func(*client.Client) error) (err error) {
 		f.learner.once.Do(func() { f.learner.learn(c) })
 	}
 	return err
+}
+
+// announceRecovery says once why a command waits, if it does for long enough to notice.
+func announceRecovery(out io.Writer) func(string, time.Duration) {
+	var once sync.Once
+	return func(reason string, waited time.Duration) {
+		if waited >= time.Second {
+			once.Do(func() { PrintNotice(out, "%s; waiting up to %v", reason, recovery.Window) })
+		}
+	}
 }
 
 // Ask sends one request to the leader, as client.Client.Do does.

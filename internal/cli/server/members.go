@@ -51,7 +51,7 @@ type membersFlags struct {
 }
 
 func newMembers() *cobra.Command {
-	f := &membersFlags{}
+	f := &membersFlags{master: cmdutil.MasterFlags{Hurried: true}} // a new leader knows all members
 	cmd := &cobra.Command{
 		Use:   "members",
 		Short: "List masters and slaves; add or remove masters, or move the leadership",

@@ -129,6 +129,7 @@ func askForNames(cmd *cobra.Command, sources []nameSource, typed string) []strin
 			*address = f.Value.String()
 		}
 	})
+	s.flags.Hurried = true
 	found := make([][]string, len(sources))
 	_ = s.with(func() error {
 		var asking sync.WaitGroup

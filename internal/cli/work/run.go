@@ -110,7 +110,7 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 		tty = watchTerminal(os.Stdin, os.Stdout, os.Stderr)
 	}
 	stdout, stderr, broken := tty.writer(cmd.OutOrStdout()), tty.writer(cmd.ErrOrStderr()), make(chan error, 1)
-	job := &runJob{flags: f, task: spec, notices: stderr, trouble: trouble, terminal: tty}
+	job := &runJob{flags: f, task: spec, masters: c, notices: stderr, trouble: trouble, terminal: tty}
 	job.hasSlaves = func(ctx context.Context) bool {
 		ctx, cancel := silence.Limit(ctx, 5*time.Second)
 		defer cancel()

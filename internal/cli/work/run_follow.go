@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os/signal"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
 )
@@ -87,6 +89,9 @@ func (j *runJob) follow(ctx context.Context, cfg framework.Config) error {
 			}
 			notice.Reset(nextNotice)
 		case <-check.C:
+			if err := j.denial(ctx); err != nil {
+				return leave(err)
+			}
 			warned = warned || j.warnIfInfeasible(running)
 			if j.abandon() {
 				finish()
@@ -160,12 +165,35 @@ func withDeadlineOf(ctx, old context.Context) (context.Context, context.CancelFu
 	return context.WithCancel(ctx)
 }
 
+// denial asks once, when the job turns out to wait, whether the policy would refuse its launch.
+func (j *runJob) denial(ctx context.Context) error {
+	j.mu.Lock()
+	joined, launched, first := j.joined, j.launched, j.members[0].id
+	j.mu.Unlock()
+	if j.askedPolicy || launched || joined == "" {
+		return nil
+	}
+	if w, _ := j.Explain(first); w.Demand == nil {
+		return nil
+	}
+	j.askedPolicy = true
+	ctx, cancel := silence.Limit(ctx, 5*time.Second)
+	defer cancel()
+	question := map[string]any{"framework_id": joined, "task": j.task.Task.Redacted()}
+	var answer struct{ Denial string }
+	_ = j.masters.Do(ctx, http.MethodPost, "/access/admission", question, &answer) // without an answer, the launch decides
+	if answer.Denial == "" {
+		return nil
+	}
+	return fmt.Errorf("%s: %s (%s)", offer.Error, answer.Denial, offer.ReasonForbidden)
+}
+
 // warnIfInfeasible reports a job that no waiting helps. A cluster without slaves is only starting.
 func (j *runJob) warnIfInfeasible(ctx context.Context) bool {
 	j.mu.Lock()
 	launched, offered, first := j.launched, j.lastOffer != "", j.members[0].id
 	j.mu.Unlock()
-	if launched {
+	if launched || !j.askedPolicy {
 		return false
 	}
 	w, _ := j.Explain(first)

@@ -31,6 +31,7 @@ type runJob struct {
 	task        launcher.Task
 	terminal    hangup
 	hasSlaves   func(context.Context) bool
+	masters     *client.Client
 	interactive bool
 	notices     io.Writer
 	newOutput   func() taskOutput
@@ -39,7 +40,8 @@ type runJob struct {
 	leader      func(context.Context) (address string)
 	trouble     func(context.Context) (err error, lasting bool)
 
-	seenSlaves bool // only for follow
+	seenSlaves  bool // only for follow
+	askedPolicy bool // likewise
 
 	ended   chan struct{} // closed when the job has ended for good
 	copying sync.WaitGroup

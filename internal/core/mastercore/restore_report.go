@@ -191,3 +191,6 @@ func (v *viewData) holdProblem(add func(offer.Problem)) {
 	add(offer.Problem{Code: HoldCode, Severity: offer.SeverityCritical, Kind: "cluster", Since: h.Since, Message: text,
 		Advice: "Check the missing slaves and the waiting work that meros status lists. Then run: meros resume"})
 }
+
+// OnHold reports whether the cluster was restored and has not been resumed.
+func (v *viewData) OnHold() bool { return v.onHold != nil }

@@ -20,6 +20,7 @@ type viewReader interface {
 	Operations() iter.Seq[Operation]
 	Reservable() func(role, name string) resource.Scalar
 	Summary() Summary
+	OnHold() bool
 	Slaves() iter.Seq[Slave]
 	Slave(id offer.SlaveID) (Slave, bool)
 	Frameworks() iter.Seq[Framework]

@@ -1,6 +1,10 @@
 package disasters
 
-import "github.com/meros-project/meros/internal/testutil/advice"
+import (
+	"slices"
+
+	"github.com/meros-project/meros/internal/testutil/advice"
+)
 
 const maxSlaves = 5
 
@@ -59,21 +63,17 @@ func (w *world) drain(pick int) bool {
 		return false
 	}
 	n := choose(w.databaseFirst(active), pick)
+	printed := s.insist("drain", n.id).String()
 	if n != w.database.host {
-		s.insist("drain", n.id)
 		return true
 	}
-	var moves [][]string
-	w.await(func() *failure { // it needs Marathon for that, which may be away after an election
-		printed := s.insist("drain", n.id).String()
-		moves = filter(advice.Commands(printed), func(args []string) bool { return hasPrefix(args, "volumes", "move") })
-		if len(moves) == 0 {
-			return unmet(ruleAdvice, "meros drain does not say how to move the database: %s", printed)
-		}
-		return nil
-	})
+	commands := advice.Commands(printed)
+	i := slices.IndexFunc(commands, func(args []string) bool { return hasPrefix(args, "volumes", "move") })
+	if i < 0 {
+		fail(ruleAdvice, "meros drain does not say how to move the database: %s", printed)
+	}
 	target := choose(filter(active, func(other *node) bool { return other != n }), pick)
-	w.database.move(target, s.fillIn(moves[0], map[string]string{"SLAVE": target.id}))
+	w.database.move(target, s.fillIn(commands[i], map[string]string{"SLAVE": target.id}))
 	return true
 }
 

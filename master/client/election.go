@@ -1,0 +1,54 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/recovery"
+	"github.com/meros-project/meros/internal/base/silence"
+)
+
+// recovering is the answer of a leader that waits for slaves or frameworks.
+type recovering string
+
+func (r recovering) Error() string { return string(r) }
+
+// send returns a successful response, whose body the caller closes. It follows redirects to the
+// leader, and waits as Config.AwaitRecovery asks.
+func (c *Client) send(ctx context.Context, first endpoint, method, path string, body []byte) (*http.Response, error) {
+	wait := c.cfg.AwaitRecovery != nil && method == http.MethodGet && !c.direct
+	begun := time.Now()
+	// The leader ends the wait. This bound is for masters that keep electing.
+	for wait && time.Since(begun) < 2*recovery.Window {
+		resp, err := c.sendWithHeader(ctx, first, method, path, http.Header{recovery.Header: {"true"}}, body)
+		reason, early := errors.AsType[recovering](err)
+		if !early {
+			return resp, err
+		}
+		silence.Progress(ctx)
+		c.cfg.AwaitRecovery(string(reason), time.Since(begun))
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return c.sendWithHeader(ctx, first, method, path, nil, body)
+}
+
+// unanswered marks the failure of a request that the server may have carried out.
+type unanswered struct{ error }
+
+func (u unanswered) Unwrap() error { return u.error }
+
+// markUnanswered marks the failure of a connection, unless that came before the request.
+func markUnanswered(err error) error {
+	op, isOp := errors.AsType[*net.OpError](err)
+	if isOp && op.Op == "dial" || errors.As(err, new(*SecurityError)) {
+		return err
+	}
+	return unanswered{err}
+}

@@ -1,0 +1,66 @@
+package client
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/api/recovery"
+)
+
+func TestAwaitRecovery(t *testing.T) {
+	t.Parallel()
+	var back atomic.Bool
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case back.Load():
+		case r.Header.Get(recovery.Header) == "":
+			w.WriteHeader(http.StatusNotFound)
+		default:
+			w.Header().Set(recovery.Header, "true")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = io.WriteString(w, `{"error": "a slave is away"}`)
+		}
+	}))
+	defer leader.Close()
+	follower := httptest.NewServer(http.RedirectHandler(leader.URL+"/tasks", http.StatusTemporaryRedirect))
+	defer follower.Close()
+	read := func(cfg Config) error {
+		return newClient(t, cfg, follower.URL).Do(t.Context(), http.MethodGet, "/tasks", nil, nil)
+	}
+	require.ErrorIs(t, read(Config{}), ErrNotFound)
+	require.NoError(t, read(Config{AwaitRecovery: func(reason string, _ time.Duration) {
+		require.Equal(t, "a slave is away", reason)
+		back.Store(true)
+	}}))
+}
+
+// A deletion that an election interrupts may have worked, although its repeat finds nothing.
+func TestDo_SaysThatAnInterruptedChangeMayHaveWorked(t *testing.T) {
+	t.Parallel()
+	remove := func(first func(http.ResponseWriter)) error {
+		var asked atomic.Bool
+		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodDelete && !asked.Swap(true) {
+				first(w)
+				return
+			}
+			w.WriteHeader(http.StatusNotFound)
+		}))
+		defer master.Close()
+		err := newClient(t, Config{}, master.URL, master.URL).Do(t.Context(), http.MethodDelete, "/secrets/a", nil, nil)
+		require.ErrorIs(t, err, ErrNotFound)
+		return err
+	}
+	unavailable := func(why string) func(http.ResponseWriter) {
+		return func(w http.ResponseWriter) { http.Error(w, why, http.StatusServiceUnavailable) }
+	}
+	require.ErrorContains(t, remove(func(http.ResponseWriter) { panic(http.ErrAbortHandler) }), outcomeUnknown)
+	require.ErrorContains(t, remove(unavailable("the master lost leadership; the outcome is unknown")), outcomeUnknown)
+	require.NotContains(t, remove(unavailable("no master is the leader")).Error(), outcomeUnknown)
+}
