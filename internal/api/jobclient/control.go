@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
+	"time"
 
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/recovery"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -45,9 +48,28 @@ func (c *Client) Update(ctx context.Context, id string, u job.Update) error {
 	return c.do(ctx, http.MethodPost, jobPath(id)+"/update", u, nil)
 }
 
-// SignalProcess sends a Unix signal to the tasks of a running job.
-func (c *Client) SignalProcess(ctx context.Context, id string, s offer.Signal) error {
-	return c.do(ctx, http.MethodPost, jobPath(id)+"/signal", s, nil)
+// SignalProcess sends a Unix signal to the tasks of a running job. A new launcher refuses that until
+// the job's slave has reported, so SignalProcess then tries again, and calls waiting unless it is nil.
+func (c *Client) SignalProcess(ctx context.Context, id string, s offer.Signal, waiting func()) error {
+	deadline := time.Now().Add(recovery.Window)
+	for {
+		err := c.do(ctx, http.MethodPost, jobPath(id)+"/signal", s, nil)
+		early := err != nil && strings.Contains(err.Error(), "it is not running yet")
+		if !early || time.Now().After(deadline) {
+			return err
+		}
+		if j, _ := c.Get(ctx, id); j.State != job.Running {
+			return err
+		}
+		if waiting != nil {
+			waiting()
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
 
 // TimeLimitWarning returns what a user must know after changing a job's time limit. It is empty if the

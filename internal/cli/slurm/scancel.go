@@ -43,9 +43,9 @@ func scancel(c *call) error {
 		case cancels:
 			return c.jobs.Cancel(c.ctx, id)
 		case r.has("full"):
-			return c.jobs.SignalProcess(c.ctx, id, offer.Signal{Number: number, All: true})
+			return c.jobs.SignalProcess(c.ctx, id, offer.Signal{Number: number, All: true}, nil)
 		}
-		return c.jobs.SignalProcess(c.ctx, id, encodeSignal(number, r.has("batch")))
+		return c.jobs.SignalProcess(c.ctx, id, encodeSignal(number, r.has("batch")), nil)
 	}
 	own := s.refs
 	if cancels { // a job's token cannot do that

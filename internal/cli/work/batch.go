@@ -100,8 +100,12 @@ func eachBatchJob(ctx context.Context, jobs *jobclient.Client, names []string, d
 			return err
 		}
 	}
-	for _, j := range found {
-		if err := do(j); err != nil {
+	for i, j := range found {
+		err := do(j)
+		if rest := names[i+1:]; err != nil && len(rest) > 0 { // a repeat of the whole command may fail at the first job
+			return fmt.Errorf("%w; remaining jobs: %s", err, strings.Join(rest, " "))
+		}
+		if err != nil {
 			return err
 		}
 	}

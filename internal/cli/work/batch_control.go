@@ -3,8 +3,11 @@ package work
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +15,7 @@ import (
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -19,7 +23,7 @@ import (
 func newBatchControls() []*cobra.Command {
 	return []*cobra.Command{
 		batchControl("hold JOB...", "Keep jobs from starting until they are released; an attempt that runs goes on", "held", (*jobclient.Client).Hold),
-		batchControl("release JOB...", "Let held jobs start", "released", (*jobclient.Client).Release),
+		batchChangeCommand("release JOB...", "Let held jobs start", releaseBatchJobs),
 		batchControl("requeue JOB...", "Kill running jobs and queue them again, without using up a retry", "requeued", (*jobclient.Client).Requeue),
 		newBatchPause(), newBatchResume(), newBatchChange(), newBatchSignal()}
 }
@@ -50,6 +54,19 @@ func batchControl(use, short, done string, do func(*jobclient.Client, context.Co
 		return changeBatchJobs(cmd, jobs, args, func(j jobapi.Job) error {
 			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
 		})
+	})
+}
+
+// releaseBatchJobs passes over jobs that have ended, as those of an interrupted release soon have.
+func releaseBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, names []string) error {
+	return changeBatchJobs(cmd, jobs, names, func(j jobapi.Job) error {
+		err := jobs.Release(cmd.Context(), j.ID)
+		if refusal, refused := errors.AsType[*client.Error](err); refused && refusal.Status != http.StatusForbidden {
+			if now, err := jobs.Get(cmd.Context(), j.ID); err == nil && now.State.Ended() {
+				return batchDone(cmd, nil, "job %s has ended already: %s", j.ID, now.State)
+			}
+		}
+		return batchDone(cmd, err, "job %s is released", j.ID)
 	})
 }
 
@@ -105,7 +122,8 @@ func newBatchSignal() *cobra.Command {
 			return cmdutil.Usagef("signal %q: %v", args[1], err)
 		}
 		return changeBatchJobs(cmd, jobs, args[:1], func(j jobapi.Job) error {
-			return batchDone(cmd, jobs.SignalProcess(cmd.Context(), j.ID, s), "sent signal %d to job %s", s.Number, j.ID)
+			waiting := sync.OnceFunc(func() { cmdutil.PrintNotice(cmd.ErrOrStderr(), "waiting for the slave of job %s to report it", j.ID) })
+			return batchDone(cmd, jobs.SignalProcess(cmd.Context(), j.ID, s, waiting), "sent signal %d to job %s", s.Number, j.ID)
 		})
 	})
 	cmd.Flags().BoolVar(&s.All, "all", false, "send it to every process of the job, and not only to its script or command")
