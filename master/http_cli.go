@@ -17,18 +17,14 @@ func (m *Master) cliSource() masterhttp.CLISource {
 // recentEvents returns this master's last decisions, oldest first, unfiltered.
 func (m *Master) recentEvents() []masterhttp.Event { return m.events.list() }
 
-// recoveringView implements masterhttp.Source.Recovering. A cluster on hold waits for nobody: its
+// recoveringView implements masterhttp.Source.Recovering. A restored cluster waits for nobody: its
 // operator needs to see which nodes are missing.
 func (m *Master) recoveringView(ctx context.Context) *mastercore.View {
 	ep := m.current.Load()
-	if ep == nil || time.Since(ep.since) >= recovery.Window {
+	if ep == nil || ep.beganOnHold || time.Since(ep.since) >= recovery.Window {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	v := ep.readView(ctx)
-	if v.OnHold() {
-		return nil
-	}
-	return v
+	return ep.readView(ctx)
 }

@@ -50,6 +50,7 @@ type epoch struct {
 	viewWaiters []chan struct{} // closed when a view was published
 
 	since           time.Time
+	beganOnHold     bool
 	clock           func() time.Time
 	running         *leaderClock
 	explainRequests chan *explainRequest  // for the core
@@ -133,6 +134,7 @@ func newEpoch(m *Master, term election.Term) *epoch {
 	ep.loop = runloop.New(cfg)
 	ep.propose = &proposer{term: term, answer: ep.loop.Complete, encode: ep.encode, took: m.instruments.committed, log: ep.log}
 	ep.publishView()
+	ep.beganOnHold = ep.view.Load().view.OnHold()
 	return ep
 }
 
