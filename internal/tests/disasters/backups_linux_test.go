@@ -3,10 +3,10 @@ package disasters
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // A backup was made by meros backup create, or by meros snapshot save.
@@ -20,19 +20,13 @@ type backup struct {
 // backups are what the operator has outside the cluster.
 type backups struct {
 	all                       []*backup
-	place, keyFile, publicKey string // empty if the masters write no backups
+	place, keyFile, publicKey string       // empty if the masters write no backups
+	dir                       string       // has the objects of the place
+	bucket                    *http.Server // nil if the place is that directory
 
 	// For snapshots the manual asks for a copy of one master's pki, and a new one after each rotation.
 	pki, pkiAddress string
 	pkiPick         int
-}
-
-func (b *backups) makePlace(w *world) {
-	b.place = w.newPath("place")
-	b.keyFile = w.newPath("key")
-	check(os.Mkdir(b.place, 0o700))
-	desk := &site{w: w, config: filepath.Join(w.newPath("operator"), "config.yaml")}
-	b.publicKey = strings.TrimSpace(desk.must("backup", "key", b.keyFile).out)
 }
 
 func (b *backups) masterFlags() []string {
@@ -95,17 +89,24 @@ func (w *world) restore(pick int) bool {
 	if b == nil {
 		return false
 	}
+	w.restoreBackup(b, pick)
+	return true
+}
+
+func (w *world) restoreBackup(b *backup, pick int) {
 	w.discardMasters(b)
-	s := w.original
+	w.original.restoreAndStart(b, pick)
+}
+
+func (s *site) restoreAndStart(b *backup, pick int) {
 	first := choose(s.masters, pick)
 	if b.id != "" {
 		s.must(s.backupArguments("restore", b, first)...)
 	} else {
-		first = s.masters[slices.Index(s.addresses(), w.backups.pkiAddress)]
+		first = s.masters[slices.Index(s.addresses(), s.w.backups.pkiAddress)]
 		s.restoreSnapshot(b, first)
 	}
 	s.startAround(first)
-	return true
 }
 
 // discardMasters leaves nothing of the masters, and expects only what the backup has.
@@ -115,6 +116,7 @@ func (w *world) discardMasters(b *backup) {
 	for _, m := range s.masters {
 		s.empty(m)
 	}
+	s.restored = true
 	s.chooseZooKeeperPath()
 	w.jobs.rollBack(b.jobs)
 	if b.id == "" {

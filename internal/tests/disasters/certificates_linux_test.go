@@ -159,7 +159,13 @@ func (w *world) expireSlave(int) bool {
 	s.slaves = append(s.slaves, n)
 	n.token = s.joinToken("--group", "slave", "--cert-lifetime", "30s")
 	s.start(n)
-	w.settle()
+	w.await(func() *failure { // on a busy machine, the certificate may expire before the cluster could settle
+		members, f := s.members()
+		if f == nil && !slices.ContainsFunc(members, func(m member) bool { return m.Hostname == n.name }) {
+			return unmet(ruleStart, "%s does not join: %s", n.name, n.lastLine())
+		}
+		return f
+	})
 	s.stop(n)
 	var command []string
 	w.await(func() *failure {

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -23,34 +24,51 @@ var (
 	seedCount     = flag.Uint64("seeds", 1, "with -seed: how many")
 	script        = flag.String("history", "", "play only this history, as a failure prints it")
 	onlySnapshots = flag.Bool("snapshots", false, "save snapshots in place of backups, for a release without meros backup")
+	soak          = flag.Bool("soak", false, "play the further fixed histories, in place of the first ones")
 	shrinks       = flag.Bool("shrink", false, "shrink a history that fails; that takes minutes")
 	atOnce        = flag.Int("at-once", 6, "how many histories run side by side")
 	wait          = flag.Duration("wait", 2*testenv.Timeout, "how long a cluster may take to do what is expected")
 	logSize       = flag.Int("logs", 600, "how many bytes of each node's log a failure prints")
 )
 
-// fixedScripts together take every action, and both ways to save with every kind of cluster.
+// fixedScripts take both ways to save with every kind of cluster.
 var fixedScripts = []string{
 	// The restore has a pki that the second snapshot has revoked.
-	"replicas: backlog, schedule, snapshot 1, lose-master 1, snapshot, restore",
+	"replicas: schedule, snapshot 1, lose-master 1, snapshot, restore",
 	"replicas: backlog, rotate-secret, backup, rename-all, lose-masters, copy",
-	"init: loan, guarantee, rename-master, backup, rotate-ca, revoke, restore",
-	"init: placed, snapshot, expire, add-master, remove-master, slow, restore", // the generator leaves out expire
-	"zookeeper: backup, drain, reactivate, off, on, move, restore, copy-beside",
-	"zookeeper: schedule, snapshot, replace-master, join, lose-slave, lose 17, revoke-slave, restore",
+	"init: guarantee, rename-master, backup, fill, rotate-ca, revoke, restore",
+	"init: placed, snapshot, expire, add-master, remove-master, restore", // the generator leaves out expire
+	"zookeeper: bucket, backup, empty 1, archive, drain, reactivate, off, on, move, restore",
+	"zookeeper: snapshot, join, lose 17, revoke-slave, restore",
 }
 
-func TestDisasters(t *testing.T) {
+// soakScripts take the remaining actions.
+var soakScripts = []string{
+	"replicas: patient, calls, backup, twin, unshare 1, abandon, custom-elector",
+	"replicas: bucket, backup, twin 1, empty, lose-masters",
+	"replicas: backlog, snapshot, lose-slave, restore",
+	"init: patient, loan, backup, slow, restore",
+	"zookeeper: schedule, backup, replace-master, unshare, rebuild-zookeeper, copy-beside",
+}
+
+func newPlayer(t *testing.T) player {
 	testenv.Require(t, zkserver.Missing())
 	if missing := netns.Missing(); missing != "" {
 		testenv.Require(t, errors.New(missing))
 	}
-	p := player{meros: filepath.Join(testenv.WorkDir(t), "meros"), slots: make(chan struct{}, *atOnce)}
+	dir := testenv.WorkDir(t)
+	p := programs{meros: filepath.Join(dir, "meros"), own: filepath.Join(dir, "own")}
 	require.NoError(t, testenv.BuildMeros(t.Context(), p.meros))
+	self, err := os.Executable()
+	require.NoError(t, err)
+	require.NoError(t, netns.Tool("", "cp", self, p.own)) // to where a task's user can run it
+	return player{p, make(chan struct{}, *atOnce)}
+}
 
+func TestDisasters(t *testing.T) {
+	p := newPlayer(t)
+	isFixedSet := *script == "" && *firstSeed == 0 && !*onlySnapshots
 	var running sync.WaitGroup
-	var mu sync.Mutex
-	var played []history // without the steps that did not apply
 	chosen := chosenHistories(t)
 	zooKeeperFirst := func(a, b string) int { return cmp.Compare(chosen[b].kind, chosen[a].kind) }
 	for _, name := range slices.SortedFunc(maps.Keys(chosen), zooKeeperFirst) {
@@ -61,26 +79,18 @@ func TestDisasters(t *testing.T) {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				taken := p.test(t, h)
-				mu.Lock()
-				defer mu.Unlock()
-				played = append(played, history{h.kind, taken})
+				if isFixedSet && !t.Failed() {
+					require.Equal(t, h.steps, taken, "every step of a fixed history applies")
+				}
 			})
 		})
 	}
 	running.Wait()
-	isFixedSet := *script == "" && *firstSeed == 0 && !*onlySnapshots
-	if isFixedSet && len(played) == len(fixedHistories(t)) && !t.Failed() {
-		requireEverything(t, played)
-	}
 }
 
-// TestFixedScripts_CoverEverything notices a new action without running a cluster.
+// TestFixedScripts_CoverEverything expects every action, and both ways to save with every kind of cluster.
 func TestFixedScripts_CoverEverything(t *testing.T) {
-	requireEverything(t, slices.Collect(maps.Values(fixedHistories(t))))
-}
-
-// requireEverything expects every action, and both ways to save with every kind of cluster.
-func requireEverything(t *testing.T, all []history) {
+	all := slices.Collect(maps.Values(parseScripts(t, slices.Concat(fixedScripts, soakScripts))))
 	for _, a := range actions {
 		require.True(t, slices.ContainsFunc(all, func(h history) bool { return h.has(a.name) }), "no history has %s", a.name)
 	}
@@ -97,8 +107,11 @@ func chosenHistories(t *testing.T) map[string]history {
 		require.NoError(t, err, "-history")
 		return map[string]history{"history": h}
 	}
+	if *soak {
+		return parseScripts(t, soakScripts)
+	}
 	if *firstSeed == 0 {
-		return fixedHistories(t)
+		return parseScripts(t, fixedScripts)
 	}
 	all := map[string]history{}
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
@@ -107,9 +120,9 @@ func chosenHistories(t *testing.T) map[string]history {
 	return all
 }
 
-func fixedHistories(t *testing.T) map[string]history {
+func parseScripts(t *testing.T, scripts []string) map[string]history {
 	all := map[string]history{}
-	for i, text := range fixedScripts {
+	for i, text := range scripts {
 		h, err := parseHistory(text)
 		require.NoError(t, err)
 		all[fmt.Sprint("script=", i)] = h
@@ -119,14 +132,14 @@ func fixedHistories(t *testing.T) map[string]history {
 
 // A player limits how many histories run at once.
 type player struct {
-	meros string
+	programs
 	slots chan struct{}
 }
 
 func (p player) play(h history) (success, *failure) {
 	p.slots <- struct{}{}
 	defer func() { <-p.slots }()
-	return play(p.meros, h)
+	return play(p.programs, h)
 }
 
 func (p player) playAll(list []history) []*failure {

@@ -68,6 +68,9 @@ func (f *follower) run(command []string) {
 	if time.Since(f.lastRun[text]) < repeatAfter {
 		return
 	}
+	if hasPrefix(command, "resume") && !f.s.w.patient {
+		command = append(slices.Clone(command), "--yes")
+	}
 	a := f.s.runAdvice(command)
 	f.lastRun[text] = time.Now()
 	for _, next := range advice.Commands(a.errors) { // as when it asks for a confirmation

@@ -18,7 +18,10 @@ const (
 	replicas  kind = "replicas"
 	joined    kind = "init"
 	zooKeeper kind = "zookeeper"
+	custom    kind = "custom" // only of a copy
 )
+
+func (k kind) usesRaft() bool { return k == replicas || k == joined }
 
 var kinds = []kind{replicas, joined, zooKeeper}
 
@@ -28,7 +31,7 @@ type action struct {
 	picks int    // how many choices the generator has
 	after string // an action without which it would do nothing
 	// take reports false, and does nothing, if the action does not apply. Any part of a history is
-	// therefore a history too.
+	// therefore a history too. It is nil for a setting, which holds for the whole history.
 	take func(w *world, pick int) bool
 }
 
@@ -62,6 +65,17 @@ var actions = []action{
 	{"on", 2, "off", (*world).switchOn},
 	{"move", 2, "", (*world).moveVolume},
 	{"slow", 3, "", (*world).slowDown},
+	{"fill", 1, "backup", (*world).fillPlace},
+	{"empty", 2, "backup", (*world).emptyPlace},
+	{"unshare", 3, "backup", (*world).unsharePlace},
+	{"archive", 1, "backup", (*world).archivePlace},
+	{"abandon", 2, "backup", (*world).abandonRestore},
+	{"twin", 2, "backup", (*world).startTwin},
+	{"rebuild-zookeeper", 2, saved, (*world).rebuildZooKeeper},
+	{"custom-elector", 2, "backup", (*world).copyToCustomElector},
+	{"bucket", 1, "", nil},
+	{"patient", 1, "", nil},
+	{"calls", 1, "", begin(startCalls)},
 	{"backlog", 1, "", begin(startBacklog)},
 	{"loan", 1, "", begin(startLoan)},
 	{"placed", 1, "", begin(startPlaced)},
@@ -156,11 +170,15 @@ var themes = [][]string{
 	{"join", "slow"},
 	{"drain", "move"},
 	{"drain", "reactivate", "off", "on", "move"},
+	{"fill", "empty", "unshare"},
+	{"archive", "empty"},
+	{"abandon", "twin", "rebuild-zookeeper"},
+	{"abandon", "custom-elector"},
 }
 
-var workloads = []string{"backlog", "loan", "placed", "schedule", "guarantee"}
+var workloads = []string{"backlog", "loan", "placed", "schedule", "guarantee", "calls"}
 
-const historyLength = 7 // without the workload
+const historyLength = 7 // without the workload and the settings
 
 // generate returns the history of a seed: a workload, and then changes of two themes between backups
 // and restores.
@@ -173,6 +191,9 @@ func generate(seed uint64) history {
 	}
 	save := []string{"backup", "snapshot"}[r.IntN(2)]
 	pool := slices.Concat(themes[r.IntN(len(themes))], themes[r.IntN(len(themes))])
+	if slices.ContainsFunc(pool, needsPlace) {
+		save = "backup"
+	}
 	pool = append(slices.Repeat(pool, 2), save, "restore")
 	firstSave := r.IntN(2)
 	for range 100 { // the pool may run out
@@ -188,20 +209,35 @@ func generate(seed uint64) history {
 	}
 	add("restore")
 	h.steps = slices.Insert(h.steps, 0, step{action: workloads[r.IntN(len(workloads))]})
+	needsDirectory := slices.ContainsFunc([]string{"fill", "unshare", "custom-elector"}, h.has)
+	mayUseBucket := h.has("backup") && !needsDirectory
+	if h.has("archive") || mayUseBucket && r.IntN(3) == 0 {
+		h.steps = slices.Insert(h.steps, 0, step{action: "bucket"})
+	}
+	if r.IntN(2) == 0 {
+		h.steps = slices.Insert(h.steps, 0, step{action: "patient"})
+	}
 	return h
 }
+
+func needsPlace(name string) bool {
+	a, _ := actionNamed(name)
+	return a.after == "backup"
+}
+
+// onlyWith has the actions that apply to one kind of cluster.
+var onlyWith = map[string]kind{"rotate-secret": replicas, "twin": replicas, "rebuild-zookeeper": zooKeeper}
 
 // gainsBy reports whether an action would do something, and has not been taken often enough.
 func (h history) gainsBy(name string) bool {
 	a, _ := actionNamed(name)
 	limit := 2
 	switch name {
-	case "restore", "lose-masters", "rename-all", "slow": // they take long, and the last step is a restore too
-		limit = 1
-	case "rotate-secret":
-		if h.kind != replicas {
-			return false
-		}
+	case "restore", "lose-masters", "rename-all", "slow", "abandon", "twin", "rebuild-zookeeper", "unshare":
+		limit = 1 // they take long, and the last step is a restore too
+	}
+	if only, restricted := onlyWith[name]; restricted && h.kind != only {
+		return false
 	}
 	return h.count(name) < limit && (a.after == "" || h.has(a.after))
 }

@@ -13,6 +13,9 @@ func (w *world) settle() {
 	replicated := len(w.jobs.confirmedSoFar())
 	for _, s := range w.sites() {
 		s.updateAddresses()
+		if s.restored {
+			s.killRestoredLeader()
+		}
 		s.settle()
 	}
 	w.jobs.settled = replicated
@@ -58,6 +61,9 @@ func (s *site) settle() {
 		}
 		if f == nil {
 			f = checkQuiet(state.Problems)
+		}
+		if f == nil && s == w.original {
+			f = w.checkRestorable(state)
 		}
 		if f != nil {
 			w.database.checkJournal()
@@ -108,6 +114,14 @@ func (p problem) names(n *node) bool {
 
 type status struct {
 	Problems []problem `json:"problem_details"`
+	Leader   string
+	Backups  struct {
+		LastID string `json:"last_id"`
+	}
+}
+
+func (s status) withCode(codes ...string) []problem {
+	return filter(s.Problems, func(p problem) bool { return slices.Contains(codes, p.Code) })
 }
 
 func (s status) String() (text string) {
@@ -130,7 +144,7 @@ func (s *site) members() (rows []member, f *failure) {
 	if f := s.read(&rows, "members"); f != nil {
 		return nil, f
 	}
-	for _, other := range s.w.nodes {
+	for _, other := range filter(s.w.nodes, func(n *node) bool { return n.address != "" }) {
 		listed := slices.ContainsFunc(rows, func(m member) bool { return m.Address == other.address })
 		inherited := other.command == "slave" && s.fromSnapshot // listed, but it must not connect
 		if inherited {
@@ -172,7 +186,7 @@ func (s *site) checkNodes(state *status) *failure {
 }
 
 func (s *site) checkMasters(members []member) *failure {
-	if f := s.allReady(s.masters); f != nil || s.kind == zooKeeper {
+	if f := s.allReady(s.masters); f != nil || !s.kind.usesRaft() {
 		return f
 	}
 	rows := filter(members, func(m member) bool { return m.Role == "master" })

@@ -29,6 +29,9 @@ type node struct {
 	process      *proc.Process // nil while it is meant to be off
 	failedStarts int           // since the cluster last settled
 	discarded    bool
+
+	ownPlace         string // what a master's host has at the path of the place; empty if it shares that
+	watchesZooKeeper bool   // its --master is the ensemble
 }
 
 func (n *node) running() bool { return n.process != nil }
@@ -73,7 +76,10 @@ type site struct {
 	// fromSnapshot is true for a copy that was made of a snapshot. It lists the original's slaves,
 	// and has none of its files.
 	fromSnapshot bool
-	restarting   bool // restartExited is at work
+	restarting   bool   // restartExited is at work
+	restored     bool   // and its leader has not been killed since
+	isTwin       bool   // it has the original's names and place, in another namespace
+	backupID     string // from which a custom master starts
 
 	formerFlag      string   // the replicas' --former-masters, until it has settled
 	replacedMasters bool     // by a backup, so that all former ones must be revoked when it has settled
@@ -142,6 +148,9 @@ func (s *site) electionFlags() []string {
 }
 
 func (s *site) arguments(n *node) []string {
+	if n.command == "master" && s.kind == custom {
+		return []string{customMaster, n.dir, n.address, s.files, s.w.backups.place, s.backupID, s.w.backups.keyFile}
+	}
 	args := []string{n.command}
 	switch n.command {
 	case "master":
@@ -157,7 +166,10 @@ func (s *site) arguments(n *node) []string {
 		if s.w.coldValues {
 			args = append(args, "--memory-budget", smallBudget)
 		}
-		if s == s.w.original {
+		if s.isTwin {
+			args = append(args, "--restore-key-file", s.w.backups.keyFile)
+		}
+		if s == s.w.original || s.isTwin {
 			args = append(args, s.w.backups.masterFlags()...)
 		}
 	case "slave":
@@ -174,7 +186,9 @@ func (s *site) arguments(n *node) []string {
 	if n.token != "" {
 		args = append(args, "--join-token", n.token)
 	}
-	if n.given != nil {
+	if n.watchesZooKeeper {
+		args = append(args, "--master", s.zk)
+	} else if n.given != nil {
 		args = append(args, "--master", strings.Join(n.given, ","))
 	}
 	return args
@@ -183,17 +197,30 @@ func (s *site) arguments(n *node) []string {
 // start runs a node. A slave is process 1 of a container, so that its tasks end with it, as they do
 // when a host is switched off.
 func (s *site) start(n *node) {
-	args := s.arguments(n)
+	args := s.w.bug.changeArguments(s.w, s.arguments(n))
 	s.w.note("meros %s &", strings.Join(args, " "))
-	cmd := exec.Command(s.w.meros, args...)
+	program := s.w.meros
+	if args[0] == customMaster || n.command == "slave" && s.w.hasFunctions {
+		program = s.w.own
+	}
+	cmd := exec.Command(program, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if n.command == "slave" {
 		const container = `mount -t proc proc /proc && mount -t tmpfs shm /dev/shm && exec "$@"`
-		cmd = exec.Command("sh", append([]string{"-c", container, "sh", s.w.meros}, args...)...)
+		cmd = exec.Command("sh", append([]string{"-c", container, "sh", program}, args...)...)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	}
-	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, frugal...)
-	check(s.w.space.Do(func() (err error) {
+	if n.ownPlace != "" {
+		const unshared = `mount --bind "$1" "$2" && shift 2 && exec "$@"`
+		cmd = exec.Command("sh", append([]string{"-c", unshared, "sh", n.ownPlace, s.w.backups.place, program}, args...)...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Unshareflags: syscall.CLONE_NEWNS}
+	}
+	cmd.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH")}, frugal, bucketKeys)
+	space := s.w.space
+	if s.isTwin {
+		space = s.w.twinSpace
+	}
+	check(space.Do(func() (err error) {
 		n.process, err = proc.Start(cmd, n.log)
 		return err
 	}))

@@ -108,7 +108,7 @@ func startBacklog(w *world) workload {
 }
 
 func (b *backlog) check(s *site) *failure {
-	expectsFiles := s.kind != zooKeeper // whose masters need no disk
+	expectsFiles := s.kind.usesRaft() // other masters need no disk
 	for _, m := range s.masters {
 		files, _ := filepath.Glob(filepath.Join(m.dir, "values", "*.values"))
 		if hasFiles := len(files) > 0; hasFiles != expectsFiles {
@@ -219,13 +219,13 @@ type pausedSchedule struct{ calls int } // from before the pause
 
 const scheduleName = "original-report"
 
-func startPausedSchedule(w *world) workload {
+// sendToQueue is for what no command can submit.
+func (w *world) sendToQueue(method, path, body string) {
 	s := w.original
 	token := strings.TrimSpace(s.insist("token", "create", "reporter", "--group", "operator").out)
 	w.await(func() *failure {
 		for _, m := range s.masters { // a redirect to the leader drops the token
-			url := "https://" + m.address + "/service/meros-batch/v1/periodic/" + scheduleName
-			request, err := http.NewRequest(http.MethodPut, url, strings.NewReader(`{"every": "1s", "job": {"function": "report"}}`))
+			request, err := http.NewRequest(method, "https://"+m.address+"/service/meros-batch/v1/"+path, strings.NewReader(body))
 			check(err)
 			request.Header.Set("Authorization", "Bearer "+token)
 			request.Header.Set("Content-Type", "application/json")
@@ -233,8 +233,13 @@ func startPausedSchedule(w *world) workload {
 				return nil
 			}
 		}
-		return unmet(ruleStep, "no master accepts a schedule")
+		return unmet(ruleStep, "no master accepts %s %s", method, path)
 	})
+}
+
+func startPausedSchedule(w *world) workload {
+	s := w.original
+	w.sendToQueue(http.MethodPut, "periodic/"+scheduleName, `{"every": "1s", "job": {"function": "report"}}`)
 	s.insist("batch", "schedules", "pause", scheduleName)
 	var rows []jobRow
 	w.await(func() (f *failure) {
@@ -296,3 +301,56 @@ func (guarantee) check(s *site) *failure {
 }
 
 func (guarantee) finish(*world) {}
+
+// calls are a workflow that has taken one step, and waits for a signal. Its functions write to a ledger.
+type calls struct {
+	ledger  string
+	charges int // before the first backup
+}
+
+const orderID = "original-order"
+
+func startCalls(w *world) workload {
+	c := calls{ledger: w.sharedFile("ledger")}
+	w.sendToQueue(http.MethodPost, "jobs", fmt.Sprintf(`{"jobs": [{"id": %q, "function": "order", "input": %q, "retries": 100}]}`, orderID, c.ledger))
+	w.jobs.confirm(orderID)
+	c.await(w, "paid")
+	c.charges = len(c.receipts("charged"))
+	return c
+}
+
+func (c calls) receipts(event string) (list []string) {
+	text, err := os.ReadFile(c.ledger)
+	check(err)
+	for line := range strings.Lines(string(text)) {
+		if receipt, found := strings.CutPrefix(line, event); found {
+			list = append(list, receipt)
+		}
+	}
+	return list
+}
+
+func (c calls) await(w *world, event string) {
+	w.await(func() *failure {
+		if len(c.receipts(event)) == 0 {
+			return unmet(ruleWork, "the order is not %s: %v", event, w.original.ask("batch", "show", orderID))
+		}
+		return nil
+	})
+}
+
+func (c calls) check(*site) *failure {
+	if charged := c.receipts("charged"); len(charged) > c.charges {
+		fail(ruleLost, "a finished step has run again: %q", charged)
+	}
+	return nil
+}
+
+func (c calls) finish(w *world) {
+	w.original.insist("batch", "send", orderID, "approval", "true")
+	c.await(w, "shipped")
+	c.check(w.original)
+	if paid, shipped := c.receipts("paid")[0], c.receipts("shipped")[0]; paid != shipped {
+		fail(ruleLost, "a step's result was %q, and is now %q", paid, shipped)
+	}
+}

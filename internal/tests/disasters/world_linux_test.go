@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -35,14 +36,53 @@ const (
 	ruleCrossed   = "a copy touches its original"
 	ruleRevoked   = "a certificate outlives its holder's rights"
 	ruleFounded   = "empty masters ignore the backup"
+
+	ruleRestorable = "a backup that is shown without a problem does not restore"
+	ruleUnseen     = "a fault of the place goes unseen"
+	ruleFull       = "a full place stays full"
+	ruleGuessed    = "a restore guesses among rival backups"
 )
+
+const hostAddresses = "10.77.0.0/16"
+
+// programs are what a world runs.
+type programs struct {
+	meros string // the command
+	own   string // the user's own program; see TestMain
+	bug   plantedBug
+}
+
+// customMaster is the first argument with which the own program runs a master.
+const customMaster = "custom-master"
+
+// A plantedBug makes the command misbehave, to test a rule. The zero value changes nothing.
+type plantedBug struct {
+	arguments func(w *world, args []string) []string
+	output    *strings.Replacer
+}
+
+func (b plantedBug) changeArguments(w *world, args []string) []string {
+	if b.arguments == nil {
+		return args
+	}
+	return b.arguments(w, args)
+}
+
+func (b plantedBug) changeOutput(text string) string {
+	if b.output == nil {
+		return text
+	}
+	return b.output.Replace(text)
+}
 
 // A world is everything of one history. All of its processes share a network namespace, in which
 // each host is an address of the loopback device. They are not 127.x, which the product treats specially.
 type world struct {
-	meros     string // the command
+	programs
 	dir       string
+	network   *netns.Network
 	space     netns.Space
+	twinSpace netns.Space // empty until a twin starts
 	probes    *http.Client
 	zooKeeper []*zkserver.Server
 	serial    int // makes names and addresses unique
@@ -54,6 +94,8 @@ type world struct {
 	revoked        []string // the configuration files of logins that must be refused
 	workloads      []workload
 	coldValues     bool            // the masters have a small memory budget
+	hasFunctions   bool            // the slaves run the own program
+	patient        bool            // the operator resumes without --yes at first, and so waits for all reports
 	line           *delayline.Line // nil until a link is slow
 
 	nodes      []*node // every one that was ever started
@@ -68,12 +110,12 @@ type success struct {
 }
 
 // play takes the steps of a history in a new cluster.
-func play(meros string, h history) (done success, f *failure) {
+func play(p programs, h history) (done success, f *failure) {
 	claim, err := netns.NewClaim()
 	if err != nil {
 		return done, &failure{rule: ruleSetUp, detail: err.Error()}
 	}
-	w := &world{meros: meros, dir: claim.Dir, began: time.Now()}
+	w := &world{programs: p, dir: claim.Dir, began: time.Now()}
 	begun := 0
 	defer func() {
 		reason := recover()
@@ -93,7 +135,9 @@ func play(meros string, h history) (done success, f *failure) {
 	for _, s := range h.steps {
 		begun++
 		w.note("# %v", s)
-		if a, _ := actionNamed(s.action); a.take(w, s.pick) {
+		if a, _ := actionNamed(s.action); a.take == nil {
+			done.taken = append(done.taken, s)
+		} else if a.take(w, s.pick) {
 			done.taken = append(done.taken, s)
 			w.settle()
 		}
@@ -108,9 +152,11 @@ func play(meros string, h history) (done success, f *failure) {
 func (w *world) open(claim *netns.Claim, h history) {
 	w.openHosts(claim, h.kind)
 	if h.has("backup") {
-		w.backups.makePlace(w)
+		w.backups.makePlace(w, h)
 	}
 	w.coldValues = h.has("backlog")
+	w.hasFunctions = h.has("calls")
+	w.patient = h.has("patient")
 	w.original = w.newSite("original", h.kind)
 	w.original.found()
 	w.jobs.open(w)
@@ -129,8 +175,9 @@ func (w *world) openHosts(claim *netns.Claim, k kind) {
 	defer opening.Unlock()
 	network, err := netns.New(claim.Prefix(), "10.0.0.1", map[string]string{"all": "10.0.0.2"})
 	check(err)
+	w.network = network
 	w.space = network.Node("all")
-	check(netns.Tool("", "ip", "-n", string(w.space), "address", "add", "10.77.0.0/16", "dev", "lo"))
+	check(netns.Tool("", "ip", "-n", string(w.space), "address", "add", hostAddresses, "dev", "lo"))
 	w.probes = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
 		DialContext: w.space.DialContext, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	if k == zooKeeper {
@@ -146,6 +193,9 @@ func (w *world) close() {
 		_ = n.process.Signal(os.Kill)
 	}
 	zkserver.Close(w.zooKeeper)
+	if w.backups.bucket != nil {
+		_ = w.backups.bucket.Close()
+	}
 	if w.line != nil {
 		_ = w.line.Close()
 	}
@@ -227,8 +277,8 @@ func (a answer) decode(into any) {
 // execute runs the command with a user's configuration file. It is safe for concurrent use.
 func (w *world) execute(ctx context.Context, config string, args ...string) answer {
 	var out, errors bytes.Buffer
-	cmd := exec.CommandContext(ctx, w.meros, args...)
-	cmd.Env = append([]string{"MEROS_CONFIG=" + config, "HOME=" + w.dir}, frugal...)
+	cmd := exec.CommandContext(ctx, w.meros, w.bug.changeArguments(w, args)...)
+	cmd.Env = slices.Concat([]string{"MEROS_CONFIG=" + config, "HOME=" + w.dir}, frugal, bucketKeys)
 	cmd.Dir = w.dir
 	cmd.Stdout, cmd.Stderr = &out, &errors
 	p, err := w.space.Start(cmd, "")
@@ -236,7 +286,7 @@ func (w *world) execute(ctx context.Context, config string, args ...string) answ
 		return answer{errors: err.Error(), status: -1}
 	}
 	status := p.Wait().ExitCode()
-	return answer{out.String(), errors.String(), status}
+	return answer{w.bug.changeOutput(out.String()), errors.String(), status}
 }
 
 func (w *world) succeeds(request *http.Request) bool {

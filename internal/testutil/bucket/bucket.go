@@ -77,7 +77,28 @@ func (d Dir) get(w http.ResponseWriter, r *http.Request, key string) {
 		return
 	}
 	defer f.Close()
+	if info, err := f.Stat(); err == nil && isArchived(info) && r.Method == http.MethodGet {
+		http.Error(w, "<Error><Code>InvalidObjectState</Code></Error>", http.StatusForbidden)
+		return
+	}
 	http.ServeContent(w, r, "", time.Now(), f)
+}
+
+// SetArchived moves the object in a file to cold storage, or back. Writing the object also ends that.
+func SetArchived(path string, archived bool) error {
+	if archived {
+		return os.Chmod(path, 0o444)
+	}
+	return os.Chmod(path, 0o644)
+}
+
+func isArchived(info fs.FileInfo) bool { return info.Mode()&0o200 == 0 }
+
+func storageClass(info fs.FileInfo) string {
+	if isArchived(info) {
+		return "GLACIER"
+	}
+	return "STANDARD"
 }
 
 // write creates a file in one step.
@@ -121,6 +142,7 @@ func (d Dir) list(w io.Writer, prefix string) error {
 		Key          string
 		Size         int64
 		LastModified time.Time
+		StorageClass string
 	}
 	var result struct {
 		XMLName  xml.Name `xml:"ListBucketResult"`
@@ -134,7 +156,7 @@ func (d Dir) list(w io.Writer, prefix string) error {
 			return err
 		}
 		if info, err := entry.Info(); err == nil {
-			result.Contents = append(result.Contents, object{key, info.Size(), info.ModTime().UTC()})
+			result.Contents = append(result.Contents, object{key, info.Size(), info.ModTime().UTC(), storageClass(info)})
 		}
 		return nil
 	})

@@ -89,16 +89,8 @@ func Start(o Options) ([]*Server, error) {
 			if n > 1 {
 				s.config += peers.String()
 			}
-			if err := s.Start(); err != nil {
-				return err
-			}
 		}
-		for _, s := range list {
-			if err := s.Ready(); err != nil {
-				return err
-			}
-		}
-		return nil
+		return startAll(list)
 	}()
 	if err != nil {
 		Close(list)
@@ -150,6 +142,33 @@ func Close(list []*Server) {
 		}
 		s.ports = nil
 	}
+}
+
+// Rebuild replaces the servers by empty ones at the same addresses, and returns when they serve.
+func Rebuild(list []*Server) error {
+	for _, s := range list {
+		s.Kill()
+	}
+	for _, s := range list {
+		if err := os.RemoveAll(filepath.Join(s.dir, "version-2")); err != nil {
+			return err
+		}
+	}
+	return startAll(list)
+}
+
+func startAll(list []*Server) error {
+	for _, s := range list {
+		if err := s.Start(); err != nil {
+			return err
+		}
+	}
+	for _, s := range list {
+		if err := s.Ready(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // URL is the address of a path on these servers.
