@@ -12,6 +12,7 @@ type backoff struct {
 	delay   time.Duration // of the last failure; zero before the first
 	until   time.Time
 	expires time.Time // when it is forgotten
+	evicted *history  // of the key's only unit, while that is Evicted; see saveRefusals
 }
 
 // lessBackoff orders backoffs by their expiry.

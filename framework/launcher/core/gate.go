@@ -46,7 +46,28 @@ func (c *Core) park(id string) {
 
 func (c *Core) evict(id string) {
 	if u := c.unitOf(id); u != nil && u.parked {
+		c.saveRefusals(u)
 		c.removeUnit(u)
+	}
+}
+
+// saveRefusals keeps the history of a call that slaves refuse with its own backoff, which outlives
+// the unit. A call that is evicted during each delay would otherwise never reach maxRefusals.
+func (c *Core) saveRefusals(u *unit) {
+	if u.history == nil || u.history.refusals == 0 || u.backoff != "" {
+		return
+	}
+	if b := c.backoffs[u.backoffKey()]; b != nil {
+		b.evicted = u.history
+	}
+}
+
+func (c *Core) restoreRefusals(u *unit) {
+	if u.attempt == 0 { // a new job may have the ID of one that was forgotten
+		return
+	}
+	if b := c.backoffs[u.backoffKey()]; b != nil && b.evicted != nil {
+		u.history, b.evicted = b.evicted, nil
 	}
 }
 

@@ -106,6 +106,7 @@ func (c *Core) restore(ev Restored, scope taskcheck.Scope) *unit {
 	}
 	c.lookUpVolumes(&u.first)
 	c.inheritLineage(u)
+	c.restoreRefusals(u)
 	c.preferOthers(u, ev.Avoid)
 	until := c.backoffUntil(u)
 	if u.gated {

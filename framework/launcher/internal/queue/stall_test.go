@@ -254,3 +254,19 @@ func TestPark_OpensFixture(t *testing.T) {
 	p.run("finish a.4")
 	require.Equal(t, map[int]int{2: 1}, count().Versions)
 }
+
+// While memory is short, a call leaves the placement core for each delay. Its refusals must still add up.
+func TestNoWorker_UnknownFunctionFailsWhileMemoryIsShort(t *testing.T) {
+	attempts := func(hotBytes int64) int {
+		p := newPlayer(t)
+		p.cfg.HotBytes = hotBytes
+		p.run("start")
+		call := function("a", "f", strings.Repeat("x", 2*minCold))
+		p.request(Action{}, []Spec{{Task: &call}}, func(_ Answer, err error) { require.NoError(t, err) })
+		p.settle()
+		n := p.answerAll(60, "refuse")
+		require.Equal(t, failed, p.q.jobs["a"].state, "after %d attempts", n)
+		return n
+	}
+	require.Equal(t, attempts(0), attempts(1))
+}
