@@ -163,7 +163,7 @@ func (s *service) checkParkedOrder(run func(line string) string) {
 	shows := func(want string, text func() string) { // a probe may be running
 		testenv.Eventually(s.t, want, func() bool { return regexp.MustCompile(want).MatchString(text()) })
 	}
-	const advice = "meros batch --name order --launcher jobs"
+	const advice = "meros batch --state backing_off --name order --launcher jobs"
 	for path, want := range map[string]string{
 		"/problems":               advice,
 		"/ui/":                    `batch\?framework=[^"]*q=order`,
