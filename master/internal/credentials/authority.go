@@ -134,7 +134,8 @@ func (s *Service) RetireCA(ctx context.Context, force bool) error {
 			}
 		}
 		if len(behind) > 0 && !force {
-			return state, offer.Refuse(offer.ReasonInUse, fmt.Sprintf("certificates that have not been renewed since the rotation would be locked out: %d, such as %s",
+			return state, offer.Refuse(offer.ReasonInUse, fmt.Sprintf("certificates that have not been renewed since the rotation would be locked out: %d, such as %s; "+
+				"start the nodes among them, and have each user run: meros ca renew; for a holder that will not return, run: meros ca revoke ID",
 				len(behind), strings.Join(behind[:min(len(behind), 5)], ", ")))
 		}
 		return state.Retire(force, time.Now()), nil

@@ -327,6 +327,7 @@ func TestRotation(t *testing.T) {
 	testenv.Eventually(t, "only the absent holder has not renewed", func() bool {
 		err := c.RetireCA(t.Context(), false)
 		require.Error(t, err)
+		require.ErrorContains(t, err, "meros ca renew")
 		return strings.Contains(err.Error(), "1, such as "+idOf(absent))
 	})
 	testenv.Eventually(t, "the renewed certificates are in use", func() bool {
