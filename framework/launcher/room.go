@@ -66,7 +66,7 @@ func (ld *leader) reportMemory(e queue.MemoryLow) {
 	if e.Refusing {
 		problems = append(problems, offer.Problem{Code: "launcher-memory-low", Severity: offer.SeverityWarning, Kind: "framework", Subject: subject,
 			Message: fmt.Sprintf("refuses submissions for lack of memory; its memory budget is %d MiB", ld.l.budget>>20),
-			Advice:  "Let jobs end, or give the process more memory. A Go program should call meros.LimitMemory."})
+			Advice:  "Let jobs end, or give the process more memory. A Go program should call meros.LimitMemory with that budget."})
 	}
 	if e.Stalled > 0 {
 		message := fmt.Sprintf("has %d jobs that wait for memory, and none is being freed", e.Stalled)

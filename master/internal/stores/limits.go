@@ -205,7 +205,7 @@ func (l *Limiter) Problems() (list []offer.Problem) {
 	if room.LowMemory {
 		list = append(list, offer.Problem{Code: "master-memory-low", Severity: offer.SeverityWarning, Kind: "master",
 			Message: fmt.Sprintf("is near its memory budget of %d MiB, so large stores refuse new work", l.budget>>20),
-			Advice:  "Let jobs end, or give the node more memory. A Go program should call meros.LimitMemory."})
+			Advice:  "Let jobs end, or give the node more memory. A Go program should call meros.LimitMemory with that budget."})
 	}
 	if room.LowDisk {
 		list = append(list, offer.Problem{Code: "master-disk-low", Severity: offer.SeverityCritical, Kind: "master",
