@@ -12,7 +12,9 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-func TestOutages_Standard(t *testing.T) { newTester(t, false).playAll() }
+func TestOutages_Standard(t *testing.T) { newTester(t, false).playAll(fileStoreOutage) }
+
+// This load has no files, and the leader watches a file store only from its first use.
 func TestOutages_Embedded(t *testing.T) { newTester(t, true).playAll() }
 
 // The file store is a directory, so its one fault is to vanish, as a lost mount does.
@@ -25,7 +27,7 @@ var fileStoreOutage = outage{
 
 // playAll gives every fault to the leader, a follower and each other node. The leader's outages
 // come alone, because an election would close the connections whose silence must be noticed.
-func (u tester) playAll() {
+func (u tester) playAll(ofDependencies ...outage) {
 	u.expect(0, "load 2s")
 	u.awaitHealth()
 	for began := time.Now(); time.Since(began) < time.Minute; {
@@ -49,8 +51,10 @@ func (u tester) playAll() {
 		u.play(time.Minute, outageOf(u.leadingHost(), f.name))
 		u.awaitHealth()
 	}
-	u.play(time.Minute, fileStoreOutage)
-	u.awaitHealth()
+	for _, o := range ofDependencies {
+		u.play(time.Minute, o)
+		u.awaitHealth()
+	}
 	require.Contains(u.t, u.eventually(0, "check", "lost=0 unknown=0"), "silent=0")
 }
 
