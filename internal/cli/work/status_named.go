@@ -54,7 +54,7 @@ func (r *resolver) show(name string) error {
 	case s.api == nil:
 		problems, _ := r.master.Problems(r.cmd.Context()) // its tasks are useful without them
 		status.Problems = problemsOfScheduler(s, problems)
-		rows = problemRows("Problems:", status.Problems)
+		rows = append(problemRows("Problems:", status.Problems), status.markStale()...)
 	case s.kind == kindApp:
 		rows, err = r.describeApp(s, status)
 	default:
@@ -161,6 +161,21 @@ func problemsOfApp(s *subject, all []client.ClusterProblem) (own []client.Cluste
 		}
 	}
 	return own
+}
+
+// markStale drops the tasks' health if their scheduler is away, and returns a row that says so. A
+// slave holds a task's later statuses back until the scheduler acknowledges the first.
+func (s *namedStatus) markStale() [][]string {
+	isAway := func(p client.ClusterProblem) bool {
+		return p.Code == "framework-silent" || p.Code == "framework-disconnected"
+	}
+	if !slices.ContainsFunc(s.Problems, isAway) {
+		return nil
+	}
+	for i := range s.Tasks {
+		s.Tasks[i].Healthy = nil
+	}
+	return [][]string{{"Tasks:", "as last reported; their states may be stale until the scheduler is back"}}
 }
 
 // problemsOfScheduler returns the problems of the framework that runs an app's or a job's tasks.

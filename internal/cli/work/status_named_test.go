@@ -27,3 +27,12 @@ func TestStatus_AppIsDeletedOnlyIfMarathonSaysSo(t *testing.T) {
 	known.appsListed = true
 	require.Equal(t, "deleted", known.appsNamed("web")[0].detail)
 }
+
+func TestStatus_TasksOfASilentSchedulerAreStale(t *testing.T) {
+	status := namedStatus{Tasks: []client.Task{{State: offer.Running, Healthy: new(true)}}}
+	require.Empty(t, status.markStale())
+	require.Equal(t, "healthy", healthOf(status.Tasks[0]))
+	status.Problems = []client.ClusterProblem{{Problem: offer.Problem{Code: "framework-silent"}}}
+	require.NotEmpty(t, status.markStale())
+	require.Equal(t, "-", healthOf(status.Tasks[0]))
+}
