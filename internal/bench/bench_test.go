@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -75,10 +74,15 @@ func TestWithoutArgumentsTheBenchmarksAreListed(t *testing.T) {
 func TestThePageOfFiguresNamesBenchmarksThatThereAre(t *testing.T) {
 	page, err := os.ReadFile("../../docs/performance.md")
 	require.NoError(t, err)
-	names := regexp.MustCompile("(?m)`([a-z0-9]+/[a-z]+)` \\|$").FindAllStringSubmatch(string(page), -1)
+	names := regexp.MustCompile("(?m)`([a-z0-9]+/[a-z]+[^`]*)` \\|$").FindAllStringSubmatch(string(page), -1)
 	require.NotEmpty(t, names)
 	for _, name := range names {
-		require.True(t, slices.ContainsFunc(benchmarks(), func(b benchmark) bool { return b.name == name[1] }), name[1])
+		args := strings.Fields(name[1])
+		if args[0] == "jobs/versus" { // a module of its own
+			continue
+		}
+		code, _, stderr := bench(t, append(args, "-help")...) // parses the flags before it
+		require.Zero(t, code, stderr)
 	}
 }
 

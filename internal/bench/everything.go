@@ -22,12 +22,13 @@ func everythingBenchmark() benchmark {
 		what: "an election, a drain of a tenth and the loss of a rack with everything on, at two sizes: how the cost grows for ten times " +
 			"the slaves, and the leader's longest step",
 		goals: []goal{{key: "message_growth", most: true, limit: maxGrowth}, {key: "cpu_growth", most: true, limit: maxGrowth},
-			{key: "election_busy_s", most: true, limit: 3}},
+			{key: "election_cpu_s", most: true, limit: 3}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			var o everythingOptions
 			fs.StringVar(&o.sizes, "slaves", "1000,10000", "light slaves: one size, or two to compare")
 			fs.IntVar(&o.instances, "instances", 10, "instances of open apps for each slave")
 			fs.IntVar(&o.rack, "rack", 40, "slaves that are lost")
+			fs.IntVar(&o.events, "events", 3, "how many of the events are played: the election, the drain, the loss")
 			fs.DurationVar(&o.ping, "ping", 15*time.Second, "ping interval, the same at both sizes so that a loss takes as long")
 			fs.DurationVar(&o.limit, "limit", 10*time.Minute, "how long one phase may take")
 			return o.run
@@ -36,15 +37,15 @@ func everythingBenchmark() benchmark {
 }
 
 type everythingOptions struct {
-	sizes           string
-	instances, rack int
-	ping, limit     time.Duration
+	sizes                   string
+	instances, rack, events int
+	ping, limit             time.Duration
 }
 
 // A phaseCost is what the masters have spent on one event.
 type phaseCost struct {
-	took, cpu, busy   time.Duration // in all; the leader's processor time; the time of its loop
-	longest           time.Duration // step since the election
+	took, cpu         time.Duration // by the clock; the leader's processor time
+	longest           time.Duration // step since the election, by the clock: it includes waiting for a core
 	messages, entries int64         // from and to slaves; endpoints, ports, guards and the like to them
 }
 
@@ -55,7 +56,7 @@ func (o *everythingOptions) run(ctx context.Context, r *report) error {
 		if err != nil || n < 20 || n > 60_000 || len(sizes) == 2 {
 			return &badFlag{fmt.Sprintf("-slaves is %.60q (allowed: one or two numbers from 20 to 60000, such as 1000,10000)", o.sizes)}
 		}
-		if err := errors.Join(within("rack", o.rack, 1, n/5), within("instances", o.instances, 1, 12)); err != nil {
+		if err := errors.Join(within("rack", o.rack, 1, n/5), within("instances", o.instances, 1, 12), within("events", o.events, 1, 3)); err != nil {
 			return err
 		}
 		sizes = append(sizes, n)
@@ -81,12 +82,13 @@ func (o *everythingOptions) run(ctx context.Context, r *report) error {
 	} else {
 		r.goals = r.goals[2:]
 	}
-	r.set("election_busy_s", last[0].busy.Seconds())
+	r.set("election_s", last[0].took.Seconds())
+	r.set("election_cpu_s", last[0].cpu.Seconds())
 	r.set("longest_step_ms", milliseconds(last[len(last)-1].longest))
 	return nil
 }
 
-// play returns the costs of the three events in a cluster of n slaves.
+// play returns the costs of the events in a cluster of n slaves.
 func (o *everythingOptions) play(ctx context.Context, r *report, n int) (costs []phaseCost, err error) {
 	w := &everything{options: o, report: r, slaves: n}
 	ctx, w.fail = context.WithCancelCause(ctx)
@@ -94,16 +96,17 @@ func (o *everythingOptions) play(ctx context.Context, r *report, n int) (costs [
 	if err := w.start(ctx); err != nil {
 		return nil, errors.Join(err, context.Cause(ctx))
 	}
-	for _, event := range []struct {
+	events := []struct {
 		name  string
 		cause func(context.Context) error
-	}{{"election", w.killLeader}, {"drain", w.drainTenth}, {"rack", w.loseRack}} {
+	}{{"election", w.killLeader}, {"drain", w.drainTenth}, {"rack", w.loseRack}}
+	for _, event := range events[:o.events] {
 		p, err := w.measure(ctx, event.cause)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", event.name, err)
 		}
-		r.print("%6d slaves, %-8s %6.1f s, %8d messages, %9d entries; leader: %6.2f s of CPU, loop %6.2f s, longest step %4.0f ms",
-			n, event.name, p.took.Seconds(), p.messages, p.entries, p.cpu.Seconds(), p.busy.Seconds(), milliseconds(p.longest))
+		r.print("%6d slaves, %-8s %6.1f s, %8d messages, %9d entries; leader: %6.2f s of CPU, longest step %4.0f ms",
+			n, event.name, p.took.Seconds(), p.messages, p.entries, p.cpu.Seconds(), milliseconds(p.longest))
 		costs = append(costs, p)
 	}
 	r.print("%6d slaves, jobs submitted: %d; elections that nobody caused: %d", n, w.jobs.Load(), w.masters.elections-w.elections)
@@ -130,7 +133,7 @@ func (w *everything) measure(ctx context.Context, cause func(context.Context) er
 	}
 	leader := w.masters.last.child
 	after, err := w.read(ctx, leader)
-	return phaseCost{took: time.Since(began), cpu: after.cpu - before[leader].cpu, busy: after.busy - before[leader].busy, longest: after.longest,
+	return phaseCost{took: time.Since(began), cpu: after.cpu - before[leader].cpu, longest: after.longest,
 		messages: w.traffic.messages.Load() - messages, entries: w.traffic.entries.Load() - entries}, err
 }
 

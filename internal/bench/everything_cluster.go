@@ -288,7 +288,7 @@ func (w *everything) startObservers(ctx context.Context) error {
 }
 
 // A masterReading is what one master has spent so far.
-type masterReading struct{ cpu, busy, longest time.Duration }
+type masterReading struct{ cpu, longest time.Duration }
 
 func (w *everything) read(ctx context.Context, master int) (masterReading, error) {
 	m, errScrape := w.scrape(ctx, w.masters.specs[master].Listen)
@@ -306,7 +306,7 @@ func (w *everything) scrape(ctx context.Context, address string) (m masterReadin
 	if answer.StatusCode != http.StatusOK {
 		return m, fmt.Errorf("read the metrics of %s: %s", address, answer.Status)
 	}
-	wanted := map[string]*time.Duration{"meros_master_busy_seconds_sum": &m.busy, "meros_master_busy_longest_seconds": &m.longest}
+	wanted := map[string]*time.Duration{"meros_master_busy_longest_seconds": &m.longest}
 	lines := bufio.NewScanner(answer.Body)
 	for lines.Scan() {
 		name, value, _ := strings.Cut(lines.Text(), " ")

@@ -13,6 +13,6 @@ import (
 func TestEverythingSettlesAfterEachEvent(t *testing.T) {
 	testenv.Integration(t)
 	f := figures(t, "cluster/everything", "-slaves", "20", "-instances", "1", "-rack", "2", "-ping", "500ms", "-limit", "2m")
-	require.Positive(t, f["election_busy_s"])
+	require.Positive(t, f["election_cpu_s"])
 	require.Positive(t, f["longest_step_ms"])
 }

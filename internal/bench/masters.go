@@ -86,7 +86,7 @@ func newMaster(dir string, ln net.Listener, peers []election.Peer, record master
 		return nil, err
 	}
 	cfg := master.Config{Election: elector, Listener: ln, ClusterName: "bench", Recorder: record, Hooks: hooks, Logger: logger,
-		Console: console.New()}
+		Console: console.New(), ValueDir: filepath.Join(dir, "values")}
 	for _, option := range options {
 		option(&cfg)
 	}
