@@ -31,7 +31,7 @@ type Config struct {
 	// temporary directory: the node then kills its tasks and removes the directory when it stops.
 	Dir string
 	// Listen is the host:port for other nodes, frameworks and HTTP. A master with peers must keep its
-	// address; see docs/growing.md. It defaults to 127.0.0.1:5050 for a master with a Dir, and
+	// address; see docs/replicas.md. It defaults to 127.0.0.1:5050 for a master with a Dir, and
 	// otherwise to a free loopback port.
 	Listen string
 	// Advertise is the host:port at which others reach Listen. Required if Listen is a wildcard

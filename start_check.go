@@ -28,7 +28,7 @@ func (c Config) checkStart() error {
 	if _, err := os.Stat(marker); err == nil && !c.hasTLS() && !c.hasOwnAccessControl() {
 		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("meros: Config.Dir %s belongs to a secured cluster, but this node has no credentials; "+
 			"nothing was changed. Start it with its Credentials or secret again. To run without them, first remove the access policy "+
-			"(see docs/growing.md); if there is none, delete %s", c.Dir, marker))
+			"(see docs/replicas.md#growing-from-one-node); if there is none, delete %s", c.Dir, marker))
 	}
 	if c.NoSlave {
 		return nil

@@ -1,5 +1,5 @@
 # nginx as an app that publishes other apps under host names: a request for NAME.DOMAIN goes to
-# NAME.meros:8880. See docs/ingress.md.
+# NAME.meros:8880. See docs/services.md#publishing-apps-under-host-names.
 id: /ingress
 instances: 2
 cpus: 0.5

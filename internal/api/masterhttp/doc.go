@@ -15,7 +15,7 @@
 //	GET    /roles             roles with a weight or quota
 //	GET    /usage             hours by role and day; see docs/usage.md
 //	GET    /hold              the hold of a restored cluster, and what a resume would do
-//	GET    /top               what running tasks use; see docs/top.md
+//	GET    /top               what running tasks use; see docs/usage.md#measured-use
 //	GET    /quota, /weights   the same, as Mesos has it
 //	GET    /explain           why ?framework= is offered nothing; &role=, &slave=; in plain text with Accept: text/plain
 //	GET    /problems          what needs attention; any master answers

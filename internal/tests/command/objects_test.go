@@ -17,7 +17,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-const objectsPage = "docs/objects.md"
+const objectsPage = "docs/controllers.md#Objects on the command line"
 
 type daemonSpec struct {
 	Command string `json:"command"`

@@ -33,7 +33,7 @@ func TestTop_ThrottledApp(t *testing.T) {
 	const use = ` +0\.0[1-9]/0\.05 +([3-9]\d|100)% +\d(\.\d)?M/64M +20M/32M +`
 	patterns := []string{`\nshop_api\.\S+` + use + `slave-1\n$`, `\nshop_api\.\S+` + use, `\n/shop/api` + use + `1 +shop\n$`,
 		`\nshop` + use + `1\n$`, `(?s)"hostname": "slave-1".*"volume_size_bytes": 33554432.*"capacity"`}
-	commands := commandsOf(t, "docs/top.md")
+	commands := commandsOf(t, "docs/usage.md#Measured use")
 	require.Len(t, commands, len(patterns))
 	for i, line := range commands {
 		await(patterns[i], func() string {

@@ -28,7 +28,7 @@ func TestUsage_CommandsOfThePage(t *testing.T) {
 	require.InEpsilon(t, 0.5/(32.0/1024), totals[1].CPUHours/totals[1].MemGiBHours, 1e-6)
 
 	var outputs []string
-	for _, line := range commandsOf(t, "docs/usage.md") {
+	for _, line := range commandsOf(t, "docs/usage.md#Usage by role") {
 		arguments := strings.Fields(line)[2:]
 		outputs = append(outputs, shell(t, strings.Join(slices.Concat([]string{binary}, c.args("usage"), arguments), " ")))
 	}

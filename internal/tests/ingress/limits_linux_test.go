@@ -24,7 +24,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-// The limits that docs/ingress.md states.
+// The limits that docs/services.md#publishing-apps-under-host-names states.
 const (
 	requestsPerApp = 1000
 	maxBody        = 1 << 30

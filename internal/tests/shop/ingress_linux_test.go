@@ -22,7 +22,7 @@ func TestIngress_NeedsNoRuleOfItsOwn(t *testing.T) {
 	require.NotRegexp(t, `(?m)^(user|role):`, string(text))
 }
 
-// TestIngress follows docs/ingress.md. Its host names appear only in the header Host.
+// TestIngress follows the last section of docs/services.md. Its host names appear only in the header Host.
 func TestIngress(t *testing.T) {
 	testenv.Root(t)
 	testenv.Programs(t, "go", "ip", "nft", "curl", "nginx")
@@ -46,9 +46,8 @@ func TestIngress(t *testing.T) {
 		return err == nil && strings.Contains(out, "s-2")
 	})
 
-	text, err := os.ReadFile("../../../docs/ingress.md")
-	require.NoError(t, err)
-	page := strings.NewReplacer("localhost", shopcluster.IP("s2"), "/usr/local/bin/shop", c.Shop).Replace(string(text))
+	_, text := readManual(t)
+	page := strings.NewReplacer("localhost", shopcluster.IP("s2"), "/usr/local/bin/shop", c.Shop).Replace(text)
 	hello := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)[1]
 	require.NoError(t, os.WriteFile(filepath.Join(c.Dir, "hello.yaml"), []byte(hello), 0o644))
 	require.NoError(t, os.CopyFS(filepath.Join(c.Dir, "deploy/nginx"), os.DirFS("../../../deploy/nginx")))

@@ -122,16 +122,24 @@ func TestShop(t *testing.T) {
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
 }
 
+// readManual returns docs/services.md in two parts, which need different clusters.
+func readManual(t *testing.T) (shop, ingress string) {
+	page, err := os.ReadFile("../../../docs/services.md")
+	require.NoError(t, err)
+	shop, ingress, found := strings.Cut(string(page), "\n## Publishing apps under host names\n")
+	require.True(t, found)
+	return shop, ingress
+}
+
 // followManual runs the commands of docs/services.md, with load on the shop during those after the first request.
 func (c cluster) followManual() {
 	t := c.t
-	page, err := os.ReadFile("../../../docs/services.md")
-	require.NoError(t, err)
+	page, _ := readManual(t)
 	require.NoError(t, os.MkdirAll(filepath.Join(c.Dir, "examples/shop"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(c.Dir, "examples/shop/shop.yaml"), []byte(c.ShopYAML), 0o644))
 	var load *shopcluster.Load
 	var answers []string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		for line := range strings.Lines(block[1]) {
 			if strings.Contains(line, "go build") { // the cluster has built it
 				continue
