@@ -20,33 +20,9 @@ var writeReference = flag.Bool("write-reference", false, "write docs/commands.md
 
 func TestCommandReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
-	var index, sections strings.Builder
-	var describe func(*cobra.Command)
-	describe = func(cmd *cobra.Command) {
-		for _, sub := range cmd.Commands() {
-			if !sub.IsAvailableCommand() {
-				continue
-			}
-			path := sub.CommandPath()
-			fmt.Fprintf(&index, "| [%s](#%s) | %s |\n", path, strings.ReplaceAll(path, " ", "-"), sub.Short)
-			fmt.Fprintf(&sections, "\n## %s\n\n```text\n%s\n```\n", path, strings.TrimSpace(sub.UseLine()+"\n\n"+sub.Long))
-			topics, shared := cli.FlagSections(sub)
-			for _, topic := range topics {
-				sections.WriteString(flagTable(topic.Title, topic.Flags))
-			}
-			if slices.Contains(shared, "--context") {
-				sections.WriteString("\nIt takes the [connection flags](#connection-flags).\n")
-			} else if len(shared) > 0 {
-				fmt.Fprintf(&sections, "\nIt takes these [connection flags](#connection-flags): `%s`.\n", strings.Join(shared, "`, `"))
-			}
-			describe(sub)
-		}
-	}
 	connection, _, err := cli.NewRoot().Find([]string{"connection"})
 	require.NoError(t, err)
-	sections.WriteString("\n## Connection flags\n" + flagTable("Flags", connection.Flags()))
-	describe(connection.Root())
-	want := "# Command reference\n\nThis page is generated from the help of `meros`.\n\n| command | what it does |\n|---|---|\n" + index.String() + sections.String()
+	want := commandReference(connection)
 
 	page := filepath.Join(root, "docs/commands.md")
 	if *writeReference {
@@ -57,20 +33,132 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 	require.Equal(t, want, string(got), "run go test ./internal/tests/command -run Reference -write-reference")
 }
 
-func flagTable(title string, flags *pflag.FlagSet) string {
+const referenceHead = `# Command reference
+
+This page is generated from the help of ` + "`meros`" + `. Subcommands follow their command. A flag that several commands share is
+described once, and the others link to it.
+
+| command | what it does |
+|---|---|
+`
+
+const (
+	commonFlagsAnchor = "common-flags"
+	commonFlagUses    = 10 // commands that make a flag a common one
+)
+
+func commandReference(connection *cobra.Command) string {
+	commands := commandsBelow(connection.Root())
+	homes := flagHomes(commands)
+	var page strings.Builder
+	page.WriteString(referenceHead)
+	for _, cmd := range commands {
+		if cmd.Parent() == cmd.Root() {
+			fmt.Fprintf(&page, "| [%s](#%s) | %s |\n", cmd.CommandPath(), commandAnchor(cmd), cmd.Short)
+		}
+	}
+	var connectionRows, commonRows []string
+	connection.Flags().VisitAll(func(f *pflag.Flag) { connectionRows = append(connectionRows, flagRow(f)) })
+	for row, home := range homes {
+		if home == commonFlagsAnchor {
+			commonRows = append(commonRows, row)
+		}
+	}
+	slices.Sort(commonRows)
+	page.WriteString("\n## Connection flags\n" + flagTable("Flags", connectionRows))
+	page.WriteString("\n## Common flags\n" + flagTable("Flags", commonRows))
+	for _, cmd := range commands {
+		page.WriteString(commandSection(cmd, homes))
+	}
+	return page.String()
+}
+
+func commandsBelow(parent *cobra.Command) (commands []*cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		if cmd.IsAvailableCommand() {
+			commands = append(commands, cmd)
+			commands = append(commands, commandsBelow(cmd)...)
+		}
+	}
+	return commands
+}
+
+func commandAnchor(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
+
+// flagHomes maps each flag's row to the anchor of the section that has it: that of the common
+// flags, or else that of the command with the most flags.
+func flagHomes(commands []*cobra.Command) map[string]string {
+	users := map[string][]string{}
+	flagCount := map[string]int{}
+	for _, cmd := range commands {
+		topics, _ := cli.FlagSections(cmd)
+		for _, topic := range topics {
+			topic.Flags.VisitAll(func(f *pflag.Flag) {
+				row := flagRow(f)
+				users[row] = append(users[row], commandAnchor(cmd))
+				flagCount[commandAnchor(cmd)]++
+			})
+		}
+	}
+	homes := map[string]string{}
+	for row, anchors := range users {
+		homes[row] = slices.MaxFunc(anchors, func(a, b string) int { return flagCount[a] - flagCount[b] })
+		if len(anchors) >= commonFlagUses {
+			homes[row] = commonFlagsAnchor
+		}
+	}
+	return homes
+}
+
+func commandSection(cmd *cobra.Command, homes map[string]string) string {
+	help := cmd.Long
+	if help == "" && cmd.Parent() != cmd.Root() { // the index describes the others
+		help = cmd.Short + "."
+	}
+	section := fmt.Sprintf("\n## %s\n\n```text\n%s\n```\n", cmd.CommandPath(), strings.TrimSpace(cmd.UseLine()+"\n\n"+help))
+	topics, connection := cli.FlagSections(cmd)
+	var links []string
+	for _, topic := range topics {
+		var rows []string
+		topic.Flags.VisitAll(func(f *pflag.Flag) {
+			if home := homes[flagRow(f)]; home == commandAnchor(cmd) {
+				rows = append(rows, flagRow(f))
+			} else {
+				links = append(links, fmt.Sprintf("[`--%s`](#%s)", f.Name, home))
+			}
+		})
+		section += flagTable(topic.Title, rows)
+	}
+	if slices.Contains(connection, "--context") {
+		links = append(links, "[connection flags](#connection-flags)")
+	} else {
+		for _, name := range connection {
+			links = append(links, fmt.Sprintf("[`%s`](#connection-flags)", name))
+		}
+	}
+	if len(links) > 0 {
+		section += "\nShared: " + strings.Join(links, ", ") + ".\n"
+	}
+	return section
+}
+
+func flagTable(title string, rows []string) string {
+	if len(rows) == 0 {
+		return ""
+	}
+	return "\n| " + strings.ToLower(title) + " | default | meaning |\n|---|---|---|\n" + strings.Join(rows, "")
+}
+
+func flagRow(f *pflag.Flag) string {
 	cell := strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;", "*", `\*`)
-	var rows strings.Builder
-	flags.VisitAll(func(f *pflag.Flag) {
-		value, usage := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + value)
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		byDefault := ""
-		if !map[string]bool{"": true, "[]": true, "false": true}[f.DefValue] {
-			byDefault = "`" + f.DefValue + "`"
-		}
-		fmt.Fprintf(&rows, "| `%s` | %s | %s |\n", strings.ReplaceAll(name, "|", `\|`), byDefault, cell.Replace(usage))
-	})
-	return "\n| " + strings.ToLower(title) + " | default | meaning |\n|---|---|---|\n" + rows.String()
+	value, usage := pflag.UnquoteUsage(f)
+	name := strings.TrimSpace("--" + f.Name + " " + value)
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	byDefault := ""
+	if !map[string]bool{"": true, "[]": true, "false": true}[f.DefValue] {
+		byDefault = "`" + f.DefValue + "`"
+	}
+	return fmt.Sprintf("| `%s` | %s | %s |\n", strings.ReplaceAll(name, "|", `\|`), byDefault, cell.Replace(usage))
 }
