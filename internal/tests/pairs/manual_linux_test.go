@@ -42,21 +42,30 @@ func refusalsTable() string {
 	return table
 }
 
+// optionsTable has one row for the options that exist in the same forms.
 func optionsTable() string {
 	table := "\n| option | run | submit, array, gang | sbatch | chronos | app | pod | a command in Go | a function |\n|---|" + strings.Repeat(":-:|", 8) + "\n"
+	var rows []string
+	names := map[string][]string{}
 	for _, o := range options {
-		table += "| " + o.name + " |"
+		cells := ""
 		for f := runFlags; f <= goFunction; f++ {
 			worksInForm := func(cell run) bool {
 				r, ok := cell.with(o.name)
 				return ok && cell.way.form == f && refusalOf(r) == nil
 			}
 			if slices.ContainsFunc(allCells(), worksInForm) {
-				table += " yes"
+				cells += " yes"
 			}
-			table += " |"
+			cells += " |"
 		}
-		table += "\n"
+		if names[cells] == nil {
+			rows = append(rows, cells)
+		}
+		names[cells] = append(names[cells], o.name)
+	}
+	for _, cells := range rows {
+		table += "| " + strings.Join(names[cells], ", ") + " |" + cells + "\n"
 	}
 	return table
 }
