@@ -10,7 +10,7 @@
 //
 //	| warm calls | 9,800<!--calls_per_s--> a second | `e2e/func -rounds 1` |
 //
-// In place of a benchmark, "go build PACKAGE" gives the size of a program under the key mb.
+// In place of a benchmark, "go build PACKAGE", with any flags, gives the size of a program under the key mb.
 //
 // The page is written after each benchmark. One that fails leaves dashes, so that no old figure passes
 // for a new one. The others still run, and the exit status is then 1. A missed goal is no failure.
@@ -139,13 +139,17 @@ func (r runner) size(ctx context.Context, source string) (string, error) {
 	return fmt.Sprintf("%s mb=%.1f", source, float64(info.Size())/1e6), nil
 }
 
-// build builds the program of a directory, unless it already has, and returns its path.
+// build builds a program, unless it already has, and returns its path. The source is a directory,
+// after any flags of go build.
 func (r runner) build(ctx context.Context, source string) (string, error) {
-	program := filepath.Join(r.dir, filepath.Base(source))
+	program := filepath.Join(r.dir, strings.NewReplacer("/", "_", " ", "_").Replace(source))
 	if _, err := os.Stat(program); err == nil {
 		return program, nil
 	}
-	return program, command(ctx, "go", "-C", source, "build", "-o", program, ".").Run()
+	words := strings.Fields(source)
+	last := len(words) - 1
+	args := append([]string{"-C", words[last], "build", "-o", program}, words[:last]...)
+	return program, command(ctx, "go", args...).Run()
 }
 
 // command returns a command that gets time to stop its own children when ctx ends.
