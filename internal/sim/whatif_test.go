@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/sim/whatif"
 	"github.com/meros-project/meros/internal/storage/memimage"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -38,7 +39,7 @@ func TestADrainedSlavesTasksMoveWhereThereIsRoomAndTheOthersWait(t *testing.T) {
 		running++
 	}
 	require.Positive(t, running)
-	got, err := Try(core, now, WhatIf{Drain: []offer.SlaveID{"s-1"}})
+	got, err := whatif.Try(core, now, whatif.Change{Drain: []offer.SlaveID{"s-1"}})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused)
 	require.Zero(t, got.Staying)
@@ -51,7 +52,7 @@ func TestADrainedSlavesTasksMoveWhereThereIsRoomAndTheOthersWait(t *testing.T) {
 	require.NoError(t, core.Check())
 
 	core, now = busy(t, 30)
-	all, err := Try(core, now, WhatIf{Drain: []offer.SlaveID{"s-1", "s-2", "s-3"}})
+	all, err := whatif.Try(core, now, whatif.Change{Drain: []offer.SlaveID{"s-1", "s-2", "s-3"}})
 	require.NoError(t, err)
 	require.NotEmpty(t, all.Displaced)
 	for _, d := range all.Displaced {
@@ -66,7 +67,7 @@ func TestANewcomerIsServedAsFarAsThereIsRoom(t *testing.T) {
 		running++
 	}
 	require.Positive(t, running)
-	got, err := Try(core, now, WhatIf{Frameworks: []Newcomer{{Name: "new", Role: "*", Count: 20, Each: resource.Must("cpus:1;mem:64")}}})
+	got, err := whatif.Try(core, now, whatif.Change{Frameworks: []whatif.Newcomer{{Name: "new", Role: "*", Count: 20, Each: resource.Must("cpus:1;mem:64")}}})
 	require.NoError(t, err)
 	require.Empty(t, got.Displaced)
 	require.Len(t, got.Added, 20)
@@ -81,8 +82,8 @@ func TestANewcomerIsServedAsFarAsThereIsRoom(t *testing.T) {
 }
 
 func TestAQuotaChangesWhoWaits(t *testing.T) {
-	newcomer := []Newcomer{{Name: "new", Role: "q", Count: 4, Each: resource.Must("cpus:1;mem:64")}}
-	placed := func(c *Consequences) (n int) {
+	newcomer := []whatif.Newcomer{{Name: "new", Role: "q", Count: 4, Each: resource.Must("cpus:1;mem:64")}}
+	placed := func(c *whatif.Consequences) (n int) {
 		for _, a := range c.Added {
 			if a.To != "" {
 				n++
@@ -91,19 +92,19 @@ func TestAQuotaChangesWhoWaits(t *testing.T) {
 		return n
 	}
 	core, now := busy(t, 30)
-	free, err := Try(core, now, WhatIf{Frameworks: newcomer})
+	free, err := whatif.Try(core, now, whatif.Change{Frameworks: newcomer})
 	require.NoError(t, err)
 	require.Equal(t, 4, placed(free))
 	core, now = busy(t, 30)
-	bound, err := Try(core, now, WhatIf{Frameworks: newcomer, Quotas: []Quota{{Role: "q", Limit: resource.Quantities{{Name: "cpus", Amount: 2000}}}}})
+	bound, err := whatif.Try(core, now, whatif.Change{Frameworks: newcomer, Quotas: []whatif.Quota{{Role: "q", Limit: resource.Quantities{{Name: "cpus", Amount: 2000}}}}})
 	require.NoError(t, err)
 	require.Empty(t, bound.Refused)
 	require.Equal(t, 2, placed(bound))
 	core, now = busy(t, 30)
-	refused, err := Try(core, now, WhatIf{Quotas: []Quota{{Role: "q", Guarantee: resource.Quantities{{Name: "cpus", Amount: 1_000_000}}}}})
+	refused, err := whatif.Try(core, now, whatif.Change{Quotas: []whatif.Quota{{Role: "q", Guarantee: resource.Quantities{{Name: "cpus", Amount: 1_000_000}}}}})
 	require.NoError(t, err)
 	require.Len(t, refused.Refused, 1)
 	require.Contains(t, refused.Refused[0], "quota of role q: ")
-	_, err = Try(core, now, WhatIf{Drain: []offer.SlaveID{"s-9"}})
+	_, err = whatif.Try(core, now, whatif.Change{Drain: []offer.SlaveID{"s-9"}})
 	require.EqualError(t, err, `slave "s-9" is not known`)
 }

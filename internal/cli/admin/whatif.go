@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/host/recording"
-	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/whatif"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -25,7 +25,7 @@ type whatIfFlags struct {
 	frameworks []string
 	wait       time.Duration
 
-	change sim.WhatIf
+	change whatif.Change
 }
 
 func (f *whatIfFlags) add(flags *pflag.FlagSet) {
@@ -52,22 +52,22 @@ func (f *whatIfFlags) parse() error {
 		}
 		f.change.Drain = append(f.change.Drain, offer.SlaveID(id))
 	}
-	quota := func(role string) *sim.Quota {
+	quota := func(role string) *whatif.Quota {
 		for i := range f.change.Quotas {
 			if f.change.Quotas[i].Role == role {
 				return &f.change.Quotas[i]
 			}
 		}
-		f.change.Quotas = append(f.change.Quotas, sim.Quota{Role: role})
+		f.change.Quotas = append(f.change.Quotas, whatif.Quota{Role: role})
 		return &f.change.Quotas[len(f.change.Quotas)-1]
 	}
 	for _, list := range []struct {
 		flag   string
 		values []string
-		set    func(*sim.Quota, resource.Quantities)
+		set    func(*whatif.Quota, resource.Quantities)
 	}{
-		{"quota", f.quotas, func(q *sim.Quota, to resource.Quantities) { q.Guarantee = to }},
-		{"limit", f.limits, func(q *sim.Quota, to resource.Quantities) { q.Limit = to }},
+		{"quota", f.quotas, func(q *whatif.Quota, to resource.Quantities) { q.Guarantee = to }},
+		{"limit", f.limits, func(q *whatif.Quota, to resource.Quantities) { q.Limit = to }},
 	} {
 		for _, v := range list.values {
 			role, text, _ := strings.Cut(v, "=")
@@ -92,14 +92,14 @@ func (f *whatIfFlags) parse() error {
 		if err != nil || each.Empty() {
 			return cmdutil.BadFlag("add-framework", v, "must have resources, as in cpus:1;mem:256")
 		}
-		f.change.Frameworks = append(f.change.Frameworks, sim.Newcomer{Name: name, Role: parts[0], Count: count, Each: each})
+		f.change.Frameworks = append(f.change.Frameworks, whatif.Newcomer{Name: name, Role: parts[0], Count: count, Each: each})
 	}
 	return nil
 }
 
 // run tries the changes on the cluster as the replay has it, and prints who is displaced and who waits.
 func (f *whatIfFlags) run(out io.Writer, p *recording.Replay) error {
-	outcome, err := sim.Try(p.Core, p.At, f.change)
+	outcome, err := whatif.Try(p.Core, p.At, f.change)
 	if err != nil {
 		return cmdutil.Usagef("--drain: %v", err)
 	}
@@ -107,7 +107,7 @@ func (f *whatIfFlags) run(out io.Writer, p *recording.Replay) error {
 	for _, r := range outcome.Refused {
 		cmdutil.PrintLine(out, "refused: %s", r)
 	}
-	waits := func(list []sim.Fate, title string) (n int, err error) {
+	waits := func(list []whatif.Fate, title string) (n int, err error) {
 		if len(list) == 0 {
 			return 0, nil
 		}

@@ -34,3 +34,9 @@ func TestLinking_TheProductHasNoPlantedBugs(t *testing.T) {
 		assert.Empty(t, reaches(files, from, plants))
 	}
 }
+
+func TestLinking_TheCommandHasNoSimulator(t *testing.T) {
+	files := tree(t)
+	require.NotEmpty(t, reaches(files, "framework/frameworktest", "internal/sim"))
+	assert.Empty(t, reaches(files, "cmd/meros", "internal/sim"))
+}

@@ -1,4 +1,6 @@
-package sim
+// Package whatif plays a change on a recorded master core, to predict its effects. Its tests are in package
+// sim, whose worlds give them a busy core.
+package whatif
 
 import (
 	"cmp"
@@ -14,8 +16,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// WhatIf is what is changed in a cluster to see what comes of it.
-type WhatIf struct {
+// Change is what is changed in a cluster to see what comes of it.
+type Change struct {
 	Drain      []offer.SlaveID
 	Quotas     []Quota
 	Frameworks []Newcomer
@@ -46,7 +48,7 @@ type Fate struct {
 	After     time.Duration      // from the change until it was launched there
 }
 
-// Consequences are the outcome of a WhatIf.
+// Consequences are the outcome of a Change.
 type Consequences struct {
 	Displaced []Fate   // in the order in which they were
 	Added     []Fate   // of newcomers
@@ -58,7 +60,7 @@ type Consequences struct {
 // Try plays what-if with a core, as it was restored from a recording: all registry writes succeed at once; slaves that are connected do what
 // they are told, at once; and frameworks that are connected launch again what they lose, task by task, wherever they are offered enough of
 // the same scalars in the same role, and decline everything else. Who is not connected stays away. The core is used up.
-func Try(core *mastercore.Core, now time.Time, w WhatIf) (*Consequences, error) {
+func Try(core *mastercore.Core, now time.Time, w Change) (*Consequences, error) {
 	p := &players{core: core, now: now, began: now, bySlave: map[mastercore.ConnID]offer.SlaveID{}, byFramework: map[mastercore.ConnID]*player{},
 		byID: map[offer.FrameworkID]*player{}, drained: map[offer.SlaveID]bool{}, calls: map[uint64]string{}, out: &Consequences{}}
 	_, p.lastFramework = core.LastNumbers()
@@ -108,7 +110,7 @@ const firstNewConn = mastercore.ConnID(1) << 60
 const firstToken = uint64(1) << 60
 
 // seat finds who is there, and what is under way.
-func (p *players) seat(w WhatIf) error {
+func (p *players) seat(w Change) error {
 	v := p.core.View()
 	for _, id := range w.Drain {
 		if _, ok := v.Slave(id); !ok {
@@ -155,7 +157,7 @@ func (p *players) enter(f *player) {
 }
 
 // change makes the changes, in the order of their kinds.
-func (p *players) change(w WhatIf) {
+func (p *players) change(w Change) {
 	call := func(what string, m message.Operate) {
 		token := firstToken + uint64(len(p.calls))
 		p.calls[token] = what
