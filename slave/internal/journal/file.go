@@ -10,6 +10,9 @@ import (
 // alone, and their flushes need no commit of the file system's own journal.
 const padding = 64 << 10
 
+// maxPaddedBlock is the largest block that gets padding. Larger ones would use it up at once.
+const maxPaddedBlock = padding / 4
+
 var zeros [padding]byte
 
 type journalFile interface {

@@ -89,3 +89,14 @@ func TestJournal_WritesWithoutRoomForPadding(t *testing.T) {
 	j.cancel() // fail instead of waiting for room
 	require.NoError(t, j.write(someRecords(1)))
 }
+
+func TestJournal_LargeBlocksGetNoPadding(t *testing.T) {
+	t.Parallel()
+	j, _, err := Open(filepath.Join(t.TempDir(), "journal"))
+	require.NoError(t, err)
+	defer j.Close()
+	require.NoError(t, j.write(someRecords(2000)))
+	info, err := os.Stat(j.path)
+	require.NoError(t, err)
+	require.Equal(t, j.size, info.Size())
+}

@@ -263,7 +263,7 @@ func (j *Journal) write(records []slavecore.Record) error {
 func (j *Journal) flushBlock(b []byte, offset int64) error {
 	for attempt := 0; ; attempt++ {
 		_, err := j.file.WriteAt(b, offset)
-		if err == nil && attempt == 0 {
+		if err == nil && attempt == 0 && len(b) <= maxPaddedBlock {
 			j.pad(offset + int64(len(b)))
 		}
 		if err == nil {
