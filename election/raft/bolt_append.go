@@ -2,16 +2,16 @@ package raft
 
 import (
 	"bytes"
-	"sync"
+	"slices"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	hraft "github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 )
 
-const maxPooledBuffer = 16 << 20
-
-var appendBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+// maxAppendBuffer bounds the buffer that a store keeps. A sync.Pool would lose it in the frequent
+// collections that large entries cause.
+const maxAppendBuffer = 4 << 20
 
 func (s *boltStore) StoreLog(l *hraft.Log) error { return s.StoreLogs([]*hraft.Log{l}) }
 
@@ -44,12 +44,11 @@ func (s *boltStore) StoreLogs(logs []*hraft.Log) error {
 }
 
 func (s *boltStore) appendAndSeal(db *bbolt.DB, logs []*hraft.Log, added *inventory) error {
-	buf := appendBuffers.Get().(*bytes.Buffer) // bbolt reads it until the commit
-	buf.Reset()
-	buf.Grow(int(added.bytes))
-	if buf.Cap() <= maxPooledBuffer {
-		defer appendBuffers.Put(buf)
+	room := slices.Grow(s.appendBuffer, int(added.bytes))
+	if cap(room) <= maxAppendBuffer {
+		s.appendBuffer = room
 	}
+	buf := bytes.NewBuffer(room) // bbolt reads it until the commit
 	handle := new(codec.MsgpackHandle)
 	handle.TimeNotBuiltin = true // as in the library
 	encoder := codec.NewEncoder(buf, handle)

@@ -40,6 +40,8 @@ type boltStore struct {
 
 	panicked sync.Once
 	broken   chan struct{} // closed once the library has panicked; it may hold its locks for ever
+
+	appendBuffer []byte // empty; StoreLogs reuses its capacity under mu
 }
 
 func openBolt(path string) (*boltStore, error) {
