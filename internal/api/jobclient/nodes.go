@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/master/client"
@@ -24,6 +25,36 @@ func Nodes(ctx context.Context, c *client.Client, role string) ([]client.Slave, 
 	if err != nil {
 		return nil, err
 	}
+	return withPools(ctx, c, role, slaves)
+}
+
+// AlikeNodes is Nodes for a caller that reads no host names, and only the named resources and
+// attributes. It downloads one slave of each kind, and repeats it.
+func AlikeNodes(ctx context.Context, c *client.Client, role string, names []string) ([]client.Slave, error) {
+	var answer struct {
+		Slaves []struct {
+			client.Slave
+			PID   string // slave(1)@HOST:PORT
+			Count int    // zero from an older master, which lists every slave
+		}
+	}
+	query := url.Values{"group_by": append([]string{poolnames.Pool}, names...)}
+	if err := c.Do(ctx, http.MethodGet, "/slaves?"+query.Encode(), nil, &answer); err != nil {
+		return nil, err
+	}
+	var slaves []client.Slave
+	for _, s := range answer.Slaves {
+		if !strings.HasSuffix(s.PID, ":0") {
+			_, s.Address, _ = strings.Cut(s.PID, "@")
+		}
+		for range max(s.Count, 1) {
+			slaves = append(slaves, s.Slave)
+		}
+	}
+	return withPools(ctx, c, role, slaves)
+}
+
+func withPools(ctx context.Context, c *client.Client, role string, slaves []client.Slave) ([]client.Slave, error) {
 	slaves = slices.DeleteFunc(slaves, func(s client.Slave) bool { return s.State == "gone" })
 	var answer struct {
 		Types []struct {
@@ -33,7 +64,7 @@ func Nodes(ctx context.Context, c *client.Client, role string) ([]client.Slave, 
 			Max   int
 		}
 	}
-	err = c.Do(ctx, http.MethodGet, "/pool-types?role="+url.QueryEscape(role), nil, &answer)
+	err := c.Do(ctx, http.MethodGet, "/pool-types?role="+url.QueryEscape(role), nil, &answer)
 	if err != nil && !errors.Is(err, client.ErrNotFound) { // an older master lacks the route
 		return nil, err
 	}

@@ -303,3 +303,27 @@ func TestBadRequestsSayWhatIsAllowed(t *testing.T) {
 	h.ServeHTTP(w, r)
 	require.Equal(t, http.StatusForbidden, w.Code, "another site's page")
 }
+
+func TestSlaves_GroupBy(t *testing.T) {
+	c := aCluster(t)
+	for i, host := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "127.0.0.1"} {
+		c.step(mastercore.Received{Conn: mastercore.ConnID(10 + i), Message: &message.SlaveRegister{Nonce: offer.UUID{9, byte(i)},
+			Slave: offer.Slave{Hostname: host, Address: host + ":5051", Resources: resource.Must(fmt.Sprint("cpus:2;mem:1024;disk:", 1+i)),
+				Attributes: []offer.Attribute{{Name: "rack", Text: fmt.Sprint("r", i%2)}, {Name: "speed", Scalar: new(resource.Units(1))}}}}})
+	}
+	h := masterhttp.New(source(c.core.View()))
+	for name, want := range map[string][]any{
+		"mem":   {4.0, 1.0}, // the slave on loopback is always apart
+		"cpus":  {1.0, 3.0, 1.0},
+		"speed": {1.0, 3.0, 1.0},
+		"rack":  {2.0, 2.0, 1.0},
+		"disk":  {1.0, 1.0, 1.0, 1.0, 1.0},
+	} {
+		_, _, out := get(t, h, "GET", "/slaves?group_by=gpus&group_by="+name, "")
+		var counts []any
+		for _, group := range out["slaves"].([]any) {
+			counts = append(counts, group.(map[string]any)["count"])
+		}
+		require.Equal(t, want, counts, name)
+	}
+}

@@ -139,6 +139,10 @@ func portOf(address string) int {
 
 func (h *handler) slaves(w http.ResponseWriter, r *http.Request, v *mastercore.View) {
 	only := offer.SlaveID(r.URL.Query().Get("slave_id"))
+	if names := r.URL.Query()["group_by"]; len(names) > 0 && only == "" {
+		replySlaveGroups(w, v, names)
+		return
+	}
 	list, recovered, held := []slaveJSON{}, []slaveJSON{}, offersBySlave(v)
 	for s := range v.Slaves() {
 		if only != "" && s.ID != only {

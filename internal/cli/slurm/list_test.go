@@ -36,6 +36,8 @@ func testCall(in io.Reader) (*call, *bytes.Buffer) {
 type fakeLauncher struct {
 	jobs      []job.Job
 	slaves    []client.Slave
+	groups    string // the answer to group_by; "" for a master that ignores it
+	groupedBy []string
 	mu        sync.Mutex
 	changes   []string
 	submitted job.Submission
@@ -53,6 +55,9 @@ func (f *fakeLauncher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(f.jobs[0])
 	case path == "/pool-types": // as a master of release 4
 		http.NotFound(w, r)
+	case path == "/slaves" && q.Has("group_by") && f.groups != "":
+		f.groupedBy = q["group_by"]
+		fmt.Fprint(w, f.groups)
 	case path == "/slaves":
 		_ = json.NewEncoder(w).Encode(map[string]any{"slaves": f.slaves})
 	case r.Method == http.MethodPost && path == "":

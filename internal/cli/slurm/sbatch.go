@@ -270,7 +270,7 @@ func (c *call) submit(b *batchJob) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	slaves, err := c.slavesFor(b.options.last("account"), me)
+	slaves, err := c.slavesFor(&b.shape, b.options.last("account"), me)
 	if err != nil {
 		return "", err
 	}

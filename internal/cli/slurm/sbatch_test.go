@@ -143,3 +143,25 @@ func TestSbatch_LimitsRunningSingletons(t *testing.T) {
 	task, _ := startFake(t).submit(t, "--dependency singleton", emptyScript)
 	assert.Equal(t, core.Limit{Key: task.Limit.Key, Running: 1}, *task.Limit)
 }
+
+func TestSbatch_ReadsOneSlaveOfEachKind(t *testing.T) {
+	f := startFake(t)
+	f.groups = `{"slaves": [{"count": 3, "hostname": "a", "state": "connected", "attributes": {"rack": "r"},
+		"resources": {"cpus": 2, "mem": 2048, "disk": 100}}]}`
+	try := func(options string) (messages string, groupedBy []string) {
+		_, _, messages = runWith(emptyScript, "sbatch --test-only "+options)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		groupedBy, f.groupedBy = f.groupedBy, nil
+		return messages, groupedBy
+	}
+	messages, groupedBy := try("-n 6 -C rack=r --tmp 10")
+	assert.Contains(t, messages, "6 processors on 3 nodes")
+	assert.Subset(t, groupedBy, []string{"cpus", "mem", "gpus", "disk", "partition", "rack"})
+	messages, _ = try("-n 7")
+	assert.Contains(t, messages, "could not hold")
+	for _, byName := range []string{"--nodelist a", "--exclude a", "-C hostname=a"} {
+		_, groupedBy = try(byName)
+		assert.Empty(t, groupedBy, byName)
+	}
+}

@@ -144,9 +144,21 @@ func partitionsOf(slaves []client.Slave) (all []string) {
 // slaves lists those that are not gone, and those that pools would add.
 func (c *call) slaves() ([]client.Slave, error) { return jobclient.Nodes(c.ctx, c.master, "") }
 
-// slavesFor is slaves, without the pools that add nothing for a job's account.
-func (c *call) slavesFor(account string, me cmdutil.Whoami) ([]client.Slave, error) {
-	return jobclient.Nodes(c.ctx, c.master, cmp.Or(account, me.DefaultRole, resource.AnyRole))
+// slavesFor is slaves, without the pools that add nothing for a job's account. The slaves are
+// exact only in what arrange reads for the shape.
+func (c *call) slavesFor(s *shape, account string, me cmdutil.Whoami) ([]client.Slave, error) {
+	role := cmp.Or(account, me.DefaultRole, resource.AnyRole)
+	names := []string{resource.CPUs, resource.Mem, resource.GPUs, partitionAttribute, gpuTypeAttribute}
+	if s.disk > 0 {
+		names = append(names, resource.Disk)
+	}
+	for _, constraint := range s.constraints {
+		names = append(names, constraint.Field)
+	}
+	if len(s.hosts) > 0 || slices.Contains(names, core.FieldHostname) || slices.Contains(names, "hostname") {
+		return jobclient.Nodes(c.ctx, c.master, role)
+	}
+	return jobclient.AlikeNodes(c.ctx, c.master, role, names)
 }
 
 // A layout is a job's share of each of its nodes.

@@ -68,7 +68,7 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 		if me, err = c.whoami(); err != nil {
 			return err
 		}
-		slaves, err := c.slavesFor(r.last("account"), me)
+		slaves, err := c.slavesFor(s, r.last("account"), me)
 		if err != nil {
 			return err
 		}
