@@ -2,10 +2,13 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -237,10 +240,32 @@ func (c *Core) waitingOf(m *member) Waiting {
 		}
 	}
 	w.Why += u.whyFirm()
+	if c.subscribed && m.lacksCPUs(w.Demand) && isUnsharedWarmCall(&m.task.Task) {
+		w.Why += "; task.Options.Concurrency lets warm calls share cpus"
+	}
 	if own := u.excludedSlaves(); len(own) > 0 && u.phase == waiting {
 		w.Why += fmt.Sprintf("; it has failed on %s, and waits for another slave until %s", own[0], u.history.preferUntil.UTC().Format("15:04:05.000"))
 	}
 	return w
+}
+
+// lacksCPUs reports whether a task queues for cpus, according to the master or else to the offers.
+func (m *member) lacksCPUs(st *offer.DemandStatus) bool {
+	if m.unit.phase != waiting || m.unit.parked {
+		return false
+	}
+	if st != nil {
+		return st.Lacks.Get(resource.CPUs) > 0
+	}
+	d := &m.class.diagnosis
+	return d.blocker == tooLarge && dimNames[d.dim] == resource.CPUs
+}
+
+// isUnsharedWarmCall reports whether a task is a warm call that could have a concurrency, and has none.
+func isUnsharedWarmCall(t *offer.Task) bool {
+	isConcurrency := func(l resource.Label) bool { return l.Key == message.ConcurrencyLabel }
+	isIndivisible := func(r resource.Resource) bool { return r.Name != resource.CPUs && r.Name != resource.Mem }
+	return warmcall.Is(t) && !slices.ContainsFunc(t.Executor.Labels, isConcurrency) && !slices.ContainsFunc(t.Resources, isIndivisible)
 }
 
 // statusOf returns the master's explanation as it applies to one of the demand's tasks. The master

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/testutil/scenario"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -208,6 +209,8 @@ func (w *world) task(f []string) Task {
 		case key == "warm":
 			t.Task.Command, t.Task.Data = nil, warmcall.Join(value, nil)
 			t.Task.Executor = &offer.Executor{ID: "worker", Function: warmcall.Worker}
+		case key == "concurrency":
+			t.Task.Executor.Labels = []resource.Label{{Key: message.ConcurrencyLabel, Value: value}}
 		case key == "borrow":
 			t.Borrow = true
 		case key == "never":
@@ -315,6 +318,9 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 	case "explained": // DEMAND STATE MESSAGE...
 		st := offer.DemandStatus{ID: offer.DemandID(f[0]), Message: strings.Join(f[2:], " ")}
 		require.NoError(w.t, st.State.UnmarshalText([]byte(f[1])))
+		if _, lacks, found := strings.Cut(st.Message, "it lacks "); found {
+			st.Lacks = resource.Must(lacks).Quantities()
+		}
 		w.step(out, Explained{Statuses: []offer.DemandStatus{st}})
 	case "kill":
 		w.step(out, Killed{ID: f[0], Release: d.HasArg("release")})
