@@ -15,7 +15,6 @@ import (
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/master"
-	"github.com/meros-project/meros/master/console"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -49,7 +48,8 @@ type Config struct {
 	NoMaster bool
 	// NoSlave leaves out the slave, so that no tasks run on this node. Defaults to false.
 	NoSlave bool
-	// NoConsole leaves out the web console, which a master serves at /ui/. Defaults to false.
+	// NoConsole leaves out the web console, which a master serves at /ui/. The build tag
+	// meros_noconsole also leaves it out of the program. Defaults to false.
 	NoConsole bool
 
 	// Backups has a place and a public key, to which the leader writes a backup every hour; see
@@ -269,7 +269,7 @@ func (c Config) master(dir, address string) (master.Config, error) {
 		m.ValueDir = cmp.Or(m.ValueDir, filepath.Join(home, "values"))
 	}
 	if m.Console == nil && !c.NoConsole {
-		m.Console = console.New()
+		m.Console = defaultConsole()
 	}
 	if m.Election != nil {
 		return m, nil
