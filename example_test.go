@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 
 var countWords = task.Func("count-words", func(_ context.Context, text string) (int, error) {
 	return len(strings.Fields(text)), nil
-})
+}).With(task.Options{Warm: true, Concurrency: 1000})
 
 func check(err error) {
 	if err != nil {
