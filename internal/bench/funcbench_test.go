@@ -38,7 +38,7 @@ func TestReplicaBenchmark(t *testing.T) {
 
 func TestPayloadBenchmark(t *testing.T) {
 	testenv.Integration(t)
-	got := figures(t, "jobs/payloads", "-time", "300ms", "-burst", "5", "-sleepers", "2")
+	got := figures(t, "jobs/payloads", "-time", "300ms", "-burst", "5", "-sleepers", "2", "-ended", "10")
 	for _, key := range []string{"unread_per_s", "burst_s", "large_alloc_mb", "default_per_s", "warm_per_s", "shared_waiting_per_s"} {
 		require.Positive(t, got[key], key)
 	}

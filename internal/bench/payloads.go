@@ -31,10 +31,11 @@ func payloadBenchmark() benchmark {
 			{key: "sleepers_cpu_percent", most: true, limit: 6}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			var o payloadOptions
-			fs.StringVar(&o.only, "only", "", "run one part: unread, burst, large, options or sleepers")
+			fs.StringVar(&o.only, "only", "", "run one part: unread, burst, large, aged, options or sleepers")
 			fs.DurationVar(&o.time, "time", 10*time.Second, "how long each rate is measured")
 			fs.IntVar(&o.burst, "burst", 500, "calls of 200 kB that are due together")
 			fs.IntVar(&o.sleepers, "sleepers", 1000, "tasks that sleep")
+			fs.IntVar(&o.ended, "ended", 130_000, "jobs that have ended on the aged node")
 			return o.run
 		},
 	}
@@ -44,6 +45,7 @@ type payloadOptions struct {
 	only            string
 	time            time.Duration
 	burst, sleepers int
+	ended           int
 }
 
 type cargo struct {
@@ -61,7 +63,7 @@ var carry = task.Func("carry", func(_ context.Context, in cargo) (struct{}, erro
 var carryMany = carry.With(task.Options{Warm: true, Concurrency: 1000, Resources: resource.Must("cpus:1;mem:1024")})
 
 func (o *payloadOptions) run(ctx context.Context, r *report) error {
-	if err := errors.Join(within("burst", o.burst, 1, 1000), within("sleepers", o.sleepers, 1, 2000)); err != nil {
+	if err := errors.Join(within("burst", o.burst, 1, 1000), within("sleepers", o.sleepers, 1, 2000), within("ended", o.ended, 1, 1_000_000)); err != nil {
 		return err
 	}
 	if o.time < 100*time.Millisecond {
@@ -73,7 +75,8 @@ func (o *payloadOptions) run(ctx context.Context, r *report) error {
 	for _, part := range []struct {
 		name    string
 		measure func(*queueNode, *report) error
-	}{{"unread", o.measureUnread}, {"burst", o.measureBurst}, {"large", o.measureLarge}, {"options", o.measureOptions}, {"sleepers", o.measureSleepers}} {
+	}{{"unread", o.measureUnread}, {"burst", o.measureBurst}, {"large", o.measureLarge}, {"aged", o.measureAged},
+		{"options", o.measureOptions}, {"sleepers", o.measureSleepers}} {
 		if o.only != "" && o.only != part.name {
 			continue
 		}
@@ -83,7 +86,7 @@ func (o *payloadOptions) run(ctx context.Context, r *report) error {
 		}
 	}
 	if !ran {
-		return fmt.Errorf("-only is %q (allowed: unread, burst, large, options or sleepers)", o.only)
+		return fmt.Errorf("-only is %q (allowed: unread, burst, large, aged, options or sleepers)", o.only)
 	}
 	return nil
 }
@@ -205,6 +208,35 @@ func (o *payloadOptions) measureLarge(n *queueNode, r *report) error {
 	r.say("100 kB: %s", b)
 	r.set("large_per_s", b.rate())
 	r.set("large_alloc_mb", float64(after.TotalAlloc-before.TotalAlloc)/1e6/float64(len(b.latencies)))
+	return err
+}
+
+// measureAged compares the node's processor time for a call of 100 kB before and after many jobs
+// have ended. The worker's time is not included.
+func (o *payloadOptions) measureAged(n *queueNode, r *report) error {
+	call := n.caller(carryMany, cargoOf(100_000))
+	fresh, err := o.repeat(32, call)
+	if err != nil {
+		return err
+	}
+	var started atomic.Int64
+	errs := make([]error, 1000)
+	var wg sync.WaitGroup
+	for i := range errs {
+		wg.Go(func() {
+			for id := started.Add(1); id <= int64(o.ended) && errs[i] == nil; id = started.Add(1) {
+				_, errs[i] = carryMany.Call(n.ctx, n.jobs, fmt.Sprintf("%07d", id), cargo{})
+			}
+		})
+	}
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	aged, err := o.repeat(32, call)
+	each := func(b callBatch) float64 { return milliseconds(b.cpu) / float64(len(b.latencies)) }
+	r.set("fresh_cpu_ms", each(fresh))
+	r.set("aged_cpu_ms", each(aged))
 	return err
 }
 
