@@ -272,7 +272,8 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 		return nil, errRetry
 	}
 	defaults := taskdefaults.Of(terms)
-	if access.RunsForOthers(f) {
+	// A controller that cannot read the policy, such as a tenant's, has applied nobody's default.
+	if access.SharesTasks(f.Name) || f.ServesKind() && terms.Allows(access.Review, access.Object{}) {
 		defaults.Access = offer.AccessDefault // its clients have their own
 	}
 	const whole = -1

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -180,5 +181,23 @@ func (m *Master) service(ctx context.Context, name string) (s masterhttp.Service
 	table := m.storedPolicy().table
 	_, listed := table.MayName(access.Principal{}, name)
 	verified := m.verifiesClients() && m.cfg.Authorizer == nil && table.Enforced() && (listed || f.Principal == name)
+	if caller, _ := access.PrincipalFrom(ctx); isAtOtherTenant(table, &f.Framework, caller) {
+		verified = false
+	}
 	return masterhttp.Service{ID: f.ID, Name: f.Name, URL: m.apiURL(&f.Framework), Verified: verified}, access.OfFramework(f.Framework)
+}
+
+// isAtOtherTenant reports whether a tenant other than the caller's has chosen a framework's address.
+// The name may well be that tenant's, but the caller's token must not go there.
+func isAtOtherTenant(table *access.Table, f *offer.Framework, caller access.Principal) bool {
+	isOwn := caller.Name == f.Principal || caller.In(f.Principal)
+	if isOwn || access.SharesTasks(f.Name) || tunnel.APIPath(f) != "" {
+		return false
+	}
+	owner := access.Principal{Name: f.Principal, Groups: []string{f.Principal}}
+	may := func(action access.Action, name string) bool {
+		return table.Decide(owner, action, access.Object{Name: name}).Allowed
+	}
+	isTenant := may(access.WriteObject, f.Name+"/") || may(access.WriteApp, "/"+f.Principal)
+	return isTenant && !may(access.Review, "")
 }

@@ -215,3 +215,58 @@ func TestTerms_StoredPolicyOpens(t *testing.T) {
 	want := servicePolicy()
 	require.Equal(t, []any{want.Names, want.Admission, want.Caps}, []any{got.Names, got.Admission, got.Caps})
 }
+
+// kindsPolicy gives Bob the kind "build", and has Carol serve the kind "cache" for everyone.
+func kindsPolicy() *access.Policy {
+	p := tenantsPolicy()
+	p.Rules[5].Apps, p.Rules[5].Objects = []string{"/bob"}, []string{"build/*"}
+	p.Rules = append(p.Rules, access.Rule{Principals: []string{"carol"}, Roles: []string{"team-carol"}, Users: []string{"carol"},
+		Actions: []access.Action{access.Subscribe, access.RunAs, access.Review}})
+	p.Names = []access.Reservation{
+		{Principals: []string{"bob"}, Frameworks: []string{"build"}},
+		{Principals: []string{"carol"}, Frameworks: []string{"cache"}},
+	}
+	p.Admission = []access.Admission{{Principals: []string{"bob", "carol"}, ServiceAccess: offer.AccessTenant}}
+	return p
+}
+
+func TestTerms_NoTokenForAnotherTenantsAddress(t *testing.T) {
+	for _, c := range []struct{ owner, name, address, caller, verified string }{
+		{"bob", "build", "https://bob", "admin", "false"},
+		{"bob", "bob", "https://bob", "admin", "false"},
+		{"bob", "build", "https://bob", "bob", "true"},
+		{"bob", "build", "tunnel:A", "admin", "true"},
+		{"carol", "cache", "https://carol", "admin", "true"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSecured(t, kindsPolicy(), master.Config{})
+			s.dial(c.owner).subscribe(offer.Framework{Name: c.name, User: c.owner, Roles: []string{"team-" + c.owner}, WebURL: c.address})
+			time.Sleep(time.Second)
+			_, body := s.ask(c.caller, "GET /access/services/"+c.name, "")
+			require.Contains(t, body, `"verified":`+c.verified, c)
+		})
+	}
+}
+
+func TestTerms_TenantsControllerGetsItsServiceAccess(t *testing.T) {
+	for _, c := range []struct {
+		owner, kind string
+		want        offer.ServiceAccess
+	}{{"bob", "build", offer.AccessTenant}, {"carol", "cache", offer.AccessDefault}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSecured(t, kindsPolicy(), master.Config{})
+			slave := s.dial("slave")
+			host := offer.Slave{Hostname: "host", Resources: resource.Must("cpus:4;mem:4096;ports:[31000-31000]")}
+			slave.send(&message.SlaveRegister{Nonce: nonceOf(host), Slave: host, Proof: nonceOf(host), Program: &message.Program{Features: message.AllFeatures}})
+			on := next[*message.SlaveRegistered](slave).ID
+			controller := s.dial(c.owner)
+			controller.subscribe(offer.Framework{Name: c.kind, User: c.owner, Roles: []string{"team-" + c.owner},
+				Labels: []resource.Label{{Key: offer.KindLabel}}})
+			task := taskAs("server", "")
+			task.Resources = resource.Must("cpus:1;mem:64;ports:[31000-31000]")
+			task.Discovery = &offer.Discovery{Ports: []offer.DiscoveryPort{{Number: 31000, Protocol: "tcp"}}}
+			useOffer(controller, on, offer.Launch(task))
+			require.Equal(t, c.want, next[*message.Launch](slave).Tasks[0].Discovery.Access, c.kind)
+		})
+	}
+}

@@ -15,6 +15,7 @@ type Service struct {
 	URL  string            `json:"url"`
 	// Verified means that the policy reserves the name for the framework, or that its certificate
 	// has that name. Clients may then send it their tokens.
+	// It is false for an address that another tenant has chosen.
 	Verified bool `json:"verified"`
 }
 
