@@ -30,14 +30,18 @@ func TestWriter_LeavesRoomForTheState(t *testing.T) {
 
 func TestPrune_SeriesWithoutBackups(t *testing.T) {
 	f := newFixture(t)
-	info := f.write("state", fileOf(looseKey(1), "one"))
-	require.NoError(t, os.Remove(f.place.path(listKey(info))))
+	var info Info
+	for day := range 3 {
+		info = f.write("state", fileOf(looseKey(day), "content"))
+		require.NoError(t, os.Remove(f.place.path(listKey(info))))
+		f.next.Taken = f.next.Taken.AddDate(0, 0, 1)
+	}
 	spared := contentOf(t, f.place)
 	f.begin("abandoned")
 
 	_, err := Prune(t.Context(), f.place, testSeries, Retention{Missing: info.ID}, confirmed)
 	require.NoError(t, err)
-	require.Equal(t, spared, contentOf(t, f.place), "the list may return")
+	require.Equal(t, spared, contentOf(t, f.place), "the lists may return")
 	_, err = Prune(t.Context(), f.place, testSeries, Retention{}, confirmed)
 	require.NoError(t, err)
 	require.Empty(t, contentOf(t, f.place))

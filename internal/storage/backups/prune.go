@@ -3,9 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -25,7 +23,8 @@ type Retention struct {
 	Keep int
 	// Days is how many days keep their last backup. Days without a backup do not count.
 	Days int
-	// Missing is the ID of a backup whose list has vanished, or empty. The list may be on its way back.
+	// Missing is the ID of a backup whose list has vanished, or empty. That list and older ones may be
+	// on their way back.
 	Missing string
 }
 
@@ -68,8 +67,8 @@ func Prune(ctx context.Context, place filestore.Store, series string, r Retentio
 	}
 	kept, expired := r.split(listing.InSeries(series))
 	used, unreadable := findUsed(ctx, place, series, kept, listing)
-	if r.Missing != "" {
-		used.spare(ctx, place, r.Missing)
+	if err := used.spare(ctx, place, r.Missing, listing); err != nil {
+		return nil, fmt.Errorf("list %s: %w", dataDir(series), err)
 	}
 	var unused []string
 	err = place.List(ctx, dataDir(series), func(key string, _ int64) {
@@ -151,12 +150,23 @@ func findUsed(ctx context.Context, place filestore.Store, series string, kept []
 	return used, unreadable
 }
 
-// spare keeps what the absent list of a backup might name, unless the backup's state is gone too.
-func (u *usedObjects) spare(ctx context.Context, place filestore.Store, id string) {
-	u.ids[id] = true
-	if _, err := place.Size(ctx, stateKey(Info{Series: u.series, ID: id})); !errors.Is(err, fs.ErrNotExist) {
-		u.files = nil
+// spare keeps each backup without a list that is no newer than missing, and the files that it might name.
+func (u *usedObjects) spare(ctx context.Context, place filestore.Store, missing string, listing Listing) error {
+	if missing == "" {
+		return nil
 	}
+	until, _, _ := strings.Cut(missing, "-")
+	return place.List(ctx, dataDir(u.series), func(key string, _ int64) {
+		id := path.Base(path.Dir(key))
+		taken, _, _ := strings.Cut(id, "-")
+		if !namePattern.MatchString(id) || taken > until {
+			return
+		}
+		if _, listed := slices.BinarySearch(listing.keys, listKey(Info{Series: u.series, ID: id})); !listed {
+			u.ids[id] = true
+			u.files = nil
+		}
+	})
 }
 
 // excludes reports whether key is an object of this format that no list names.
