@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -223,5 +224,53 @@ func TestBackups_RivalSeriesIsCritical(t *testing.T) {
 		}
 		place.after(30 * time.Second)
 		require.NotContains(t, x.problemsText(), "backup-")
+	})
+}
+
+func TestBackups_ForgettingFreesAFullPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		place := newBackupPlace(t)
+		x := newSecured(t, nil, master.Config{Backups: place.settings(master.Backups{})})
+		place.after(5 * time.Second)
+		place.limit(3)
+		require.NoError(t, os.RemoveAll(filepath.Join(place.String(), "backups")))
+		require.Empty(t, place.after(time.Minute), "the missing backup keeps its room")
+		status, answer := x.ask("admin", "POST /backups?forget_missing=true", "")
+		require.Equal(t, http.StatusOK, status, answer)
+		require.Len(t, place.after(time.Second), 1)
+	})
+}
+
+// A hardMount blocks listings while it is dead, whatever their context says.
+type hardMount struct {
+	filestore.Store
+	dead    atomic.Bool
+	revived chan struct{}
+}
+
+func (m *hardMount) List(ctx context.Context, prefix string, found func(string, int64)) error {
+	if m.dead.Load() {
+		<-m.revived
+	}
+	return m.Store.List(ctx, prefix, found)
+}
+
+func TestBackups_LeaderStopsBesideADeadMount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		place, c := newBackupPlace(t), newTrio(t)
+		mount := &hardMount{Store: place.Dir, revived: make(chan struct{})}
+		c.backups = master.Backups{Place: mount, Keys: place.key.Public()}
+		c.startAll()
+		defer c.stopAll()
+		require.Len(t, place.after(10*time.Second), 1)
+		mount.dead.Store(true)
+		time.Sleep(20 * time.Second)
+		time.AfterFunc(time.Minute, func() {
+			mount.dead.Store(false)
+			close(mount.revived)
+		})
+		c.stop(c.leader())
+		require.True(t, mount.dead.Load(), "the leader has waited for the mount")
+		<-mount.revived
 	})
 }

@@ -258,7 +258,7 @@ func (s *backupSchedule) record(info backups.Info, err error, began time.Time) {
 }
 
 func (s *backupSchedule) prune(ctx context.Context) {
-	err := s.writer.prune(ctx)
+	err := s.writer.prune(ctx, false)
 	if ctx.Err() != nil {
 		return
 	}

@@ -98,11 +98,18 @@ func (w *backupWriter) readPlace(ctx context.Context) ([]backups.Info, error) {
 // checkPlace reads the place again if its lists have changed. Failures are left to Service.Run and
 // to the next backup.
 func (w *backupWriter) checkPlace(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	outdated := make(chan bool, 1)
+	listing := w.listing
+	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	go func() { outdated <- listing.Outdated(limited, w.cfg.Place) }()
 	listed := slices.ContainsFunc(w.listing.Backups, func(i backups.Info) bool { return i.ID == w.series.Last.ID })
-	if !listed || w.listing.Outdated(ctx, w.cfg.Place) {
-		_, _ = w.readPlace(ctx)
+	select {
+	case <-ctx.Done(): // a dead mount ignores that, and must not keep the master from stopping
+	case changed := <-outdated:
+		if changed || !listed {
+			_, _ = w.readPlace(limited)
+		}
 	}
 }
 
@@ -137,7 +144,7 @@ func (w *backupWriter) write(ctx context.Context, reason string, forgetMissing b
 	if err != nil {
 		return backups.Info{}, err
 	}
-	_ = w.prune(ctx) // for room; the one after the attempt reports a failure
+	_ = w.prune(ctx, forgetMissing) // for room; the one after the attempt reports a failure
 	info, err := w.writeObjects(ctx, reason)
 	if err != nil {
 		return backups.Info{}, fmt.Errorf("%s: %w", w.cfg.Place, err)
@@ -321,13 +328,16 @@ func (p pinnedFiles) copyTo(ctx context.Context, out *backups.Writer) error {
 }
 
 // prune deletes what failed attempts have left, and this series' expired backups. None expires on hold.
-func (w *backupWriter) prune(ctx context.Context) error {
+func (w *backupWriter) prune(ctx context.Context, forgetMissing bool) error {
 	if w.cfg.Keep < 0 {
 		return nil
 	}
 	ctx, place, stop := backups.Supervise(ctx, w.cfg.Place)
 	defer stop()
-	retention := backups.Retention{Keep: w.cfg.Keep, Days: w.cfg.KeepDays, Missing: w.series.Missing.ID}
+	retention := backups.Retention{Keep: w.cfg.Keep, Days: w.cfg.KeepDays}
+	if !forgetMissing {
+		retention.Missing = w.series.Missing.ID
+	}
 	if w.env.Items.Current().OnHold() {
 		retention.Keep = math.MaxInt
 	}
