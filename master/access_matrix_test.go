@@ -19,7 +19,6 @@ import (
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/mesosv1"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -212,7 +211,6 @@ const notForMasters = `UseQuery SlaveList VolumePage Draining Leader Operated Sl
 	ExecutorSubscribed ExecutorLaunch ExecutorKill ExecutorUpdate ExecutorAck ExecutorMessage ExecutorStop HistoryQuery DialBack`
 
 func TestEveryRouteAndMessageAgainstEveryCaller(t *testing.T) {
-	testenv.Integration(t)
 	audit := tenantsPolicy()
 	audit.Mode = access.AuditOnly
 	for name, p := range map[string]*access.Policy{"policy": tenantsPolicy(), "no policy": nil, "audit mode": audit} {

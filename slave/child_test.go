@@ -139,7 +139,6 @@ func TestTheSlaveIsKilledAndNothingIsLost(t *testing.T) {
 // T1 and T5: the slave is killed again and again while it starts tasks. Every launch that it has taken runs once and is told to its end; one
 // that it has not taken does not run.
 func TestASlaveThatIsKilledAtAnyMomentStartsNothingTwice(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)

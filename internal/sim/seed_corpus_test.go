@@ -10,7 +10,6 @@ import (
 
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/sim/plants"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // near is how many seeds after the stored one are tried: a change of the world gives another run to each, and most bugs are found by many.
@@ -19,7 +18,6 @@ const near = 100
 // A checker that finds nothing is worth nothing: each planted bug is found by the seed that is stored for it, or by one nearby where the world
 // has changed since, under the number of the rule that it breaks; and without the bug the same seed is sound.
 func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	f, err := os.Open("testdata/bank.txt")
 	require.NoError(t, err)

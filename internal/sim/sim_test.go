@@ -90,7 +90,6 @@ func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
 
 // Scenarios of bugs that were found: each has failed once and never fails again.
 func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	files, err := filepath.Glob("testdata/regress/*.txt")
 	require.NoError(t, err)

@@ -278,7 +278,6 @@ func (c *storedCluster) letTasksIn() {
 }
 
 func TestStoredData(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	for _, kind := range []string{"raft", "standalone", "zookeeper"} {
 		t.Run(kind, func(t *testing.T) {

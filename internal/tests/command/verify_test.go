@@ -27,7 +27,6 @@ func flipText(t *testing.T, path, text string) {
 // A master with a damaged journal exits, changes nothing while it cannot be refilled, and gets its
 // state and its vote back with the command that its message names.
 func TestRefillDamagedMaster(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 3, 0)
 	addresses := strings.Split(c.seeds, ",")

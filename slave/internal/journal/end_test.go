@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/damage"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // flushedJournal returns a work directory whose journal has three records from a rewrite and two
@@ -46,7 +45,6 @@ func damages(t *testing.T, path string, check func(what string, at int)) {
 }
 
 func TestJournalDamageIsRefusedAtEveryOffset(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	_, path := flushedJournal(t)
 	damages(t, path, func(what string, at int) {
