@@ -47,39 +47,6 @@ func (s *site) jobsNamed(name string) (rows []jobRow, f *failure) {
 	return rows, f
 }
 
-// release lets held jobs start. One that has ended refuses that, so after an interruption it names
-// only those that are still held.
-func (s *site) release(ids ...string) {
-	held := s.heldAmong(ids)
-	if len(held) < len(ids) {
-		fail(ruleLost, "of the jobs %v only %v are still held", ids, held)
-	}
-	s.w.await(func() *failure {
-		a := s.try(append([]string{"batch", "release"}, held...)...)
-		if a.ok() {
-			return nil
-		}
-		if held = s.heldAmong(held); len(held) > 0 {
-			return unmet(ruleStep, "meros batch release: %v", a)
-		}
-		return nil
-	})
-}
-
-func (s *site) heldAmong(ids []string) (held []string) {
-	var rows []struct {
-		ID   string
-		Held bool
-	}
-	s.w.await(func() *failure { return s.read(&rows, "batch", "list", "--limit", "0") })
-	for _, row := range rows {
-		if row.Held && slices.Contains(ids, row.ID) {
-			held = append(held, row.ID)
-		}
-	}
-	return held
-}
-
 // With this --memory-budget a master keeps 2 MiB of large values in memory, and the rest in files.
 const smallBudget = "64"
 
@@ -119,7 +86,7 @@ func (b *backlog) check(s *site) *failure {
 }
 
 func (b *backlog) finish(w *world) {
-	w.original.release(b.ids...)
+	w.original.insist(append([]string{"batch", "release"}, b.ids...)...)
 	w.await(func() *failure {
 		printed, err := os.ReadFile(b.output)
 		check(err)
@@ -201,7 +168,7 @@ func (placed) check(s *site) *failure {
 func (placed) finish(w *world) {
 	preferred := w.original.slaves[2]
 	for _, id := range preferringArrays {
-		w.original.release(id)
+		w.original.insist("batch", "release", id)
 		w.original.insist("batch", "wait", id)
 		sandboxes, err := os.ReadFile(filepath.Join(w.dir, id))
 		check(err)
