@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
@@ -174,7 +176,19 @@ func (s *restSession) lookUp(ctx context.Context, name string) (found serviceAdd
 		}
 		found.away = found.away || f.Name == name && !f.Connected && !f.Completed
 	}
+	if listErr == nil && !found.away {
+		found.away = s.listedAsDisconnected(ctx, name)
+	}
 	return found, cmp.Or(listErr, err)
+}
+
+// listedAsDisconnected is for tenants, who see a shared framework only among the problems.
+func (s *restSession) listedAsDisconnected(ctx context.Context, name string) bool {
+	var answer struct{ Problems []client.ClusterProblem }
+	_ = s.master.Do(ctx, http.MethodGet, "/problems", nil, &answer) // older masters lack the route
+	return slices.ContainsFunc(answer.Problems, func(p client.ClusterProblem) bool {
+		return p.Code == "framework-disconnected" && p.FrameworkName == name
+	})
 }
 
 // A restAPI is that of Marathon or Chronos.
@@ -189,12 +203,16 @@ type restAPI struct {
 	successor func(context.Context) *client.Client
 }
 
-// explainUnreachable adds what to do about an address that only the cluster's own network reaches.
+// explainUnreachable adds what to do about a framework that hangs, or whose address only the
+// cluster's own network reaches.
 func (a *restAPI) explainUnreachable(err error) error {
-	if failed, is := errors.AsType[*net.OpError](err); !is || failed.Op != "dial" || !failed.Timeout() {
-		return err
+	if failed, is := errors.AsType[*net.OpError](err); is && failed.Op == "dial" && failed.Timeout() {
+		return fmt.Errorf("%w; if framework %s is out of reach at that address, give another with --%s", err, a.name, a.flag)
 	}
-	return fmt.Errorf("%w; if framework %s is out of reach at that address, give another with --%s", err, a.name, a.flag)
+	if errors.As(err, new(silence.Error)) {
+		return fmt.Errorf("%w; framework %s does not answer, see meros status", err, a.name)
+	}
+	return err
 }
 
 // send follows a failover. It repeats only a GET, because the lost instance may have made a change.

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -74,4 +76,19 @@ func TestRestAPI_TellsADisconnectedFrameworkFromNone(t *testing.T) {
 	require.ErrorContains(t, err, "framework marathon is not connected to the leading master")
 	_, err = s.connect(t.Context(), chronosName, chronosName, "")
 	require.ErrorContains(t, err, "no framework chronos is running")
+}
+
+func TestRestAPI_NamesAFrameworkThatHangs(t *testing.T) {
+	t.Parallel()
+	hung := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer hung.Close()
+	master, err := client.New(client.Config{Masters: []string{hung.URL}, Timeout: 200 * time.Millisecond})
+	require.NoError(t, err)
+	defer master.Close()
+	c, err := master.Service(hung.URL)
+	require.NoError(t, err)
+	defer c.Close()
+
+	api := &restAPI{client: c, name: marathonName, successor: func(context.Context) *client.Client { return nil }}
+	require.ErrorContains(t, api.do(t.Context(), http.MethodGet, "/v2/apps", nil, nil), "framework marathon")
 }

@@ -49,6 +49,10 @@ func (s *restSession) findKind(ctx context.Context, kind string) (*restAPI, erro
 	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status == http.StatusForbidden {
 		return nil, s.explainDeniedKind(ctx, kind, err)
 	}
+	if missing, is := errors.AsType[notRunning](err); is && missing.away {
+		// Not errNoKind, which callers take to mean that there are no such objects.
+		return nil, fmt.Errorf("kind %q: its controller is not connected to the leading master; see meros status", kind)
+	}
 	if err == nil && api.successor == nil || err != nil && !errors.As(err, new(notRunning)) {
 		return api, err
 	}
