@@ -79,9 +79,9 @@ func srun(c *call) error {
 		return fmt.Errorf("reach the job's agent: %w", err)
 	}
 	defer l.Close()
-	g := grant{Waiting: true}
-	for g.Waiting {
-		if err := l.receive(&g); err != nil || g.Refusal != "" {
+	var g grant
+	for first := true; first || g.Waiting; first = false {
+		if err := c.receiveGrant(l, own, &g); err != nil || g.Refusal != "" {
 			return fmt.Errorf("unable to create a step for job %d: %w", own.Number, cmp.Or(err, errors.New(g.Refusal)))
 		} else if g.Waiting {
 			c.warn("the step waits for cpus or GPUs that other steps of job %d use; --overlap would share them", own.Number)
@@ -92,6 +92,26 @@ func srun(c *call) error {
 		return err
 	}
 	return st.run(limit)
+}
+
+// joinWarningDelay is how long srun waits in silence for the job's other nodes.
+const joinWarningDelay = 30 * time.Second
+
+// receiveGrant replaces g with the next answer of node 0. Unless the step waits for other steps, that
+// answer is late only while a node has not joined.
+func (c *call) receiveGrant(l *link, own *jobFile, g *grant) error {
+	if g.Waiting || len(own.Hosts) < 2 {
+		return l.receive(g)
+	}
+	received := make(chan error, 1)
+	go func() { received <- l.receive(g) }()
+	select {
+	case err := <-received:
+		return err
+	case <-time.After(joinWarningDelay):
+		c.warn("the step waits for the other nodes of job %d: they are still starting, or cannot connect to %s", own.Number, own.Hosts[0])
+		return <-received
+	}
 }
 
 // stepFor fills in what srun's options leave open from the job's own size.
