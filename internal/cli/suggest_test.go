@@ -29,6 +29,7 @@ func TestSuggestions(t *testing.T) {
 		"run -cpus 1 -- true":      "did you mean --cpus?",
 		"logs web --folow":         "did you mean --follow?",
 		"logs web --xyzzy":         "unknown flag: --xyzzy; see meros logs --help",
+		"undrain s1":               "did you mean meros reactivate?",
 		"apply":                    "apply: no file",
 	} {
 		root := NewRoot()

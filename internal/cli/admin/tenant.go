@@ -155,7 +155,7 @@ func addTenantRules(p *access.Policy, name, user string, principals []string) (c
 			p.Rules, changed = append(p.Rules, rule), true
 		case !reflect.DeepEqual(p.Rules[i], rule):
 			return false, fmt.Errorf("the policy has another rule %q; repeat the --user and --principal that made it, "+
-				"or change it with meros acl show and meros acl set", rule.Name)
+				"which meros tenant list shows, or change it with meros acl show and meros acl set", rule.Name)
 		}
 	}
 	return addKindRules(p) || changed, p.Validate()

@@ -24,6 +24,7 @@ func TestAddTenantRules(t *testing.T) {
 	assert.Empty(t, tenantWithUser(p, "team-b", "team-b"))
 	_, err := addTenantRules(p, "team-a", "root", nil)
 	assert.ErrorContains(t, err, `has another rule "tenant team-a"`)
+	assert.ErrorContains(t, err, "meros tenant list")
 	for _, name := range []string{"team", "team-a-b"} {
 		_, err = addTenantRules(p, name, name, nil)
 		assert.ErrorContains(t, err, "would overlap the jobs team-a-*")

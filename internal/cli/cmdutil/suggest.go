@@ -55,6 +55,9 @@ var synonyms = map[string][]string{
 	"rm":     {"delete", "remove", "revoke"},
 	"remove": {"delete", "revoke"},
 	"delete": {"remove", "revoke"},
+
+	"undrain":  {"reactivate"},
+	"uncordon": {"reactivate"},
 }
 
 // noCommand suggests a similar subcommand of parent, or one of exactly that name elsewhere, as
@@ -70,7 +73,8 @@ func noCommand(parent *cobra.Command, name string) error {
 		meant = append(meant, parent.CommandPath()+" "+similar)
 	}
 	for _, verb := range synonyms[strings.ToLower(name)] {
-		if slices.Contains(names, verb) && parent.HasParent() {
+		onlyForObjects := verb == "delete" && !parent.HasParent()
+		if slices.Contains(names, verb) && !onlyForObjects {
 			return Usagef("%s has no command %.100q; did you mean %[1]s %[3]s?", parent.CommandPath(), name, verb)
 		}
 	}

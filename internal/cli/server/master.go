@@ -257,6 +257,10 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if err := cmdutil.MayListen("listen", f.listen, tlsConfig != nil || f.secretFile != "" || f.tls.Insecure); err != nil {
+		if cmd.Flags().Changed("backup") {
+			return fmt.Errorf("%w. If this master has lost its directory and with it its credentials, give it a --join-token "+
+				"instead; if all masters have, see meros backup restore --help", err)
+		}
 		return err
 	}
 	if err := f.refill(cmd.Context(), log); err != nil {
