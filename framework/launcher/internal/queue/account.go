@@ -195,6 +195,7 @@ func (q *Queue) footprintOf(j *record) int {
 	if j.run != nil {
 		s.addRun(j.run)
 	}
+	s.add(0, len(j.packed))
 	for _, b := range j.blocks {
 		if b.jobs[0] == j {
 			s.add(termBytes)

@@ -280,7 +280,7 @@ func (j *record) outcome(key string) envelope.Outcome {
 	if j.hasColdResult() { // see givenResults
 		return envelope.Outcome{Key: key, Omitted: true}
 	}
-	st := j.run.decisive().status()
+	st := j.readRun().decisive().status()
 	if j.state == succeeded {
 		return envelope.Outcome{Key: key, Data: st.Data}
 	}

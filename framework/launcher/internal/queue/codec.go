@@ -151,7 +151,7 @@ func (j *record) encodeParts() (head, input, tail []byte) {
 
 // encodeFrame returns what precedes the input and what follows it.
 func (j *record) encodeFrame() (head, tail []byte) {
-	size, input := 32, 0
+	size, input := 32+len(j.packed), 0
 	if j.run != nil {
 		size += 64 + len(j.id)
 		if len(j.run.ends) > 0 {
@@ -199,6 +199,10 @@ func (j *record) codeHead(c *coder, template *uint64) {
 
 func (j *record) codeTail(c *coder) {
 	optional(c, &j.options, (*options).code)
+	if j.packed != nil {
+		optional(c, new(j.packed.unpack()), (*run).code)
+		return
+	}
 	optional(c, &j.run, (*run).code)
 }
 

@@ -214,7 +214,7 @@ func (j *record) keepTimeout() {
 func (j *record) effectiveTimeout() time.Duration {
 	x := j.extras()
 	runsOrEnded := j.launched() || j.finished()
-	if runsOrEnded && x.KeptAttempt > 0 && x.KeptAttempt == j.run.attempts {
+	if runsOrEnded && x.KeptAttempt > 0 && x.KeptAttempt == j.readRun().attempts {
 		return x.KeptTimeout
 	}
 	return j.timeout()

@@ -71,6 +71,7 @@
 //	journal.go             group commit, and a full store
 //	room.go                what gives way in a full store; shortened.go reports early expiry
 //	account.go             the memory that jobs take
+//	packed.go              the compact form in memory of a plain job that has succeeded
 //	memory_marks.go        at how much of it each kind of work stops
 //	memory_lines.go        accepted jobs that wait for memory, and the reserve
 //	eviction.go            which ended records give way to memory, and to submissions

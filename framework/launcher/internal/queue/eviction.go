@@ -73,7 +73,7 @@ func (q *Queue) nextEviction(failedToo bool) time.Time {
 	if j == nil {
 		return time.Time{}
 	}
-	return q.clock.Add(max(time.Duration(j.run.ended-q.now)+q.cfg.KeepAtLeast, evictEvery))
+	return q.clock.Add(max(time.Duration(j.ended()-q.now)+q.cfg.KeepAtLeast, evictEvery))
 }
 
 // evictForSubmission follows the refusal of a commit with submissions, by the heap's guard or by the

@@ -42,7 +42,7 @@ func (q *Queue) countStreak(j *record) {
 	}
 	s, known := q.streaks.Get(j.name())
 	if !known {
-		s = &FailedCalls{Name: j.name(), Since: timeOf(j.run.ended)}
+		s = &FailedCalls{Name: j.name(), Since: timeOf(j.ended())}
 		q.streaks.Set(s.Name, s)
 	}
 	s.Count++
@@ -78,7 +78,7 @@ func (q *Queue) failedCleanups() (list []FailedCalls) {
 		if i := slices.IndexFunc(list, func(f FailedCalls) bool { return f.Name == j.name() }); i >= 0 {
 			list[i].Count++
 		} else if len(list) < maxFailures {
-			list = append(list, FailedCalls{Name: j.name(), ID: j.id, Error: j.shortError(), Count: 1, Since: timeOf(j.run.ended)})
+			list = append(list, FailedCalls{Name: j.name(), ID: j.id, Error: j.shortError(), Count: 1, Since: timeOf(j.ended())})
 		}
 		visited++
 		return visited < maxCleanupScan

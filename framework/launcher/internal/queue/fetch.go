@@ -64,8 +64,10 @@ func (q *Queue) need(j *record) bool {
 }
 
 // reweigh counts a job's large values again, and drops them if there are too many and it can do without.
+// It also packs the job.
 func (q *Queue) reweigh(j *record) {
 	defer q.recount(j)
+	j.pack()
 	if q.cfg.HotBytes == 0 || q.jobs[j.id] != j {
 		return
 	}

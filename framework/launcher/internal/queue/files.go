@@ -65,12 +65,13 @@ func (q *Queue) checkSameInputs(j *record, r *Request, i int) error {
 }
 
 func (j *record) storedFiles() offer.StoredFiles {
-	if j.run == nil || !j.settled() || j.template == nil || j.template.function {
+	if !j.settled() || j.template == nil || j.template.function {
 		return offer.StoredFiles{}
 	}
-	stored := offer.StoredFilesOf(j.run.decisive().Data)
-	if stored.Outputs == "" && j.run.group { // another member than the first may have failed
-		stored.Outputs = offer.StoredFilesOf(j.run.ends[0].Data).Outputs
+	r := j.readRun()
+	stored := offer.StoredFilesOf(r.decisive().Data)
+	if stored.Outputs == "" && r.group { // another member than the first may have failed
+		stored.Outputs = offer.StoredFilesOf(r.ends[0].Data).Outputs
 	}
 	return stored
 }

@@ -23,7 +23,7 @@ func (q *Queue) GivenUp() (refs []core.Ref) {
 		}
 	}
 	q.index.all.scan(&selector{states: allStates}, 0, false, func(j *record) bool {
-		r := j.run
+		r := j.run // a packed job has given up no attempt
 		if r == nil || j.template == nil {
 			return true
 		}

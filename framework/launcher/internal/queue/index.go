@@ -99,34 +99,48 @@ func termKeys(j *record) (keys []termKey) {
 func (x *index) add(j *record) {
 	keys := termKeys(j)
 	j.blocks = make([]*block, 0, 3+len(keys))
-	x.all.add(j)
+	j.blocks = append(j.blocks, x.all.add(j))
 	named, known := x.names.Get(j.name())
 	if !known {
 		named = new(term)
 		x.names.Set(j.name(), named)
 	}
-	named.add(j)
+	j.blocks = append(j.blocks, named.add(j))
 	if j.opts().parent == "" {
-		x.topLevel.add(j)
+		j.blocks = append(j.blocks, x.topLevel.add(j))
 	}
 	countNested(j, j.state, 1)
 	for _, key := range keys {
 		if x.terms[key] == nil {
 			x.terms[key] = new(term)
 		}
-		x.terms[key].add(j)
+		j.blocks = append(j.blocks, x.terms[key].add(j))
+	}
+	j.shareBlocks()
+}
+
+// shareBlocks lets a new job use the slice of the previous one of its name, which as a rule is equal.
+func (j *record) shareBlocks() {
+	named := j.blocks[1].jobs
+	if len(named) < 2 {
+		return
+	}
+	if previous := named[len(named)-2]; slices.Equal(previous.blocks, j.blocks) {
+		j.blocks = previous.blocks
 	}
 }
 
-func (t *term) add(j *record) {
+// add returns the block that has taken the job.
+func (t *term) add(j *record) *block {
 	if n := len(t.blocks); n == 0 || len(t.blocks[n-1].jobs) == blockSize {
 		t.blocks = append(t.blocks, &block{term: t, first: j.seq, earliest: j.submitted, latest: j.submitted})
 	}
 	b := t.blocks[len(t.blocks)-1]
-	b.jobs, j.blocks = append(b.jobs, j), append(j.blocks, b)
+	b.jobs = append(b.jobs, j)
 	b.earliest, b.latest = min(b.earliest, j.submitted), max(b.latest, j.submitted)
 	b.counts[j.state]++
 	t.counts[j.state]++
+	return b
 }
 
 // countNested changes the nested count of an indexed job's name.

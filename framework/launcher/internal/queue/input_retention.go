@@ -20,11 +20,11 @@ func (j *record) dropInput(keep int) (saved int) {
 	case j.data.len() <= keep || j.isArray() || j.opts().parent != "":
 		return 0
 	case cold == nil:
-		j.run.hash = contentHash(j.template.text, j.options, j.data.bytes())
+		j.history().hash = contentHash(j.template.text, j.options, j.data.bytes())
 	case cold.hash == nil:
 		return 0
 	default:
-		j.run.hash = cold.hash
+		j.history().hash = cold.hash
 	}
 	saved = j.data.len() - len(j.run.hash)
 	j.data = payload{}

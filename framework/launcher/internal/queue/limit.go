@@ -64,7 +64,10 @@ func (j *record) resumes() bool {
 }
 
 // begun reports whether the job has had an attempt since it was submitted or retried.
-func (j *record) begun() bool { return j.run != nil && j.run.attempts > j.extras().Retried }
+func (j *record) begun() bool {
+	r := j.readRun()
+	return r != nil && r.attempts > j.extras().Retried
+}
 
 // belowSameKey reports whether an ancestor has the job's key. The job then needs no place, or it could
 // wait for one that is free only after its own end.

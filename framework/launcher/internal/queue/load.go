@@ -53,10 +53,10 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 			array.run.noteFailure(j)
 		}
 	}
-	slices.SortStableFunc(settled, func(a, b *record) int { return cmp.Compare(a.run.ended, b.run.ended) })
+	slices.SortStableFunc(settled, func(a, b *record) int { return cmp.Compare(a.ended(), b.ended()) })
 	for _, j := range settled {
 		q.retain(j)
-		if j.run.ended > q.retention.expired { // older failures have outlived the successes between them
+		if j.ended() > q.retention.expired { // older failures have outlived the successes between them
 			q.countStreak(j)
 		}
 		if q.childrenOf(j.id) != nil { // they were inserted after it

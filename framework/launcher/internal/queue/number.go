@@ -85,7 +85,6 @@ func (x *index) numberedTerm(numbers []uint64) *term {
 	for _, number := range numbers {
 		if j := x.numbered(number); j != nil {
 			t.add(j)
-			j.blocks = j.blocks[:len(j.blocks)-1]
 		}
 	}
 	return t

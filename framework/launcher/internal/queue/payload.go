@@ -58,6 +58,9 @@ func (j *record) mustHaveResult() {
 }
 
 func (j *record) resultLen() int {
+	if j.packed != nil {
+		return j.packed.resultLen()
+	}
 	if j.hasColdResult() {
 		return int(j.run.cold.length)
 	}
@@ -76,7 +79,7 @@ func (j *record) hasLargeResult() bool {
 	if j.state != succeeded || j.template == nil || !j.template.function {
 		return false
 	}
-	return len(j.run.ends[0].Data) >= minCold
+	return j.packed == nil && len(j.run.ends[0].Data) >= minCold
 }
 
 // hotBytes is the memory that cooling the job would free.

@@ -53,7 +53,8 @@ type record struct {
 	template  *template // nil if the job ended under an earlier release
 	data      payload   // the task's Data; that of a member is stored with its array only
 	options   *options  // nil if there are none
-	run       *run      // nil until something happens to the job
+	run       *run      // nil until something happens to the job, and while it is packed
+	packed    packedRun // nil unless the job has succeeded; code that may see such a job uses readRun
 	tied      bool      // every submission had CancelIfAbandoned
 
 	// state is final only once the record is settled.
@@ -85,7 +86,7 @@ type record struct {
 	footprint int32 // what it has added to the account
 	carried   int32 // what it has added to the bytes of its window
 
-	blocks []*block // its places in the index
+	blocks []*block // its places in the index; jobs with the same places share the slice
 
 	provisional bool   // it is not stored yet, and a full store may refuse it
 	refused     bool   // the store had no room for it
@@ -198,6 +199,9 @@ func (j *record) opts() *options {
 
 // history returns the job's run for writing.
 func (j *record) history() *run {
+	if j.packed != nil {
+		j.run, j.packed = j.packed.unpack(), nil
+	}
 	if j.run == nil {
 		j.run = &run{group: j.template.group}
 	}
@@ -205,7 +209,7 @@ func (j *record) history() *run {
 }
 
 // finished reports whether the job's result is decided, and settled whether it is also stored.
-func (j *record) finished() bool { return j.run != nil && j.run.ended != 0 }
+func (j *record) finished() bool { return j.packed != nil || j.run != nil && j.run.ended != 0 }
 func (j *record) settled() bool  { return j.state >= succeeded }
 
 func (j *record) launched() bool { return j.run != nil && len(j.run.at) > 0 }

@@ -125,16 +125,16 @@ func (q *Queue) markRead(j *record) {
 func (q *Queue) protected(j *record) bool { return !j.read && j.state != cancelled && q.isYoung(j) }
 
 func (q *Queue) isYoung(j *record) bool {
-	if inFuture(j.run.ended, q.now) { // or it would slow submissions until that date
+	if inFuture(j.ended(), q.now) { // or it would slow submissions until that date
 		return false
 	}
-	return q.now-j.run.ended < int64(q.cfg.KeepAtLeast)
+	return q.now-j.ended() < int64(q.cfg.KeepAtLeast)
 }
 
 // throttleDue is when waiting submissions may next find room; 0 if none wait.
 func (q *Queue) throttleDue() int64 {
 	if j := q.retention.spared.head; j != nil && len(q.requests.throttled) > 0 {
-		return j.run.ended + int64(q.cfg.KeepAtLeast)
+		return j.ended() + int64(q.cfg.KeepAtLeast)
 	}
 	return 0
 }
@@ -237,7 +237,7 @@ func (q *Queue) expire() {
 			return
 		case many(&r.members):
 			q.expireJob(r.members.head)
-		case other == nil || many(&r.failed) && failed.run.ended <= other.run.ended:
+		case other == nil || many(&r.failed) && failed.ended() <= other.ended():
 			q.expireEarly(failed)
 		default:
 			q.expireEarly(other)
@@ -247,7 +247,7 @@ func (q *Queue) expire() {
 
 // endedFirst accepts nil.
 func endedFirst(a, b *record) *record {
-	if a == nil || b != nil && b.run.ended < a.run.ended {
+	if a == nil || b != nil && b.ended() < a.ended() {
 		return b
 	}
 	return a
@@ -267,7 +267,7 @@ func (q *Queue) expireJob(j *record) {
 	case !wasKept && q.hasFailedCleanup(j):
 		r.uncleaned.link(j, r.uncleaned.tail, nil)
 	default:
-		r.expiring = max(r.expiring, j.run.ended)
+		r.expiring = max(r.expiring, j.ended())
 		q.deleteJob(j, nil)
 	}
 }

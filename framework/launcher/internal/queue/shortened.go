@@ -27,7 +27,7 @@ func (q *Queue) expireEarly(j *record) {
 
 // noteEarlyExpiry leaves out children and members, whose IDs nobody submits.
 func (q *Queue) noteEarlyExpiry(j *record) {
-	s := Shortened{Kept: time.Duration(max(q.now-j.run.ended, 0)), Promised: q.cfg.KeepFor}
+	s := Shortened{Kept: time.Duration(max(q.now-j.ended(), 0)), Promised: q.cfg.KeepFor}
 	if j.state == failed {
 		s.Promised = q.cfg.KeepFailedFor
 	}

@@ -281,8 +281,8 @@ func (j *record) sameContent(it *item) bool {
 	}
 	j.copyMissedPredecessors(o)
 	want := contentHash(string(it.text), o, it.data())
-	if j.run != nil && j.run.hash != nil {
-		return bytes.Equal(j.run.hash, want)
+	if r := j.readRun(); r != nil && r.hash != nil {
+		return bytes.Equal(r.hash, want)
 	}
 	return bytes.Equal(contentHash(j.template.text, j.options, j.data.bytes()), want)
 }

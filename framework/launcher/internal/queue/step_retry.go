@@ -71,7 +71,7 @@ func (q *Queue) failedStepsOf(j *record, past []attempt) *failedSteps {
 	}
 	s := new(failedSteps)
 	q.eachFailedStep(j, func(i int, step *record) {
-		if step.run.ended < wentOn {
+		if step.ended() < wentOn {
 			s.Handled.Add(i)
 		}
 	})

@@ -76,7 +76,7 @@ func (j *record) result() Result {
 		return j.interimResult()
 	}
 	j.mustHaveResult()
-	r := j.run
+	r := j.readRun()
 	of := func(id string, e *end) Result {
 		st := e.status()
 		return Result{ID: id, Name: j.taskName(), Done: true, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Exit: st.Exit,
@@ -154,7 +154,7 @@ func (q *Queue) summary(j *record) job.Job {
 	if j.template != nil {
 		v.Priority, v.Timeout = j.priority(), job.Duration(j.effectiveTimeout())
 	}
-	r := j.run
+	r := j.readRun()
 	if r == nil {
 		return v
 	}
@@ -230,7 +230,7 @@ func (q *Queue) revision(j *record) uint32 {
 	c := newWriter(64)
 	add := func(n int64) { number(c, &n) }
 	add(int64(j.state))
-	if r := j.run; r != nil {
+	if r := j.readRun(); r != nil {
 		add(int64(r.attempts))
 		if p := r.progress; p != nil {
 			add(p.Done)
@@ -270,8 +270,8 @@ func (q *Queue) answerInspect(j *record, r *Request) {
 	if j.template != nil {
 		j.describeSpec(&v)
 	}
-	if j.run != nil {
-		j.describeRun(&v)
+	if run := j.readRun(); run != nil {
+		j.describeRun(&v, run)
 	}
 	j.describeFiles(&v)
 	v.KeptSteps = q.keptSteps(j)
@@ -299,8 +299,7 @@ func (j *record) describeSpec(v *job.Job) {
 	}
 }
 
-func (j *record) describeRun(v *job.Job) {
-	r := j.run
+func (j *record) describeRun(v *job.Job, r *run) {
 	attempts := slices.Clip(r.past)
 	switch {
 	case j.settled() && (r.started != 0 || j.template == nil && r.attempts > 0):

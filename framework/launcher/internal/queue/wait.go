@@ -168,8 +168,8 @@ func (q *Queue) winner(j *record) (child string, received int) {
 // firstEnded returns the key of the settled child that ended first, or "".
 func (q *Queue) firstEnded(j *record, keys []string) (first string, ended int64) {
 	for _, key := range keys {
-		if child := q.childByKey(j, key); child != nil && child.settled() && (first == "" || child.run.ended < ended) {
-			first, ended = key, child.run.ended
+		if child := q.childByKey(j, key); child != nil && child.settled() && (first == "" || child.ended() < ended) {
+			first, ended = key, child.ended()
 		}
 	}
 	return first, ended
