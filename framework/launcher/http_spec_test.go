@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 )
 
@@ -27,6 +28,7 @@ func TestValidateJob_LeavesTheReasonToItsCaller(t *testing.T) {
 	task, err := taskOf(&job.Spec{ID: "x", Command: "true", Retries: new(-5)})
 	require.NoError(t, err)
 	a := &api{l: &Launcher{}}
+	a.l.placement.Store(new(core.Config))
 	err = a.validateJob(&task)
 	require.ErrorContains(t, err, "retries -5: must")
 	require.NotContains(t, err.Error(), "REASON_")
