@@ -136,8 +136,11 @@ func (r *tenantRemoval) findRunning(ctx context.Context, found holdings) error {
 		return err
 	}
 	for _, f := range frameworks {
-		servesOthers := access.SharesTasks(f.Name) || slices.Contains(kinds, f.Name)
-		if !f.Completed && !servesOthers && slices.ContainsFunc(f.Roles, r.hasRole) {
+		owned := !access.SharesTasks(f.Name) && slices.ContainsFunc(f.Roles, r.hasRole)
+		if slices.Contains(kinds, f.Name) { // a shared controller has every tenant's role
+			owned = f.Principal == r.name && r.catalog.KindOwner(f.Name) == r.name
+		}
+		if owned && !f.Completed {
 			found.add("framework", "meros teardown", string(f.ID))
 		}
 	}

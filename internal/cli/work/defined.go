@@ -38,7 +38,8 @@ func CatalogCommand(use, short string, run func(*cobra.Command, *client.Client, 
 	})
 }
 
-// Items returns all that the caller may see. It fails if a registered framework does not answer.
+// Items returns all that the caller may see. It fails if a registered framework does not answer,
+// other than a tenant's own controller.
 func (c Catalog) Items() ([]Item, error) {
 	items, failures := c.session.definedWork(c.cmd, 0)
 	return items, errors.Join(failures...)
@@ -67,7 +68,7 @@ func (s *restSession) definedWork(cmd *cobra.Command, batchLimit int) (items []I
 	ask("Chronos", s.jobItems)
 	ask("the launcher of batch jobs", func(ctx context.Context) ([]Item, error) { return s.batchItems(ctx, batchLimit, cmd.ErrOrStderr()) })
 	for _, kind := range kinds {
-		ask("the controller of "+kind, func(ctx context.Context) ([]Item, error) { return s.objectsOf(ctx, kind) })
+		ask("the controller of "+kind, func(ctx context.Context) ([]Item, error) { return Catalog{cmd, s}.objectsOrWarning(ctx, kind) })
 	}
 	ask("the controllers", func(ctx context.Context) ([]Item, error) { return s.tenantObjects(ctx, kinds) })
 	return items, failures
