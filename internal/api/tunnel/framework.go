@@ -109,6 +109,9 @@ func (f *Frameworks) Attach(w http.ResponseWriter, r *http.Request, principal st
 // caller's credentials, and cannot answer with a page, a cookie or a redirect. After an error, nothing has
 // been written.
 func (f *Frameworks) Call(w http.ResponseWriter, r *http.Request, to Instance, path string) error {
+	if r.URL.Query().Has("jsonp") { // a master with MesosCompat would serve the answer as a script
+		return offer.Refuse(offer.ReasonInvalidField, "parameter jsonp: is not allowed for a framework's API")
+	}
 	calls, attached := f.conns.Load(to)
 	if !attached {
 		return offer.Refuse(offer.ReasonNotLeader, "the framework has not connected its API to the leader")

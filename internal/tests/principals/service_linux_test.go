@@ -74,6 +74,7 @@ func TestRunAsTask_LeaderChecksCallers(t *testing.T) {
 	require.Empty(t, received)
 	require.Empty(t, answer.Cookies())
 	require.Contains(t, answer.Header.Get("Content-Type"), "text/plain")
+	require.ErrorContains(t, operator.Do(t.Context(), http.MethodGet, path+"?jsonp=f", nil, nil), "jsonp: is not allowed")
 
 	h.Crash(0)
 	h.Restart(0)
