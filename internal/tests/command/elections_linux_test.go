@@ -38,6 +38,9 @@ var withoutElection = map[string]string{
 		"context set, context use, doctor, files move, init, recover-quorum, replay, slurm install, snapshot restore, verify, version",
 }
 
+// slurmLinks is the directory of Slurm's commands, with which their cases begin.
+const slurmLinks = "./slurm/"
+
 type electionCase struct{ line, first, repeat string }
 
 type electionRound struct{ conditions, cases []electionCase }
@@ -68,6 +71,9 @@ func TestElections_EveryCommandHasACase(t *testing.T) {
 	root, covered := cli.NewRoot(), map[*cobra.Command]bool{}
 	for _, round := range electionRounds(t) {
 		for _, c := range round.cases {
+			if strings.HasPrefix(c.line, slurmLinks) {
+				continue
+			}
 			cmd, _, err := root.Find(strings.Fields(c.line))
 			require.NoError(t, err)
 			covered[cmd] = true
@@ -151,7 +157,11 @@ func (c *electionCluster) answers(line, want string) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), testenv.Timeout)
 	defer cancel()
 	line = os.Expand(line, func(name string) string { return c.variables[name] })
-	cmd := exec.CommandContext(ctx, binary, strings.Fields(line)...)
+	program, args := binary, strings.Fields(line)
+	if strings.HasPrefix(line, slurmLinks) {
+		program, args = args[0], args[1:]
+	}
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = c.dir
 	cmd.Env = append(os.Environ(), c.admin.env...)
 	out, err := cmd.CombinedOutput()
@@ -195,11 +205,26 @@ func startElectionCluster(t *testing.T) *electionCluster {
 		c.admin.awaitPrinted(t, name, "frameworks")
 	}
 	c.admin.must("tenant", "allow", "daemon")
+	c.installSlurm()
 	c.startProgram(first)
 	newUser(t).must("login", c.token("leaver", "viewer").Token)
 	c.variables = map[string]string{"MASTER_DIR": c.workDir(first), "LOGIN": c.token("admin", "admin").Token,
 		"TOKEN_ID": c.token("unused", "viewer").ID, "CERTIFICATE_ID": c.admin.certificate("leaver").ID}
 	return c
+}
+
+// installSlurm also checks that each of Slurm's commands has a case.
+func (c *electionCluster) installSlurm() {
+	dir := filepath.Join(c.dir, slurmLinks)
+	require.NoError(c.t, os.Mkdir(dir, 0o755))
+	c.admin.must("slurm", "install", dir)
+	links, err := os.ReadDir(dir)
+	require.NoError(c.t, err)
+	cases, err := os.ReadFile("testdata/elections.txt")
+	require.NoError(c.t, err)
+	for _, link := range links {
+		require.Contains(c.t, string(cases), "\n"+slurmLinks+link.Name()+" ")
+	}
 }
 
 func (c *electionCluster) token(principal, group string) (token pki.Token) {
