@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/base/restorewait"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/slave"
 )
@@ -99,6 +100,9 @@ func (n *Node) Run(ctx context.Context) (err error) {
 			defer ln.Close() // also if its part never starts
 		}
 	}
+	// The node is not the key, because the linker keeps more methods of a type that becomes an interface.
+	restorewait.Set(n.ready, func() bool { return false })
+	defer restorewait.Remove(n.ready)
 	defer n.ended.Store(true)
 	defer n.refuseFrameworks()
 	dir, err := openDir(n.cfg)

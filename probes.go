@@ -5,6 +5,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/restorewait"
 )
 
 // serveProbe answers the liveness and readiness routes for the whole node.
@@ -31,7 +32,8 @@ func (n *Node) serveProbe(w http.ResponseWriter, r *http.Request) {
 }
 
 // waitingHandler serves the port of a replica that has no credentials yet.
-func (n *Node) waitingHandler(ready func() bool) http.Handler {
+func (n *Node) waitingHandler(ready, awaitsRestore func() bool) http.Handler {
+	restorewait.Set(n.ready, awaitsRestore)
 	n.awaitsFounding.Store(ready)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if httpguard.IsProbe(r) {

@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/batchhost"
+	"github.com/meros-project/meros/internal/base/restorewait"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -118,6 +119,7 @@ func resultOf(r *queue.Result) Result {
 //
 // Enqueue, Do, Wait, Lookup, Cancel and Forget need Config.Store. They work on every instance, also
 // before Run, and wait through a failover. If ctx ends first, the request may still be carried out.
+// So may a submission without a deadline, which fails while replicas wait for an operator's restore.
 // Handlers must use [Launcher.Send] instead.
 func (l *Launcher) Enqueue(ctx context.Context, tasks ...Task) error {
 	_, err := l.Call(ctx, Request{Tasks: tasks})
@@ -192,6 +194,11 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 	if err != nil {
 		return queue.Answer{}, err
 	}
+	if len(specs) > 0 && !l.hasStarted() {
+		var stop context.CancelFunc
+		ctx, stop = restorewait.Limit(ctx, l.hasStarted)
+		defer stop()
+	}
 	select {
 	case <-answered:
 		return c.answer, c.err
@@ -261,13 +268,19 @@ func invalid(format string, args ...any) error {
 	return offer.Refuse(offer.ReasonInvalidField, "launcher: "+fmt.Sprintf(format, args...))
 }
 
-// explainWait returns the error of a call whose context has ended.
-func (l *Launcher) explainWait(ctx context.Context) error {
+func (l *Launcher) hasStarted() bool {
+	if l.running.Load() != nil {
+		return true
+	}
 	in := &l.durable.inbox
 	in.mu.Lock()
-	started := in.session != nil || l.running.Load() != nil
-	in.mu.Unlock()
-	if started || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	defer in.mu.Unlock()
+	return in.session != nil
+}
+
+// explainWait returns the error of a call whose context has ended.
+func (l *Launcher) explainWait(ctx context.Context) error {
+	if l.hasStarted() || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("launcher: %s: %w", recovery.NotStarted, context.Cause(ctx))

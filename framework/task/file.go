@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/restorewait"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -127,7 +128,9 @@ func storeValue(ctx context.Context, l *launcher.Launcher, data []byte, limit in
 		return nil, fmt.Errorf("has %d bytes of JSON (allowed: at most %d); use a task.File", len(data), MaxStored)
 	}
 	if l != nil {
-		ctx = l.WithFiles(ctx)
+		var stop context.CancelFunc
+		ctx, stop = restorewait.Limit(l.WithFiles(ctx), func() bool { return l.Session() != nil })
+		defer stop()
 	}
 	ref, err := offer.FileRef(""), errNoFiles
 	if c := fileClient(ctx); c != nil {

@@ -41,7 +41,9 @@ type Applicant struct {
 	// none may be founded, or "". Promised means that this is the first name, and has every promise.
 	// An error ends Run.
 	BeforeFounding func(ctx context.Context, promised bool) (waiting string, err error)
-	Logger         *slog.Logger
+	// NeedsRestore, if not nil, reports whether that objection lasts until an operator restores a backup.
+	NeedsRestore func() bool
+	Logger       *slog.Logger
 
 	enrollment ca.Enrollment
 	promised   atomic.Value // string; only Poll changes it
@@ -50,7 +52,12 @@ type Applicant struct {
 	// inOrder is true if every earlier name answered the last poll. Silence may hide a cluster.
 	inOrder bool
 	ready   atomic.Bool
+
+	awaitsRestore atomic.Bool
 }
+
+// AwaitsRestore reports whether every replica runs and is empty, and an operator must restore a backup.
+func (a *Applicant) AwaitsRestore() bool { return a.awaitsRestore.Load() }
 
 // Open prepares the applicant for its other methods.
 func (a *Applicant) Open() error {
@@ -66,7 +73,7 @@ func (a *Applicant) Open() error {
 // Handler answers the other replicas. No request changes anything.
 func (a *Applicant) Handler() http.Handler {
 	status := func(*http.Request, Request) Status {
-		return Status{Node: a.Node, CSR: a.enrollment.CSR, Promised: a.promised.Load().(string)}
+		return Status{Node: a.Node, CSR: a.enrollment.CSR, Promised: a.promised.Load().(string), AwaitsRestore: a.AwaitsRestore()}
 	}
 	return a.Group.Handler(status, func(*http.Request, string) {}) // its own polls find a wrong secret
 }
@@ -78,6 +85,7 @@ func (a *Applicant) Ready() bool { return a.ready.Load() }
 // Run returns nil once Dir has credentials.
 func (a *Applicant) Run(ctx context.Context) error {
 	defer a.ready.Store(false)
+	defer a.awaitsRestore.Store(false)
 	began := time.Now()
 	nextLog := began.Add(searchTime)
 	for pause := shortestPause; ; pause = min(pause*5/4, longestPause) {
@@ -115,6 +123,7 @@ func (a *Applicant) Poll(ctx context.Context) (waiting string, err error) {
 	}
 	earlier := replies[:slices.Index(a.Names, a.Self)]
 	a.inOrder = !slices.ContainsFunc(earlier, func(r reply) bool { return r.err != nil })
+	a.awaitsRestore.Store(a.findsLoss(replies))
 	var refusing []string
 	for _, r := range replies {
 		if errors.Is(r.err, ErrOtherSecret) {
@@ -136,6 +145,17 @@ func (a *Applicant) Poll(ctx context.Context) (waiting string, err error) {
 		return "", err
 	}
 	return a.checkFounding(ctx, waiting)
+}
+
+// findsLoss computes AwaitsRestore. The first name decides, because only it may restore by itself.
+func (a *Applicant) findsLoss(replies []reply) bool {
+	if slices.ContainsFunc(replies, func(r reply) bool { return r.err != nil || r.Member }) {
+		return false
+	}
+	if a.Self != a.Names[0] {
+		return replies[0].AwaitsRestore
+	}
+	return a.NeedsRestore != nil && a.NeedsRestore()
 }
 
 // checkFounding puts the objection of BeforeFounding in front of what the replica waits for.

@@ -61,6 +61,8 @@ type Status struct {
 	Node     string `json:"node,omitempty"`
 	CSR      []byte `json:"csr,omitempty"`
 	Promised string `json:"promised,omitempty"`
+	// AwaitsRestore is Applicant.AwaitsRestore.
+	AwaitsRestore bool `json:"awaits_restore,omitempty"`
 
 	// Member means that the replica has credentials. It answers a CSR with Credentials or a Refusal.
 	Member      bool         `json:"member,omitempty"`

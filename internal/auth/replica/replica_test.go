@@ -187,3 +187,24 @@ func TestNameOf(t *testing.T) {
 	require.Equal(t, ":5050", ListenAddress(names[0]))
 	require.Equal(t, "127.0.0.1:1", ListenAddress("127.0.0.1:1"))
 }
+
+func TestApplicant_AwaitsRestore(t *testing.T) {
+	n := network{}
+	a, b := n.applicant(t, "a:1", "a", ""), n.applicant(t, "b:1", "b", "")
+	automatic := false
+	a.NeedsRestore = func() bool { return !automatic }
+	b.NeedsRestore = func() bool { return true } // only the first name has the key
+	check := func(want bool, when string) {
+		for _, each := range []*Applicant{a, b} {
+			poll(t, each)
+			require.Equal(t, want, each.AwaitsRestore(), "%s: %s", each.Self, when)
+		}
+	}
+	check(false, "a silent replica may have the cluster")
+	n.answer(t, n.group("c:1", secret), Status{Member: true, Refusal: "knows no leader"})
+	check(false, "one has it")
+	n.applicant(t, "c:1", "c", "")
+	check(true, "all are empty")
+	automatic = true
+	check(false, "the first restores by itself")
+}

@@ -37,6 +37,9 @@ func (g *gate) beforeReplicasFound(ctx context.Context, promised bool) (waiting 
 	return fmt.Sprintf("the restore without a command failed: %v; %s", g.failure, waiting), nil
 }
 
+// needsCommand is replica.Applicant.NeedsRestore.
+func (g *gate) needsCommand() bool { return g.hasBackups && g.cfg.RestoreKeyFile == "" }
+
 // restoreUnasked restores the newest backup if it is of exactly these replicas. With other names or
 // another secret this might be a staging cluster, which would outrank the real one.
 func (g *gate) restoreUnasked(ctx context.Context) error {

@@ -35,10 +35,11 @@ type gate struct {
 	dir     restoreDir
 	restore func(context.Context, master.RestoreOptions) (master.Restored, error)
 
-	listed    time.Time
-	objection string // from the last listing
-	attempted time.Time
-	failure   error // of the last restore without a command
+	listed     time.Time
+	objection  string // from the last listing
+	hasBackups bool   // likewise
+	attempted  time.Time
+	failure    error // of the last restore without a command
 }
 
 // finishRestore completes a restore that was committed, and refuses
@@ -68,7 +69,9 @@ func (g *gate) check(ctx context.Context) string {
 	if place == nil || time.Since(g.listed) < placeInterval {
 		return g.objection
 	}
-	switch listing, err := backups.List(ctx, place); {
+	listing, err := backups.List(ctx, place)
+	g.hasBackups = err == nil && !listing.Empty()
+	switch {
 	case err != nil:
 		g.objection = fmt.Sprintf("the backups in %s cannot be listed, so this may be a cluster that has lost its masters: %v", place, err)
 	case listing.Empty():

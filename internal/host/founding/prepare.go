@@ -14,9 +14,9 @@ import (
 type Hooks struct {
 	// Restore is meros.Restore for this node.
 	Restore func(context.Context, master.RestoreOptions) (master.Restored, error)
-	// Waiting is called when the replica begins to wait for credentials, with its readiness meanwhile.
+	// Waiting is called when the replica begins to wait for credentials, with its state meanwhile.
 	// It returns the handler for the master's port.
-	Waiting func(ready func() bool) http.Handler
+	Waiting func(ready, awaitsRestore func() bool) http.Handler
 	// MaxAnonymous limits the connections to that handler.
 	MaxAnonymous int
 }

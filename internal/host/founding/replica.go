@@ -128,6 +128,7 @@ func (s replicaStart) credentials(ctx context.Context, self election.Peer) (*pki
 		a := &replica.Applicant{Group: s.group, Dir: dir, Node: self.ID, HasLog: s.hasLog, Logger: c.Logger}
 		if !s.hasLog {
 			a.BeforeFounding = s.gate.beforeReplicasFound
+			a.NeedsRestore = s.gate.needsCommand
 		}
 		if err := s.apply(ctx, a); err != nil {
 			return nil, err
@@ -152,7 +153,7 @@ func (s replicaStart) apply(ctx context.Context, a *replica.Applicant) error {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("POST "+replica.Path, a.Handler())
-	mux.Handle("/", s.hooks.Waiting(a.Ready))
+	mux.Handle("/", s.hooks.Waiting(a.Ready, a.AwaitsRestore))
 	ctx, cancel := context.WithCancel(ctx)
 	served := make(chan error, 1)
 	go func() {

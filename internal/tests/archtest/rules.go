@@ -26,7 +26,7 @@ type room struct {
 // rooms is the import table. The first room that matches a package decides. A package without a room is refused, so that a new folder is a
 // decision and not an accident.
 var rooms = []room{
-	{path: "", ours: []string{"internal/host/memory", "internal/api/metrics", "offer/...", "election/...", "master/...", "slave", "framework", "framework/service", "framework/store", "framework/web",
+	{path: "", ours: []string{"internal/base/restorewait", "internal/host/memory", "internal/api/metrics", "offer/...", "election/...", "master/...", "slave", "framework", "framework/service", "framework/store", "framework/web",
 		"internal/auth/ca", "internal/auth/replica", "internal/proto/transport", "internal/api/httpguard", "internal/base/osfile",
 		"internal/host/founding", "internal/storage/backups"}},
 	{path: "internal/host/founding", ours: []string{"offer/...", "election", "election/raft", "master", "master/backup", "master/filestore",
@@ -57,6 +57,7 @@ var rooms = []room{
 	{path: "internal/base/lazy"},
 	{path: "internal/base/dial"},
 	{path: "internal/base/retry"},
+	{path: "internal/base/restorewait"},
 	{path: "internal/base/silence"},
 	{path: "internal/base/streak"},
 	{path: "internal/base/syntax", pure: true},
@@ -218,7 +219,7 @@ var rooms = []room{
 	{path: "framework/launcher/internal/queue", pure: true, ours: []string{"framework/internal/savedcall", "framework/internal/memgrowth", "internal/core/taskdefaults", "internal/base/runclock", "framework/internal/unserved", "internal/base/ordered", "internal/base/jobvars", "internal/base/jsonlimit", "framework/internal/recovery", "internal/base/minheap", "offer", "offer/resource", "offer/keyvalue", "internal/base/envelope",
 		"internal/base/keptprefix", "framework/internal/warmcall", "framework/launcher/core", "framework/launcher/job", "framework/internal/sparse"}},
 	{path: "framework/internal/calendar", doors: []string{"github.com/netresearch/go-cron"}},
-	{path: "framework/launcher", ours: []string{"internal/host/memory", "offer/keyvalue", "internal/api/metrics", "internal/base/shellword", "internal/api/batchhost", "internal/proto/files", "internal/proto/transport", "election", "internal/base/jsonlimit", "offer/access", "internal/api/httpguard", "internal/base/envelope", "framework/...", "offer", "offer/resource"}},
+	{path: "framework/launcher", ours: []string{"internal/base/restorewait", "internal/host/memory", "offer/keyvalue", "internal/api/metrics", "internal/base/shellword", "internal/api/batchhost", "internal/proto/files", "internal/proto/transport", "election", "internal/base/jsonlimit", "offer/access", "internal/api/httpguard", "internal/base/envelope", "framework/...", "offer", "offer/resource"}},
 	{path: "framework/store", ours: []string{"framework", "offer", "offer/resource", "offer/keyvalue", "framework/store/storetest", "framework/frameworktest",
 		"internal/storage/integrity", "internal/storage/boltfile"}},
 	{path: "framework/store/storetest", ours: []string{"framework/store"}, doors: []string{"github.com/anishathalye/porcupine"}},
@@ -239,7 +240,7 @@ var rooms = []room{
 	{path: "framework/internal/httpaccess", ours: []string{"internal/core/taskdefaults", "offer", "offer/access", "internal/api/httpguard"}},
 	{path: "framework/web", ours: []string{"internal/api/tunnel", "framework", "election", "offer", "offer/access", "internal/api/metrics", "internal/base/egress", "internal/api/review", "internal/proto/transport"}},
 	{path: "framework/service", ours: []string{"election", "offer", "internal/api/tunnel", "internal/proto/transport", "offer/access", "framework", "framework/store"}},
-	{path: "framework/task", ours: []string{"internal/base/jsonvalue", "internal/core/message", "internal/proto/transport", "internal/proto/files", "framework/...", "offer", "offer/resource", "isolation/function", "internal/base/envelope", "internal/base/timelimit"}},
+	{path: "framework/task", ours: []string{"internal/base/restorewait", "internal/base/jsonvalue", "internal/core/message", "internal/proto/transport", "internal/proto/files", "framework/...", "offer", "offer/resource", "isolation/function", "internal/base/envelope", "internal/base/timelimit"}},
 	{path: "framework/clustertest", ours: []string{"", "master/filestore", "offer/...", "election/...", "master", "slave", "framework", "isolation/..."}},
 	{path: "framework/marathon/spec", ours: []string{"offer", "offer/resource", "framework/launcher/core", "framework/internal/lenient"}, pure: true},
 	{path: "framework/marathon/core", ours: []string{"internal/core/taskdefaults", "framework/internal/inventory", "internal/base/ordered", "framework/internal/recovery", "framework/internal/fair", "framework/internal/lenient", "offer", "offer/resource", "offer/keyvalue", "framework/launcher/core", "framework/marathon/spec"}, pure: true},

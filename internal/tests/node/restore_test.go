@@ -35,6 +35,7 @@ import (
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/offer/hold"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // withBackups gives the masters a new place, and returns the options that restore its newest backup.
@@ -137,6 +138,35 @@ func (r *replica) answerInProcess(path string) string {
 	answer := httptest.NewRecorder()
 	r.node.Handler().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "http://"+r.cfg.Advertise+path, nil))
 	return answer.Body.String()
+}
+
+// It is not parallel, because a submission fails only if every node of the process waits.
+func TestRestore_SubmissionWithoutDeadline(t *testing.T) {
+	testenv.Integration(t)
+	all := newReplicas(t)
+	opts := all.withBackups()
+	submit := func() error {
+		for _, r := range all {
+			r.start()
+		}
+		jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+		require.NoError(t, err)
+		require.NoError(t, all[1].node.Register("jobs", jobs.Serve))
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		defer context.AfterFunc(bounded(t), cancel)()
+		task := offer.Task{ID: "a", Resources: resource.Must("cpus:0.1;mem:32"), Command: &offer.Command{Value: "true"}}
+		return jobs.Enqueue(ctx, launcher.Task{Task: task, Held: true})
+	}
+	require.NoError(t, submit(), "an ordinary start")
+	all.backUp()
+	all.wipe()
+	require.ErrorContains(t, submit(), "wait for the restore of a backup")
+
+	all.wipe()
+	all[0].cfg.RestoreKeyFile = filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(all[0].cfg.RestoreKeyFile, opts.Key.Text(), 0o600))
+	require.NoError(t, submit(), "an automatic restore")
 }
 
 // An older backup is restored in a replica that waits, after another was replaced and a token revoked.
