@@ -81,7 +81,8 @@ func routeRows() []routeRow {
 	add(readers, "GET /state", "GET /state-summary", "GET /slaves", "GET /frameworks", "GET /tasks", "GET /roles", "GET /queue", "GET /top", "GET /usage", "GET /quota",
 		"GET /weights", "GET /members", "GET /problems", "GET /flags", "GET /maintenance/schedule", "GET /maintenance/status", "GET /secrets", "GET /events",
 		"GET /pool-types", "GET /history", "GET /history/output", "GET /services", "GET /services/{name}")
-	add(readers, "GET /backups", "POST /access/admission")
+	add(readers, "GET /backups")
+	add(postReaders, "POST /access/admission")
 	add(monitors, "GET /hold")
 	add(admins, "POST /backups")
 	add(public, "GET /tunnel")
