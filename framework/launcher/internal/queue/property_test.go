@@ -253,6 +253,13 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold, scarce bool) {
 		checkArrays()
 	}
 	for range 12 {
+		for _, listed := range w.q.list(&job.Query{Filter: job.Filter{Steps: true}}).Jobs {
+			if strings.HasSuffix(listed.ID, "~cleanup") && listed.State == job.Failed {
+				workflow, _, _ := strings.Cut(listed.ID, ":")
+				workflow, _, _ = strings.Cut(workflow, "_") // a member goes with its array
+				ask(Action{Forget: workflow})               // a failed clean-up keeps it from expiring
+			}
+		}
 		w.now = w.now.Add(w.cfg.KeepFailedFor)
 		w.pass(time.Second)
 	}
