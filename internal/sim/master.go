@@ -290,7 +290,9 @@ func (r *reign) perform(e mastercore.Effect) {
 	case mastercore.Note:
 		w.note(r.m.id, "%s slave=%s framework=%s task=%s %s %s", e.Event, e.Slave, e.Framework, e.Task, e.Reason, e.Text)
 		w.history.noted(e)
-		if e.Event == "slave registered" { // it has told what it uses, also if it is gone before it is welcomed
+		switch e.Event {
+		case "slave registered", // it has told what it uses, also if it is gone before it is welcomed
+			"slave unreachable": // its time is over, also while it is being admitted again
 			delete(r.office.quotas.missed, e.Slave)
 		}
 	default:
