@@ -97,7 +97,8 @@ func TestFiles_Faults(t *testing.T) {
 	u.sh(true, "meros files resume; meros files collect")
 
 	t.Log("stored logs need no slave")
-	assert.Equal(t, "out\nmeros: the last lines of the standard error of failed:\n  why\n", u.sh(true, "meros logs failed"))
+	const awaitsSlave = `(meros: the new leader has not yet heard from 1 of 1 slaves.*\n)?`
+	assert.Regexp(t, "^"+awaitsSlave+"out\nmeros: the last lines of the standard error of failed:\n  why\n$", u.sh(true, "meros logs failed"))
 }
 
 func TestFiles_DevNeedsNoSetUp(t *testing.T) {
