@@ -29,4 +29,8 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Allow user namespaces without root, which Ubuntu restricts
+        run: |
+          restriction=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e "$restriction" ] || echo 0 > "$restriction"
       - run: .ci/run ${{ matrix.tier }}
