@@ -147,9 +147,14 @@ func TestGroupsThatDependOnLargeGroupsHoldNobodyUp(t *testing.T) {
 		apps += fmt.Sprintf(`,{"id":"a%d","cmd":"x","instances":0}`, n)
 	}
 	require.Contains(t, w.request(Request{Do: CreateGroup, Body: []byte(`{"id":"b",` + apps + `]}`)}), "answer: done")
-	begun := time.Now()
-	require.Contains(t, w.request(Request{Do: CreateGroup, Body: []byte(`{"id":"c","dependencies":["b"` + strings.Repeat(`,"b"`, 99) + `],` + apps + `]}`)}), "answer: done")
-	require.Less(t, time.Since(begun), 15*time.Second)
+	cost := func(fields string) int {
+		return testenv.AllocatedMiB(func() {
+			require.Contains(t, w.request(Request{Do: CreateGroup, Body: []byte(`{` + fields + `,` + apps + `]}`)}), "answer: done")
+		})
+	}
+	independent := cost(`"id":"c"`)
+	dependent := cost(`"id":"d","dependencies":["b"` + strings.Repeat(`,"b"`, 99) + `]`)
+	require.Less(t, dependent, 2*independent, "MiB allocated")
 }
 
 func TestPersistentVolumesStayWithTheRoleForWhichTheyAreReserved(t *testing.T) {
