@@ -123,15 +123,19 @@ func startVoters(ctx context.Context, dir string, r *report, running *sync.WaitG
 // errDisturbed ends a measurement that says more about the machine than about the link.
 var errDisturbed = errors.New("a stall has disturbed the measurement")
 
-func (o *followerOptions) run(ctx context.Context, r *report) (err error) {
+func (o *followerOptions) run(ctx context.Context, r *report) error {
 	if err := within("rate", o.rate, 100, 100_000); err != nil {
 		return err
 	}
+	return repeatIfDisturbed(r.say, func() error { return o.measure(ctx, r) })
+}
+
+func repeatIfDisturbed(say func(string, ...any), measure func() error) (err error) {
 	for range 3 {
-		if err = o.measure(ctx, r); !errors.Is(err, errDisturbed) {
+		if err = measure(); !errors.Is(err, errDisturbed) {
 			break
 		}
-		r.say("%v", err)
+		say("%v", err)
 	}
 	return err
 }

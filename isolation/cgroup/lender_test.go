@@ -2,6 +2,7 @@ package cgroup
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -131,16 +132,38 @@ func TestLender_RecoveryProtectsOwners(t *testing.T) {
 // measured again.
 func TestLender_KilledBorrowerIsNotStarved(t *testing.T) {
 	testenv.Root(t)
-	const limit = 500 * time.Millisecond
-	waited := limit
-	for n := 0; n < 3 && waited >= limit; n++ {
-		t.Run(strconv.Itoa(n), func(t *testing.T) { waited = killBesideABusyOwner(t) })
+	starves := func(kill func(*Isolator) error) bool {
+		waited := starvedAfter
+		for n := 0; n < 3 && waited >= starvedAfter; n++ {
+			t.Run(strconv.Itoa(n), func(t *testing.T) { waited = killBesideABusyOwner(t, kill) })
+		}
+		return waited >= starvedAfter
 	}
-	require.Less(t, waited, limit)
+	require.False(t, starves(func(i *Isolator) error { return i.Kill(ctx, "evicted") }))
+	if *plantedBugs {
+		require.True(t, starves(onlySignal), "the check misses the planted bug")
+	}
 }
 
-// killBesideABusyOwner kills a borrower, and returns how long the owner has run until its memory was free.
-func killBesideABusyOwner(t *testing.T) time.Duration {
+// How long a signalled borrower waits is up to the kernel's scheduler, so only the soak asks.
+var plantedBugs = flag.Bool("planted-bugs", false, "check that the test of a killed borrower catches a planted bug")
+
+const starvedAfter = 500 * time.Millisecond
+
+// onlySignal is a planted bug: a kill that gives the borrower no cpu time to end.
+func onlySignal(i *Isolator) error {
+	pids, err := i.group("evicted").processes()
+	for _, pid := range pids {
+		if p, err := os.FindProcess(pid); err == nil {
+			_ = p.Kill()
+		}
+	}
+	return err
+}
+
+// killBesideABusyOwner kills a borrower, and returns how long the owner has run until its memory was
+// free. It stops measuring at starvedAfter.
+func killBesideABusyOwner(t *testing.T, kill func(*Isolator) error) time.Duration {
 	i, l := realLender(t)
 	run(t, i, borrowerSpec("evicted", "cpus:1;mem:80", onOneCore()+holding(64)))
 	awaitUse(t, l, "the borrower holds its memory", func(u LentUse) bool { return u.BorrowerMemory >= 64*mebi })
@@ -151,10 +174,12 @@ func killBesideABusyOwner(t *testing.T) time.Duration {
 
 	before := i.cpuTime(owner)
 	killed := make(chan error, 1)
-	go func() { killed <- i.Kill(ctx, "evicted") }()
-	awaitUse(t, l, "the memory is free", func(u LentUse) bool { return u.BorrowerMemory < 16*mebi })
+	go func() { killed <- kill(i) }()
+	awaitUse(t, l, "the memory is free, or the borrower has starved", func(u LentUse) bool {
+		return u.BorrowerMemory < 16*mebi || i.cpuTime(owner)-before >= starvedAfter
+	})
 	waited := i.cpuTime(owner) - before
-	t.Logf("the owner has run for %v until the memory was free", waited)
+	t.Logf("the owner has run for %v since the kill", waited)
 
 	require.NoError(t, i.Kill(ctx, "owner")) // or the borrower's end could take seconds
 	require.NoError(t, <-killed)

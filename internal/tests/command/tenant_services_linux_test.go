@@ -14,6 +14,18 @@ import (
 	"github.com/meros-project/meros/isolation/isolationtest"
 )
 
+// problemsBesideSlowDisks returns the codes of the problems that meros status has printed. A busy
+// machine can have a slow disk, which every tenant sees.
+func problemsBesideSlowDisks(status string) (codes []string) {
+	problems, _, _ := strings.Cut(status, "Notices:")
+	for _, match := range regexp.MustCompile(`\[([a-z-]+), `).FindAllStringSubmatch(problems, -1) {
+		if code := match[1]; code != "master-disk-slow" && code != "slave-disk-slow" {
+			codes = append(codes, code)
+		}
+	}
+	return codes
+}
+
 // Two tenants share a Marathon and a Chronos that run as processes of their own, in a cluster with TLS.
 func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 	t.Parallel()
@@ -65,8 +77,9 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 	testenv.Eventually(t, "the tenant is told of its failed job", func() bool { return strings.Contains(b.must("status"), "job team-b-broken has failed") })
 	status := a.must("status")
 	require.NotContains(t, status, "team-b-broken")
-	// A busy machine can have a slow disk, which every tenant sees.
-	require.Regexp(t, `(?s)Tasks: +1 running\n.*Problems: +(none|[^\n]*\[(master|slave)-disk-slow,)`, status)
+	require.Regexp(t, `Tasks: +1 running\n`, status)
+	require.Empty(t, problemsBesideSlowDisks(status), status)
+	require.NotEmpty(t, problemsBesideSlowDisks(b.must("status")), "the check finds the failed job")
 
 	b.fails("is not allowed framework.teardown", "teardown", "marathon")
 	audit, err := os.ReadFile(filepath.Join(c.workDir(ports[0]), "audit.log"))

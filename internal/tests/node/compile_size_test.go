@@ -17,14 +17,18 @@ import (
 func TestImporterCompilesLittle(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	for pkg, limit := range map[string]int64{"embedder": 4_000_000, "product": 5_000_000} {
+	archiveSize := func(pkg, tags string) int {
 		archive := filepath.Join(t.TempDir(), pkg+".a")
 		// With debug information, as users build it, whatever GOFLAGS says.
-		build := exec.CommandContext(t.Context(), "go", "build", "-gcflags=-dwarf=true", "-o", archive, "./testdata/"+pkg)
+		build := exec.CommandContext(t.Context(), "go", "build", "-tags="+tags, "-gcflags=-dwarf=true", "-o", archive, "./testdata/"+pkg)
 		out, err := build.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		info, err := os.Stat(archive)
 		require.NoError(t, err)
-		assert.Less(t, info.Size(), limit, "bytes in the archive of testdata/%s", pkg)
+		return int(info.Size())
 	}
+	const productLimit = 5_000_000
+	assert.Less(t, archiveSize("embedder", ""), 4_000_000)
+	assert.Less(t, archiveSize("product", ""), productLimit)
+	assert.Greater(t, archiveSize("product", "planted"), productLimit, "the limit catches one reachable core")
 }

@@ -157,7 +157,7 @@ func (l *lab) commandOf(name string, args []string) []string {
 		args = append(args, strings.Fields(l.cluster.masterFlags)...)
 		// A busy machine must not look like a fault.
 		args = append(args, "--ping-interval", "15s", "--takeover-silence", "1m")
-		if len(l.Masters) > 1 && len(l.cluster.old) > 0 { // an older master that won would refuse newer options
+		if slices.Contains(l.cluster.old, name) { // an older master that won would refuse newer options
 			args = append(args, "--election-timeout", "10s")
 		}
 		if l.cluster.pooled {
