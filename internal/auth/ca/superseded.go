@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// supersededWait is the most that silent masters delay the start of another.
+// supersededWait is how long a silent master delays the start of another. It does not bound the whole
+// call, or a slow link or name server would let a replaced master start.
 const supersededWait = 3 * time.Second
 
 var errSuperseded = errors.New("this master is from before a restore, and no member of the restored cluster")
@@ -22,8 +23,6 @@ func (id *Identity) SetTokenMasters(masters []string) { id.tokenMasters = master
 // the master at self. A restored cluster that has resumed says so with ErrRevoked. Silence, or an
 // answer that this CA does not certify, is no error.
 func (id *Identity) CheckNotSuperseded(ctx context.Context, self string) error {
-	ctx, cancel := context.WithTimeout(ctx, supersededWait)
-	defer cancel()
 	client := NewClient(id.TLS())
 	defer client.Close()
 	objections := make([]error, len(id.tokenMasters))
@@ -39,7 +38,7 @@ func (id *Identity) CheckNotSuperseded(ctx context.Context, self string) error {
 
 func (c Client) objectionOf(ctx context.Context, master string) error {
 	var trust Trust
-	err := c.call(ctx, callTimeout, http.MethodGet, master, TrustPath+"?after=0", nil, &trust)
+	err := c.call(ctx, supersededWait, http.MethodGet, master, TrustPath+"?after=0", nil, &trust)
 	switch refusal, refused := errors.AsType[*StatusError](err); {
 	case refused && refusal.Code == revokedCode:
 		return fmt.Errorf("master %s answers: %w", master, ErrRevoked)
