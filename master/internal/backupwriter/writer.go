@@ -108,7 +108,7 @@ func (w *backupWriter) checkPlace(ctx context.Context) {
 	case <-ctx.Done(): // a dead mount ignores that, and must not keep the master from stopping
 	case changed := <-outdated:
 		if changed || !listed {
-			_, _ = w.readPlace(limited)
+			_, _ = w.readPlace(ctx) // it takes a round trip for each backup, and bounds silence itself
 		}
 	}
 }
