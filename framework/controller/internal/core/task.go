@@ -210,7 +210,12 @@ func (t *task) leaving() bool { return t.Stopping && !t.Kept }
 
 // settle drops the record of a stopped task when it may. Volumes keep an idle record until they are wiped.
 func (c *Core) settle(o *object, t *task) {
-	if !t.leaving() || t.Idle && !t.Wipe || !t.mayDrop() && !(o.Forced && t.Wipe) {
+	keptForVolumes := t.Idle && !t.Wipe
+	if !t.leaving() || keptForVolumes {
+		return
+	}
+	forcedWipe := o.Forced && t.Wipe
+	if !t.mayDrop() && !forcedWipe {
 		return
 	}
 	c.bySlave.remove(t)
