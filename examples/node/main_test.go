@@ -21,9 +21,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/task"
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
+	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
 )
@@ -40,59 +40,39 @@ func TestMain(m *testing.M) {
 
 // A cluster is three processes of the example.
 type cluster struct {
-	t            *testing.T
-	program, dir string
-	listen, api  [3]string
-	nodes        [3]*exec.Cmd
+	t *testing.T
+	*harness.Cluster
+	program     string
+	listen, api [3]string
+	nodes       [3]*proc.Process
 }
 
 func startCluster(t *testing.T, program string) *cluster {
-	dir, err := meros.TempDir("meros-example-")
-	require.NoError(t, err)
-	c := &cluster{t: t, program: program, dir: dir}
+	c := &cluster{t: t, Cluster: harness.New(t), program: program}
 	for i := range 3 {
-		for _, address := range []*string{&c.listen[i], &c.api[i]} {
-			p, err := ports.Keep()
-			require.NoError(t, err)
-			t.Cleanup(p.Free)
-			*address = p.Address()
-		}
+		c.listen[i], c.api[i] = harness.Address(t), harness.Address(t)
 	}
-	t.Cleanup(func() {
-		for i, n := range c.nodes {
-			if n != nil {
-				_ = n.Process.Signal(os.Interrupt)
-				_ = n.Wait()
-			}
-			if log, _ := os.ReadFile(c.path(i) + ".log"); t.Failed() {
-				t.Logf("node %d:\n%s", i, log[max(0, len(log)-6000):])
-			}
-		}
-		assert.NoError(t, os.RemoveAll(dir))
-	})
 	for i := range 3 {
 		c.start(i)
 	}
+	t.Cleanup(func() { // in good order, so that each node removes its tasks' cgroups
+		for _, n := range c.nodes {
+			_ = n.Signal(os.Interrupt)
+			n.Wait()
+		}
+	})
 	return c
 }
 
-func (c *cluster) path(i int) string { return filepath.Join(c.dir, fmt.Sprint(i)) }
+func (c *cluster) path(i int) string { return filepath.Join(c.Dir, fmt.Sprint(i)) }
 
 func (c *cluster) start(i int) {
-	log, err := os.OpenFile(c.path(i)+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	require.NoError(c.t, err)
-	defer log.Close()
 	n := exec.Command(c.program, "-dir", c.path(i), "-listen", c.listen[i], "-masters", strings.Join(c.listen[:], ","), "-http", c.api[i])
-	n.Env, n.Stderr = append(os.Environ(), testenv.ParentEnv()), log
-	require.NoError(c.t, n.Start())
-	c.nodes[i] = n
+	n.Env = append(os.Environ(), testenv.ParentEnv())
+	c.nodes[i] = c.MustStart(c.t, fmt.Sprint(i), harness.Local, n)
 }
 
-func (c *cluster) kill(i int) {
-	require.NoError(c.t, c.nodes[i].Process.Kill())
-	_ = c.nodes[i].Wait()
-	c.nodes[i] = nil
-}
+func (c *cluster) kill(i int) { c.nodes[i].Kill() }
 
 // put sends a job to node i, and to the next node whenever one does not answer.
 func (c *cluster) put(i int, id, input string) (status int, answer string) {
@@ -123,7 +103,7 @@ func (c *cluster) result(node, n int) (out Count) {
 // runs reads from the sandboxes which executions there were of each job.
 func (c *cluster) runs() map[int][]string {
 	runs := map[int][]string{}
-	_ = filepath.WalkDir(c.dir, func(path string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(c.Dir, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Name() == "stdout" && d.Type().IsRegular() {
 			text, _ := os.ReadFile(path)
 			for line := range strings.Lines(string(text)) {

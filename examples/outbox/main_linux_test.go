@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
@@ -13,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/task"
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/postgres"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -52,21 +51,15 @@ func TestOutbox_SurvivesAKillAtEveryStep(t *testing.T) {
 		require.NoError(t, err)
 		return values
 	}
-	port, err := ports.Keep()
-	require.NoError(t, err)
-	defer port.Free()
-	dir, log := testenv.WorkDir(t), filepath.Join(t.TempDir(), "log")
+	c, address := harness.New(t), harness.Address(t)
 	start := func(step string, retries int) *proc.Process {
 		cmd := testenv.Child(killVariable+"="+step, "DATABASE_URL="+server.URL)
-		cmd.Args = []string{cmd.Path, "-dir", dir, "-listen", port.Address(), "-retries", strconv.Itoa(retries), "unicorn-" + step, step}
-		p, err := proc.Start(cmd, log)
-		require.NoError(t, err)
-		t.Cleanup(p.Kill)
-		return p
+		cmd.Args = []string{cmd.Path, "-dir", c.Path("node"), "-listen", address, "-retries", strconv.Itoa(retries), "unicorn-" + step, step}
+		return c.MustStart(t, "node", harness.Local, cmd)
 	}
 	for i, step := range []string{"enqueued", "committed", "claimed", "submitted", "deleted", "relayed"} {
 		p := start(step, i)
-		require.EqualError(t, p.AwaitExit(testenv.Timeout), "has ended with signal: killed", proc.Tail(log, 4096))
+		require.EqualError(t, p.AwaitExit(testenv.Timeout), "has ended with signal: killed")
 	}
 	_, err = db.Exec(t.Context(), `INSERT INTO outbox (id, function, input) VALUES ('stuck', 'of-a-newer-program', '1')`)
 	require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -21,6 +21,7 @@ import (
 // A site runs the meros command, with a home directory for each user.
 type site struct {
 	*testing.T
+	cluster  *harness.Cluster
 	dir, bin string
 }
 
@@ -32,32 +33,11 @@ func (s site) command(user string, args ...string) *exec.Cmd {
 
 func (s site) run(user string, args ...string) string {
 	s.Helper()
-	var stderr strings.Builder
-	cmd := s.command(user, args...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	require.NoError(s, err, "meros %v: %s%s", args, out, &stderr)
-	return string(out)
+	return harness.MustOutput(s, s.command(user, args...))
 }
 
 func (s site) start(name string, args ...string) *proc.Process {
-	log := filepath.Join(s.dir, name+".log")
-	p, err := proc.Start(s.command(name, args...), log)
-	require.NoError(s, err)
-	s.Cleanup(func() {
-		p.Kill()
-		if s.Failed() {
-			s.Logf("%s:\n%s", name, proc.Tail(log, 15))
-		}
-	})
-	return p
-}
-
-func (s site) address() string {
-	port, err := ports.Keep()
-	require.NoError(s, err)
-	s.Cleanup(port.Free)
-	return port.Address()
+	return s.cluster.MustStart(s, name, harness.Local, s.command(name, args...))
 }
 
 // processes returns the processes of the example's program that have a flag.
@@ -91,24 +71,13 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(bin) })
 	require.NoError(t, os.Chmod(bin, 0o755))
-	require.NoError(t, testenv.BuildMeros(t.Context(), filepath.Join(bin, "meros")))
-	out, err := exec.Command("go", "build", "-o", bin, ".").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	s := site{t, testenv.WorkDir(t), bin}
-	t.Cleanup(func() { // tasks outlive their slave
-		for _, pid := range s.processes("-") {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
-		}
-		testenv.Eventually(t, "the supervisors have ended", func() bool {
-			return len(proc.Where(func(dir string) bool {
-				program, _ := os.Readlink(filepath.Join(dir, "exe"))
-				return strings.HasPrefix(program, bin)
-			})) == 0
-		})
-	})
+	require.NoError(t, harness.BuildMeros(t.Context(), filepath.Join(bin, "meros")))
+	require.NoError(t, harness.Build(t.Context(), bin, "./examples/workers"))
+	c := harness.New(t)
+	s := site{t, c, c.Dir, bin}
 
 	masters := map[string]*proc.Process{}
-	first := s.address()
+	first := harness.Address(t)
 	var tokens struct {
 		Master string `json:"master_token"`
 		Slave  string `json:"slave_token"`
@@ -117,32 +86,20 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(s.run("admin", "init", "--json", "--work-dir", s.dir+"/m0", "--listen", first)), &tokens))
 	masters[first] = s.start("m0", "master", "--work-dir", s.dir+"/m0", "--listen", first)
 	for _, name := range []string{"m1", "m2"} {
-		address := s.address()
+		address := harness.Address(t)
 		masters[address] = s.start(name, "master", "--work-dir", s.dir+"/"+name, "--listen", address, "--join-token", tokens.Master)
 	}
-	s.start("slave", "slave", "--work-dir", s.dir+"/slave", "--listen", s.address(), "--join-token", tokens.Slave,
+	s.start("slave", "slave", "--work-dir", s.dir+"/slave", "--listen", harness.Address(t), "--join-token", tokens.Slave,
 		"--discovery", "off", "--isolation", "process,namespace", "--resources", "cpus:2;mem:1024;disk:1024")
 	s.run("admin", "login", tokens.Admin)
-	var leader string
+	var members harness.Members
 	testenv.Eventually(t, "three masters vote", func() bool {
-		var members []struct {
-			Address       string
-			Voter, Leader bool
-		}
+		members = nil
 		require.NoError(t, json.Unmarshal([]byte(s.run("admin", "members", "--json")), &members))
-		voters := 0
-		for _, m := range members {
-			if m.Leader {
-				leader = m.Address
-			}
-			if m.Voter {
-				voters++
-			}
-		}
-		return voters == 3
+		return members.Voters() == 3
 	})
 	token := s.run("admin", "token", "create", "marathon", "--join", "--group", "framework")
-	s.start("marathon", "marathon", "--http", s.address(), "--tls-dir", s.dir+"/marathon", "--join-token", strings.TrimSpace(token))
+	s.start("marathon", "marathon", "--http", harness.Address(t), "--tls-dir", s.dir+"/marathon", "--join-token", strings.TrimSpace(token))
 
 	var tenant struct{ Token struct{ Token string } }
 	require.NoError(t, json.Unmarshal([]byte(s.run("admin", "tenant", "add", "shop", "--user", "nobody", "--json")), &tenant))
@@ -160,7 +117,7 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 	workers := s.processes("-executor")
 	require.Len(t, workers, 2)
 
-	masters[leader].Kill()
+	masters[members.Leader()].Kill()
 	require.NoError(t, syscall.Kill(scheduler, syscall.SIGKILL))
 	s.awaitScheduler(scheduler, 2)
 	require.Equal(t, workers, s.processes("-executor"))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/slurmcluster"
 )
 
@@ -17,8 +18,12 @@ func (o *slurmOptions) run(ctx context.Context, r *report) (err error) {
 	if err != nil {
 		return err
 	}
-	meros, err := slurmcluster.StartMeros(ctx, 1, "batch")
-	defer func() { err = errors.Join(err, meros.Close()) }()
+	base, err := harness.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, base.Remove()) }()
+	meros, err := slurmcluster.StartMeros(ctx, base, 1, "batch")
 	if err != nil {
 		return err
 	}
@@ -43,8 +48,12 @@ func (o *slurmOptions) run(ctx context.Context, r *report) (err error) {
 }
 
 func (o *slurmOptions) compareSbatch(ctx context.Context, r *report, meros *slurmcluster.Cluster) (err error) {
-	slurm, err := slurmcluster.StartSlurm(ctx, "")
-	defer func() { err = errors.Join(err, slurm.Close()) }()
+	base, err := harness.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, base.Remove()) }()
+	slurm, err := slurmcluster.StartSlurm(ctx, base, "")
 	if err != nil {
 		return err
 	}

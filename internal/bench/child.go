@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"runtime/pprof"
@@ -22,7 +21,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/host/gctune"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/batch"
@@ -163,29 +162,14 @@ type childNews struct {
 }
 
 type child struct {
-	cmd   *exec.Cmd
-	stdin io.Closer
-	done  chan struct{}
-}
-
-// freeAddresses returns n addresses of loopback for children to listen on. Their ports are not ephemeral,
-// so the kernel hands them to no other socket while a child starts or is down.
-func freeAddresses(n int) (addresses []string, err error) {
-	for range n {
-		p, err := ports.Keep()
-		if err != nil {
-			return nil, err
-		}
-		defer p.Free() // not before all are chosen, so that they differ
-		addresses = append(addresses, p.Address())
-	}
-	return addresses, nil
+	*harness.Piped
+	done chan struct{} // closed after its last news
 }
 
 // startChildren starts n masters with data directories below dir.
 func startChildren(dir string, r *report, n int) (*children, error) {
 	c := &children{news: make(chan childNews, 1024), procs: make([]*child, n)}
-	addresses, err := freeAddresses(n)
+	addresses, err := harness.Addresses(n)
 	if err != nil {
 		return nil, err
 	}
@@ -214,27 +198,20 @@ func (c *children) addresses() []string {
 // start starts child i.
 func (c *children) start(i int) error {
 	cmd := proc.Self(childVariable, c.specs[i])
-	stdin, err := cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
 	var stderr tail
 	cmd.Stderr = &stderr
 	if c.specs[i].Verbose {
 		cmd.Stderr = io.MultiWriter(&stderr, os.Stderr)
 	}
-	if err := cmd.Start(); err != nil {
+	piped, err := harness.StartPiped(harness.Local, cmd, "")
+	if err != nil {
 		return err
 	}
-	p := &child{cmd: cmd, stdin: stdin, done: make(chan struct{})}
+	p := &child{Piped: piped, done: make(chan struct{})}
 	c.procs[i] = p
 	go func() {
 		defer close(p.done)
-		lines := bufio.NewScanner(stdout)
+		lines := bufio.NewScanner(p)
 		for lines.Scan() {
 			n := childNews{child: i}
 			var nanos int64
@@ -243,7 +220,7 @@ func (c *children) start(i int) error {
 				c.news <- n
 			}
 		}
-		if err := cmd.Wait(); err != nil && cmd.ProcessState.ExitCode() > 0 {
+		if err := p.Err(); err != nil && cmd.ProcessState.ExitCode() > 0 {
 			c.news <- childNews{child: i, what: "ended", err: fmt.Errorf("master %d: %w: %s", i, err, stderr.String())}
 		}
 	}()
@@ -266,11 +243,11 @@ func (t *tail) String() string { return strings.TrimSpace(string(t.b)) }
 // kill ends child i with SIGKILL and returns when it was sent.
 func (c *children) kill(i int) (time.Time, error) {
 	at := time.Now()
-	return at, c.procs[i].cmd.Process.Kill()
+	return at, c.procs[i].Signal(os.Kill)
 }
 
 // freeze stops child i, as if its machine hung.
-func (c *children) freeze(i int) error { return c.procs[i].cmd.Process.Signal(syscall.SIGSTOP) }
+func (c *children) freeze(i int) error { return c.procs[i].Signal(syscall.SIGSTOP) }
 
 // bury waits until child i, which was killed, is gone.
 func (c *children) bury(i int) {
@@ -334,7 +311,7 @@ func (c *children) joined(ctx context.Context, i int) error {
 func (c *children) stop() error {
 	for _, p := range c.procs {
 		if p != nil {
-			_ = p.stdin.Close()
+			_ = p.Close()
 		}
 	}
 	var errs []error
@@ -345,16 +322,9 @@ func (c *children) stop() error {
 		select {
 		case <-p.done:
 		case <-time.After(20 * time.Second):
-			errs = append(errs, fmt.Errorf("master %d did not end in 20 s", i), p.cmd.Process.Kill())
+			errs = append(errs, fmt.Errorf("master %d did not end in 20 s", i), p.Signal(os.Kill))
 			<-p.done
 		}
 	}
-	for {
-		select {
-		case n := <-c.news:
-			errs = append(errs, n.err)
-		default:
-			return errors.Join(errs...)
-		}
-	}
+	return errors.Join(append(errs, c.poll())...)
 }

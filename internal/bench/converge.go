@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"os/exec"
 	"runtime"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/election/discovery"
 	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
@@ -69,24 +69,20 @@ func gossipMain() int {
 
 // A victim is a member in a process of its own.
 type victim struct {
-	name  string
-	cmd   *exec.Cmd
-	stdin io.Closer
+	name string
+	*harness.Piped
 }
 
 func startVictim(cfg discovery.Config) (v *victim, err error) {
-	v = &victim{name: cfg.Name, cmd: proc.Self(gossipVariable, cfg)}
-	v.cmd.Stderr = os.Stderr
-	if v.stdin, err = v.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	return v, v.cmd.Start()
+	cmd := proc.Self(gossipVariable, cfg)
+	cmd.Stderr = os.Stderr
+	p, err := harness.StartPiped(harness.Local, cmd, "")
+	return &victim{cfg.Name, p}, err
 }
 
 func (v *victim) kill() time.Time {
 	at := time.Now()
-	_ = v.cmd.Process.Kill()
-	_ = v.cmd.Wait() // says that it was killed
+	v.Kill()
 	return at
 }
 

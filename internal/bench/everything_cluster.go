@@ -292,7 +292,7 @@ type masterReading struct{ cpu, longest time.Duration }
 
 func (w *everything) read(ctx context.Context, master int) (masterReading, error) {
 	m, errScrape := w.scrape(ctx, w.masters.specs[master].Listen)
-	cpu, errCPU := processCPU(w.masters.procs[master].cmd.Process.Pid)
+	cpu, errCPU := processCPU(w.masters.procs[master].Pid())
 	m.cpu = cpu
 	return m, errors.Join(errScrape, errCPU)
 }

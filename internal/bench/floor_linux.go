@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/slurmcluster"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // floorBenchmarks set starts beside the least that the same machine needs for them.
@@ -62,7 +62,7 @@ func (o *floorOptions) prepare(ctx context.Context, r *report, run func(*floorOp
 		}
 		defer os.RemoveAll(dir)
 		o.program = filepath.Join(dir, "meros")
-		if err := testenv.BuildMeros(ctx, o.program); err != nil {
+		if err := harness.BuildMeros(ctx, o.program); err != nil {
 			return err
 		}
 	}
@@ -130,8 +130,12 @@ func (o *floorOptions) commands(ctx context.Context, r *report) (err error) {
 	r.set("version_ms", milliseconds(version))
 	r.set("true_ms", milliseconds(floor))
 	r.set("version_vs_true", ratio)
-	slurm, err := slurmcluster.StartSlurm(ctx, "")
-	defer func() { err = errors.Join(err, slurm.Close()) }()
+	base, err := harness.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, base.Remove()) }()
+	slurm, err := slurmcluster.StartSlurm(ctx, base, "")
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func measureFullStore(ctx context.Context, r *report, size int64, script int) (e
 		}
 	}
 	old := c.last.child
-	before, err := memoryOf(c.procs[old].cmd.Process.Pid)
+	before, err := memoryOf(c.procs[old].Pid())
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func measureFullStore(ctx context.Context, r *report, size int64, script int) (e
 		return err
 	}
 	r.set("failover_s", time.Since(killed).Seconds())
-	after, err := memoryOf(c.procs[c.last.child].cmd.Process.Pid)
+	after, err := memoryOf(c.procs[c.last.child].Pid())
 	r.say("the old leader had %d MiB, and the new one has %d; %d elections", before.anonymous>>20, after.anonymous>>20, c.elections)
 	r.set("memory_ratio", float64(max(before.anonymous, after.anonymous))/float64(size))
 	r.set("resident_mib", float64(max(before.resident, after.resident)>>20))

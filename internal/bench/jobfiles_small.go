@@ -100,7 +100,7 @@ func (w *filesWorld) processorTime(work func() error) (time.Duration, error) {
 	used := func() time.Duration {
 		sum := cpuTime()
 		for _, p := range w.masters.procs {
-			own, err := processCPU(p.cmd.Process.Pid)
+			own, err := processCPU(p.Pid())
 			failed = errors.Join(failed, err)
 			sum += own
 		}

@@ -239,7 +239,7 @@ func (w *filesWorld) failover(ctx context.Context, work func(freeze func()) erro
 func (w *filesWorld) watchMemory() (growth func() uint64) {
 	first := map[int]uint64{os.Getpid(): 0}
 	for _, p := range w.masters.procs {
-		first[p.cmd.Process.Pid] = 0
+		first[p.Pid()] = 0
 	}
 	for pid := range first {
 		u, _ := memoryOf(pid) // after a failure all of its memory counts

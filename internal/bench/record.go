@@ -190,7 +190,7 @@ func (c *recordCluster) round(ctx context.Context, o *recordOptions, r *report) 
 	if err != nil {
 		return 0, err
 	}
-	pid := c.masters.procs[c.leader].cmd.Process.Pid
+	pid := c.masters.procs[c.leader].Pid()
 	before, err := processCPU(pid)
 	if err != nil {
 		return 0, err

@@ -34,12 +34,12 @@ func restRun(ctx context.Context, r *report) (err error) {
 	if _, err := child.await(ctx, 0); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintln(child.stdin, "rest"); err != nil {
+	if _, err := fmt.Fprintln(child, "rest"); err != nil {
 		return err
 	}
 	for child.lines.Scan() && child.lines.Text() != "rests" {
 	}
-	use, err := memoryOf(child.cmd.Process.Pid)
+	use, err := memoryOf(child.Pid())
 	if err != nil {
 		return err
 	}

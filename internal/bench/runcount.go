@@ -8,13 +8,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -74,67 +73,42 @@ type devCommand func(command string, args ...string) (time.Duration, error)
 
 // withDev calls f while `meros dev` runs with room for so many tasks. Without a program it builds one.
 func withDev(ctx context.Context, program string, room int, f func(devCommand) error, flags ...string) error {
-	dir, err := os.MkdirTemp("", "mb")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	if err := os.Chmod(dir, 0o711); err != nil { // a slave that is root runs tasks as another user
-		return err
-	}
-	if program == "" {
-		program = filepath.Join(dir, "meros")
-		if err := testenv.BuildMeros(ctx, program); err != nil {
+	return harness.With(func(c *harness.Cluster) error {
+		if program == "" {
+			program = c.Path("meros")
+			if err := harness.BuildMeros(ctx, program); err != nil {
+				return err
+			}
+		}
+		addresses, err := harness.Addresses(1)
+		if err != nil {
 			return err
 		}
-	}
-	address, stop, err := startDev(ctx, program, dir, room, flags)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	return f(func(command string, args ...string) (time.Duration, error) {
-		began := time.Now()
-		out, err := exec.CommandContext(ctx, program, slices.Concat(strings.Fields(command), []string{"--master", address}, args)...).CombinedOutput()
+		cmd := exec.Command(program, "dev", "--listen", addresses[0], "--slave-listen", "127.0.0.1:0", "--marathon", "none", "--chronos", "none",
+			"--work-dir", c.Path("dev"), "--resources", fmt.Sprintf("cpus:%d;mem:%d", room, 32*room))
+		cmd.Args = append(cmd.Args, flags...)
+		cmd.Env = append(os.Environ(), "MEROS_DISCOVERY=off") // leave the host's firewall alone
+		dev, err := c.Start("dev", harness.Local, cmd)
 		if err != nil {
-			return 0, fmt.Errorf("meros %s: %w: %s", command, err, out)
+			return err
 		}
-		return time.Since(began), nil
+		defer dev.Wait()
+		defer dev.Signal(os.Interrupt)
+		if err := awaitListener(ctx, addresses[0]); err != nil {
+			return err
+		}
+		return f(func(command string, args ...string) (time.Duration, error) {
+			began := time.Now()
+			args = slices.Concat(strings.Fields(command), []string{"--master", addresses[0]}, args)
+			_, err := harness.Output(harness.Local, exec.CommandContext(ctx, program, args...))
+			return time.Since(began), err
+		})
 	})
 }
 
-// startDev returns once the master listens.
-func startDev(ctx context.Context, program, dir string, room int, flags []string) (address string, stop func(), err error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // only to find a free port
-	if err != nil {
-		return "", nil, err
-	}
-	address = ln.Addr().String()
-	_ = ln.Close()
-	var log tail
-	dev := exec.Command(program, "dev", "--listen", address, "--slave-listen", "127.0.0.1:0", "--marathon", "none", "--chronos", "none",
-		"--work-dir", filepath.Join(dir, "dev"), "--resources", fmt.Sprintf("cpus:%d;mem:%d", room, 32*room))
-	dev.Args = append(dev.Args, flags...)
-	dev.Env, dev.Stderr = append(os.Environ(), "MEROS_DISCOVERY=off"), &log // leave the host's firewall alone
-	p, err := proc.Start(dev, "")
-	if err != nil {
-		return "", nil, err
-	}
-	stop = func() {
-		_ = p.Signal(os.Interrupt)
-		p.Wait()
-	}
-	for {
-		if conn, err := net.Dial("tcp", address); err == nil {
-			return address, stop, conn.Close()
-		}
-		select {
-		case <-p.Done():
-			return "", nil, fmt.Errorf("meros dev has ended (%v): %s", p.Wait(), log.String())
-		case <-ctx.Done():
-			stop()
-			return "", nil, ctx.Err()
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
+func awaitListener(ctx context.Context, address string) error {
+	return harness.Poll{Timeout: testenv.Timeout, Pause: 20 * time.Millisecond}.Until(ctx, "the master listens", func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil
+	})
 }

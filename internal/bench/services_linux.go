@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 )
 
@@ -21,13 +22,14 @@ func (o *rollOptions) run(ctx context.Context, r *report) (err error) {
 		atLeast("compare", int(o.compare/time.Second), 1)); err != nil {
 		return err
 	}
-	c, err := shopcluster.Start(ctx)
-	defer func() {
-		if r.verbose {
-			r.say("%s", c.Logs())
-		}
-		err = errors.Join(err, c.Close())
-	}()
+	return harness.With(func(base *harness.Cluster) error { return o.runIn(ctx, r, base) })
+}
+
+func (o *rollOptions) runIn(ctx context.Context, r *report, base *harness.Cluster) error {
+	if r.verbose {
+		defer func() { r.say("%s", base.Logs()) }()
+	}
+	c, err := shopcluster.Start(ctx, base)
 	if err != nil {
 		return err
 	}

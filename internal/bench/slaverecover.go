@@ -8,7 +8,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/testutil/harness"
+	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -86,37 +87,22 @@ func slaveMain() int {
 
 // A slaveChild is a slave in a process of its own.
 type slaveChild struct {
-	cmd   *exec.Cmd
-	stdin io.WriteCloser
+	*harness.Piped
 	lines *bufio.Scanner
 }
 
 func startSlaveChild(spec slaveSpec) (*slaveChild, error) {
-	text, err := json.Marshal(spec)
-	if err != nil {
-		return nil, err
-	}
-	program, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	c := &slaveChild{cmd: exec.Command(cmp.Or(spec.Program, program))}
-	c.cmd.Env = append(os.Environ(), slaveVariable+"="+string(text))
-	c.cmd.Stderr = os.Stderr
-	if c.stdin, err = c.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := c.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	c.lines = bufio.NewScanner(out)
-	return c, c.cmd.Start()
+	cmd := proc.Self(slaveVariable, spec)
+	cmd.Path = cmp.Or(spec.Program, cmd.Path)
+	cmd.Args[0] = cmd.Path
+	cmd.Stderr = os.Stderr
+	p, err := harness.StartPiped(harness.Local, cmd, "")
+	return &slaveChild{p, bufio.NewScanner(p)}, err
 }
 
 // await reads until the slave is registered and has told of n containers, which it returns with their pids. The end of ctx kills the slave.
 func (c *slaveChild) await(ctx context.Context, n int) (map[string]int, error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.cmd.Process.Kill() })
+	stop := context.AfterFunc(ctx, c.Kill)
 	defer stop()
 	pids := map[string]int{}
 	registered := false
@@ -137,7 +123,7 @@ func (c *slaveChild) await(ctx context.Context, n int) (map[string]int, error) {
 
 // awaitEnded reads until the slave has cleaned up after n containers.
 func (c *slaveChild) awaitEnded(ctx context.Context, n int) error {
-	defer context.AfterFunc(ctx, func() { _ = c.cmd.Process.Kill() })()
+	defer context.AfterFunc(ctx, c.Kill)()
 	for n > 0 {
 		if !c.lines.Scan() {
 			return errors.Join(fmt.Errorf("the slave ended with %d containers left", n), context.Cause(ctx))
@@ -152,14 +138,13 @@ func (c *slaveChild) awaitEnded(ctx context.Context, n int) error {
 // end kills the slave, or lets it end in order.
 func (c *slaveChild) end(kill bool) error {
 	if kill {
-		_ = c.cmd.Process.Kill()
-		_ = c.cmd.Wait()
+		c.Kill()
 		return nil
 	}
-	_ = c.stdin.Close()
+	_ = c.Close()
 	for c.lines.Scan() {
 	}
-	return c.cmd.Wait()
+	return c.Err()
 }
 
 func (o *slaveRecoverOptions) run(ctx context.Context, r *report) (err error) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros"
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/stall"
 )
 
@@ -51,14 +51,11 @@ func runStall(ctx context.Context, r *report, rows []string, busy time.Duration)
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(cfg.Dir)) }()
-	for i := range cfg.Addresses {
-		port, err := ports.Keep()
-		if err != nil {
-			return err
-		}
-		defer port.Free()
-		cfg.Addresses[i] = port.Address()
+	addresses, err := harness.Addresses(stall.Nodes)
+	if err != nil {
+		return err
 	}
+	copy(cfg.Addresses[:], addresses)
 	for _, row := range rows {
 		cfg.Printf = func(format string, args ...any) { r.say(row+": "+format, args...) }
 		figures, err := stall.Run(ctx, cfg, row)

@@ -100,7 +100,7 @@ func (o *useOptions) run(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	defer c.Close()
-	if err := o.measureTotals(ctx, r, c, use, world.masters.procs[world.leader.child].cmd.Process.Pid); err != nil {
+	if err := o.measureTotals(ctx, r, c, use, world.masters.procs[world.leader.child].Pid()); err != nil {
 		return err
 	}
 	use.queries.Store(0)

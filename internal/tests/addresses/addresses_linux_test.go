@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -36,16 +37,10 @@ type lab struct {
 func newLab(t *testing.T, masters int) *lab {
 	testenv.Root(t)
 	testenv.Programs(t, "go", "ip", "nft", "nsenter", "unshare", "curl")
-	c, err := shopcluster.New(masters, 1)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.Logs())
-		}
-		require.NoError(t, c.Close())
-	})
+	c, err := shopcluster.New(harness.New(t), masters, 1)
 	require.NoError(t, err)
 	l := &lab{Cluster: c, t: t, program: filepath.Join(c.Dir, "meros")}
-	require.NoError(t, testenv.BuildMeros(t.Context(), l.program))
+	require.NoError(t, harness.BuildMeros(t.Context(), l.program))
 	require.NoError(t, c.Network.Cut([]string{outsider}, c.Masters))
 	for _, master := range c.Masters {
 		l.forwarded = append(l.forwarded, l.forward(shopcluster.Address(master)))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -75,5 +76,5 @@ func TestDevDemo(t *testing.T) {
 	require.NotContains(t, events, "call refused")
 	dev.signal(os.Interrupt)
 	require.Zero(t, dev.exit())
-	require.Empty(t, processesOf(dir+"/meros-dev-"))
+	require.Empty(t, harness.ProcessesOf(dir+"/meros-dev-"))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -20,9 +21,7 @@ func TestSlave_OnlyDialsOut(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
 	testenv.Programs(t, "ip", "nft")
-	claim, err := netns.NewClaim()
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, claim.Remove()) })
+	claim := harness.New(t)
 	network, err := netns.New(claim.Prefix(), "192.0.2.254", map[string]string{"master": "192.0.2.1", "worker": "192.0.2.2"})
 	require.NoError(t, err)
 	require.NoError(t, network.Filter(`oifname "to-worker" tcp flags & (syn | ack) == syn drop`))
@@ -30,9 +29,7 @@ func TestSlave_OnlyDialsOut(t *testing.T) {
 	const address = "192.0.2.1:5050"
 	path := func(name string) string { return filepath.Join(claim.Dir, name) }
 	start := func(host string, args ...string) *proc.Process {
-		p, err := network.Node(host).Start(exec.Command(binary, append(args, "--insecure")...), path(args[0]+".log"))
-		require.NoError(t, err)
-		return p
+		return claim.MustStart(t, args[0], network.Node(host), exec.Command(binary, append(args, "--insecure")...))
 	}
 	try := func(args ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), testenv.Timeout)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -38,7 +39,7 @@ func TestExecutorAPIPythonExampleOutlivesTheSlave(t *testing.T) {
 			results := regexp.MustCompile(`TASK_FINISHED (\d+) words`).FindAllStringSubmatch(out.String(), -1)
 			require.Len(t, results, 2, out.String())
 			require.Equal(t, []string{"10", "2"}, []string{results[0][1], results[1][1]})
-			testenv.Eventually(t, "the executor has shut down", func() bool { return len(processesOf(filepath.Join(c.workDir, "slaves"))) == 0 })
+			testenv.Eventually(t, "the executor has shut down", func() bool { return len(harness.ProcessesOf(filepath.Join(c.workDir, "slaves"))) == 0 })
 		})
 	}
 }

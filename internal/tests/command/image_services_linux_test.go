@@ -49,7 +49,7 @@ func startTask(t *testing.T, c *cluster, name, ready string, args ...string) nam
 	})
 	testenv.Eventually(t, name+" prints "+ready, func() bool {
 		select {
-		case <-task.done:
+		case <-task.process.Done():
 			t.Fatalf("%s has ended: %s", name, task.output())
 		default:
 		}

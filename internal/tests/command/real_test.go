@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/cli/server"
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -30,26 +30,23 @@ var binary string
 
 func TestMain(m *testing.M) {
 	flag.StringVar(&binary, "binary", "", "test this build of meros, not the one in the checkout")
+	_ = flag.Set("test.parallel", strconv.Itoa(harness.Limit())) // the default: only the limit on clusters holds tests back
 	flag.Parse()
-	testenv.SetParallel(6)
 	os.Setenv("MEROS_DISCOVERY", "off") // as root, meros dev would add rules to this machine's own network
-	if binary != "" {
-		os.Exit(m.Run())
+	err := harness.With(func(c *harness.Cluster) error {
+		if binary == "" {
+			binary = c.Path("meros")
+			if err := harness.BuildMeros(context.Background(), binary); err != nil {
+				return err
+			}
+		}
+		m.Run()
+		return nil
+	})
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "meros-test-")
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		defer os.RemoveAll(dir)
-		binary = filepath.Join(dir, "meros")
-		if err := testenv.BuildMeros(context.Background(), binary); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		return m.Run()
-	}())
 }
 
 // reservePorts returns n loopback addresses that nobody else is given until the test has ended.
@@ -57,24 +54,21 @@ func reservePorts(t *testing.T, n int) []string {
 	t.Helper()
 	addresses := make([]string, n)
 	for i := range addresses {
-		p, err := ports.Keep()
-		require.NoError(t, err)
-		t.Cleanup(p.Free)
-		addresses[i] = p.Address()
+		addresses[i] = harness.Address(t)
 	}
 	return addresses
 }
 
 // A node is one long-running process that can be killed and started again with the same arguments.
 type node struct {
-	t    *testing.T
-	name string
-	path string // of the program
-	args []string
-	env  []string // added to the test's own
-	log  string
-	cmd  *exec.Cmd
-	done <-chan struct{}
+	t       *testing.T
+	name    string
+	path    string // of the program
+	args    []string
+	env     []string // added to the test's own
+	log     string
+	cmd     *exec.Cmd
+	process *proc.Process
 }
 
 func startNode(t *testing.T, dir, name string, args ...string) *node {
@@ -107,34 +101,25 @@ func (n *node) start() {
 	n.t.Helper()
 	n.cmd = exec.Command(n.path, n.args...)
 	n.cmd.Env = append(os.Environ(), n.env...)
-	n.done = spawn(n.t, n.cmd, n.log)
+	n.process = spawn(n.t, n.cmd, n.log)
 }
 
-// spawn starts a command, and returns a channel that is closed when it has ended.
-func spawn(t *testing.T, cmd *exec.Cmd, log string) <-chan struct{} {
+func spawn(t *testing.T, cmd *exec.Cmd, log string) *proc.Process {
 	t.Helper()
 	p, err := proc.Start(cmd, log)
 	require.NoError(t, err)
-	return p.Done()
+	return p
 }
 
 // kill is kill -9, and waits until the process is gone.
-func (n *node) kill() {
-	_ = n.cmd.Process.Kill()
-	<-n.done
-}
+func (n *node) kill() { n.process.Kill() }
 
 // signal sends a signal; exit waits for the process to end of its own accord.
 func (n *node) signal(s os.Signal) { require.NoError(n.t, n.cmd.Process.Signal(s)) }
 
 func (n *node) exit() int {
 	n.t.Helper()
-	select {
-	case <-n.done:
-	case <-time.After(testenv.Timeout):
-		n.t.Fatalf("%s does not end", n.name)
-	}
-	return n.cmd.ProcessState.ExitCode()
+	return harness.ExitCode(n.t, n.name, n.process)
 }
 
 // said is what the process has written so far, in all of its runs.
@@ -157,13 +142,11 @@ func run(args ...string) (stdout, stderr string, code int, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	err = cmd.Run()
+	stdout, stderr, err = harness.Run(harness.Local, cmd)
 	if errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil {
 		err = nil
 	}
-	return out.String(), errs.String(), cmd.ProcessState.ExitCode(), err
+	return stdout, stderr, cmd.ProcessState.ExitCode(), err
 }
 
 // A job is one run of the program in the background.
@@ -171,7 +154,7 @@ type job struct {
 	t              *testing.T
 	cmd            *exec.Cmd
 	stdout, stderr safeBuffer
-	done           <-chan struct{}
+	process        *proc.Process
 }
 
 // safeBuffer may be read while it is written.
@@ -197,10 +180,9 @@ func background(t *testing.T, args ...string) *job {
 	t.Helper()
 	p := &job{t: t, cmd: exec.Command(binary, args...)}
 	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
-	p.done = spawn(t, p.cmd, "")
+	p.process = spawn(t, p.cmd, "")
 	t.Cleanup(func() {
-		_ = p.cmd.Process.Kill()
-		<-p.done
+		p.process.Kill()
 		if t.Failed() {
 			t.Logf("meros %s said %q and %q", strings.Join(args, " "), tail([]byte(p.stdout.String()), 500), p.stderr.String())
 		}
@@ -218,12 +200,7 @@ func (p *job) end() {
 // wait returns the exit status, -1 if a signal has ended the program.
 func (p *job) wait() int {
 	p.t.Helper()
-	select {
-	case <-p.done:
-	case <-time.After(testenv.Timeout):
-		p.t.Fatal("the command does not end")
-	}
-	return p.cmd.ProcessState.ExitCode()
+	return harness.ExitCode(p.t, "the command", p.process)
 }
 
 // openFolder is a folder in which tasks can write: slaves that run as root run them as nobody.
@@ -298,53 +275,11 @@ func (c *cluster) running(name string) int {
 
 // folder is a folder for a test's processes. At the end, after they were killed, nothing that they have started may be left.
 func folder(t *testing.T) string {
-	dir := testenv.WorkDir(t)
-	t.Cleanup(func() {
-		left := processesOf(dir)
-		for deadline := time.Now().Add(20 * time.Second); len(left) > 0 && time.Now().Before(deadline); left = processesOf(dir) {
-			for pid := range left {
-				thaw(pid)
-			}
-			time.Sleep(50 * time.Millisecond)
-		}
-		for pid, what := range left {
-			t.Errorf("process %d is left behind: %s", pid, what)
-			if p, err := os.FindProcess(pid); err == nil {
-				_ = p.Kill()
-			}
-		}
-	})
+	c := harness.New(t)
+	t.Cleanup(func() { require.NoError(t, c.AwaitIdle(20*time.Second)) })
+	dir := c.Path("1") // empty, and no prefix of another test's
+	require.NoError(t, errors.Join(os.Mkdir(dir, 0o755), os.Chmod(dir, 0o755)))
 	return dir
-}
-
-// thaw lets a process go on that cgroup v1 has frozen. A slave freezes a task to kill it, and the test may
-// have killed the slave just then.
-func thaw(pid int) {
-	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	for line := range strings.Lines(string(groups)) {
-		if _, group, found := strings.Cut(strings.TrimSpace(line), ":freezer:"); found {
-			_ = os.WriteFile(filepath.Join("/sys/fs/cgroup/freezer", group, "freezer.state"), []byte("THAWED"), 0)
-		}
-	}
-}
-
-// processesOf finds the processes that have the folder in their arguments, or run in it: supervisors and tasks.
-func processesOf(dir string) map[int]string {
-	found := map[int]string{}
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
-		args, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline"))
-		env, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "environ"))
-		cwd, _ := os.Readlink(filepath.Join("/proc", e.Name(), "cwd"))
-		if bytes.Contains(args, []byte(dir)) || bytes.Contains(env, []byte("MESOS_SANDBOX="+dir)) || strings.HasPrefix(cwd, dir) {
-			found[pid] = strings.ReplaceAll(string(args), "\x00", " ")
-		}
-	}
-	return found
 }
 
 // startCluster starts masters and slaves that know the masters' addresses.

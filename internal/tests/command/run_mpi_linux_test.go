@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -117,7 +118,7 @@ func TestMPI_AcrossTwoHosts(t *testing.T) {
 		require.Regexp(t, `lost rank \d on b: its host has not answered for 4s; the job ends`, p.stderr.String())
 		require.Regexp(t, `no answer from (a, )?b`, p.stderr.String()) // a too, if it stalls
 	})
-	for pid := range processesOf(dir) { // the slave that was cut off cannot hear of the end
+	for pid := range harness.ProcessesOf(dir) { // the slave that was cut off cannot hear of the end
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 }

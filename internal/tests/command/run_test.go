@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -77,7 +78,7 @@ func TestAnInterruptKillsTheCommandAndTwoLeaveItAlone(t *testing.T) {
 	require.Equal(t, -1, p.wait())
 	require.Equal(t, syscall.SIGINT, p.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal())
 	testenv.Eventually(t, "it is gone", func() bool {
-		return c.running("stubborn") == 0 && len(processesOf(filepath.Join(c.dir, "slave-1")+"/")) == 0
+		return c.running("stubborn") == 0 && len(harness.ProcessesOf(filepath.Join(c.dir, "slave-1")+"/")) == 0
 	})
 }
 
@@ -215,7 +216,7 @@ func TestACommandWithALeaseEndsWhenItsSlaveIsOutOfTouch(t *testing.T) {
 	p := background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--lease", "6s", "--", "sh", "-c", "echo ready; exec sleep 1000")...)
 	testenv.Eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
 	c.masters[c.seeds].kill()
-	testenv.Eventually(t, "it is gone", func() bool { return len(processesOf(filepath.Join(c.dir, "slave-1")+"/")) == 0 })
+	testenv.Eventually(t, "it is gone", func() bool { return len(harness.ProcessesOf(filepath.Join(c.dir, "slave-1")+"/")) == 0 })
 	c.masters[c.seeds].start()
 	require.Contains(t, []int{1, 137}, p.wait(), "its end, as the slave tells it or the master")
 	require.Contains(t, p.stderr.String(), "TASK_GONE: its lease ")
@@ -330,7 +331,7 @@ func TestRunEndsOnOneSIGTERMWhenItsSlaveIsGone(t *testing.T) {
 	require.Contains(t, p.stderr.String(), "it is killed when the slave is back")
 	c.slaves[0].start()
 	testenv.Eventually(t, "the command is killed", func() bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(processesOf(filepath.Join(c.dir, "slave-1")+"/"))), func(name string) bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Values(harness.ProcessesOf(filepath.Join(c.dir, "slave-1")+"/"))), func(name string) bool {
 			return strings.Contains(name, "sleep")
 		})
 	})

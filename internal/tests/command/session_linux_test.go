@@ -72,7 +72,7 @@ func onScreen(t *testing.T, args ...string) *screen {
 	s.job = &job{t: t, cmd: exec.Command(binary, args...)}
 	s.job.cmd.Stdin, s.job.cmd.Stdout, s.job.cmd.Stderr = slave, slave, slave
 	s.job.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	s.job.done = spawn(t, s.job.cmd, "")
+	s.job.process = spawn(t, s.job.cmd, "")
 	go func() {
 		defer close(s.closed)
 		b := make([]byte, 4096)
@@ -85,8 +85,7 @@ func onScreen(t *testing.T, args ...string) *screen {
 		}
 	}()
 	t.Cleanup(func() {
-		_ = s.job.cmd.Process.Kill()
-		<-s.job.done
+		s.job.process.Kill()
 		_ = s.master.Close()
 		<-s.closed
 		if t.Failed() {
@@ -164,7 +163,7 @@ func TestExecHasATerminalThatFollowsMine(t *testing.T) {
 	s.resize(40, 100)
 	s.shows("40 100\r\n")
 	s.types("\x03")
-	<-s.job.done
+	<-s.job.process.Done()
 	require.Equal(t, 130, s.job.cmd.ProcessState.ExitCode(), "Ctrl-C is the command's")
 	task.end()
 }
@@ -236,9 +235,9 @@ func TestATaskReadsWhatIsTyped(t *testing.T) {
 	second := onScreen(t, c.args("attach", "-n", c.tasks()[len(c.tasks())-1].ID)...)
 	second.types("\x10\x11") // not where nothing is typed
 	s.types("\n")
-	<-s.job.done
+	<-s.job.process.Done()
 	require.Equal(t, 7, s.job.cmd.ProcessState.ExitCode())
-	<-second.job.done
+	<-second.job.process.Done()
 }
 
 func TestSessionsCanBeForbidden(t *testing.T) {

@@ -121,7 +121,7 @@ func TestDevGivesEachTaskItsOwnTmp(t *testing.T) {
 	t.Cleanup(func() { // so that it removes its directory also after a failure
 		_ = dev.cmd.Process.Signal(os.Interrupt)
 		select {
-		case <-dev.done:
+		case <-dev.process.Done():
 		case <-time.After(testenv.Timeout):
 		}
 	})

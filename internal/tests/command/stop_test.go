@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -61,7 +62,7 @@ func TestDevLeavesNothingBehind(t *testing.T) {
 		left, err := filepath.Glob(filepath.Join(dir, "meros-dev-*"))
 		require.NoError(t, err)
 		require.Empty(t, left)
-		require.Empty(t, processesOf(dir+"/meros-dev-"))
+		require.Empty(t, harness.ProcessesOf(dir+"/meros-dev-"))
 		_ = p.cmd.Process.Kill() // it may have heard that its task is gone, and have ended
 		p.wait()
 		require.False(t, strings.Contains(dev.said(), "panic"))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 	"github.com/meros-project/meros/isolation/unpack"
@@ -162,7 +163,7 @@ func (c *storedCluster) cutPowerAndArchive(archive string) {
 	if c.zk != nil {
 		c.zk.Kill()
 	}
-	for pid := range processesOf(c.dir) { // the task and its supervisor, as in a power failure
+	for pid := range harness.ProcessesOf(c.dir) { // the task and its supervisor, as in a power failure
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 	out, err := exec.Command("tar", "-czf", archive, "-C", c.dir, "--numeric-owner", "--exclude=*.log", "--exclude=zk-1/log",

@@ -3,7 +3,6 @@ package command
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -22,12 +22,9 @@ var releasedCommits = []string{"fb81836", "6368abf", "9dd233d0", "73b7c82e", "12
 // releases do not link without optimization. The flags are those of .ci/run, to share its cache.
 func buildReleased(t *testing.T, commit string) string {
 	testenv.Programs(t, "git", "tar")
-	dir := t.TempDir()
-	shell(t, fmt.Sprintf("git archive %s | tar -x -C '%[2]s' && cd '%[2]s' && GOFLAGS= go build -trimpath -gcflags=all=-dwarf=false -ldflags=-w ./cmd/meros", commit, dir))
-	for _, d := range []string{dir, filepath.Dir(dir)} { // supervisors run it as the task's user
-		require.NoError(t, os.Chmod(d, 0o755))
-	}
-	return filepath.Join(dir, "meros")
+	path := filepath.Join(testenv.WorkDir(t), "meros") // supervisors run it as the task's user
+	require.NoError(t, harness.BuildRelease(t.Context(), path, commit))
+	return path
 }
 
 // A cluster of a released version is upgraded node by node while a task runs. At each step,

@@ -68,7 +68,7 @@ func TestRefillDamagedMaster(t *testing.T) {
 	victim.start()
 	testenv.Eventually(t, "it has its vote back", func() bool {
 		select {
-		case <-victim.done: // the leader changed meanwhile; a service manager does the same
+		case <-victim.process.Done(): // the leader changed meanwhile; a service manager does the same
 			victim.start()
 		default:
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/client"
 )
@@ -44,8 +44,7 @@ func checkOrdinarySlave(p *platform, master *client.Client) {
 	worker := commandSlave(p, "ordinary")
 	p.start(worker, p.meros)
 	requireSize(t, awaitSlave(p, master, "ordinary"), 1, 512)
-	run, err := proc.Start(runLarge(p, "touch /data/started; exec sleep 1000"), p.path("run.log"))
-	require.NoError(t, err)
+	run := p.claim.MustStart(t, "run", harness.Local, runLarge(p, "touch /data/started; exec sleep 1000"))
 	testenv.Eventually(t, "the task has started", func() bool {
 		_, err := os.Stat(p.path("volumes/ordinary/started"))
 		return err == nil

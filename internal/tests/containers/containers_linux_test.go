@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/client"
 )
@@ -31,12 +31,11 @@ func TestContainers(t *testing.T) {
 	dir := t.TempDir()
 	build := func(version string) string {
 		path := filepath.Join(dir, version)
-		out, err := exec.Command("go", "build", "-ldflags=-w -X main.version="+version, "-o", path, example).CombinedOutput()
-		require.NoError(t, err, "%s", out)
+		require.NoError(t, harness.Build(t.Context(), path, "./examples/replicated", "-X main.version="+version))
 		return path
 	}
 	b := builds{meros: filepath.Join(dir, "meros"), old: build("old"), new: build("new")}
-	require.NoError(t, testenv.BuildMeros(t.Context(), b.meros))
+	require.NoError(t, harness.BuildMeros(t.Context(), b.meros))
 	t.Run("Compose", func(t *testing.T) { testCompose(t, b) })
 	t.Run("StatefulSet", func(t *testing.T) { testStatefulSet(t, b) })
 }

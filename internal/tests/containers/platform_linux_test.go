@@ -22,8 +22,8 @@ import (
 	"github.com/miekg/dns"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
-	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/backup"
 	"github.com/meros-project/meros/master/client"
@@ -37,7 +37,7 @@ var replicas = []string{"replica-0", "replica-1", "replica-2"}
 // A platform runs containers. Only request may be called from other goroutines than the test's.
 type platform struct {
 	t       *testing.T
-	claim   *netns.Claim
+	claim   *harness.Cluster
 	network *netns.Network
 	meros   string // the command, which containers have at /meros
 	http    *http.Client
@@ -48,22 +48,13 @@ type platform struct {
 
 func newPlatform(t *testing.T, meros string) *platform {
 	require.Empty(t, netns.Missing())
-	claim, err := netns.NewClaim()
-	require.NoError(t, err)
+	claim := harness.New(t)
 	p := &platform{t: t, claim: claim, meros: meros, running: map[string]*container{}}
-	t.Cleanup(func() {
-		logs, _ := filepath.Glob(p.path("*.log"))
-		for _, log := range logs {
-			if t.Failed() {
-				t.Logf("%s:\n%s", filepath.Base(log), proc.Tail(log, 16<<10))
-			}
-		}
-		require.NoError(t, claim.Remove())
-	})
 	hosts := map[string]string{"worker": subnet + "9"}
 	for i, name := range replicas {
 		hosts[name] = fmt.Sprint(subnet, 10+i)
 	}
+	var err error
 	p.network, err = netns.New(claim.Prefix(), gateway, hosts)
 	require.NoError(t, err)
 	p.http = &http.Client{Transport: &http.Transport{DialContext: p.dial, DisableKeepAlives: true}, Timeout: 5 * time.Second}
@@ -76,9 +67,7 @@ func newPlatform(t *testing.T, meros string) *platform {
 	return p
 }
 
-func (p *platform) path(names ...string) string {
-	return filepath.Join(p.claim.Dir, filepath.Join(names...))
-}
+func (p *platform) path(names ...string) string { return p.claim.Path(names...) }
 
 func (p *platform) writeFile(path, text string) {
 	require.NoError(p.t, os.MkdirAll(filepath.Dir(path), 0o755))
@@ -150,11 +139,7 @@ func (p *platform) request(method, host, path, body string) (status int, answer 
 
 func (p *platform) requireRunning() {
 	for name, c := range p.running {
-		select {
-		case <-c.Done():
-			require.FailNow(p.t, name+" has exited")
-		default:
-		}
+		require.True(p.t, c.Running(), "%s has exited", name)
 	}
 }
 

@@ -9,13 +9,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/proc"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // user has no entry in the container's /etc/passwd.
@@ -45,7 +44,7 @@ type object = map[string]any
 func (p *platform) start(s service, program string) *container {
 	p.serial++
 	c := &container{id: fmt.Sprint(p.serial, "-", s.Hostname), ip: fmt.Sprint(subnet, 20+p.serial)}
-	c.log = p.path(c.id + ".log")
+	c.log = p.claim.Log(c.id)
 	require.NoError(p.t, p.network.Move(s.Hostname, c.ip))
 	p.names.Store(s.Hostname, c.ip)
 
@@ -55,9 +54,7 @@ func (p *platform) start(s service, program string) *container {
 		require.NoError(p.t, os.Symlink("usr/"+dir, filepath.Join(bundle, "rootfs", dir)))
 	}
 	p.writeSpec(bundle, s, program)
-	var err error
-	c.Process, err = proc.Start(p.runc("run", "--bundle", bundle, c.id), c.log)
-	require.NoError(p.t, err)
+	c.Process = p.claim.MustStart(p.t, c.id, harness.Local, p.runc("run", "--bundle", bundle, c.id))
 	p.running[s.Hostname] = c
 	return c
 }
@@ -153,15 +150,10 @@ func (p *platform) signal(name, signal string) { p.output("kill", p.running[name
 
 // awaitExit returns a container's exit status, and withdraws its name.
 func (p *platform) awaitExit(name string) int {
-	c := p.running[name]
-	select {
-	case <-c.Done():
-	case <-time.After(testenv.Timeout):
-		require.FailNow(p.t, name+" does not exit")
-	}
+	code := harness.ExitCode(p.t, name, p.running[name].Process)
 	delete(p.running, name)
 	p.names.Delete(name)
-	return c.Wait().ExitCode()
+	return code
 }
 
 func (p *platform) stop(name string) {

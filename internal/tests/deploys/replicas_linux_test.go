@@ -12,14 +12,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/jobclient"
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/workflows"
@@ -33,8 +32,8 @@ const (
 
 // A site is three replicas of the service, with their builds and their ledger in one directory.
 type site struct {
-	t        *testing.T
-	dir      string
+	t *testing.T
+	*harness.Cluster
 	replicas [3]replica
 	jobs     *jobclient.Client // of the first replica
 }
@@ -45,50 +44,22 @@ type replica struct {
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{t: t, dir: testenv.WorkDir(t)}
+	s := &site{t: t, Cluster: harness.New(t)}
 	require.NoError(t, os.Mkdir(s.ledgerDir(), 0o777))
 	require.NoError(t, os.Chmod(s.ledgerDir(), 0o777)) // functions may run as another user
 	for i := range s.replicas {
-		s.replicas[i] = replica{address: s.freeAddress(), api: s.freeAddress(), dir: filepath.Join(s.dir, fmt.Sprint(i))}
+		s.replicas[i] = replica{address: harness.Address(t), api: harness.Address(t), dir: filepath.Join(s.Dir, fmt.Sprint(i))}
 	}
 	s.jobs = jobclient.New(s.replicas[0].request)
-	t.Cleanup(s.close)
 	return s
 }
 
-func (s *site) ledgerDir() string { return filepath.Join(s.dir, "ledger") }
-
-func (s *site) freeAddress() string {
-	p, err := ports.Keep()
-	require.NoError(s.t, err)
-	s.t.Cleanup(p.Free)
-	return p.Address()
-}
-
-// close also ends the supervisors and workers, which outlive a node.
-func (s *site) close() {
-	testenv.Eventually(s.t, "the site's processes have ended", func() bool {
-		pids := proc.Where(func(dir string) bool {
-			program, _ := os.Readlink(filepath.Join(dir, "exe"))
-			return strings.HasPrefix(program, s.dir+"/")
-		})
-		for _, pid := range pids {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
-		}
-		return len(pids) == 0
-	})
-	if s.t.Failed() {
-		for _, r := range s.replicas {
-			s.t.Logf("log of %s:\n%s", r.address, proc.Tail(r.log(), 4000))
-		}
-	}
-}
+func (s *site) ledgerDir() string { return filepath.Join(s.Dir, "ledger") }
 
 func (s *site) run(dir, program string, args ...string) {
 	cmd := exec.CommandContext(s.t.Context(), program, args...)
 	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	require.NoError(s.t, err, "%s", out)
+	harness.MustOutput(s.t, cmd)
 }
 
 // checkOut returns the tree of a release, with the service added.
@@ -102,7 +73,7 @@ func (s *site) checkOut(commit string) string {
 func (s *site) build(name, tree string, code workflows.Code) string {
 	source, err := json.Marshal(code)
 	require.NoError(s.t, err)
-	program := filepath.Join(s.dir, name)
+	program := filepath.Join(s.Dir, name)
 	s.run(tree, "go", "build", "-o", program, fmt.Sprintf("-ldflags=-w -X main.source=%x -X main.ledger=%s", source, s.ledgerDir()), servicePackage)
 	return program
 }
@@ -118,9 +89,7 @@ func (s *site) deploy(program string, which ...int) {
 		}
 		cmd := exec.Command(program, "-dir", r.dir, "-self", r.address, "-replicas", all, "-api", r.api)
 		cmd.Env = append(os.Environ(), testenv.ParentEnv())
-		var err error
-		r.process, err = proc.Start(cmd, r.log())
-		require.NoError(s.t, err)
+		r.process = s.MustStart(s.t, fmt.Sprint(i), harness.Local, cmd)
 	}
 	for _, i := range which {
 		testenv.Eventually(s.t, "the replica serves requests", func() bool {

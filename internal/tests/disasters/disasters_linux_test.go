@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
@@ -26,7 +27,7 @@ var (
 	onlySnapshots = flag.Bool("snapshots", false, "save snapshots in place of backups, for a release without meros backup")
 	soak          = flag.Bool("soak", false, "play the further fixed histories, in place of the first ones")
 	shrinks       = flag.Bool("shrink", false, "shrink a history that fails; that takes minutes")
-	atOnce        = flag.Int("at-once", 6, "how many histories run side by side")
+	atOnce        = flag.Int("at-once", harness.Limit(), "how many histories run side by side")
 	wait          = flag.Duration("wait", 2*testenv.Timeout, "how long a cluster may take to do what is expected")
 	logSize       = flag.Int("logs", 600, "how many bytes of each node's log a failure prints")
 )
@@ -58,10 +59,10 @@ func newPlayer(t *testing.T) player {
 	}
 	dir := testenv.WorkDir(t)
 	p := programs{meros: filepath.Join(dir, "meros"), own: filepath.Join(dir, "own")}
-	require.NoError(t, testenv.BuildMeros(t.Context(), p.meros))
+	require.NoError(t, harness.BuildMeros(t.Context(), p.meros))
 	self, err := os.Executable()
 	require.NoError(t, err)
-	require.NoError(t, netns.Tool("", "cp", self, p.own)) // to where a task's user can run it
+	require.NoError(t, harness.Install(self, p.own))
 	return player{p, make(chan struct{}, *atOnce)}
 }
 
@@ -130,23 +131,25 @@ func parseScripts(t *testing.T, scripts []string) map[string]history {
 	return all
 }
 
-// A player limits how many histories run at once.
+// A player limits how many histories run or wait for a slot at once. A soak has too many for harness.Admit alone,
+// whose wait is bounded.
 type player struct {
 	programs
 	slots chan struct{}
 }
 
-func (p player) play(h history) (success, *failure) {
+func (p player) play(t *testing.T, h history) (success, *failure) {
 	p.slots <- struct{}{}
 	defer func() { <-p.slots }()
+	harness.Admit(t)
 	return play(p.programs, h)
 }
 
-func (p player) playAll(list []history) []*failure {
+func (p player) playAll(t *testing.T, list []history) []*failure {
 	failures := make([]*failure, len(list))
 	var running sync.WaitGroup
 	for i, h := range list {
-		running.Go(func() { _, failures[i] = p.play(h) })
+		running.Go(func() { _, failures[i] = p.play(t, h) })
 	}
 	running.Wait()
 	return failures
@@ -154,13 +157,13 @@ func (p player) playAll(list []history) []*failure {
 
 // test returns the steps that applied.
 func (p player) test(t *testing.T, h history) []step {
-	done, f := p.play(h)
+	done, f := p.play(t, h)
 	if f == nil {
 		t.Logf("%v\n%s", h, done.transcript)
 		return done.taken
 	}
 	if *shrinks {
-		h, f = shrink(h, f, p.playAll)
+		h, f = shrink(h, f, func(list []history) []*failure { return p.playAll(t, list) })
 	}
 	h.steps = h.steps[:f.steps]
 	// The reason comes last, because a CI system may keep only the end.

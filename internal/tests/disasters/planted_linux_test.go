@@ -84,7 +84,7 @@ func TestPlantedBugs(t *testing.T) {
 				require.NoError(t, err)
 				p := sound
 				p.bug = c.bug
-				_, f := p.play(h)
+				_, f := p.play(t, h)
 				require.NotNil(t, f, "no rule is broken")
 				require.Equal(t, c.rule, f.rule, "%s\n%s", f.transcript, f.detail)
 				require.Equal(t, len(h.steps), f.steps, f.detail)

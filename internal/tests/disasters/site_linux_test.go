@@ -36,17 +36,7 @@ type node struct {
 
 func (n *node) running() bool { return n.process != nil }
 
-func (n *node) exited() bool {
-	if n.process == nil {
-		return false
-	}
-	select {
-	case <-n.process.Done():
-		return true
-	default:
-		return false
-	}
-}
+func (n *node) exited() bool { return n.running() && !n.process.Running() }
 
 func (n *node) kill() {
 	if n.process != nil {
@@ -55,10 +45,7 @@ func (n *node) kill() {
 	}
 }
 
-func (n *node) lastLine() string {
-	text := proc.Tail(n.log, 4096)
-	return text[strings.LastIndexByte(text, '\n')+1:]
-}
+func (n *node) lastLine() string { return proc.LastLine(n.log) }
 
 // A site is one cluster, the original or a copy, and its operator's login.
 type site struct {
@@ -204,26 +191,24 @@ func (s *site) start(n *node) {
 		program = s.w.own
 	}
 	cmd := exec.Command(program, args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if n.command == "slave" {
 		const container = `mount -t proc proc /proc && mount -t tmpfs shm /dev/shm && exec "$@"`
 		cmd = exec.Command("sh", append([]string{"-c", container, "sh", program}, args...)...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	}
 	if n.ownPlace != "" {
 		const unshared = `mount --bind "$1" "$2" && shift 2 && exec "$@"`
 		cmd = exec.Command("sh", append([]string{"-c", unshared, "sh", n.ownPlace, s.w.backups.place, program}, args...)...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Unshareflags: syscall.CLONE_NEWNS}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	}
 	cmd.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH")}, frugal, bucketKeys)
 	space := s.w.space
 	if s.isTwin {
 		space = s.w.twinSpace
 	}
-	check(space.Do(func() (err error) {
-		n.process, err = proc.Start(cmd, n.log)
-		return err
-	}))
+	var err error
+	n.process, err = space.Start(cmd, n.log)
+	check(err)
 }
 
 // startAgain starts a slave or Marathon with the masters' present addresses.

@@ -1,7 +1,6 @@
 package disasters
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/delayline"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
@@ -111,7 +111,7 @@ type success struct {
 
 // play takes the steps of a history in a new cluster.
 func play(p programs, h history) (done success, f *failure) {
-	claim, err := netns.NewClaim()
+	claim, err := harness.Open()
 	if err != nil {
 		return done, &failure{rule: ruleSetUp, detail: err.Error()}
 	}
@@ -149,7 +149,7 @@ func play(p programs, h history) (done success, f *failure) {
 	return done, nil
 }
 
-func (w *world) open(claim *netns.Claim, h history) {
+func (w *world) open(claim *harness.Cluster, h history) {
 	w.openHosts(claim, h.kind)
 	if h.has("backup") {
 		w.backups.makePlace(w, h)
@@ -170,7 +170,7 @@ func (w *world) open(claim *netns.Claim, h history) {
 // and gets too little of it beside a dozen clusters that are starting too.
 var opening sync.Mutex
 
-func (w *world) openHosts(claim *netns.Claim, k kind) {
+func (w *world) openHosts(claim *harness.Cluster, k kind) {
 	opening.Lock()
 	defer opening.Unlock()
 	network, err := netns.New(claim.Prefix(), "10.0.0.1", map[string]string{"all": "10.0.0.2"})
@@ -221,19 +221,17 @@ func unmet(rule, format string, args ...any) *failure {
 
 // await polls until nothing is unmet, and meanwhile looks after the nodes that have exited.
 func (w *world) await(condition func() *failure) {
-	deadline := time.Now().Add(*wait)
-	for pause := 150 * time.Millisecond; ; pause = min(pause*3/2, 2*time.Second) {
+	var f *failure
+	poll := harness.Poll{Timeout: *wait, Pause: 150 * time.Millisecond, MaxPause: 2 * time.Second}
+	err := poll.Until(context.Background(), "nothing is unmet", func() bool {
 		for _, s := range w.sites() {
 			s.restartExited()
 		}
-		f := condition()
-		if f == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			panic(f)
-		}
-		time.Sleep(pause)
+		f = condition()
+		return f == nil
+	})
+	if err != nil {
+		panic(f)
 	}
 }
 
@@ -276,17 +274,14 @@ func (a answer) decode(into any) {
 
 // execute runs the command with a user's configuration file. It is safe for concurrent use.
 func (w *world) execute(ctx context.Context, config string, args ...string) answer {
-	var out, errors bytes.Buffer
 	cmd := exec.CommandContext(ctx, w.meros, w.bug.changeArguments(w, args)...)
 	cmd.Env = slices.Concat([]string{"MEROS_CONFIG=" + config, "HOME=" + w.dir}, frugal, bucketKeys)
 	cmd.Dir = w.dir
-	cmd.Stdout, cmd.Stderr = &out, &errors
-	p, err := w.space.Start(cmd, "")
-	if err != nil {
-		return answer{errors: err.Error(), status: -1}
+	out, errors, err := harness.Run(w.space, cmd)
+	if cmd.ProcessState == nil {
+		errors = err.Error()
 	}
-	status := p.Wait().ExitCode()
-	return answer{w.bug.changeOutput(out.String()), errors.String(), status}
+	return answer{w.bug.changeOutput(out), errors, cmd.ProcessState.ExitCode()}
 }
 
 func (w *world) succeeds(request *http.Request) bool {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
-	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -33,18 +33,16 @@ contexts: [{name: test, context: {cluster: test, user: test, namespace: product}
 `
 
 type controlPlane struct {
-	t     *testing.T
-	dir   string
+	t *testing.T
+	*harness.Cluster
 	space netns.Space
 }
 
 func startControlPlane(t *testing.T) controlPlane {
 	testenv.Root(t)
 	testenv.Programs(t, "ip", bin+"/etcd", bin+"/kube-apiserver", bin+"/kube-controller-manager", bin+"/kubectl")
-	claim, err := netns.NewClaim()
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, claim.Remove()) })
-	c := controlPlane{t: t, dir: claim.Dir, space: netns.Space(claim.Prefix() + "kube")}
+	claim := harness.New(t)
+	c := controlPlane{t: t, Cluster: claim, space: netns.Space(claim.Prefix() + "kube")}
 	require.NoError(t, netns.Tool("", "ip", "netns", "add", string(c.space)))
 	require.NoError(t, c.space.IP("link set lo up"))
 
@@ -68,7 +66,7 @@ func startControlPlane(t *testing.T) controlPlane {
 }
 
 func (c controlPlane) write(name, text string) {
-	path := filepath.Join(c.dir, name)
+	path := filepath.Join(c.Dir, name)
 	require.NoError(c.t, os.MkdirAll(filepath.Dir(path), 0o700))
 	require.NoError(c.t, os.WriteFile(path, []byte(text), 0o600))
 }
@@ -76,21 +74,13 @@ func (c controlPlane) write(name, text string) {
 // command inherits no variable, so that it knows of no other cluster and no proxy.
 func (c controlPlane) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
-	cmd.Dir = c.dir
-	cmd.Env = []string{"PATH=" + bin + ":/usr/bin:/bin", "HOME=" + c.dir, "KUBECONFIG=" + filepath.Join(c.dir, "kubeconfig")}
+	cmd.Dir = c.Dir
+	cmd.Env = []string{"PATH=" + bin + ":/usr/bin:/bin", "HOME=" + c.Dir, "KUBECONFIG=" + filepath.Join(c.Dir, "kubeconfig")}
 	return cmd
 }
 
 func (c controlPlane) start(program string, args ...string) {
-	log := filepath.Join(c.dir, program+".log")
-	p, err := c.space.Start(c.command(filepath.Join(bin, program), args...), log)
-	require.NoError(c.t, err)
-	c.t.Cleanup(func() {
-		p.Kill()
-		if c.t.Failed() {
-			c.t.Logf("%s:\n%s", program, proc.Tail(log, 2000))
-		}
-	})
+	c.MustStart(c.t, program, c.space, c.command(filepath.Join(bin, program), args...))
 }
 
 func (c controlPlane) try(script string) (string, error) {
@@ -112,12 +102,11 @@ func (c controlPlane) run(script string) string {
 // await repeats a script until it prints want.
 func (c controlPlane) await(script, want string) {
 	c.t.Helper()
-	deadline := time.Now().Add(3 * testenv.Timeout) // the API server is slow to start on a busy machine
-	for range time.Tick(500 * time.Millisecond) {
-		out, _ := c.try(script)
-		if out == want || time.Now().After(deadline) {
-			require.Equal(c.t, want, out, script)
-			return
-		}
-	}
+	poll := harness.Poll{Timeout: 3 * testenv.Timeout, Pause: 500 * time.Millisecond} // the API server is slow to start on a busy machine
+	var out string
+	err := poll.Until(c.t.Context(), script+" prints "+want, func() bool {
+		out, _ = c.try(script)
+		return out == want
+	})
+	require.NoError(c.t, err, out)
 }

@@ -11,15 +11,14 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A Config says what a lab is to do.
@@ -62,7 +61,7 @@ func (r *Report) Worst() (worst time.Duration) {
 // A lab is one cluster.
 type lab struct {
 	cfg       Config
-	claim     *netns.Claim
+	claim     *harness.Cluster
 	binary    string
 	self      string // the program that frameworks are
 	net       *netns.Network
@@ -102,7 +101,7 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 			return nil, fmt.Errorf("lab: %q is no kind of fault: there are %v", k, all)
 		}
 	}
-	c, err := netns.NewClaim()
+	c, err := harness.Open()
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +141,7 @@ func (l *lab) blamed() []string {
 
 func (l *lab) tls() bool { return l.cfg.Seed%2 == 1 }
 
-func (l *lab) path(parts ...string) string {
-	return filepath.Join(append([]string{l.claim.Dir}, parts...)...)
-}
+func (l *lab) path(parts ...string) string { return l.claim.Path(parts...) }
 
 // build makes everything that the processes need.
 func (l *lab) build(ctx context.Context) (err error) {
@@ -152,7 +149,7 @@ func (l *lab) build(ctx context.Context) (err error) {
 		return err
 	}
 	l.binary = l.path("meros")
-	if err := testenv.BuildMeros(ctx, l.binary); err != nil {
+	if err := harness.BuildMeros(ctx, l.binary); err != nil {
 		return err
 	}
 	if l.net, err = newNetwork(l.claim.Prefix()); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -27,25 +28,18 @@ func needLab(t *testing.T) {
 	t.Helper()
 	testenv.Integration(t)
 	require.Empty(t, Missing(), "missing prerequisite")
-}
-
-// lines is an io.Writer to the test's log.
-type lines struct{ t *testing.T }
-
-func (l lines) Write(p []byte) (int, error) {
-	l.t.Log(strings.TrimRight(string(p), "\n"))
-	return len(p), nil
+	harness.Admit(t)
 }
 
 // TestManyHostsSurviveFaults is a short run; the command in the folder run is the long one.
 func TestManyHostsSurviveFaults(t *testing.T) {
 	needLab(t)
-	report, err := Run(t.Context(), Config{Seed: 1, Time: 45 * time.Second, Out: lines{t}})
+	report, err := Run(t.Context(), Config{Seed: 1, Time: 45 * time.Second, Out: t.Output()})
 	require.NoError(t, err)
 	require.Empty(t, report.Wrong)
 	require.NotEmpty(t, report.Results)
 	require.Positive(t, report.Started)
-	require.Empty(t, netns.Left(), "nothing of the lab is left on the machine")
+	require.Empty(t, harness.Left(), "nothing of the lab is left on the machine")
 }
 
 // TestAnInterruptedLabLeavesNothing ends a lab in its beginning: everything goes.
@@ -61,7 +55,7 @@ func TestAnInterruptedLabLeavesNothing(t *testing.T) {
 	})
 	_, err := Run(ctx, Config{Seed: 2, Time: time.Hour, Kinds: []Kind{Halves}, Out: stop})
 	require.ErrorIs(t, err, context.Canceled, out.String())
-	require.Empty(t, netns.Left())
+	require.Empty(t, harness.Left())
 }
 
 type writerFunc func(p []byte) (int, error)
@@ -70,9 +64,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func TestTheBridgePartsWhomItIsTold(t *testing.T) {
 	needLab(t)
-	c, err := netns.NewClaim()
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Remove()) })
+	c := harness.New(t)
 	n, err := newNetwork(c.Prefix())
 	require.NoError(t, err)
 	for _, name := range []string{"m1", "s2"} {
@@ -129,9 +121,7 @@ func TestTheBridgePartsWhomItIsTold(t *testing.T) {
 
 func TestAProcessThatEndsByItselfIsNoted(t *testing.T) {
 	needLab(t)
-	c, err := netns.NewClaim()
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Remove()) })
+	c := harness.New(t)
 	n, err := newNetwork(c.Prefix())
 	require.NoError(t, err)
 	dir := t.TempDir()

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -77,10 +76,7 @@ func (p *process) attend(run *proc.Process) {
 	}
 }
 
-func (p *process) lastLine() string {
-	lines := strings.Split(strings.TrimSpace(proc.Tail(p.log, 4000)), "\n")
-	return lines[len(lines)-1]
-}
+func (p *process) lastLine() string { return proc.LastLine(p.log) }
 
 // kill is kill -9; the program is not there any more when it returns.
 func (p *process) kill() { p.end(syscall.SIGKILL, 0) }

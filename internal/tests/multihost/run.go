@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
@@ -105,15 +106,13 @@ func (l *lab) announce() {
 
 // recover waits until everything is well again, and compares the books.
 func (l *lab) recover(ctx context.Context, since time.Time, when string) {
-	lacking := "nothing was looked at"
-	for limit := time.Now().Add(l.cfg.Bound); ; retry.Sleep(ctx, 250*time.Millisecond) {
-		if lacking = l.lacking(since); lacking == "" || ctx.Err() != nil || len(l.blamed()) > 0 {
-			break
-		}
-		if time.Now().After(limit) {
-			l.blame(fmt.Sprintf("not well again within %v %s: %s", l.cfg.Bound, when, lacking))
-			break
-		}
+	var lacking string
+	err := harness.Poll{Timeout: l.cfg.Bound, Pause: 250 * time.Millisecond}.Until(ctx, "all is well", func() bool {
+		lacking = l.lacking(since)
+		return lacking == "" || len(l.blamed()) > 0
+	})
+	if err != nil && ctx.Err() == nil {
+		l.blame(fmt.Sprintf("not well again within %v %s: %s", l.cfg.Bound, when, lacking))
 	}
 	if err := l.audit(); err != nil {
 		l.blame(err.Error())
@@ -196,12 +195,9 @@ func (l *lab) farewell() {
 			l.blame(p.name + " could not be torn down: " + p.lastLine())
 		}
 	})
-	limit := time.Now().Add(patience)
-	for len(l.tasks()) > 0 && time.Now().Before(limit) {
-		time.Sleep(100 * time.Millisecond)
-	}
-	if left := l.tasks(); len(left) > 0 {
-		l.blame(fmt.Sprintf("%d processes of tasks are there %v after their frameworks were torn down", len(left), patience))
+	poll := harness.Poll{Timeout: patience, Pause: 100 * time.Millisecond}
+	if err := poll.Until(context.Background(), "the tasks of the removed frameworks have ended", func() bool { return len(l.tasks()) == 0 }); err != nil {
+		l.blame(err.Error())
 	}
 	l.together(append(names("s", slaves), names("m", masters)...), func(p *process) {
 		if !p.stop(patience) {
@@ -242,9 +238,7 @@ func (l *lab) searchLogs() {
 // explain prints what everybody has said last, and keeps the rest if that is wanted. What is wrong comes after the logs: often only the end of
 // a run's output is kept.
 func (l *lab) explain() {
-	for _, name := range nodeNames() {
-		fmt.Fprintf(l.cfg.Out, "--- the log of %s\n%s\n", name, proc.Tail(l.processes[name].log, 2500))
-	}
+	fmt.Fprint(l.cfg.Out, l.claim.Logs())
 	for _, w := range l.blamed() {
 		l.printf("WRONG: %s", w)
 	}

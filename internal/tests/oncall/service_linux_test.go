@@ -24,6 +24,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
@@ -92,7 +93,7 @@ func TestSchedules_AreSeenAndRepaired(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "meros")
-	require.NoError(t, testenv.BuildMeros(t.Context(), program))
+	require.NoError(t, harness.BuildMeros(t.Context(), program))
 	s := startService(t)
 	try := func(line string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), program, append(strings.Fields(line)[1:], "--master", s.address)...)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
 )
@@ -81,6 +82,5 @@ func buildProgram(t *testing.T, tree, program string, withPlugins bool) {
 func runScript(t *testing.T, dir, script string, args ...string) {
 	cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-c", script, "sh"}, args...)...)
 	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	harness.MustOutput(t, cmd)
 }

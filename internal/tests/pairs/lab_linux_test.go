@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 )
@@ -56,13 +57,7 @@ func writeFiles(dir string, files map[string]string) error {
 }
 
 func startLab(t *testing.T, c *cluster, a assets) *lab {
-	hosts, err := shopcluster.New(c.masters, len(c.slaves))
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(hosts.Logs())
-		}
-		require.NoError(t, hosts.Close())
-	})
+	hosts, err := shopcluster.New(harness.New(t), c.masters, len(c.slaves))
 	require.NoError(t, err)
 	l := &lab{Cluster: hosts, assets: a, cluster: c, user: hosts, dir: hosts.Dir}
 	l.Programs = shopcluster.ProgramAt(a.current)

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/master/client"
 )
@@ -115,14 +116,7 @@ func (w *work) report() string {
 func poll(what string, holds func() bool) error { return pollFor(*timeout, what, holds) }
 
 func pollFor(limit time.Duration, what string, holds func() bool) error {
-	deadline := time.Now().Add(limit)
-	for pause := 100 * time.Millisecond; !holds(); pause = min(pause*5/4, 2*time.Second) {
-		if time.Now().After(deadline) {
-			return fmt.Errorf("timed out waiting until %s", what)
-		}
-		time.Sleep(pause)
-	}
-	return nil
+	return harness.Poll{Timeout: limit, Pause: 100 * time.Millisecond, MaxPause: 2 * time.Second}.Until(context.Background(), what, holds)
 }
 
 func variableOf(pid int, name string) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -27,13 +28,7 @@ func TestIngress(t *testing.T) {
 	testenv.Root(t)
 	testenv.Programs(t, "go", "ip", "nft", "curl", "nginx")
 	ctx := t.Context()
-	started, err := shopcluster.New(1, 2)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(started.Logs())
-		}
-		require.NoError(t, started.Close())
-	})
+	started, err := shopcluster.New(harness.New(t), 1, 2)
 	require.NoError(t, err)
 	c := cluster{started, t}
 	c.Programs, err = shopcluster.Build(ctx, c.Dir)

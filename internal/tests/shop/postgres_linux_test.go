@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -164,13 +165,7 @@ func startPostgres(t *testing.T) *postgres {
 	testenv.Programs(t, "go", "ip", "nft", "unshare", "timeout", "bash")
 	servers, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	require.NotEmpty(t, servers, "PostgreSQL is missing: run .ci/install")
-	started, err := shopcluster.New(3, 4)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(started.Logs())
-		}
-		require.NoError(t, started.Close())
-	})
+	started, err := shopcluster.New(harness.New(t), 3, 4)
 	require.NoError(t, err)
 	c := cluster{started, t}
 	c.Programs, err = shopcluster.Build(t.Context(), c.Dir)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -24,13 +25,7 @@ const gossipKey = "MDEyMzQ1Njc4OWFiY2RlZg=="
 func startGossiping(t *testing.T) cluster {
 	testenv.Root(t)
 	testenv.Programs(t, "go", "ip", "nft", "unshare", "serf", "redis-server", "redis-cli", "timeout")
-	started, err := shopcluster.New(1, 2)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(started.Logs())
-		}
-		require.NoError(t, started.Close())
-	})
+	started, err := shopcluster.New(harness.New(t), 1, 2)
 	require.NoError(t, err)
 	c := cluster{started, t}
 	c.Programs, err = shopcluster.Build(t.Context(), c.Dir)

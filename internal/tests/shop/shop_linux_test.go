@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -50,13 +51,7 @@ apps:
 func TestShop(t *testing.T) {
 	testenv.Root(t)
 	testenv.Programs(t, "go", "ip", "nft", "unshare", "curl")
-	started, err := shopcluster.Start(t.Context())
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(started.Logs())
-		}
-		require.NoError(t, started.Close())
-	})
+	started, err := shopcluster.Start(t.Context(), harness.New(t))
 	require.NoError(t, err)
 	c := cluster{started, t}
 	_, err = c.Meros(t.Context(), strings.ReplaceAll(bridged, "SHOP", c.Shop), "apply", "--detach", "-")

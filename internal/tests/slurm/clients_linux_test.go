@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/slurmcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -25,10 +26,10 @@ func TestClients_RunUnchanged(t *testing.T) {
 	testenv.Root(t)
 	testenv.Programs(t, clientsBin+"/python")
 	t.Parallel()
+	base := harness.New(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 6*testenv.Timeout)
 	defer cancel()
-	c, err := slurmcluster.StartMeros(ctx, 3, "batch", "batch", "whole") // Parsl asks for whole nodes
-	closeAtEnd(t, c)
+	c, err := slurmcluster.StartMeros(ctx, base, 3, "batch", "batch", "whole") // Parsl asks for whole nodes
 	require.NoError(t, err)
 	require.NoError(t, os.CopyFS(filepath.Join(c.Home(), "clients"), os.DirFS("testdata/clients")))
 

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/slurmcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -27,11 +28,12 @@ func TestCommands_MatchSlurm(t *testing.T) {
 	t.Parallel()
 	var slurm, meros *slurmcluster.Cluster
 	var slurmErr, merosErr error
+	theirs, ours := harness.New(t), harness.New(t)
 	together(
-		func() { slurm, slurmErr = slurmcluster.StartSlurm(t.Context(), slurmcluster.Eager+sampleMemory) },
-		func() { meros, merosErr = slurmcluster.StartMeros(t.Context(), 1, "batch") })
-	closeAtEnd(t, slurm)
-	closeAtEnd(t, meros)
+		func() {
+			slurm, slurmErr = slurmcluster.StartSlurm(t.Context(), theirs, slurmcluster.Eager+sampleMemory)
+		},
+		func() { meros, merosErr = slurmcluster.StartMeros(t.Context(), ours, 1, "batch") })
 	require.NoError(t, slurmErr)
 	require.NoError(t, merosErr)
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/slurmcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -69,11 +70,10 @@ func TestTwoNodes_MatchSlurm(t *testing.T) {
 	var slurmErr, merosErr error
 	flags := []string{"--task-devices", "/dev/fuse", "--task-locked-mem", "4",
 		"--allow-task-calls", "unshare,clone,setns,mount,umount2,pivot_root,chroot"}
+	theirs, ours := harness.New(t), harness.New(t)
 	together(
-		func() { slurm, slurmErr = slurmcluster.StartSlurmWithGPUs(t.Context()) },
-		func() { meros, merosErr = slurmcluster.StartMerosWithGPUs(t.Context(), flags...) })
-	closeAtEnd(t, slurm)
-	closeAtEnd(t, meros)
+		func() { slurm, slurmErr = slurmcluster.StartSlurmWithGPUs(t.Context(), theirs) },
+		func() { meros, merosErr = slurmcluster.StartMerosWithGPUs(t.Context(), ours, flags...) })
 	require.NoError(t, slurmErr)
 	require.NoError(t, merosErr)
 	for _, c := range []*slurmcluster.Cluster{slurm, meros} {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/internal/testutil/slurmcluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -25,26 +25,23 @@ const master = shopcluster.OutsideIP + ":5050"
 
 func TestSlurmProvider(t *testing.T) {
 	ctx := t.Context()
-	c, err := slurmcluster.StartSlurm(ctx, slurmcluster.Eager)
+	c, err := slurmcluster.StartSlurm(ctx, harness.New(t), slurmcluster.Eager)
 	t.Cleanup(func() {
 		if t.Failed() {
-			logs, _ := c.Shell(context.Background(), "", "tail -n 20 master.log .meros-slurm/*.log")
-			t.Log(c.Logs(), logs)
+			logs, _ := c.Shell(context.Background(), "", "tail -n 20 .meros-slurm/*.log")
+			t.Log(logs)
 		}
-		require.NoError(t, c.Close())
 	})
 	require.NoError(t, err)
 	script, err := os.ReadFile("../../../deploy/slurm-provider")
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(c.Home(), "provider"), script, 0o755))
-	require.NoError(t, testenv.BuildMeros(ctx, filepath.Join(c.Home(), "../bin/meros")))
+	require.NoError(t, harness.BuildMeros(ctx, filepath.Join(c.Home(), "../bin/meros")))
 	onLogin := func(args ...string) []string {
 		return c.OnLogin(append([]string{"env", "SLURM_POOL_FLAGS=--insecure", "AWS_SECRET_ACCESS_KEY=hunter2"}, args...)...)
 	}
 	line := onLogin("meros", "master", "--insecure", "--listen", master, "--work-dir", "/home/user/master", "--pool-provider", "slurm=/home/user/provider")
-	leader, err := proc.Start(exec.Command(line[0], line[1:]...), filepath.Join(c.Home(), "master.log"))
-	require.NoError(t, err)
-	t.Cleanup(leader.Kill)
+	c.MustStart(t, "master", harness.Local, exec.Command(line[0], line[1:]...))
 	await := func(want, script string) {
 		testenv.Eventually(t, script+" prints "+want, func() bool {
 			out, _ := c.Shell(ctx, "", "export MEROS_MASTER="+master+" MEROS_INSECURE=true; "+script)

@@ -2,8 +2,11 @@ module github.com/meros-project/meros/internal/tests/sso
 
 go 1.26.0
 
+replace github.com/meros-project/meros => ../../..
+
 require (
 	github.com/go-jose/go-jose/v4 v4.1.9
+	github.com/meros-project/meros v0.0.0-00010101000000-000000000000
 	github.com/stretchr/testify v1.12.1
 	github.com/zitadel/oidc/v3 v3.55.1
 )

@@ -14,7 +14,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
@@ -35,6 +34,8 @@ import (
 	"github.com/zitadel/oidc/v3/example/server/storage"
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 	"github.com/zitadel/oidc/v3/pkg/op"
+
+	"github.com/meros-project/meros/internal/testutil/harness"
 )
 
 // The provider's example user.
@@ -65,26 +66,14 @@ func (w *world) command(user string, args ...string) *exec.Cmd {
 
 func (w *world) meros(user string, args ...string) string {
 	w.t.Helper()
-	var said strings.Builder
-	cmd := w.command(user, args...)
-	cmd.Stderr = &said
-	out, err := cmd.Output()
-	require.NoError(w.t, err, "%v: %s", args, &said)
-	return string(out)
+	return harness.MustOutput(w.t, w.command(user, args...))
 }
 
 // start runs a provider that is down, and a master that uses it.
 func start(t *testing.T) *world {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	w := &world{t: t, dir: t.TempDir(), master: ln.Addr().String()}
-	build := exec.Command("go", "build", "-o", filepath.Join(w.dir, "meros"), "./cmd/meros")
-	if built := os.Getenv("TEST_MEROS"); built != "" {
-		build = exec.Command("cp", built, filepath.Join(w.dir, "meros"))
-	}
-	build.Dir = "../../.."
-	out, err := build.CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	c := harness.New(t)
+	w := &world{t: t, dir: c.Dir, master: harness.Address(t)}
+	require.NoError(t, harness.BuildMeros(t.Context(), c.Path("meros")))
 
 	server := httptest.NewUnstartedServer(nil)
 	w.issuer = "http://" + server.Listener.Addr().String() + "/"
@@ -104,11 +93,9 @@ func start(t *testing.T) *world {
 	work := filepath.Join(w.dir, "master")
 	var tokens map[string]string
 	require.NoError(t, json.Unmarshal([]byte(w.meros("admin", "init", "--work-dir", work, "--listen", w.master, "--json")), &tokens))
-	require.NoError(t, ln.Close())
 	master := w.command("master", "master", "--work-dir", work, "--listen", w.master, "--oidc-issuer", w.issuer, "--oidc-client-id", "meros",
 		"--oidc-lifetime", "1h", "--audit-log", filepath.Join(w.dir, "audit.log"))
-	require.NoError(t, master.Start())
-	t.Cleanup(func() { _ = master.Wait() })
+	c.MustStart(t, "master", harness.Local, master)
 	w.meros("admin", "login", tokens["admin_token"])
 	pem, roots := w.meros("admin", "ca", "pem"), x509.NewCertPool()
 	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "ca.pem"), []byte(pem), 0o600))

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/vm"
 )
 
@@ -35,7 +35,7 @@ const (
 func newGuest(t *testing.T) *vm.Systemd {
 	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "cksum", "mktemp", "systemd-run", "systemd-sysusers")
 	binary := filepath.Join(t.TempDir(), "meros")
-	require.NoError(t, testenv.BuildMeros(t.Context(), binary))
+	require.NoError(t, harness.BuildMeros(t.Context(), binary))
 	guest.Program("/kit/meros", binary)
 	guest.Copy("/deploy", "../../../deploy")
 	return guest

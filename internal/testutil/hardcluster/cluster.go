@@ -3,7 +3,7 @@
 package hardcluster
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,8 +21,8 @@ import (
 
 	"github.com/meros-project/meros/internal/testutil/counterdb"
 	"github.com/meros-project/meros/internal/testutil/delayline"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
-	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 const (
@@ -60,7 +60,7 @@ type variant struct {
 // A Cluster is the running lab.
 type Cluster struct {
 	variant
-	claim   *netns.Claim
+	claim   *harness.Cluster
 	network *netns.Network
 	ledger  ledger
 	load    load
@@ -80,7 +80,7 @@ func Start(ctx context.Context, cfg Config, out io.Writer) (*Cluster, error) {
 	if missing := netns.Missing(); missing != "" {
 		return nil, errors.New("this machine lacks " + missing)
 	}
-	claim, err := netns.NewClaim()
+	claim, err := harness.Open()
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func Start(ctx context.Context, cfg Config, out io.Writer) (*Cluster, error) {
 		{"confirmed work of each kind", c.confirmFirstWork},
 	} {
 		if err := step.run(ctx); err != nil {
-			err = fmt.Errorf("%w\n%s", err, c.logTails())
+			err = fmt.Errorf("%w\n%s", err, c.claim.Logs())
 			return nil, errors.Join(err, c.Close())
 		}
 		fmt.Fprintf(out, "%5.1fs  %s\n", time.Since(began).Seconds(), step.done)
@@ -137,9 +137,7 @@ func (c *Cluster) Close() error {
 	return errors.Join(append(errs, c.claim.Remove())...)
 }
 
-func (c *Cluster) path(parts ...string) string {
-	return filepath.Join(c.claim.Dir, filepath.Join(parts...))
-}
+func (c *Cluster) path(parts ...string) string { return c.claim.Path(parts...) }
 
 func (c *Cluster) journal() string { return c.path("database.journal") }
 
@@ -195,15 +193,6 @@ func (c *Cluster) startNode(name string, command ...string) error {
 	return h.start(command)
 }
 
-func (c *Cluster) logTails() string {
-	var b strings.Builder
-	logs, _ := filepath.Glob(c.path("logs", "*.log"))
-	for _, log := range logs {
-		fmt.Fprintf(&b, "== %s\n%s\n", filepath.Base(log), proc.Tail(log, 1000))
-	}
-	return b.String()
-}
-
 // A session runs the meros command as one user on one host.
 type session struct {
 	dir        string // the cluster's
@@ -227,20 +216,15 @@ func (s session) reading(input string) session {
 func (s session) output(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, enterScript(s.dir, s.host), append([]string{"meros"}, args...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), contextsVariable(s.dir, s.user)}
 	cmd.Stdin = strings.NewReader(s.input)
-	cmd.Stdout = &out
-	cmd.Stderr = &errs
 	cmd.WaitDelay = time.Second
-	if err := cmd.Run(); err != nil {
-		if ctx.Err() != nil {
-			err = ctx.Err()
-		}
-		return "", fmt.Errorf("meros %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(errs.Bytes()))
+	out, errs, err := harness.Run(harness.Local, cmd)
+	if err != nil {
+		return "", fmt.Errorf("meros %s: %w: %s", strings.Join(args, " "), cmp.Or(ctx.Err(), err), strings.TrimSpace(errs))
 	}
-	return out.String(), nil
+	return out, nil
 }
 
 func (s session) run(ctx context.Context, args ...string) error {
@@ -278,22 +262,7 @@ func (s session) token(ctx context.Context, args ...string) (token string, err e
 }
 
 // await repeats a step of the start until it succeeds.
-func await(ctx context.Context, step func() error) error {
-	deadline := time.After(startTimeout)
-	for {
-		err := step()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(ctx.Err(), err)
-		case <-deadline:
-			return err
-		case <-time.After(300 * time.Millisecond):
-		}
-	}
-}
+var await = harness.Poll{Timeout: startTimeout, Pause: 300 * time.Millisecond}.Await
 
 // addTenant adds a tenant, and logs its first member in.
 func (c *Cluster) addTenant(ctx context.Context, name, osUser string) error {
@@ -304,20 +273,14 @@ func (c *Cluster) addTenant(ctx context.Context, name, osUser string) error {
 	return c.as(name).insist(ctx, "login", token)
 }
 
-type member struct {
-	Address       string
-	Leader, Voter bool
-}
-
 // awaitNodes waits for three voters and a number of slaves.
 func (c *Cluster) awaitNodes(ctx context.Context, slaves int) error {
 	return await(ctx, func() error {
-		var members []member
+		var members harness.Members
 		var registered []json.RawMessage
 		err := errors.Join(c.as(operator).decode(ctx, &members, "members"), c.as(operator).decode(ctx, &registered, "slaves"))
-		voters := slices.DeleteFunc(members, func(m member) bool { return !m.Voter })
-		if err == nil && (len(voters) < 3 || len(registered) < slaves) {
-			err = fmt.Errorf("%d of 3 masters vote, and %d of %d slaves have registered", len(voters), len(registered), slaves)
+		if err == nil && (members.Voters() < 3 || len(registered) < slaves) {
+			err = fmt.Errorf("%d of 3 masters vote, and %d of %d slaves have registered", members.Voters(), len(registered), slaves)
 		}
 		return err
 	})

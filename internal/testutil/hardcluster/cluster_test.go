@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -19,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/base/shellword"
-	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -44,6 +43,7 @@ func newTester(t *testing.T, embedded bool) tester {
 	testenv.Root(t)
 	testenv.Programs(t, "ip", "nft", "nsenter", "unshare", "git", "curl")
 	t.Parallel() // so the two variants run side by side
+	harness.Admit(t)
 	c, err := Start(t.Context(), Config{Embedded: embedded, Released: *builtRelease, Product: *builtProduct}, t.Output())
 	require.NoError(t, err)
 	closed := make(chan error)
@@ -54,7 +54,7 @@ func newTester(t *testing.T, embedded bool) tester {
 	u := tester{t, c}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(c.logTails())
+			t.Log(c.claim.Logs())
 		}
 		u.expect(0, "down")
 		require.NoDirExists(t, c.claim.Dir)
@@ -196,33 +196,6 @@ func TestCluster_Embedded(t *testing.T) {
 
 	u.expect(0, "wipe r1,r2,r3,w1")
 	require.NoDirExists(t, u.host("r1").workDir())
-}
-
-func TestKillAll_EndsAFrozenTask(t *testing.T) {
-	testenv.Root(t)
-	if _, err := os.Stat(freezerDir); err != nil {
-		t.Skip("only the freezer of cgroup v1 holds back SIGKILL")
-	}
-	claim, err := netns.NewClaim()
-	require.NoError(t, err)
-	defer func() { require.NoError(t, claim.Remove()) }()
-	network, err := netns.New(claim.Prefix(), subnet+"254", map[string]string{"s1": subnet + "21"})
-	require.NoError(t, err)
-	h := &host{name: "s1", dir: claim.Dir, space: network.Node("s1")}
-	task, err := h.space.Start(exec.Command("sleep", "3600"), "")
-	require.NoError(t, err)
-	group := filepath.Join(freezerDir, h.cgroupRoot(), "task")
-	require.NoError(t, os.MkdirAll(group, 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(group, "cgroup.procs"), []byte(strconv.Itoa(task.Pid())), 0))
-	state := filepath.Join(group, "freezer.state")
-	require.NoError(t, os.WriteFile(state, []byte("FROZEN"), 0))
-	testenv.Eventually(t, "the task is frozen", func() bool {
-		text, _ := os.ReadFile(state)
-		return string(text) == "FROZEN\n"
-	})
-
-	require.NoError(t, h.killAll())
-	require.Empty(t, h.space.Processes())
 }
 
 func TestCheckKind_ReportsCancelledJobs(t *testing.T) {

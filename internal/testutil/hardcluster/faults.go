@@ -19,6 +19,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/testutil/delayline"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/proc"
 )
@@ -55,15 +56,14 @@ func (c *Cluster) findHosts(ctx context.Context, list string) (hosts []*host, er
 
 // leader returns the name or the IP address of the leading master.
 func (c *Cluster) leader(ctx context.Context) (string, error) {
-	var members []member
+	var members harness.Members
 	if err := c.as(operator).decode(ctx, &members, "members"); err != nil {
 		return "", err
 	}
-	i := slices.IndexFunc(members, func(m member) bool { return m.Leader })
-	if i < 0 {
+	if members.Leader() == "" {
 		return "", errors.New("no master leads")
 	}
-	name, _, err := net.SplitHostPort(members[i].Address)
+	name, _, err := net.SplitHostPort(members.Leader())
 	return name, err
 }
 
@@ -232,7 +232,7 @@ func (c *Cluster) findProgram(name, clientDir string) (string, error) {
 		name = filepath.Join(clientDir, name)
 	}
 	copied := c.path("bin", fmt.Sprint(filepath.Base(name), "-", time.Now().UnixMilli()))
-	return copied, install(name, copied)
+	return copied, harness.Install(name, copied)
 }
 
 // A cut drops the packets between two groups of hosts.

@@ -11,22 +11,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"syscall"
-	"time"
 
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/testutil/delayline"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
-const (
-	subnet     = "10.77.0."
-	freezerDir = "/sys/fs/cgroup/freezer"
-)
+const subnet = "10.77.0."
 
 // A host has its own network, name, boot ID and home directory, and runs at most one node. All
 // hosts share the machine's file system.
@@ -90,7 +85,7 @@ const dropIncoming = `table ip lab {
 }
 `
 
-func (h *host) create(claim *netns.Claim, network *netns.Network) error {
+func (h *host) create(claim *harness.Cluster, network *netns.Network) error {
 	h.dir = claim.Dir
 	h.space = network.Node(h.name)
 	h.link = h.usualLink
@@ -129,17 +124,7 @@ func (h *host) setProgram(name, file string) error {
 	return os.Symlink(file, link)
 }
 
-func (h *host) running() bool {
-	if h.node == nil {
-		return false
-	}
-	select {
-	case <-h.node.Done():
-		return false
-	default:
-		return true
-	}
-}
+func (h *host) running() bool { return h.node != nil && h.node.Running() }
 
 func (h *host) start(command []string) error {
 	cmd := exec.Command(enterScript(h.dir, h.name), command...)
@@ -162,53 +147,9 @@ func (h *host) signal(s syscall.Signal) error {
 
 // killAll kills the node, its tasks and whatever else runs on the host.
 func (h *host) killAll() error {
-	for deadline := time.Now().Add(time.Minute); h.space != ""; time.Sleep(10 * time.Millisecond) {
-		pids := withDescendants(h.space.Processes())
-		if len(pids) == 0 && !h.running() {
-			break
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("power off %s: processes %v do not end", h.name, pids)
-		}
-		for _, pid := range pids { // first stop all, so that none records the end of another
-			_ = syscall.Kill(pid, syscall.SIGSTOP)
-		}
-		for _, pid := range pids {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
-		}
-		h.thaw()
+	err := harness.PowerOff(h.space.Path())
+	if err == nil && h.running() {
+		h.node.Kill()
 	}
-	return nil
-}
-
-// thaw lets a task end that its slave had frozen in order to kill it. Under cgroup v1 even SIGKILL waits
-// for that.
-func (h *host) thaw() {
-	_ = filepath.WalkDir(filepath.Join(freezerDir, h.cgroupRoot()), func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Name() == "freezer.state" {
-			_ = os.WriteFile(path, []byte("THAWED"), 0) // its cgroup may have been removed
-		}
-		return nil
-	})
-}
-
-// withDescendants adds the tasks that have left the host's network namespace for one of their own.
-func withDescendants(pids []int) []int {
-	if len(pids) == 0 {
-		return nil
-	}
-	children := proc.Where(func(dir string) bool {
-		pid, _ := strconv.Atoi(filepath.Base(dir))
-		stat, _ := os.ReadFile(filepath.Join(dir, "stat"))
-		fields := strings.Fields(string(stat)[strings.LastIndexByte(string(stat), ')')+1:])
-		if len(fields) < 2 || slices.Contains(pids, pid) {
-			return false
-		}
-		parent, _ := strconv.Atoi(fields[1])
-		return slices.Contains(pids, parent)
-	})
-	if len(children) == 0 {
-		return pids
-	}
-	return withDescendants(append(pids, children...))
+	return err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -115,7 +116,7 @@ func (u tester) awaitListing(step string, want bool, limit time.Duration, outage
 func (u tester) transferLeadership(outages []outage) {
 	ctx, former := u.t.Context(), u.leadingHost()
 	require.NoError(u.t, await(ctx, func() error {
-		var members []member
+		var members harness.Members
 		err := u.as(operator).decode(ctx, &members, "members")
 		for _, m := range members {
 			name, _, _ := net.SplitHostPort(m.Address)

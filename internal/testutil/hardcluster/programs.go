@@ -5,13 +5,10 @@ package hardcluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"sync"
 
-	"github.com/meros-project/meros/internal/testutil/netns"
-	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/internal/testutil/harness"
 )
 
 // lastRelease is the commit that one slave runs.
@@ -38,13 +35,13 @@ func (c *Cluster) buildPrograms(ctx context.Context, cfg Config) error {
 		path := c.path("bin", name)
 		building.Go(func() {
 			if built != "" {
-				*err = install(built, path)
+				*err = harness.Install(built, path)
 			} else if *err = build(ctx, path); *err == nil {
 				*err = os.Chmod(path, 0o755)
 			}
 		})
 	}
-	provide(&errs[0], current, cfg.Meros, testenv.BuildMeros)
+	provide(&errs[0], current, cfg.Meros, harness.BuildMeros)
 	if !cfg.Embedded || cfg.Released != "" {
 		provide(&errs[1], released, cfg.Released, buildRelease)
 	}
@@ -52,29 +49,13 @@ func (c *Cluster) buildPrograms(ctx context.Context, cfg Config) error {
 		provide(&errs[2], product, cfg.Product, buildProduct)
 	}
 	building.Wait()
-	return errors.Join(append(errs[:], install(self, c.path(clientName)))...)
+	return errors.Join(append(errs[:], harness.Install(self, c.path(clientName)))...)
 }
 
-// install copies a program to where tasks may run it. It does so in a child: a fork while this
-// process had the copy open would make running it fail.
-func install(from, to string) error { return netns.Tool("", "install", "-m", "755", "--", from, to) }
-
-// buildRelease has the flags of internal/tests/command/upgrade_test.go, to share its build cache.
 func buildRelease(ctx context.Context, path string) error {
-	const script = `source=$1.source && mkdir "$source" &&
-		git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -x -C "$source" &&
-		go build -C "$source" -trimpath -gcflags=all=-dwarf=false -ldflags=-w -o "$1" ./cmd/meros && rm -r "$source"`
-	return build(exec.CommandContext(ctx, "sh", "-c", script, lastRelease, path), "release "+lastRelease)
+	return harness.BuildRelease(ctx, path, lastRelease)
 }
 
 func buildProduct(ctx context.Context, path string) error {
-	const source = "github.com/meros-project/meros/internal/tests/multihost/product"
-	return build(exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", path, source), source)
-}
-
-func build(cmd *exec.Cmd, what string) error {
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w\n%s", what, err, out)
-	}
-	return nil
+	return harness.Build(ctx, path, "./internal/tests/multihost/product")
 }

@@ -7,9 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,7 +15,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/harness"
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 const pollEvery = 50 * time.Millisecond
@@ -45,15 +44,14 @@ type Cluster struct {
 }
 
 type process struct {
-	cmd     *exec.Cmd
-	orders  io.WriteCloser
+	*harness.Piped
 	replies *json.Decoder
 }
 
 // With calls f with a cluster. It fails if the kernel has killed a process there for lack of memory.
 func With(ctx context.Context, cfg Config, f func(*Cluster) error) error {
 	c := &Cluster{ctx: ctx, nodes: make([]*process, cfg.Nodes), snapshots: map[string]int64{}}
-	masters, err := freeAddresses(cfg.Nodes)
+	masters, err := harness.Addresses(cfg.Nodes)
 	if err != nil {
 		return err
 	}
@@ -88,56 +86,39 @@ func With(ctx context.Context, cfg Config, f func(*Cluster) error) error {
 	return err
 }
 
-func freeAddresses(n int) (addresses []string, err error) {
-	for range n {
-		p, err := ports.Keep()
-		if err != nil {
-			return nil, err
-		}
-		defer p.Free() // not before all are chosen, so that they differ
-		addresses = append(addresses, p.Address())
-	}
-	return addresses, nil
-}
-
 // Start starts a node that does not run.
 func (c *Cluster) Start(i int) error {
-	program, err := os.Executable()
+	cmd := proc.Self(nodeVariable, c.specs[i])
+	cmd.Stderr = os.Stderr
+	p, err := harness.StartPiped(harness.Local, cmd, "")
 	if err != nil {
 		return err
 	}
-	spec, _ := json.Marshal(c.specs[i]) // every field encodes
-	cmd := exec.CommandContext(c.ctx, program)
-	cmd.Env, cmd.Stderr = append(os.Environ(), nodeVariable+"="+string(spec)), os.Stderr
-	orders, inErr := cmd.StdinPipe()
-	replies, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		return err
-	}
+	context.AfterFunc(c.ctx, p.Kill)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nodes[i] = &process{cmd, orders, json.NewDecoder(replies)}
+	c.nodes[i] = &process{p, json.NewDecoder(p)}
 	return nil
 }
 
 // Stop stops a node cleanly.
 func (c *Cluster) Stop(i int) {
 	p := c.nodes[i]
-	_ = p.orders.Close() // the node ends with its input
-	_ = p.cmd.Wait()     // one that has failed has not answered
+	_ = p.Close() // the node ends with its input
+	p.Wait()      // one that has failed has not answered
 	emptyCgroup(c.specs[i].Cgroup)
 }
 
 // Kill ends a node at once.
 func (c *Cluster) Kill(i int) {
-	_ = c.nodes[i].cmd.Process.Kill() // it may have ended
+	c.nodes[i].Kill()
 	c.Stop(i)
 }
 
 // Ask gives an order to a node.
 func (c *Cluster) Ask(i int, o Order) (reply Reply, err error) {
 	p := c.nodes[i]
-	if err = json.NewEncoder(p.orders).Encode(o); err == nil {
+	if err = json.NewEncoder(p).Encode(o); err == nil {
 		err = p.replies.Decode(&reply)
 	}
 	if err != nil {
@@ -203,7 +184,7 @@ func (c *Cluster) Memory() (most int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.nodes {
-		most = max(most, readField(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid), "RssAnon:")<<10)
+		most = max(most, readField(fmt.Sprintf("/proc/%d/status", p.Pid()), "RssAnon:")<<10)
 	}
 	c.peak = max(c.peak, most)
 	paths, _ := filepath.Glob(filepath.Join(c.specs[0].Dir, "master", "snapshots", "*[0-9]", "state.bin"))

@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Disk is a file system of 2 GiB in a sparse file, which can be filled or frozen. Its Claim thaws
+// A Disk is a file system of 2 GiB in a sparse file, which can be filled or frozen. A harness.Cluster thaws
 // and removes it.
 type Disk struct{ dir string }
 
-// MountDisk mounts a new disk at a new directory of the claim. It needs mkfs.ext4 and loop devices.
-func (c Claim) MountDisk(name string) (*Disk, error) {
-	dir := filepath.Join(c.Dir, name)
+// MountDisk mounts a new disk at a new directory of a cluster. It needs mkfs.ext4 and loop devices.
+func MountDisk(dir string) (*Disk, error) {
 	if err := errors.Join(os.Mkdir(dir, 0o755), Tool("", "mkfs.ext4", "-q", "-m", "0", dir+".img", "2G")); err != nil {
 		return nil, err
 	}

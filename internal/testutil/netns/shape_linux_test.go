@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/delayline"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -19,9 +20,7 @@ import (
 func TestNetwork_Shape(t *testing.T) {
 	testenv.Integration(t)
 	require.Empty(t, Missing(), "missing prerequisite")
-	claim, err := NewClaim()
-	require.NoError(t, err)
-	defer func() { require.NoError(t, claim.Remove()) }()
+	claim := harness.New(t)
 	n, err := New(claim.Prefix(), "10.79.0.254", map[string]string{"a": "10.79.0.1"})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, n.Unplug()) }()

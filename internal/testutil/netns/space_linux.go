@@ -2,6 +2,7 @@ package netns
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -55,7 +56,8 @@ func (s Space) Do(f func() error) error {
 
 // Start is proc.Start in the namespace. The process is killed when this one ends.
 func (s Space) Start(cmd *exec.Cmd, log string) (p *proc.Process, err error) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	err = s.Do(func() error {
 		p, err = proc.Start(cmd, log)
 		return err
@@ -78,16 +80,7 @@ func (s Space) IP(commands ...string) error {
 }
 
 // Processes lists the other processes that are in the namespace.
-func (s Space) Processes() []int {
-	own, err := os.Stat(s.Path())
-	if err != nil {
-		return nil
-	}
-	return proc.Where(func(dir string) bool {
-		other, err := os.Stat(filepath.Join(dir, "ns/net"))
-		return err == nil && os.SameFile(own, other)
-	})
-}
+func (s Space) Processes() []int { return proc.InNamespace(s.Path()) }
 
 // Tool runs a program of the machine, with input on its standard input. Its error has what the program has printed.
 func Tool(input string, name string, args ...string) error {

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/offer"
@@ -71,7 +71,7 @@ func (l *lab) play(ctx context.Context, row Row) {
 		if l.err != nil {
 			l.err = fmt.Errorf("%w\n%s", l.err, l.Logs())
 		}
-		l.err = errors.Join(l.err, l.Close())
+		l.err = errors.Join(l.err, l.Remove())
 	}
 }
 
@@ -101,25 +101,21 @@ func (l *lab) sleep(d time.Duration) {
 
 // await polls until condition returns nil.
 func (l *lab) await(what string, condition func() error) {
-	for began := time.Now(); ; l.sleep(pollEvery) {
-		err := condition()
-		if err == nil {
-			return
-		}
-		l.must(expect(time.Since(began) < bound, "wait until %s: %w", what, err))
-	}
+	err := harness.Poll{Timeout: bound, Pause: pollEvery}.Await(l.ctx, condition)
+	l.must(expect(err == nil, "wait until %s: %w", what, err))
 }
 
 // start starts a healthy cluster, in which some hosts have a disk of their own.
 func (l *lab) start(masters, slaves int, withDisk ...string) {
 	defer l.started()
-	var err error
-	l.Cluster, err = shopcluster.New(masters, slaves)
+	base, err := harness.Open()
+	l.must(err)
+	l.Cluster, err = shopcluster.New(base, masters, slaves)
 	l.must(err)
 	l.Programs, l.asked, l.disks = l.programs, "m1", map[string]*netns.Disk{}
 	l.http = &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: l.Outside.DialContext, DisableKeepAlives: true}}
 	for _, host := range withDisk {
-		l.disks[host], err = l.MountDisk(host)
+		l.disks[host], err = netns.MountDisk(l.Path(host))
 		l.must(err)
 	}
 	for _, host := range slices.Concat(l.Masters, l.Slaves) {
@@ -213,7 +209,7 @@ func (l *lab) awaitHealth() {
 	l.listing.Wait()
 	l.await("no problem is listed", func() error {
 		for name, p := range l.Processes {
-			l.must(expect(p.Signal(syscall.Signal(0)) == nil, "%s has exited", name))
+			l.must(expect(p.Running(), "%s has exited", name))
 		}
 		problems, err := l.problems()
 		problems = slices.DeleteFunc(problems, func(p offer.Problem) bool { return p.Severity == offer.SeverityInfo })

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 	"github.com/meros-project/meros/internal/testutil/stall"
 )
@@ -16,7 +16,7 @@ import (
 // Run plays the rows, one after another or side by side. It returns the figures of those that
 // have passed, and the errors of the others.
 func Run(ctx context.Context, rows []Row, sideBySide bool, printf func(format string, args ...any)) (figures []stall.Figure, err error) {
-	claim, err := netns.NewClaim()
+	claim, err := harness.Open()
 	if err != nil {
 		return nil, err
 	}

@@ -53,11 +53,7 @@ func Start(t testing.TB) *Server {
 		server.Wait()
 	})
 	testenv.Eventually(t, "the start of PostgreSQL", func() bool {
-		select {
-		case <-server.Done():
-			t.Fatalf("PostgreSQL has ended: %s", proc.Tail(log, 4096))
-		default:
-		}
+		require.True(t, server.Running(), "PostgreSQL has ended: %s", proc.Tail(log, 4096))
 		return command("pg_isready", "-h", "127.0.0.1", "-p", number, "-U", "test", "-d", "postgres").Run() == nil
 	})
 	return &Server{URL: fmt.Sprintf("postgres://test@%s/postgres?sslmode=disable", port.Address())}

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -16,6 +17,7 @@ import (
 type Process struct {
 	cmd  *exec.Cmd
 	done chan struct{}
+	err  error // set before done is closed
 }
 
 // Start starts a command. Unless log is empty, the outputs that the command has not set are
@@ -39,7 +41,7 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 	}
 	p := &Process{cmd: cmd, done: make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // Process.Wait has the outcome
+		p.err = cmd.Wait()
 		close(p.done)
 	}()
 	return p, nil
@@ -65,6 +67,22 @@ func (p *Process) Done() <-chan struct{} { return p.done }
 func (p *Process) Wait() *os.ProcessState {
 	<-p.done
 	return p.cmd.ProcessState
+}
+
+// Err waits for the process to end, and returns the error of exec.Cmd.Wait.
+func (p *Process) Err() error {
+	<-p.done
+	return p.err
+}
+
+// Running reports whether the process has not ended yet.
+func (p *Process) Running() bool {
+	select {
+	case <-p.done:
+		return false
+	default:
+		return true
+	}
 }
 
 // Signal sends a signal. It fails if the process has ended.
@@ -94,6 +112,24 @@ func (p *Process) AwaitExit(timeout time.Duration) error {
 func Tail(log string, n int) string {
 	text, _ := os.ReadFile(log)
 	return string(bytes.TrimSpace(text[max(0, len(text)-n):]))
+}
+
+// LastLine returns the last line of a log.
+func LastLine(log string) string {
+	text := Tail(log, 4096)
+	return text[strings.LastIndexByte(text, '\n')+1:]
+}
+
+// InNamespace lists the other processes in the network namespace at a path.
+func InNamespace(path string) []int {
+	own, err := os.Stat(path)
+	if err != nil {
+		return nil
+	}
+	return Where(func(dir string) bool {
+		other, err := os.Stat(filepath.Join(dir, "ns/net"))
+		return err == nil && os.SameFile(own, other)
+	})
 }
 
 // Where lists the other processes whose directory in /proc matches.

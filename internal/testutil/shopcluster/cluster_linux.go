@@ -1,7 +1,6 @@
 package shopcluster
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -13,12 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/proc"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // The hosts of Start. Marathon and the commands run on a further one, Outside, at OutsideIP.
@@ -51,7 +49,7 @@ func Address(master string) string { return IP(master) + ":5050" }
 
 // A Cluster is the running processes. It belongs to one goroutine, except for Meros and Resolver.
 type Cluster struct {
-	*netns.Claim // its Dir holds the logs, and a work directory with the name of each host
+	*harness.Cluster // its Dir holds the logs, and a work directory with the name of each host
 	Programs
 	Masters, Slaves []string
 	SlaveFlags      []string // beyond addresses and resources
@@ -79,11 +77,11 @@ func ProgramAt(meros string) Programs { return Programs{meros: meros} }
 func Build(ctx context.Context, dir string) (Programs, error) {
 	const module = "github.com/meros-project/meros"
 	p := Programs{meros: filepath.Join(dir, "meros"), Shop: filepath.Join(dir, "shop")}
-	if err := testenv.BuildMeros(ctx, p.meros); err != nil {
+	if err := harness.BuildMeros(ctx, p.meros); err != nil {
 		return p, err
 	}
-	if out, err := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", p.Shop, module+"/examples/shop").CombinedOutput(); err != nil {
-		return p, fmt.Errorf("build: %w: %s", err, out)
+	if err := harness.Build(ctx, p.Shop, "./examples/shop"); err != nil {
+		return p, err
 	}
 	source, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", module+"/examples/shop").Output()
 	if err != nil {
@@ -94,9 +92,9 @@ func Build(ctx context.Context, dir string) (Programs, error) {
 	return p, err
 }
 
-// Start builds the programs and starts the cluster, without apps. Call Close also after an error.
-func Start(ctx context.Context) (*Cluster, error) {
-	c, err := New(len(Masters), len(Slaves))
+// Start builds the programs and starts the cluster, without apps.
+func Start(ctx context.Context, base *harness.Cluster) (*Cluster, error) {
+	c, err := New(base, len(Masters), len(Slaves))
 	if err != nil {
 		return c, err
 	}
@@ -116,14 +114,11 @@ func Start(ctx context.Context) (*Cluster, error) {
 	})
 }
 
-// New makes the hosts, and starts nothing. Set Programs before Run. Call Close also after an error.
-func New(masters, slaves int) (c *Cluster, err error) {
-	c = &Cluster{Masters: Hosts("m", masters), Slaves: Hosts("s", slaves), Processes: map[string]*proc.Process{}}
+// New makes the hosts, and starts nothing. Set Programs before Run.
+func New(base *harness.Cluster, masters, slaves int) (c *Cluster, err error) {
+	c = &Cluster{Cluster: base, Masters: Hosts("m", masters), Slaves: Hosts("s", slaves), Processes: map[string]*proc.Process{}}
 	if missing := netns.Missing(); missing != "" {
 		return c, errors.New("the cluster needs " + missing)
-	}
-	if c.Claim, err = netns.NewClaim(); err != nil {
-		return c, err
 	}
 	hosts := map[string]string{}
 	for _, host := range slices.Concat(c.Masters, c.Slaves) {
@@ -154,7 +149,7 @@ func (c *Cluster) Run(name string) error {
 	switch {
 	case slices.Contains(c.Masters, name):
 		space, args = c.Host(name), []string{"master", "--listen", Address(name), "--work-dir", dir}
-		if _, err := os.Stat(dir + ".log"); err != nil && c.joinTokens == nil {
+		if _, err := os.Stat(c.Log(name)); err != nil && c.joinTokens == nil {
 			args = append(args, "--masters", masters)
 		}
 	case slices.Contains(c.Slaves, name):
@@ -170,7 +165,7 @@ func (c *Cluster) Run(name string) error {
 		const script = `mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`
 		args = append([]string{"unshare", "--mount", "sh", "-c", script, dir + ".boot"}, args...)
 	}
-	p, err := space.Start(exec.Command(args[0], args[1:]...), dir+".log")
+	p, err := c.Start(name, space, exec.Command(args[0], args[1:]...))
 	if err == nil {
 		c.Processes[name] = p
 	}
@@ -188,32 +183,9 @@ func (c *Cluster) Kill(name string) {
 // PowerOff kills every process of a host. The next Run sees a new boot ID, without which a slave
 // would rightly report that its supervisors were killed.
 func (c *Cluster) PowerOff(name string) error {
+	err := harness.PowerOff(c.Host(name).Path())
 	c.Kill(name)
-	for _, pid := range c.Host(name).Processes() {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended with another
-	}
-	return os.WriteFile(filepath.Join(c.Dir, name+".boot"), []byte(rand.Text()+"\n"), 0o644)
-}
-
-// Close ends the tasks and the processes, and removes the namespaces and the files.
-func (c *Cluster) Close() error {
-	if c.Claim == nil {
-		return nil
-	}
-	return c.Remove()
-}
-
-// Logs returns the end of each process's log.
-func (c *Cluster) Logs() string {
-	if c.Claim == nil {
-		return ""
-	}
-	var b strings.Builder
-	files, _ := filepath.Glob(filepath.Join(c.Dir, "*.log"))
-	for _, file := range files {
-		fmt.Fprintf(&b, "== %s\n%s\n", filepath.Base(file), proc.Tail(file, 2000))
-	}
-	return b.String()
+	return errors.Join(err, os.WriteFile(c.Path(name+".boot"), []byte(rand.Text()+"\n"), 0o644))
 }
 
 // Meros runs a client command, and returns its standard output.
@@ -229,37 +201,26 @@ func (c *Cluster) Shell(ctx context.Context, line string) (string, error) {
 func (c *Cluster) output(ctx context.Context, input, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, strings.NewReader(input), &out, &errs, 20*time.Second
+	cmd.Dir = c.Dir
+	cmd.Stdin = strings.NewReader(input)
+	cmd.WaitDelay = 20 * time.Second
 	cmd.Env = []string{"MEROS_CONFIG=" + filepath.Join(c.Dir, c.user+"contexts.yaml"), "PATH=" + filepath.Dir(c.meros) + ":" + os.Getenv("PATH")}
 	if c.joinTokens == nil {
 		cmd.Env = append(cmd.Env, "MEROS_MASTER="+strings.Join(c.Addresses(), ","), "MEROS_INSECURE=true")
 	}
-	err := c.Outside.Do(cmd.Start)
-	if err == nil {
-		err = cmd.Wait()
-	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w: %s%s", strings.Join(args, " "), err, &out, &errs)
-	}
-	return out.String(), err
+	return harness.Output(c.Outside, cmd)
 }
 
 // Leader returns the leading master, waiting for one if need be.
 func (c *Cluster) Leader(ctx context.Context) (leader string, err error) {
 	err = Await(ctx, "a master leads", func() bool {
-		var members []struct {
-			Address string
-			Leader  bool
-		}
+		var members harness.Members
 		out, _ := c.Meros(ctx, "", "members", "--json")
 		_ = json.Unmarshal([]byte(out), &members)
-		for _, m := range members {
-			for _, name := range c.Masters {
-				if m.Leader && m.Address == Address(name) && c.Processes[name] != nil {
-					leader = name
-				}
+		for _, name := range c.Masters {
+			if Address(name) == members.Leader() && c.Processes[name] != nil {
+				leader = name
 			}
 		}
 		return leader != ""
@@ -283,14 +244,5 @@ func Resolver(from netns.Space, server string) *net.Resolver {
 
 // Await polls until a condition holds.
 func Await(ctx context.Context, what string, holds func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for pause := 2 * time.Millisecond; !holds(); pause = min(2*pause, 200*time.Millisecond) {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("wait until %s: %w", what, ctx.Err())
-		case <-time.After(pause):
-		}
-	}
-	return nil
+	return harness.Poll{Timeout: timeout, Pause: 2 * time.Millisecond, MaxPause: 200 * time.Millisecond}.Until(ctx, what, holds)
 }

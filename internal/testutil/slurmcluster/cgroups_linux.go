@@ -29,10 +29,10 @@ func (c *Cluster) delegateCgroup() (setting string, err error) {
 	if !SlurmLimitsMemory() {
 		return "", nil
 	}
-	own := filepath.Join(cgroupsDir, "memory", c.claim.Name)
+	own := filepath.Join(cgroupsDir, "memory", c.Name)
 	return "TaskPlugin=task/cgroup\n", errors.Join(
 		os.Mkdir(own, 0o755),
-		os.Mkdir(c.path("cgroup"), 0o755),
-		os.Symlink(own, c.path("cgroup/memory")),
-		os.WriteFile(c.path("cgroup.conf"), fmt.Appendf(nil, cgroupConf, c.path("cgroup")), 0o644))
+		os.Mkdir(c.Path("cgroup"), 0o755),
+		os.Symlink(own, c.Path("cgroup/memory")),
+		os.WriteFile(c.Path("cgroup.conf"), fmt.Appendf(nil, cgroupConf, c.Path("cgroup")), 0o644))
 }

@@ -6,37 +6,36 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // StartMeros starts masters, and the slaves s1, s2 and so on, one for each of the partitions given.
-// Call Close also after an error.
-func StartMeros(ctx context.Context, masters int, partitions ...string) (*Cluster, error) {
+func StartMeros(ctx context.Context, base *harness.Cluster, masters int, partitions ...string) (*Cluster, error) {
 	var slaveFlags [][]string
 	for _, partition := range partitions {
 		slaveFlags = append(slaveFlags, []string{"--attributes", "partition:" + partition, "--resources", nodeResources})
 	}
-	return startMeros(ctx, masters, slaveFlags)
+	return startMeros(ctx, base, masters, slaveFlags)
 }
 
 // StartMerosWithGPUs starts the counterpart of StartSlurmWithGPUs. Only s2 gets the flags.
-func StartMerosWithGPUs(ctx context.Context, flags ...string) (*Cluster, error) {
+func StartMerosWithGPUs(ctx context.Context, base *harness.Cluster, flags ...string) (*Cluster, error) {
 	node := func(gpuType string) []string {
 		return []string{"--attributes", "partition:batch;gpu_type:" + gpuType, "--resources", nodeResources + ";gpus:4"}
 	}
-	return startMeros(ctx, 1, [][]string{node("tesla"), append(node("a100"), flags...)})
+	return startMeros(ctx, base, 1, [][]string{node("tesla"), append(node("a100"), flags...)})
 }
 
 var nodeResources = fmt.Sprintf("cpus:%d;mem:%d;disk:65536", CPUs, memoryMiB)
 
-func startMeros(ctx context.Context, masters int, slaveFlags [][]string) (*Cluster, error) {
-	c := new(Cluster)
+func startMeros(ctx context.Context, base *harness.Cluster, masters int, slaveFlags [][]string) (*Cluster, error) {
+	c := &Cluster{Cluster: base}
 	names, slaves := shopcluster.Hosts("m", masters), shopcluster.Hosts("s", len(slaveFlags))
 	if err := c.create(append(names, slaves...)); err != nil {
 		return c, err
 	}
-	if err := testenv.BuildMeros(ctx, c.path("home/bin/meros")); err != nil {
+	if err := harness.BuildMeros(ctx, c.Path("home/bin/meros")); err != nil {
 		return c, err
 	}
 	if out, err := c.command(ctx, login, "meros", "slurm", "install", "/home/bin").CombinedOutput(); err != nil {
@@ -48,14 +47,14 @@ func startMeros(ctx context.Context, masters int, slaveFlags [][]string) (*Clust
 	}
 	all := strings.Join(addresses, ",")
 	for i, name := range names {
-		err := c.daemon(name, name, "meros", "master", "--insecure", "--listen", addresses[i], "--masters", all, "--work-dir", c.path(name))
+		err := c.daemon(name, name, "meros", "master", "--insecure", "--listen", addresses[i], "--masters", all, "--work-dir", c.Path(name))
 		if err != nil {
 			return c, err
 		}
 	}
 	for i, name := range slaves {
 		args := []string{"meros", "slave", "--insecure", "--listen", shopcluster.IP(name) + ":5051", "--master", all,
-			"--work-dir", c.path(name), "--cgroup-root", c.claim.Name}
+			"--work-dir", c.Path(name), "--cgroup-root", c.Name}
 		if err := c.daemon(name, name, append(args, slaveFlags[i]...)...); err != nil {
 			return c, err
 		}

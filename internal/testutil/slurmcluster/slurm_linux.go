@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 )
@@ -79,9 +80,9 @@ StorageUser=root
 `
 
 // StartSlurm starts a real Slurm with accounting, whose partition batch has the one node s1.
-// Settings are further lines of slurm.conf. Call Close also after an error.
-func StartSlurm(ctx context.Context, settings string) (*Cluster, error) {
-	c := new(Cluster)
+// Settings are further lines of slurm.conf.
+func StartSlurm(ctx context.Context, base *harness.Cluster, settings string) (*Cluster, error) {
+	c := &Cluster{Cluster: base}
 	for _, program := range []string{"slurmctld", "slurmd", "slurmdbd", "mariadbd"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return c, fmt.Errorf("%w (Debian's packages slurm-wlm, slurmdbd and mariadb-server-core have it)", err)
@@ -92,7 +93,7 @@ func StartSlurm(ctx context.Context, settings string) (*Cluster, error) {
 	}
 	err := errors.Join(
 		c.configureSlurm(fmt.Sprintf(oneNodeConf, CPUs, memoryMiB)+settings),
-		os.WriteFile(c.path("slurmdbd.conf"), fmt.Appendf(nil, slurmdbdConf, c.claim.Dir), 0o600))
+		os.WriteFile(c.Path("slurmdbd.conf"), fmt.Appendf(nil, slurmdbdConf, c.Dir), 0o600))
 	if err != nil {
 		return c, err
 	}
@@ -103,10 +104,9 @@ func StartSlurm(ctx context.Context, settings string) (*Cluster, error) {
 }
 
 // StartSlurmWithGPUs starts a real Slurm without accounting. Node s1 has four GPUs of the type tesla,
-// and s2 four of the type a100. On s2, jobs may open /dev/fuse and lock 4 MiB. Call Close
-// also after an error.
-func StartSlurmWithGPUs(ctx context.Context) (*Cluster, error) {
-	c := new(Cluster)
+// and s2 four of the type a100. On s2, jobs may open /dev/fuse and lock 4 MiB.
+func StartSlurmWithGPUs(ctx context.Context, base *harness.Cluster) (*Cluster, error) {
+	c := &Cluster{Cluster: base}
 	if err := c.create([]string{"s1", "s2"}); err != nil {
 		return c, err
 	}
@@ -114,23 +114,23 @@ func StartSlurmWithGPUs(ctx context.Context) (*Cluster, error) {
 	if err != nil {
 		return c, err
 	}
-	gpu := c.path("gpu")
+	gpu := c.Path("gpu")
 	err = errors.Join(
 		c.configureSlurm(fmt.Sprintf(gpuNodesConf, CPUs/2, memoryMiB)+taskPlugin+Eager),
-		os.WriteFile(c.path("gres.conf"), fmt.Appendf(nil, gresConf, gpu), 0o644),
+		os.WriteFile(c.Path("gres.conf"), fmt.Appendf(nil, gresConf, gpu), 0o644),
 		netns.Tool("", "touch", gpu+"0", gpu+"1", gpu+"2", gpu+"3"))
 	if err != nil {
 		return c, err
 	}
-	return c, c.startSlurmDaemons(ctx, []string{"sh", "-ec", prepareNode, c.path("dev")}, "s1", "s2")
+	return c, c.startSlurmDaemons(ctx, []string{"sh", "-ec", prepareNode, c.Path("dev")}, "s1", "s2")
 }
 
 func (c *Cluster) configureSlurm(settings string) error {
-	c.env = []string{"SLURM_CONF=" + c.path("slurm.conf")}
-	text := fmt.Sprintf(slurmConf, c.claim.Dir) + settings + "\n"
+	c.env = []string{"SLURM_CONF=" + c.Path("slurm.conf")}
+	text := fmt.Sprintf(slurmConf, c.Dir) + settings + "\n"
 	return errors.Join(
-		netns.Tool(text, "install", "-m", "644", "/dev/stdin", c.path("slurm.conf")),
-		netns.Tool("", "install", "-d", c.path("state"), c.path("spool")))
+		netns.Tool(text, "install", "-m", "644", "/dev/stdin", c.Path("slurm.conf")),
+		netns.Tool("", "install", "-d", c.Path("state"), c.Path("spool")))
 }
 
 // startSlurmDaemons starts each slurmd through the command wrapper, which may be nil.
@@ -148,18 +148,18 @@ func (c *Cluster) startSlurmDaemons(ctx context.Context, wrapper []string, nodes
 
 // startAccounting starts slurmdbd and its database, without which sacct does not work.
 func (c *Cluster) startAccounting(ctx context.Context) error {
-	flags := []string{"--no-defaults", "--datadir=" + c.path("db"), "--innodb-log-file-size=8M", "--innodb-flush-log-at-trx-commit=0", "--debug-no-sync"}
+	flags := []string{"--no-defaults", "--datadir=" + c.Path("db"), "--innodb-log-file-size=8M", "--innodb-flush-log-at-trx-commit=0", "--debug-no-sync"}
 	err := c.network.Node("s1").Do(func() error { return netns.Tool("", "mariadb-install-db", append(flags, "--skip-test-db")...) })
 	if err != nil {
 		return err
 	}
 	err = c.daemon("mariadbd", "s1", slices.Concat([]string{"mariadbd"}, flags,
-		[]string{"--user=root", "--skip-grant-tables", "--bind-address=127.0.0.1", "--socket=" + c.path("db.sock")})...)
+		[]string{"--user=root", "--skip-grant-tables", "--bind-address=127.0.0.1", "--socket=" + c.Path("db.sock")})...)
 	if err != nil {
 		return err
 	}
 	err = shopcluster.Await(ctx, "the database listens", func() bool {
-		_, err := os.Stat(c.path("db.sock"))
+		_, err := os.Stat(c.Path("db.sock"))
 		return err == nil
 	})
 	if err != nil {

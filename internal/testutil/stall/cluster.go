@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,9 +29,6 @@ type cluster struct {
 }
 
 func newCluster(cfg Config, r row) (*cluster, error) {
-	if cfg.Start == nil {
-		cfg.Start = func(_ int, cmd *exec.Cmd, log string) (*proc.Process, error) { return proc.Start(cmd, log) }
-	}
 	c := &cluster{cfg: cfg, dir: filepath.Join(cfg.Dir, r.name)}
 	for i, address := range cfg.Addresses[:r.nodes] {
 		name := fmt.Sprint("n", i+1)

@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/netns"
-	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // RunOnHosts is Run with each node in a network namespace of its own. It needs root.
 func RunOnHosts(ctx context.Context, row string, printf func(format string, args ...any)) (_ []Figure, err error) {
-	claim, err := netns.NewClaim()
+	claim, err := harness.Open()
 	if err != nil {
 		return nil, err
 	}
@@ -27,8 +26,8 @@ func RunOnHosts(ctx context.Context, row string, printf func(format string, args
 	if err != nil {
 		return nil, err
 	}
-	cfg.Start = func(node int, cmd *exec.Cmd, log string) (*proc.Process, error) {
-		return network.Node(host(node)).Start(cmd, log)
+	for i := range Nodes {
+		cfg.Hosts[i] = network.Node(host(i))
 	}
 	cfg.Cut = func(node int, from ...int) (func() error, error) {
 		var others []string

@@ -1,12 +1,14 @@
 package stall
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/rpc"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
@@ -18,7 +20,7 @@ type node struct {
 	cfg   *Config
 	slave string // its ID, once the node has been ready
 
-	process *proc.Process // nil while the node is down
+	process *harness.Piped // nil while the node is down
 	client  *rpc.Client
 }
 
@@ -29,17 +31,11 @@ func (n *node) start() (err error) {
 	if n.cfg.Log != nil {
 		cmd.Stderr = n.cfg.Log
 	}
-	var p pipes
-	if p.WriteCloser, err = cmd.StdinPipe(); err == nil {
-		p.Reader, err = cmd.StdoutPipe()
-	}
-	if err == nil {
-		n.process, err = n.cfg.Start(n.index, cmd, n.logFile())
-	}
+	n.process, err = harness.StartPiped(cmp.Or(n.cfg.Hosts[n.index], harness.Local), cmd, n.logFile())
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.spec.Name, err)
 	}
-	n.client = rpc.NewClient(p)
+	n.client = rpc.NewClient(n.process)
 	return nil
 }
 

@@ -11,11 +11,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/harness"
 )
 
 // Nodes is the size of a cluster.
@@ -33,8 +32,8 @@ type Config struct {
 	Addresses [Nodes]string
 	// CgroupRoot is the parent cgroup of tasks. Defaults to the slave's default.
 	CgroupRoot string
-	// Start starts a node's process on its host. Defaults to proc.Start.
-	Start func(node int, cmd *exec.Cmd, log string) (*proc.Process, error)
+	// Hosts has the host of each node. Defaults to harness.Local.
+	Hosts [Nodes]harness.Host
 	// Cut drops all packets between a node and others, until restore is called. Without it, a machine that
 	// dies closes its connections, and the rows "cut" and "link" cannot run.
 	Cut func(node int, from ...int) (restore func() error, err error)
@@ -125,19 +124,9 @@ func Run(ctx context.Context, cfg Config, name string) ([]Figure, error) {
 func await(ctx context.Context, what string, condition func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
-	var last error
-	for {
-		err := condition(ctx)
-		if err == nil {
-			return nil
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("wait until %s: %w: %w", what, ctx.Err(), last)
-		}
+	poll := harness.Poll{Timeout: bound, Pause: 50 * time.Millisecond}
+	if err := poll.Await(ctx, func() error { return condition(ctx) }); err != nil {
+		return fmt.Errorf("wait until %s: %w", what, err)
 	}
+	return nil
 }
