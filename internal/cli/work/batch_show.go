@@ -131,7 +131,10 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 		rows = append(rows, []string{"Priority:", strconv.Itoa(j.Priority)})
 	}
 	if j.Outputs != "" {
-		rows = append(rows, []string{"Outputs:", "meros fetch " + cmdutil.ShellWord(j.ID)})
+		rows = append(rows, []string{"Outputs:", fetchCommand(cmd, j.ID)})
+	}
+	if hasOnlyStoredResult(&j) {
+		rows = append(rows, []string{"Result file:", fetchCommand(cmd, j.ID) + " (saves " + resultFile + ")"})
 	}
 	if len(j.Members) > 0 {
 		rows = append(rows, []string{"Gang:", fmt.Sprintf("%d tasks, from %s", len(j.Members), j.Members[0])})

@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
 )
 
 func isNotFound(err error) bool { return errors.Is(err, client.ErrNotFound) }
@@ -77,14 +78,11 @@ func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir 
 	}
 	var entries []files.Entry
 	for _, source := range sources {
-		if source.Outputs == "" {
-			return fmt.Errorf("job %s has no outputs that you may read; they are declared with meros submit --out", source.ID)
-		}
-		tree, err := t.Tree(ctx, source.Outputs)
+		stored, err := t.listOutputs(ctx, &source)
 		if err != nil {
-			return fmt.Errorf("list the outputs of job %s: %w", source.ID, err)
+			return err
 		}
-		for _, e := range tree.Entries {
+		for _, e := range stored {
 			if j.Array != nil {
 				e.Path = path.Join(strings.TrimPrefix(source.ID, j.ID+"_"), e.Path)
 			}
@@ -105,6 +103,37 @@ func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir 
 			"see meros batch show %s", len(sources), members, cmdutil.ShellWord(j.ID))
 	}
 	return nil
+}
+
+// resultFile is the name under which fetch saves a call's result.
+const resultFile = "result.json"
+
+// listOutputs returns the files of a job, or else a result that was too large for its record.
+func (t *transfer) listOutputs(ctx context.Context, j *jobapi.Job) ([]files.Entry, error) {
+	if hasOnlyStoredResult(j) {
+		return []files.Entry{{Path: resultFile, Mode: 0o644, Ref: offer.FileRef(j.Result)}}, nil
+	}
+	if j.Outputs == "" {
+		return nil, fmt.Errorf("job %s has no outputs that you may read; they are declared with meros submit --out", j.ID)
+	}
+	tree, err := t.Tree(ctx, j.Outputs)
+	if err != nil {
+		return nil, fmt.Errorf("list the outputs of job %s: %w", j.ID, err)
+	}
+	return tree.Entries, nil
+}
+
+func hasOnlyStoredResult(j *jobapi.Job) bool {
+	return j.State == jobapi.Succeeded && j.Outputs == "" && files.IsRef(j.Result)
+}
+
+// fetchCommand returns the command that downloads a job's files from the launcher that cmd has used.
+func fetchCommand(cmd *cobra.Command, id string) string {
+	line := "meros fetch " + cmdutil.ShellWord(id)
+	if name, _ := cmd.Flags().GetString("launcher"); name != "" {
+		line += " --launcher " + cmdutil.ShellWord(name)
+	}
+	return line
 }
 
 // printStoredLogs prints the logs of a batch job that has ended, and reports whether it has stored any.

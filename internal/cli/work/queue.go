@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
@@ -77,6 +79,7 @@ func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 	if err := json.Unmarshal(answer.Demands, &demands); err != nil {
 		return fmt.Errorf("read the queue: %w", err)
 	}
+	defer printLauncherHints(cmd, c, demands)
 	var rows [][]string
 	for _, d := range demands {
 		position := "-"
@@ -87,4 +90,17 @@ func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 			cmdutil.Sorted(d.Needs).String(), max(0, time.Since(d.Since)).Round(time.Second).String(), d.State, d.Message})
 	}
 	return cmdutil.PrintTable(cmd.OutOrStdout(), "#\tFRAMEWORK\tDEMAND\tROLE\tPRIORITY\tUNITS\tNEEDS\tWAITED\tSTATE\tWHY", rows)
+}
+
+// printLauncherHints points to the launchers whose demands wait. They know reasons that the master does not.
+func printLauncherHints(cmd *cobra.Command, c *client.Client, demands []QueueRow) {
+	if len(demands) == 0 {
+		return
+	}
+	launchers, _ := jobclient.Launchers(cmd.Context(), c) // only for notices
+	for _, name := range launchers {
+		if slices.ContainsFunc(demands, func(d QueueRow) bool { return d.FrameworkName == name }) {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "for each job's own reason, see meros batch --state waiting --launcher %s", cmdutil.ShellWord(name))
+		}
+	}
 }

@@ -119,16 +119,32 @@ func (r *resolver) resolve(text string) (*subject, error) {
 // hint ends an error with the names that may have been meant.
 func (r *resolver) hint(known *inventory, name string) string {
 	names := known.names()
+	unasked := ""
 	if known.launcher != nil {
 		ctx, cancel := silence.Limit(r.cmd.Context(), lookupTimeout)
 		defer cancel()
 		batch, _ := batchJobNames(r.launcher)(ctx, r.restSession) // the error that is being reported matters more
 		names = append(names, batch...)
+		unasked = r.unaskedLaunchers(ctx)
 	}
 	if meant := cmdutil.Closest(name, names); len(meant) > 0 {
-		return "; " + cmdutil.DidYouMean(meant)
+		return unasked + "; " + cmdutil.DidYouMean(meant)
 	}
-	return ""
+	return unasked
+}
+
+// unaskedLaunchers names the launchers of programs. Only --launcher searches those, so that their
+// jobs cannot take the names of other work.
+func (r *resolver) unaskedLaunchers(ctx context.Context) string {
+	if r.launcher != "" || r.cmd.Flags().Lookup("launcher") == nil {
+		return ""
+	}
+	names, _ := jobclient.Launchers(ctx, r.master) // the error that is being reported matters more
+	names = slices.DeleteFunc(names, func(name string) bool { return name == jobclient.BuiltIn })
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; the jobs of programs were not searched: choose one of %q with --launcher", names)
 }
 
 // resolveTask also finds a task by a prefix of its ID, and one that only its slave remembers.
