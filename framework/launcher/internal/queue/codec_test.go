@@ -159,3 +159,13 @@ func TestTransfer_SendsATemplateOnce(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 }
+
+// The inputs alone are well below the limit, so the refusal must say how they count.
+func TestPrepare_SaysThatInputsCountEncoded(t *testing.T) {
+	var specs []Spec
+	for _, id := range strings.Fields("a b c d e f") {
+		specs = append(specs, Spec{Task: new(function(id, "f", strings.Repeat("x", 256<<10)))})
+	}
+	err := new(Request).Prepare(specs, &core.Config{}, new(sparse.Encoder))
+	require.ErrorContains(t, err, `2097152 encoded bytes at task "f" (inputs count 4 bytes for every 3)`)
+}

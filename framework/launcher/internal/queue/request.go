@@ -156,8 +156,8 @@ func (r *Request) Prepare(specs []Spec, cfg *core.Config, enc *sparse.Encoder) e
 		}
 		bytes += it.bytes()
 		if bytes > MaxRequestBytes {
-			return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("launcher: a request has more than %d bytes at task %q: "+
-				"submit it in parts, and pass large inputs as files", MaxRequestBytes, s.ID()))
+			return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("launcher: a request has more than %d encoded bytes at task %q "+
+				"(inputs count 4 bytes for every 3): submit it in parts, and pass large inputs as files", MaxRequestBytes, s.ID()))
 		}
 		r.items = append(r.items, it)
 	}
