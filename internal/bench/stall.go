@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -10,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/stall"
 )
@@ -47,10 +45,6 @@ func runStall(ctx context.Context, r *report, rows []string, busy time.Duration)
 	if r.verbose {
 		cfg.Log = os.Stderr
 	}
-	if cfg.Dir, err = meros.TempDir("meros-stall-"); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(cfg.Dir)) }()
 	addresses, err := harness.Addresses(stall.Nodes)
 	if err != nil {
 		return err
@@ -58,13 +52,16 @@ func runStall(ctx context.Context, r *report, rows []string, busy time.Duration)
 	copy(cfg.Addresses[:], addresses)
 	for _, row := range rows {
 		cfg.Printf = func(format string, args ...any) { r.say(row+": "+format, args...) }
-		figures, err := stall.Run(ctx, cfg, row)
+		err := harness.With(func(base *harness.Cluster) error {
+			figures, err := stall.Run(ctx, base, cfg, row)
+			for _, f := range figures {
+				r.say("%s: %s=%s", row, f.Key, number(f.Value))
+				r.set(f.Key, f.Value)
+			}
+			return err
+		})
 		if err != nil {
 			return err
-		}
-		for _, f := range figures {
-			r.say("%s: %s=%s", row, f.Key, number(f.Value))
-			r.set(f.Key, f.Value)
 		}
 	}
 	return nil

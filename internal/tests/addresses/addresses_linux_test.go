@@ -79,8 +79,7 @@ func relay(near net.Conn, from netns.Space, to string) {
 
 func (l *lab) start(host string, prefix []string, args ...string) {
 	args = slices.Concat(prefix, []string{l.program}, args, []string{"--work-dir", filepath.Join(l.Dir, host)})
-	_, err := l.Host(host).Start(exec.Command(args[0], args[1:]...), filepath.Join(l.Dir, host+".log"))
-	require.NoError(l.t, err)
+	l.MustStart(l.t, host, l.Host(host), exec.Command(args[0], args[1:]...))
 }
 
 func (l *lab) startSlave(flags ...string) {
@@ -93,13 +92,8 @@ func (l *lab) try(host, line string) (string, error) {
 	cmd := exec.CommandContext(l.t.Context(), "nsenter", "--net="+l.Host(host).Path(), "timeout", "90", "sh", "-c", line)
 	cmd.Dir = l.Dir
 	cmd.Env = []string{"MEROS_CONFIG=" + filepath.Join(l.Dir, host+".yaml"), "PATH=" + l.Dir + ":" + os.Getenv("PATH")}
-	var errs strings.Builder
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%w: %s", err, &errs)
-	}
-	return strings.TrimSpace(string(out)), err
+	out, err := harness.Output(harness.Local, cmd)
+	return strings.TrimSpace(out), err
 }
 
 func (l *lab) must(host, line string) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -19,8 +20,7 @@ func (u fileUser) killWhen(pattern string, args ...string) {
 	u.t.Helper()
 	cmd := exec.Command(binary, args...)
 	cmd.Dir, cmd.Env = u.dir, append(os.Environ(), u.env...)
-	require.NoError(u.t, cmd.Start())
-	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+	defer harness.Background(u.t, cmd).Kill()
 	testenv.Eventually(u.t, pattern+" exists", func() bool {
 		found, _ := filepath.Glob(pattern)
 		return len(found) > 0

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -44,10 +45,8 @@ func TestSchedulerAPI_NpmExample(t *testing.T) {
 	var out safeBuffer
 	node := exec.Command("node", "example.js")
 	node.Dir, node.Stdout, node.Stderr = c.dir, &out, &out
-	require.NoError(t, node.Start())
+	harness.Background(t, node)
 	defer func() {
-		_ = node.Process.Kill()
-		_ = node.Wait()
 		if t.Failed() {
 			t.Log(out.String())
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/cli/server"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -108,11 +109,7 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 	lines := commandsOf(t, "docs/http.md")[1:]
 	watching, told := exec.Command("sh", "-c", "exec "+strings.Replace(lines[len(lines)-1], "127.0.0.1:5050", follower, 1)), &safeBuffer{}
 	watching.Stdout = told
-	require.NoError(t, watching.Start())
-	t.Cleanup(func() {
-		_ = watching.Process.Kill()
-		_ = watching.Wait()
-	})
+	harness.Background(t, watching)
 	hears := func(what string) { // once a second: what was quicker is told as it is then, or not at all
 		t.Helper()
 		testenv.Eventually(t, "a subscriber hears "+what, func() bool { return regexp.MustCompile(what).MatchString(told.String()) })

@@ -101,14 +101,9 @@ func (n *node) start() {
 	n.t.Helper()
 	n.cmd = exec.Command(n.path, n.args...)
 	n.cmd.Env = append(os.Environ(), n.env...)
-	n.process = spawn(n.t, n.cmd, n.log)
-}
-
-func spawn(t *testing.T, cmd *exec.Cmd, log string) *proc.Process {
-	t.Helper()
-	p, err := proc.Start(cmd, log)
-	require.NoError(t, err)
-	return p
+	var err error
+	n.process, err = proc.Start(n.cmd, n.log)
+	require.NoError(n.t, err)
 }
 
 // kill is kill -9, and waits until the process is gone.
@@ -180,9 +175,8 @@ func background(t *testing.T, args ...string) *job {
 	t.Helper()
 	p := &job{t: t, cmd: exec.Command(binary, args...)}
 	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
-	p.process = spawn(t, p.cmd, "")
+	p.process = harness.Background(t, p.cmd)
 	t.Cleanup(func() {
-		p.process.Kill()
 		if t.Failed() {
 			t.Logf("meros %s said %q and %q", strings.Join(args, " "), tail([]byte(p.stdout.String()), 500), p.stderr.String())
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -45,14 +46,10 @@ func TestRun_OutlivesItsTerminalButNotSIGHUP(t *testing.T) {
 	var errs safeBuffer
 	cmd := exec.Command(binary, args("lasting")...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = tty, tty, &errs, &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	require.NoError(t, cmd.Start())
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	t.Cleanup(func() { _ = cmd.Process.Kill() })
+	lasting := harness.Background(t, cmd)
 	testenv.Eventually(t, "it runs", func() bool { return c.running("lasting") == 1 })
 	require.NoError(t, window.Close())
 	testenv.Eventually(t, "it hears the hangup", func() bool { return strings.Contains(errs.String(), "the terminal has closed") })
 	require.NoError(t, os.WriteFile(gate, nil, 0o600))
-	testenv.Eventually(t, "it ends", func() bool { return len(ended) == 1 })
-	require.EqualError(t, <-ended, "exit status 7", errs.String())
+	require.Equal(t, 7, harness.ExitCode(t, "the run", lasting), errs.String())
 }

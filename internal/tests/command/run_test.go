@@ -106,17 +106,12 @@ func TestACommandWhoseOutputNobodyReadsIsEnded(t *testing.T) {
 	require.NoError(t, err)
 	cmd := exec.Command(binary, c.args("run", "--name", "talker", "--failover-timeout", "1h", "--cpus", "0.1", "--mem", "32", "--", "yes")...)
 	cmd.Stdout = write
-	require.NoError(t, cmd.Start())
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	t.Cleanup(func() { _ = cmd.Process.Kill() })
+	talker := harness.Background(t, cmd)
 	require.NoError(t, write.Close())
 	_, err = io.ReadFull(read, make([]byte, 1000))
 	require.NoError(t, err)
 	require.NoError(t, read.Close())
-	testenv.Eventually(t, "the run ends", func() bool { return len(ended) == 1 })
-	<-ended
-	require.Equal(t, 128+int(syscall.SIGPIPE), cmd.ProcessState.ExitCode())
+	require.Equal(t, 128+int(syscall.SIGPIPE), harness.ExitCode(t, "the run", talker))
 	require.Zero(t, c.running("talker"))
 
 	// A disk that is full is no success either, even if the command has ended before it is known.

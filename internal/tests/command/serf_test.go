@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -32,11 +33,7 @@ func TestSerfPageRuns(t *testing.T) {
 	master := startNode(t, dir, "master", commands[0]...)
 	testenv.Eventually(t, "the master gossips", func() bool { return strings.Contains(master.said(), "gossiping") })
 	agent := exec.Command("serf", commands[1]...)
-	require.NoError(t, agent.Start())
-	t.Cleanup(func() {
-		_ = agent.Process.Kill()
-		_ = agent.Wait()
-	})
+	harness.Background(t, agent)
 	var listed string
 	testenv.Eventually(t, "serf lists the leader", func() bool {
 		out, _ := exec.Command("serf", commands[2]...).Output()

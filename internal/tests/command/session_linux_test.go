@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -41,10 +42,9 @@ func (c *cluster) task(line string, flags ...string) (*job, string) {
 func with(t *testing.T, input string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	cmd := exec.Command(binary, args...)
-	var out, errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
-	_ = cmd.Run()
-	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
+	cmd.Stdin = strings.NewReader(input)
+	stdout, stderr, _ = harness.Run(harness.Local, cmd)
+	return stdout, stderr, cmd.ProcessState.ExitCode()
 }
 
 // A screen is a terminal for a program, and whoever sits at it.
@@ -72,7 +72,7 @@ func onScreen(t *testing.T, args ...string) *screen {
 	s.job = &job{t: t, cmd: exec.Command(binary, args...)}
 	s.job.cmd.Stdin, s.job.cmd.Stdout, s.job.cmd.Stderr = slave, slave, slave
 	s.job.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	s.job.process = spawn(t, s.job.cmd, "")
+	s.job.process = harness.Background(t, s.job.cmd)
 	go func() {
 		defer close(s.closed)
 		b := make([]byte, 4096)

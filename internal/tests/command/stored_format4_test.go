@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/harness"
 )
 
 // format4Flags give a master a file store outside its work directory, and a provider without machines.
@@ -22,14 +24,10 @@ func (c *storedCluster) format4Flags() []string {
 func (c *storedCluster) slurm(name string, args ...string) string {
 	link := filepath.Join(c.t.TempDir(), name)
 	require.NoError(c.t, os.Symlink(binary, link))
-	var errs strings.Builder
 	cmd := exec.CommandContext(c.t.Context(), link, args...)
 	cmd.Dir = "/"
 	cmd.Env = []string{"MEROS_MASTER=" + c.seeds}
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
-	require.NoError(c.t, err, "%s: %s", name, errs.String())
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(harness.MustOutput(c.t, cmd))
 }
 
 func (c *storedCluster) sbatchHeld(name string) (number int) {

@@ -16,6 +16,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -158,8 +159,7 @@ func (l *tenantLife) events() {
 		cmd := exec.CommandContext(t.Context(), binary, "events", "-f")
 		cmd.Env = append(os.Environ(), u.env...)
 		cmd.Stdout = out
-		require.NoError(t, cmd.Start())
-		t.Cleanup(func() { _ = cmd.Wait() })
+		harness.Background(t, cmd)
 		testenv.Eventually(t, "past events", func() bool { return out.String() != "" })
 		return out
 	}

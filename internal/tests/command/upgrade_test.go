@@ -64,11 +64,9 @@ func upgradeNodeByNode(t *testing.T, released string) {
 	works := func(when string) {
 		for _, program := range []string{released, binary} {
 			cmd := exec.CommandContext(t.Context(), program, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "echo", "hello")...)
-			var errs strings.Builder
-			cmd.Stderr = &errs
-			out, err := cmd.Output()
-			require.NoError(t, err, "%s, %s: %s", when, program, errs.String())
-			require.Equal(t, "hello\n", string(out), when)
+			out, err := harness.Output(harness.Local, cmd)
+			require.NoError(t, err, "%s, %s", when, program)
+			require.Equal(t, "hello\n", out, when)
 		}
 		testenv.Eventually(t, "the app's first task still runs "+when, func() bool {
 			_, app := apps.call(http.MethodGet, "/v2/apps/steady", "")

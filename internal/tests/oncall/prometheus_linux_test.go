@@ -17,8 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/testutil/ports"
-	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -30,25 +29,15 @@ type prometheus struct {
 // startPrometheus scrapes one node with the shipped rules. Unlike the defaults, it listens on loopback
 // only, and keeps its data in the test's directory.
 func startPrometheus(t *testing.T, target string) *prometheus {
-	dir := t.TempDir()
+	c := harness.New(t)
 	rules, err := filepath.Abs("../../../deploy/prometheus/*alerts.yaml")
 	require.NoError(t, err)
 	config := fmt.Sprintf(`{global: {scrape_interval: 250ms, scrape_timeout: 250ms, evaluation_interval: 250ms}, rule_files: [%q],
   scrape_configs: [{job_name: meros, static_configs: [{targets: [%q]}]}]}`, rules, target)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "config.yaml"), []byte(config), 0o600))
-	port, err := ports.Keep()
-	require.NoError(t, err)
-	t.Cleanup(port.Free)
-	log := filepath.Join(dir, "log")
-	server, err := proc.Start(exec.Command("prometheus", "--config.file="+filepath.Join(dir, "config.yaml"),
-		"--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+port.Address()), log)
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		if server.Kill(); t.Failed() {
-			t.Log(proc.Tail(log, 4096))
-		}
-	})
-	p := &prometheus{t, port.Address()}
+	require.NoError(t, os.WriteFile(c.Path("config.yaml"), []byte(config), 0o600))
+	p := &prometheus{t, harness.Address(t)}
+	c.MustStart(t, "prometheus", harness.Local, exec.Command("prometheus", "--config.file="+c.Path("config.yaml"),
+		"--storage.tsdb.path="+c.Path("data"), "--web.listen-address="+p.address))
 	testenv.Eventually(t, "the start of Prometheus", func() bool { return p.get("rules", nil) == nil })
 	return p
 }

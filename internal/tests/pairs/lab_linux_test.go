@@ -215,8 +215,7 @@ func (l *lab) startFramework(t *testing.T, name, principal string, flags ...stri
 		args = append(args, "--insecure")
 	}
 	args = l.commandOf(name, args)
-	_, err := l.Outside.Start(exec.Command(args[0], args[1:]...), filepath.Join(l.dir, name+".log"))
-	require.NoError(t, err)
+	l.MustStart(t, name, l.Outside, exec.Command(args[0], args[1:]...))
 }
 
 func (l *lab) awaitFrameworks(ctx context.Context) (last error) {

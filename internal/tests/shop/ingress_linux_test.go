@@ -36,10 +36,7 @@ func TestIngress(t *testing.T) {
 	for _, name := range []string{"m1", "s1", "s2", "marathon"} {
 		require.NoError(t, c.Run(name))
 	}
-	c.await("the slaves and Marathon have registered", func() bool {
-		out, err := c.Shell(ctx, "meros apps && meros slaves")
-		return err == nil && strings.Contains(out, "s-2")
-	})
+	require.NoError(t, c.AwaitRegistered(t.Context()))
 
 	_, text := readManual(t)
 	page := strings.NewReplacer("localhost", shopcluster.IP("s2"), "/usr/local/bin/shop", c.Shop).Replace(text)

@@ -172,11 +172,7 @@ func startPostgres(t *testing.T) *postgres {
 	require.NoError(t, err)
 	c.SlaveFlags = []string{"--isolation", "process,namespace,ports"}
 	require.NoError(t, c.RunSecure(t.Context()))
-	c.await("the slaves and Marathon have registered", func() bool {
-		slaves, _ := c.Meros(t.Context(), "", "slaves")
-		_, err := c.Meros(t.Context(), "", "apps")
-		return err == nil && strings.Contains(slaves, "s-4")
-	})
+	require.NoError(t, c.AwaitRegistered(t.Context()))
 	a, err := c.AddTenant(t.Context(), "a", "nobody")
 	require.NoError(t, err)
 	b, err := c.AddTenant(t.Context(), "b", "daemon")

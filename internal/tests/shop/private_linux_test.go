@@ -39,11 +39,7 @@ func startGossiping(t *testing.T) cluster {
 			"--gossip-serf", "--gossip-key", key, "--gossip", shopcluster.IP(name) + ":7946"}
 		require.NoError(t, c.Run(name))
 	}
-	c.await("the slaves and Marathon have registered", func() bool {
-		slaves, _ := c.Meros(t.Context(), "", "slaves")
-		_, err := c.Meros(t.Context(), "", "apps")
-		return err == nil && strings.Contains(slaves, "s-2")
-	})
+	require.NoError(t, c.AwaitRegistered(t.Context()))
 	return c
 }
 

@@ -43,6 +43,15 @@ func (c *Cluster) MustStart(t testing.TB, name string, host Host, cmd *exec.Cmd)
 	return p
 }
 
+// Background starts a command that needs no cluster of its own, and kills it when the test ends.
+func Background(t testing.TB, cmd *exec.Cmd) *proc.Process {
+	t.Helper()
+	p, err := proc.Start(cmd, "")
+	must(t, err)
+	t.Cleanup(p.Kill)
+	return p
+}
+
 // MustOutput is Output on Local that fails the test after an error.
 func MustOutput(t testing.TB, cmd *exec.Cmd) string {
 	t.Helper()

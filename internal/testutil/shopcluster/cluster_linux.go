@@ -107,10 +107,15 @@ func Start(ctx context.Context, base *harness.Cluster) (*Cluster, error) {
 			return c, err
 		}
 	}
-	return c, Await(ctx, "the slaves and Marathon have registered", func() bool {
+	return c, c.AwaitRegistered(ctx)
+}
+
+// AwaitRegistered waits for all slaves and Marathon.
+func (c *Cluster) AwaitRegistered(ctx context.Context) error {
+	return Await(ctx, "the slaves and Marathon have registered", func() bool {
 		slaves, _ := c.Meros(ctx, "", "slaves")
 		_, err := c.Meros(ctx, "", "apps")
-		return err == nil && strings.Contains(slaves, "s-3")
+		return err == nil && strings.Contains(slaves, fmt.Sprint("s-", len(c.Slaves)))
 	})
 }
 

@@ -76,17 +76,12 @@ func (c *Cluster) FailOver(ctx context.Context) error {
 
 func (c *Cluster) awaitLeader(ctx context.Context, other string) (leader string, err error) {
 	err = shopcluster.Await(ctx, "a master leads", func() bool {
-		var members []struct {
-			Address string
-			Leader  bool
-		}
+		var members harness.Members
 		out, _ := c.Shell(ctx, "", "meros members --json")
 		_ = json.Unmarshal([]byte(out), &members) // a failure leaves none, and is tried again
-		for _, m := range members {
-			for name := range c.daemons {
-				if m.Leader && m.Address == shopcluster.Address(name) && name != other {
-					leader = name
-				}
+		for name := range c.daemons {
+			if members.Leader() == shopcluster.Address(name) && name != other {
+				leader = name
 			}
 		}
 		return leader != ""

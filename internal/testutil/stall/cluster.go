@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 
-	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/harness"
 )
 
 const (
@@ -28,17 +27,14 @@ type cluster struct {
 	reconnect func() error
 }
 
-func newCluster(cfg Config, r row) (*cluster, error) {
-	c := &cluster{cfg: cfg, dir: filepath.Join(cfg.Dir, r.name)}
+func newCluster(base *harness.Cluster, cfg Config, r row) *cluster {
+	c := &cluster{cfg: cfg, dir: base.Dir}
 	for i, address := range cfg.Addresses[:r.nodes] {
 		name := fmt.Sprint("n", i+1)
 		c.nodes = append(c.nodes, &node{index: i, cfg: &c.cfg, spec: nodeSpec{Name: name, Dir: filepath.Join(c.dir, name), Address: address,
 			Masters: cfg.Addresses[:r.nodes], CgroupRoot: cfg.CgroupRoot, Marathon: r.marathon}})
 	}
-	if err := os.Mkdir(c.dir, 0o711); err != nil {
-		return nil, err
-	}
-	return c, os.Chmod(c.dir, 0o711)
+	return c
 }
 
 // start starts the nodes that are down, and waits until all are ready.
@@ -174,12 +170,4 @@ func (c *cluster) expectAllSlaves(ctx context.Context, leader *node) error {
 		return fmt.Errorf("%d of %d slaves are active", n, len(c.nodes))
 	}
 	return nil
-}
-
-func (c *cluster) lastLogLines() string {
-	var out []string
-	for _, n := range c.nodes {
-		out = append(out, proc.Tail(n.logFile(), 2500))
-	}
-	return strings.Join(out, "\n")
 }

@@ -2,7 +2,6 @@ package stall
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/meros-project/meros/internal/testutil/harness"
@@ -10,19 +9,22 @@ import (
 )
 
 // RunOnHosts is Run with each node in a network namespace of its own. It needs root.
-func RunOnHosts(ctx context.Context, row string, printf func(format string, args ...any)) (_ []Figure, err error) {
-	claim, err := harness.Open()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, claim.Remove()) }()
+func RunOnHosts(ctx context.Context, row string, printf func(format string, args ...any)) (figures []Figure, err error) {
+	err = harness.With(func(base *harness.Cluster) error {
+		figures, err = runOnHosts(ctx, base, row, printf)
+		return err
+	})
+	return figures, err
+}
+
+func runOnHosts(ctx context.Context, base *harness.Cluster, row string, printf func(format string, args ...any)) ([]Figure, error) {
 	host := func(node int) string { return fmt.Sprint("n", node+1) }
-	cfg, ips := Config{Dir: claim.Dir, CgroupRoot: claim.Name, Printf: printf}, map[string]string{}
+	cfg, ips := Config{CgroupRoot: base.Name, Printf: printf}, map[string]string{}
 	for i := range Nodes {
 		ips[host(i)] = fmt.Sprint("10.77.0.", 11+i)
 		cfg.Addresses[i] = ips[host(i)] + ":5050"
 	}
-	network, err := netns.New(claim.Prefix(), "10.77.0.1", ips)
+	network, err := netns.New(base.Prefix(), "10.77.0.1", ips)
 	if err != nil {
 		return nil, err
 	}
@@ -36,5 +38,5 @@ func RunOnHosts(ctx context.Context, row string, printf func(format string, args
 		}
 		return func() error { return network.Filter() }, network.Cut([]string{host(node)}, others)
 	}
-	return Run(ctx, cfg, row)
+	return Run(ctx, base, cfg, row)
 }

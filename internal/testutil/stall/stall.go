@@ -26,8 +26,6 @@ const bound = 90 * time.Second
 
 // Config says where the nodes run.
 type Config struct {
-	// Dir is an existing directory that other users can pass through. Each run makes its own in it.
-	Dir string
 	// Addresses has the host:port of each node.
 	Addresses [Nodes]string
 	// CgroupRoot is the parent cgroup of tasks. Defaults to the slave's default.
@@ -41,7 +39,7 @@ type Config struct {
 	Busy time.Duration
 	// Printf receives progress, one line a call. Required.
 	Printf func(format string, args ...any)
-	// Log receives the nodes' logs. Without it, the error of a failed run has their last lines.
+	// Log receives the nodes' logs. Without it, they go to the cluster's directory.
 	Log *os.File
 }
 
@@ -96,25 +94,20 @@ func Rows() []string {
 	return names
 }
 
-// Run starts a cluster, injects the named row's fault, and removes the cluster with its tasks. It
+// Run starts a cluster, injects the named row's fault, and ends the nodes with their tasks. It
 // fails if a call gets no result, or two different ones.
-func Run(ctx context.Context, cfg Config, name string) ([]Figure, error) {
+func Run(ctx context.Context, base *harness.Cluster, cfg Config, name string) ([]Figure, error) {
 	i := slices.IndexFunc(rows, func(r row) bool { return r.name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("row %.60q is unknown (allowed: %v)", name, Rows())
 	}
-	c, err := newCluster(cfg, rows[i])
-	if err != nil {
-		return nil, err
-	}
+	c := newCluster(base, cfg, rows[i])
 	var figures []Figure
-	if err = c.start(ctx); err == nil {
+	err := c.start(ctx)
+	if err == nil {
 		figures, err = rows[i].run(c, ctx)
 	}
-	if err != nil {
-		err = fmt.Errorf("%w\n%s", err, c.lastLogLines())
-	}
-	if err = errors.Join(err, c.close(context.WithoutCancel(ctx)), os.RemoveAll(c.dir)); err != nil {
+	if err = errors.Join(err, c.close(context.WithoutCancel(ctx))); err != nil {
 		return nil, fmt.Errorf("row %s: %w", name, err)
 	}
 	return figures, nil
