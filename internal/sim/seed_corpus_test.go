@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,9 +32,9 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 	require.Equal(t, plants.Names(), names, "go run ./internal/sim/simulate -bank -rewrite")
 	require.GreaterOrEqual(t, len(names), 40)
 
+	var controls sync.Map // many bugs share a scenario, which runs without a bug only once
 	for _, s := range bank {
 		t.Run(s.Config.Plant.Name, func(t *testing.T) {
-			skipIfLong(t, s.Config, 30)
 			t.Parallel()
 			for k := range uint64(near) {
 				cfg := s.Config
@@ -46,6 +47,10 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 				}
 				t.Log(r.Violation)
 				cfg.Plant = nil
+				control := sim.Report{Config: cfg}
+				if _, taken := controls.LoadOrStore(control.Scenario(), true); taken {
+					return
+				}
 				clean := sim.Run(cfg)
 				require.Nil(t, clean.Violation, "seed %d without the bug\n%s", cfg.Seed, clean.Scenario())
 				return
