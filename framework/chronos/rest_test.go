@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -17,15 +16,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/fetch"
-	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer/resource"
-	"github.com/meros-project/meros/slave"
 )
 
 // A site is a cluster of real processes with a Chronos and its interface.
@@ -50,42 +47,32 @@ func startIdleSite(t *testing.T, cfg chronos.Config) *site {
 
 func startSiteWith(t *testing.T, cfg chronos.Config, resources string) *site {
 	t.Parallel()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	m, err := master.New(master.Config{Election: election.Standalone(), Listener: ln})
-	require.NoError(t, err)
-	s, err := slave.New(slave.Config{Masters: []string{ln.Addr().String()}, Listen: "127.0.0.1:0", WorkDir: testenv.WorkDir(t), Resources: resource.Must(resources),
-		Fetch: fetch.Config{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}})
-	require.NoError(t, err)
+	cluster := clustertest.Start(t, clustertest.Config{Resources: resource.Must(resources), Configure: func(_ int, node *meros.Config) {
+		node.Slave.Fetch.Allow = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+	}})
 	if cfg.Store == nil {
 		cfg.Store = store.Memory()
 	}
-	cfg.Framework.Masters = []string{ln.Addr().String()}
+	cfg.Framework.Masters = cluster.Masters()
 	server := httptest.NewUnstartedServer(nil)
 	cfg.Address = server.Listener.Addr().String()
 	c, err := chronos.New(cfg)
 	require.NoError(t, err)
 	server.Config.Handler = c.Handler()
 	server.Start()
-	ctx, stop := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	chronosCtx, stopChronos := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	for _, run := range []func(context.Context) error{m.Run, s.Run, func(context.Context) error { defer close(ended); return c.Run(chronosCtx) }} {
-		wg.Go(func() {
-			if err := run(ctx); err != nil {
-				t.Errorf("a part of the cluster has ended: %v", err)
-			}
-		})
-	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := c.Run(ctx); err != nil {
+			t.Errorf("Chronos has ended: %v", err)
+		}
+	})
+	x := &site{t: t, c: c, url: server.URL, master: cluster.Masters()[0], stop: func() { cancel(); running.Wait() }}
 	t.Cleanup(func() {
 		server.Close()
 		http.DefaultClient.CloseIdleConnections()
-		stopChronos()
-		stop()
-		wg.Wait()
+		x.stop()
 	})
-	x := &site{t: t, c: c, url: server.URL, master: ln.Addr().String(), stop: func() { stopChronos(); <-ended }}
 	x.until(c.Leading)
 	return x
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -22,20 +21,19 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
 
 func TestMain(m *testing.M) {
-	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 
@@ -78,15 +76,10 @@ func openChecked(t *testing.T, resources string, checker *access.Checker) *site 
 func openAlone(t *testing.T, resources string, checker *access.Checker, options ...func(*marathon.Config)) *site {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
-	t.Cleanup(func() { cancel(); wg.Wait() })
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	s := &site{t: t, masters: []string{ln.Addr().String()}, failed: make(chan error, 3)}
-	ms, err := master.New(master.Config{Election: election.Standalone(), Listener: ln})
-	require.NoError(t, err)
-	sl, err := slave.New(slave.Config{Masters: s.masters, Listen: "127.0.0.1:0", WorkDir: t.TempDir(), Hostname: "127.0.0.1", Runner: &isolationtest.Runner{},
-		Resources: resource.Must(resources)})
-	require.NoError(t, err)
+	cluster := clustertest.Start(t, clustertest.Config{Resources: resource.Must(resources), Configure: func(_ int, node *meros.Config) {
+		node.Slave = slave.Config{Hostname: "127.0.0.1", Runner: &isolationtest.Runner{}, Resources: node.Slave.Resources}
+	}})
+	s := &site{t: t, masters: cluster.Masters(), failed: make(chan error, 1)}
 	state, err := store.Open(filepath.Join(t.TempDir(), "state"))
 	require.NoError(t, err)
 	t.Cleanup(func() { cancel(); wg.Wait(); require.NoError(t, state.Close()) })
@@ -105,8 +98,6 @@ func openAlone(t *testing.T, resources string, checker *access.Checker, options 
 	door.Config.Handler = s.m.Handler()
 	door.Start()
 	t.Cleanup(func() { cancel(); door.Close() })
-	wg.Go(func() { s.failed <- ms.Run(ctx) })
-	wg.Go(func() { s.failed <- sl.Run(ctx) })
 	wg.Go(func() { s.failed <- s.m.Run(ctx) })
 	s.until("/v2/info", `"elected":true`)
 	return s
@@ -135,7 +126,7 @@ func (s *site) until(path, want string) (body string) {
 	testenv.Eventually(s.t, path+" has "+want, func() bool {
 		select {
 		case err := <-s.failed:
-			s.t.Fatalf("something has stopped: %v", err)
+			s.t.Fatalf("Marathon has stopped: %v", err)
 		default:
 		}
 		_, _, body = s.call("GET", path, "")
@@ -146,7 +137,6 @@ func (s *site) until(path, want string) (body string) {
 }
 
 func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
-	testenv.Integration(t)
 	s := open(t)
 	events := s.listen("")
 	for _, x := range []struct {
@@ -286,7 +276,6 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 }
 
 func TestClientsGoBackToTheVersionsThatTheyAreTold(t *testing.T) {
-	testenv.Integration(t)
 	s := open(t)
 	ask := func(method, path, body string) (answer struct{ Version, Cmd string }) {
 		t.Helper()

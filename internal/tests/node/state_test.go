@@ -13,13 +13,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
-	"github.com/meros-project/meros/slave"
 )
 
 // found is a service as a program that has learnt from Mesos finds it: where, under what name, and at which port.
@@ -82,19 +80,11 @@ func TestATaskIsFoundWhereServiceDiscoveryForMesosLooksForIt(t *testing.T) {
 	var nodes sync.WaitGroup
 	defer nodes.Wait()
 	defer stop()
-	var at [2]net.Listener
-	for i := range at {
-		var err error
-		at[i], err = net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-	}
-	masters := []string{at[0].Addr().String()}
-	m, err := master.New(master.Config{Election: election.Standalone(), Listener: at[0]})
-	require.NoError(t, err)
-	s, err := slave.New(slave.Config{Masters: masters, Listener: at[1], WorkDir: testenv.WorkDir(t), Leave: true, Resources: resource.Must("cpus:2;mem:256;ports:[31000-31009]")})
-	require.NoError(t, err)
-	nodes.Go(func() { _ = m.Run(ctx) })
-	nodes.Go(func() { _ = s.Run(ctx) })
+	slaveAddress := freeAddress(t)
+	masters := clustertest.Start(t, clustertest.Config{Configure: func(_ int, node *meros.Config) {
+		node.Slave.Hostname = ""
+		node.Slave.Listen = slaveAddress
+	}}).Masters()
 
 	running := make(chan offer.Status, 1)
 	launched := false
@@ -140,7 +130,7 @@ func TestATaskIsFoundWhereServiceDiscoveryForMesosLooksForIt(t *testing.T) {
 			}
 		}
 	}
-	read(t, "http://"+at[1].Addr().String()+"/slave(1)/state", &there)
+	read(t, "http://"+slaveAddress+"/slave(1)/state", &there)
 	require.Equal(t, "127.0.0.1", there.Master)
 	require.Equal(t, "shop", there.Frameworks[0].Name)
 	require.Equal(t, "t-1", there.Frameworks[0].Executors[0].ID)
