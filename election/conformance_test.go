@@ -5,9 +5,11 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/electiontest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestStandaloneKeepsTheContract(t *testing.T) {
+	testenv.Integration(t) // real time; electiontest has it in virtual time
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T) electiontest.Master{
 		"in memory": func(*testing.T) electiontest.Master { return standalone(true) },

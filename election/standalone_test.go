@@ -24,7 +24,6 @@ func TestMain(m *testing.M) {
 	if dir := os.Getenv("ELECTION_TEST_CRASH_DIR"); dir != "" {
 		crashingMaster(dir)
 	}
-	testenv.SetParallel(16)
 	goleak.VerifyTestMain(m)
 }
 
@@ -254,7 +253,7 @@ func TestDamageAtRestIsFound(t *testing.T) {
 		return dir
 	}
 	restart := func(dir string) error {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testenv.Timeout)
 		defer cancel()
 		return Standalone(InDir(dir)).Run(ctx, Env{StateMachine: &ledger{}, Opening: func() []byte { return []byte(opening) }})
 	}

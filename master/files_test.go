@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
@@ -73,7 +72,6 @@ func TestFiles_CountAgainstTheFrameworksTenant(t *testing.T) {
 
 // The masters cannot see the records of a framework whose store is elsewhere.
 func TestFiles_AreKeptWhileAnyFrameworkIsAway(t *testing.T) {
-	testenv.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		x := newSecured(t, tenantsPolicy(), master.Config{Files: filestore.Dir(t.TempDir())})
 		p := x.dial("alice")

@@ -28,7 +28,6 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/wire"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/master"
@@ -109,7 +108,6 @@ func answer(nc net.Conn) (*offer.Refusal, error) {
 }
 
 func TestFramesThatAreNotOnes(t *testing.T) {
-	testenv.Integration(t)
 	for name, bad := range badFrames(t) {
 		attack(t, name, func(t *testing.T, a *arena) {
 			for _, pre := range []bool{false, true} { // before and after a subscription

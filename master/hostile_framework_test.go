@@ -10,7 +10,6 @@ import (
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -109,7 +108,6 @@ func TestAcceptsOfOffersInTwoRoles(t *testing.T) {
 }
 
 func TestTasksThatCannotBeLaunched(t *testing.T) {
-	testenv.Integration(t)
 	ports := func(r ...resource.Range) resource.Resources {
 		return resource.Resources{{Name: "ports", Type: resource.RangesType, Ranges: r}}
 	}
@@ -260,7 +258,6 @@ func TestDuplicateTaskIDs(t *testing.T) {
 }
 
 func TestGroupsThatCannotBeLaunched(t *testing.T) {
-	testenv.Integration(t)
 	group := func(e *offer.Executor, tasks ...offer.Task) offer.Operation {
 		return offer.Operation{Kind: offer.OperationLaunchGroup, Tasks: tasks, Executor: e}
 	}
@@ -384,7 +381,6 @@ func TestWhatBelongsToOthersIsLeftAlone(t *testing.T) {
 }
 
 func TestSubscriptionsThatAreRefused(t *testing.T) {
-	testenv.Integration(t)
 	long := offer.Framework{Name: "x", MinAllocatable: map[string][]resource.Quantities{}, Constraints: map[string][]offer.ConstraintGroup{}}
 	for i := range 700 {
 		role := fmt.Sprintf("%060d", i)

@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // request speaks HTTP by hand, so that nothing is made better on the way. It returns the status and the body.
@@ -34,7 +32,6 @@ func (a *arena) request(text string) (int, string) {
 }
 
 func TestRequestsThatAreNotServed(t *testing.T) {
-	testenv.Integration(t)
 	get := func(target string, headers ...string) string {
 		return "GET " + target + " HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n" + strings.Join(append(headers, ""), "\r\n") + "\r\n"
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -24,7 +23,6 @@ func (p *peer) slaveRefused(want offer.Reason) *message.SlaveRefused {
 }
 
 func TestSlavesThatAreRefused(t *testing.T) {
-	testenv.Integration(t)
 	good := offer.Slave{Hostname: "h", Resources: resource.Must("cpus:1")}
 	with := func(f func(*offer.Slave)) offer.Slave {
 		s := good

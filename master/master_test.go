@@ -22,6 +22,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -326,7 +327,7 @@ func TestNoChangeOfTheLeaderIsMissed(t *testing.T) {
 	for id := ""; id != third.ID; {
 		select {
 		case id = <-heard:
-		case <-time.After(10 * time.Second):
+		case <-time.After(testenv.Timeout):
 			t.Fatal("the last change was not told")
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -48,7 +47,6 @@ func (c *trio) problems(i int) []string { return problemLines(c.t, c.read(i, "/p
 const problemDelay = 15 * time.Second
 
 func TestProblems_AppearOnEveryMasterAndClear(t *testing.T) {
-	testenv.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
 		at := c.startAll()

@@ -48,7 +48,6 @@ func TestMain(m *testing.M) {
 		return nil
 	}, "ask": func(_ context.Context, task FuncTask) error { return askAll(string(task.Data)) }})
 	childMain()
-	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		if left := leftCgroups(); len(left) > 0 {
 			fmt.Fprintln(os.Stderr, "cgroups are left:", left)

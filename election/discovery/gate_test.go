@@ -187,6 +187,7 @@ func TestGossipThatIsNotOfThisClusterIsRefusedInOneLine(t *testing.T) {
 
 // After all of them, the member goes on as before.
 func TestAMemberThatWasAttackedGoesOn(t *testing.T) {
+	testenv.Integration(t) // gossip runs on real timers
 	t.Parallel()
 	for _, k := range [][]byte{key, nil} {
 		with := func(c *Config) { c.Key = k }
@@ -229,6 +230,7 @@ func TestWhatTheLibraryWritesPasses(t *testing.T) {
 }
 
 func TestAFloodIsOneLineOfEachKind(t *testing.T) {
+	testenv.Integration(t) // gossip runs on real timers
 	t.Parallel()
 	a := start(t, "a")
 	conn, err := net.Dial("udp", a.Address())
@@ -246,6 +248,7 @@ func TestAFloodIsOneLineOfEachKind(t *testing.T) {
 
 // Streams that are opened and left are counted and end, and those that come meanwhile are not kept out by a few of them.
 func TestStreamsThatAreLeftOpenEnd(t *testing.T) {
+	testenv.Integration(t) // gossip runs on real timers
 	t.Parallel()
 	a := start(t, "a")
 	var idle []net.Conn

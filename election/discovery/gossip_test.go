@@ -23,7 +23,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testenv.SetParallel(16)
 	goleak.VerifyTestMain(m)
 }
 
@@ -104,6 +103,7 @@ func is(want string) func([]Member) bool {
 }
 
 func TestMembersFindEachOtherAndSayWhenTheyLeave(t *testing.T) {
+	testenv.Integration(t) // gossip runs on real timers
 	t.Parallel()
 	a := start(t, "a")
 	<-a.Joined()
@@ -127,6 +127,7 @@ func TestMembersFindEachOtherAndSayWhenTheyLeave(t *testing.T) {
 
 // A program that only knows the gossip library joins and is listed, without tags; when it dies it is found out.
 func TestAPlainMemberIsListedAndItsDeathIsSeen(t *testing.T) {
+	testenv.Integration(t) // gossip runs on real timers
 	t.Parallel()
 	for name, k := range map[string][]byte{"Encrypted": key, "Plain": nil} {
 		t.Run(name, func(t *testing.T) {
@@ -166,7 +167,8 @@ func (h hears) NotifyUpdate(n *memberlist.Node) {
 
 // Run returns when its last goroutine has ended, also one that waits for a member that does not answer.
 func TestNothingIsLeftBehind(t *testing.T) {
-	t.Parallel() // no other test uses this member's name
+	testenv.Integration(t) // gossip runs on real timers
+	t.Parallel()           // no other test uses this member's name
 	rounds := 1
 	if testenv.Thorough(t) {
 		rounds = 3
@@ -224,6 +226,7 @@ func TestWrongKeyAndWrongClusterAreRefusedAndSaidSo(t *testing.T) {
 }
 
 func TestTheDetectorFindsTheHighestReign(t *testing.T) {
+	testenv.Integration(t) // gossip runs on real timers
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

@@ -28,6 +28,7 @@ func msgpack(t testing.TB, kind byte, v any) []byte {
 
 // Serf's wire format does not carry the cluster's name, but clusters still stay apart.
 func TestSerfModeAmongOwnMembers(t *testing.T) {
+	testenv.Integration(t) // gossip runs on real timers
 	t.Parallel()
 	a := start(t, "a", serfMode)
 	b := start(t, "b", serfMode, joins(a.Address()))

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A leaseStore is a database with a lease and a log. Unlike the hub's, its electors learn of a new
@@ -242,6 +243,7 @@ func TestOf_BankOfLeases(t *testing.T) {
 
 // The hub never replaces a leader that hangs, so nothing shows whether it fences.
 func TestOf_NamesWhatItDidNotCheck(t *testing.T) {
+	testenv.Integration(t) // the checks have limits in real time
 	t.Parallel()
 	k := checkNamed(t, "replaced unawares")
 	failure, unchecked := k.try(t, Of(3, openLease("none"))(t), patience)

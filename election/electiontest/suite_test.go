@@ -3,6 +3,7 @@ package electiontest
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -10,11 +11,6 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
-
-func TestMain(m *testing.M) {
-	testenv.SetParallel(8)
-	m.Run()
-}
 
 func open(fault string) func(t *testing.T) func(string) election.Elector {
 	return func(*testing.T) func(string) election.Elector { return newHub(fault).elector }
@@ -41,12 +37,14 @@ func patient(fault string) []Master {
 }
 
 func TestARightElectorPasses(t *testing.T) {
+	testenv.Integration(t) // the checks have limits in real time
 	t.Parallel()
 	Run(t, Of(3, open("none")))
 }
 
 // Each promise can be seen to be broken, and by the check that is meant to see it.
 func TestAWrongElectorFails(t *testing.T) {
+	testenv.Integration(t) // the checks have limits in real time
 	t.Parallel()
 	for _, wrong := range []struct{ fault, check, says string }{
 		{"two lead", "one history is made by one leader at a time, whatever happens", "was committed in reign"},
@@ -81,6 +79,22 @@ func TestAWrongElectorFails(t *testing.T) {
 				}
 			}
 			t.Fatalf("there is no check %q", wrong.check)
+		})
+	}
+}
+
+// Run cannot be called in a bubble, so the standalone elector meets the checks in virtual time here.
+func TestChecks_StandalonePasses(t *testing.T) {
+	for _, k := range checks {
+		t.Run(k.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				dir := t.TempDir()
+				sole := Master{New: func(testing.TB) (election.Elector, election.Env) {
+					return election.Standalone(election.InDir(dir), election.SnapshotEvery(64)), election.Env{Advertise: "127.0.0.1:5050"}
+				}}
+				failure, _ := k.try(t, []Master{sole}, patience)
+				require.Empty(t, failure)
+			})
 		})
 	}
 }

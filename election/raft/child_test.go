@@ -151,6 +151,7 @@ func (f *fleet) lead(n int) *child {
 
 // Three masters on real TCP and real disks: the leader dies by SIGKILL, then all of them; nothing that was confirmed is lost (L4).
 func TestElector_CommitsSurviveSIGKILL(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	f := startFleet(t, freeAddresses(t, 3), true)
 	first := f.lead(100)

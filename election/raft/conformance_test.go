@@ -8,9 +8,12 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/electiontest"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestRaftKeepsTheContract(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	for name, n := range map[string]int{"one master": 1, "three masters": 3} {
 		t.Run(name, func(t *testing.T) {

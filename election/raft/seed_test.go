@@ -89,27 +89,29 @@ func TestSeed_IgnoresOldCluster(t *testing.T) {
 // Only an empty directory is seeded and only wholly so.
 func TestSeed_NeedsEmptyDirectory(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	cfg := Config{Dir: dir}
-	for want, seed := range map[string]func() error{
-		"host:port":        func() error { _, err := Seed(cfg, "nowhere", 1, ledgerSnapshot{}); return err },
-		"must be positive": func() error { _, err := Seed(cfg, "m0:1", 0, ledgerSnapshot{}); return err },
-		"Config.NodeID":    func() error { _, err := Seed(Config{Dir: dir, NodeID: "a b"}, "m0:1", 1, ledgerSnapshot{}); return err },
-	} {
-		require.ErrorContains(t, seed(), want)
-		left, err := os.ReadDir(dir)
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		cfg := Config{Dir: dir}
+		for want, seed := range map[string]func() error{
+			"host:port":        func() error { _, err := Seed(cfg, "nowhere", 1, ledgerSnapshot{}); return err },
+			"must be positive": func() error { _, err := Seed(cfg, "m0:1", 0, ledgerSnapshot{}); return err },
+			"Config.NodeID":    func() error { _, err := Seed(Config{Dir: dir, NodeID: "a b"}, "m0:1", 1, ledgerSnapshot{}); return err },
+		} {
+			require.ErrorContains(t, seed(), want)
+			left, err := os.ReadDir(dir)
+			require.NoError(t, err)
+			require.Empty(t, left)
+		}
+		_, err := Seed(cfg, "m0:1", 1, brokenSnapshot{})
+		require.ErrorIs(t, err, errBroken)
+		require.ErrorContains(t, runOnce(t, dir, "m0:1"), "was interrupted")
+		_, err = Seed(cfg, "m0:1", 1, ledgerSnapshot{})
+		require.ErrorContains(t, err, "is not empty")
+		require.NoError(t, os.RemoveAll(dir))
+		_, err = Seed(cfg, "m0:1", 1, ledgerSnapshot{})
 		require.NoError(t, err)
-		require.Empty(t, left)
-	}
-	_, err := Seed(cfg, "m0:1", 1, brokenSnapshot{})
-	require.ErrorIs(t, err, errBroken)
-	require.ErrorContains(t, runOnce(t, dir, "m0:1"), "was interrupted")
-	_, err = Seed(cfg, "m0:1", 1, ledgerSnapshot{})
-	require.ErrorContains(t, err, "is not empty")
-	require.NoError(t, os.RemoveAll(dir))
-	_, err = Seed(cfg, "m0:1", 1, ledgerSnapshot{})
-	require.NoError(t, err)
-	require.NoError(t, runOnce(t, dir, "m0:1"))
+		require.NoError(t, runOnce(t, dir, "m0:1"))
+	})
 }
 
 // A directory that cannot be looked into may have everything.

@@ -15,7 +15,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testenv.SetParallel(3) // each test runs up to three JVMs, and sessions expire if those starve
 	goleak.VerifyTestMain(m)
 }
 

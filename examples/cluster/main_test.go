@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave"
 )
@@ -53,6 +54,7 @@ func TestTheClusterLosesNothingWhenItsLeaderIsKilled(t *testing.T) {
 }
 
 func TestAFailedJobFailsTheRun(t *testing.T) {
+	testenv.Integration(t) // real elections
 	dir := openFolder(t)
 	jobs := filepath.Join(dir, "jobs")
 	require.NoError(t, os.WriteFile(jobs, []byte("true\nexit 7\ntrue\ntrue\n"), 0o600))

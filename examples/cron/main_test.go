@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/controller/controllertest"
 	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 func TestLength(t *testing.T) { demotest.MaxLines(t, "cron.go", 120) }
 
 func TestDemo(t *testing.T) {
+	testenv.Integration(t) // it waits for real timers
 	t.Parallel()
 	require.NoError(t, demo.Run(t.Context(), t.Output(), kind, show))
 }

@@ -86,6 +86,7 @@ func TestSimulated(t *testing.T) {
 
 // Real commands on three nodes. The node whose launcher leads dies after the work is submitted.
 func TestCluster(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	dir, files := texts(t)
 	work, inputs, err := prepare(dir, files)

@@ -22,6 +22,7 @@ import (
 // Three nodes join by token, run the framework under the default-deny policy, refuse strangers,
 // and survive the loss of the first.
 func TestSecuredCluster(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	root, err := meros.TempDir("meros-tutorial-")
 	require.NoError(t, err)

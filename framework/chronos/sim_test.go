@@ -22,7 +22,6 @@ import (
 
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
-	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 

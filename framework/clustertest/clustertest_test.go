@@ -26,6 +26,7 @@ func TestMain(m *testing.M) {
 // The cluster keeps its state and its slaves' identities through the loss of the leader, and
 // through a restart of every node.
 func TestKillAndRestart(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 4})
 	require.Equal(t, 4, c.Len())

@@ -28,7 +28,6 @@ var double = task.Func("double", func(_ context.Context, n int) (int, error) { r
 
 func TestMain(m *testing.M) {
 	slave.Supervise(task.Funcs(double))
-	testenv.SetParallel(4)
 	os.Exit(m.Run())
 }
 
@@ -94,6 +93,7 @@ func (l *live) ask(node int, token, request, body string) string {
 }
 
 func TestClient_WorksOnAStandbyThroughAFailover(t *testing.T) {
+	testenv.Integration(t) // real elections
 	l := startLive(t, scriptKind(), clustertest.Config{Masters: 3, Slaves: 3})
 	leader := 0
 	for !strings.Contains(l.ask(leader, "", "GET metrics/prometheus", ""), "controller_leading 1") {

@@ -19,7 +19,6 @@ import (
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -192,7 +191,6 @@ func (d *disruption) shortage(from time.Time) string {
 }
 
 func TestAvailability_MinimumHolds(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	ends := map[offer.Reason]int{}
 	for seed := uint64(1); seed <= 16; seed++ {
@@ -208,7 +206,6 @@ func TestAvailability_MinimumHolds(t *testing.T) {
 }
 
 func TestAvailability_FindsPlantedBugs(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	for p, seed := range map[plant]uint64{noMinUptime: 4, trustsProbes: 1} {
 		require.Contains(t, newDisruption(t, seed, p).run(30), "instances serve when", "plant %d", p)

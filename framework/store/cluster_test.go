@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -193,55 +194,57 @@ func TestMemoryAnswersWhenItsSessionHasEnded(t *testing.T) {
 // TestAnInstanceThatIsReplacedIsFenced has two sessions of one id: the later one counts, and the store knows no other.
 func TestAnInstanceThatIsReplacedIsFenced(t *testing.T) {
 	t.Parallel()
-	network := memtransport.New()
-	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
-	defer stop()
-	cfg := framework.Config{Name: "twice", Masters: []string{"m:5050"}, Network: network}
-	first, second := store.InCluster(), store.InCluster()
-	ids := make(chan offer.FrameworkID, 2)
-	run := func(cfg framework.Config, s store.Store) (ended chan error, cancel func()) {
-		ctx, cancel := context.WithCancel(context.Background())
-		ended = make(chan error, 1)
-		go func() {
-			ended <- framework.Run(ctx, cfg, framework.Funcs{OnSubscribed: func(_ context.Context, session *framework.Session) error {
-				store.Bind(s, session)
-				ids <- session.ID()
-				return nil
-			}})
-		}()
-		return ended, cancel
-	}
-	replaced, cancel := run(cfg, first)
-	defer cancel()
-	cfg.ID = <-ids
-	_, err := store.Put(t.Context(), first, "leader", []byte("first"), store.Any)
-	require.NoError(t, err)
-	confirm := func(s store.Store) error {
-		answers := make(chan error, 10)
-		for range cap(answers) { // some of them share an answer
-			store.Confirm(s, func(err error) { answers <- err })
+	synctest.Test(t, func(t *testing.T) {
+		network := memtransport.New()
+		stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
+		defer stop()
+		cfg := framework.Config{Name: "twice", Masters: []string{"m:5050"}, Network: network}
+		first, second := store.InCluster(), store.InCluster()
+		ids := make(chan offer.FrameworkID, 2)
+		run := func(cfg framework.Config, s store.Store) (ended chan error, cancel func()) {
+			ctx, cancel := context.WithCancel(context.Background())
+			ended = make(chan error, 1)
+			go func() {
+				ended <- framework.Run(ctx, cfg, framework.Funcs{OnSubscribed: func(_ context.Context, session *framework.Session) error {
+					store.Bind(s, session)
+					ids <- session.ID()
+					return nil
+				}})
+			}()
+			return ended, cancel
 		}
-		err := <-answers
-		for range cap(answers) - 1 {
-			require.Equal(t, err, <-answers)
+		replaced, cancel := run(cfg, first)
+		defer cancel()
+		cfg.ID = <-ids
+		_, err := store.Put(t.Context(), first, "leader", []byte("first"), store.Any)
+		require.NoError(t, err)
+		confirm := func(s store.Store) error {
+			answers := make(chan error, 10)
+			for range cap(answers) { // some of them share an answer
+				store.Confirm(s, func(err error) { answers <- err })
+			}
+			err := <-answers
+			for range cap(answers) - 1 {
+				require.Equal(t, err, <-answers)
+			}
+			return err
 		}
-		return err
-	}
-	require.NoError(t, confirm(first))
-	ended, cancel := run(cfg, second)
-	require.Equal(t, cfg.ID, <-ids)
-	e, err := store.Get(t.Context(), second, "leader")
-	require.NoError(t, err)
-	require.Equal(t, "first", string(e.Value))
-	var refusal *offer.Refusal
-	require.ErrorAs(t, <-replaced, &refusal)
-	require.Equal(t, offer.ReasonFrameworkConflict, refusal.Reason)
-	_, err = store.Put(t.Context(), first, "leader", []byte("first again"), store.Any)
-	require.ErrorIs(t, err, store.ErrFenced)
-	require.ErrorIs(t, confirm(first), store.ErrFenced)
-	require.NoError(t, confirm(second))
-	cancel()
-	require.NoError(t, <-ended)
+		require.NoError(t, confirm(first))
+		ended, cancel := run(cfg, second)
+		require.Equal(t, cfg.ID, <-ids)
+		e, err := store.Get(t.Context(), second, "leader")
+		require.NoError(t, err)
+		require.Equal(t, "first", string(e.Value))
+		var refusal *offer.Refusal
+		require.ErrorAs(t, <-replaced, &refusal)
+		require.Equal(t, offer.ReasonFrameworkConflict, refusal.Reason)
+		_, err = store.Put(t.Context(), first, "leader", []byte("first again"), store.Any)
+		require.ErrorIs(t, err, store.ErrFenced)
+		require.ErrorIs(t, confirm(first), store.ErrFenced)
+		require.NoError(t, confirm(second))
+		cancel()
+		require.NoError(t, <-ended)
+	})
 }
 
 // TestAnotherProcessTakesOver kills the process that leads, without a word, and lets another one go on with what it had stored.

@@ -29,7 +29,6 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 

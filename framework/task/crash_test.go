@@ -54,6 +54,7 @@ func TestWorker_CrashFailsOnlyTheCulprit(t *testing.T) {
 }
 
 func TestWorker_IgnoredTimeoutFailsOnlyThatCall(t *testing.T) {
+	testenv.Integration(t) // it must keep ahead of a short real timeout
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Slave.ExecutorShutdownGrace = time.Millisecond }})
 	l, _ := startLauncher(t, c)

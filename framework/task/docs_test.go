@@ -18,7 +18,6 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
@@ -59,7 +58,6 @@ func Example() {
 }
 
 func TestDocsSnippetsRun(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	ctx, jobs := start(t)
 	require.NoError(t, wordCount.Submit(ctx, jobs, "first", "to be"))

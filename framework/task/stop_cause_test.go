@@ -13,6 +13,7 @@ import (
 )
 
 func TestCause_SaysWhyAFunctionIsStopped(t *testing.T) {
+	testenv.Integration(t) // it must keep ahead of a short real timeout
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		ctx, l := start(t)
 		o.Grace = testenv.Timeout

@@ -115,7 +115,6 @@ func TestMain(m *testing.M) {
 	if os.Getenv(workerDir) != "" {
 		runWorkerNode()
 	}
-	testenv.SetParallel(8)
 	os.Exit(m.Run())
 }
 

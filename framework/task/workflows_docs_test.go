@@ -151,7 +151,6 @@ func TestOnFailure_FailedCleanupIsAProblem(t *testing.T) {
 }
 
 func TestDocsSnippetsOfWorkflowsRun(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	ctx, jobs := start(t)
 	require.NoError(t, refund.Submit(ctx, jobs, "refund-17", "order 17"))

@@ -8,12 +8,10 @@ import (
 
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/sim/plants"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // Frameworks with demands keep all rules under all faults, and the seeds reach what D1 to D5 are about.
 func TestDemands_UnderFaults(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	var states sim.States
 	for seed := range tier[uint64](t, 6, 30) {
@@ -26,7 +24,6 @@ func TestDemands_UnderFaults(t *testing.T) {
 }
 
 func TestDemands_ScenarioRepeatsTheRun(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	r := run(t, sim.DemandConfig(2))
 	read, err := sim.ParseScenario(strings.NewReader(r.Scenario()), plants.All)

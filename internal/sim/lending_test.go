@@ -16,7 +16,7 @@ import (
 
 // Slaves that lend keep all rules under all faults.
 func TestLending_UnderFaults(t *testing.T) {
-	testenv.Integration(t)
+	testenv.Integration(t) // slow
 	t.Parallel()
 	var loans, evictions int
 	for seed := range tier[uint64](t, 4, 6) {
@@ -29,7 +29,6 @@ func TestLending_UnderFaults(t *testing.T) {
 }
 
 func TestLending_ASlaveThatDoesNotEvictIsFound(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	blind := func(_ string, ev slavecore.Event) (slavecore.Event, bool) {
 		if m, ok := ev.(slavecore.Measured); ok {
@@ -51,7 +50,6 @@ func TestLending_ASlaveThatDoesNotEvictIsFound(t *testing.T) {
 
 // R1 leaves out loans, and nothing else.
 func TestLending_FirmWorkBeyondASlaveIsFound(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	cfg := sim.LendConfig(1)
 	cfg.Plant = &sim.Plant{Name: "boastful", Slave: func(c *slavecore.Config) {
@@ -73,7 +71,6 @@ func (o overstater) Usage(role string) allocator.Usage {
 
 // D4 excuses an eviction for a role's limit only if the role is over it.
 func TestLending_AnEvictionWithinTheLimitIsFound(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	plant := &sim.Plant{Name: "overstates", Master: func(c *mastercore.Config) {
 		c.Allocator = overstater{c.Allocator.(*allocator.Hierarchical)}

@@ -13,7 +13,6 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/core/slavecore"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -118,7 +117,6 @@ func volume(t *testing.T) resource.Resources {
 
 // Each case does what a rule forbids, and the rule says so. A rule that cannot fail is none.
 func TestEachRuleCanFail(t *testing.T) {
-	testenv.Integration(t)
 	for name, do := range ruleCases(t) {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)

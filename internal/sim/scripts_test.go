@@ -13,7 +13,7 @@ import (
 )
 
 func TestScripts_ReachTheirStates(t *testing.T) {
-	testenv.Integration(t)
+	testenv.Integration(t) // slow
 	t.Parallel()
 	for _, s := range scripts {
 		t.Run(s.name(), func(t *testing.T) {

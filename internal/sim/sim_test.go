@@ -30,14 +30,6 @@ func tier[T any](t testing.TB, plain, integration T) T {
 	return plain
 }
 
-// skipIfLong leaves worlds with many slave-minutes of faults to the integration tests.
-func skipIfLong(t *testing.T, cfg sim.Config, slaveMinutes int) {
-	t.Helper()
-	if time.Duration(cfg.Slaves*cfg.Rounds)*cfg.Trouble > time.Duration(slaveMinutes)*time.Minute {
-		testenv.Integration(t)
-	}
-}
-
 func run(t *testing.T, cfg sim.Config) *sim.Report {
 	t.Helper()
 	cfg.Keep = 60
@@ -73,7 +65,7 @@ func TestNothingIsLostUnderFaultsAndAllWorldsConverge(t *testing.T) {
 }
 
 func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
-	testenv.Integration(t)
+	testenv.Integration(t) // slow
 	t.Parallel()
 	for _, seed := range []uint64{1, 2, 3, 12} {
 		for _, cfg := range []sim.Config{sim.SmallConfig(seed), sim.LongConfig(seed, 3, 10, 3, 40, 0.5)} {
@@ -101,7 +93,10 @@ func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 			defer func() { require.NoError(t, f.Close()) }()
 			cfg, err := sim.ParseScenario(f, plants.All)
 			require.NoError(t, err)
-			skipIfLong(t, cfg, 200)
+			slaveTime := time.Duration(cfg.Slaves*cfg.Rounds) * cfg.Trouble
+			if slaveTime > 200*time.Minute {
+				testenv.Integration(t) // together these take minutes
+			}
 			t.Parallel()
 			run(t, cfg)
 		})
@@ -146,7 +141,7 @@ func TestAScenarioSaysWhatSlavesHaveAndHowLongTasksRun(t *testing.T) {
 }
 
 func TestLeadersOfALargeWorldLastLongerThanInAStorm(t *testing.T) {
-	testenv.Integration(t)
+	testenv.Integration(t) // slow
 	t.Parallel()
 	cfg := sim.LongConfig(2, 3, 200, 2, 100, 0.1)
 	cfg.Swarm, cfg.Faults, cfg.FaultEvery = false, sim.FaultPoint|sim.FaultDepose|sim.FaultCorrupt, 2*time.Minute

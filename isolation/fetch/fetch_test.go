@@ -35,7 +35,6 @@ func TestMain(m *testing.M) {
 	if os.Getenv("MEROS_TEST_CONFINED") != "" {
 		os.Exit(tryToBreakOut())
 	}
-	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 

@@ -34,7 +34,6 @@ func TestMain(m *testing.M) {
 	UseRegistry(registry.Open)
 	Main()
 	child()
-	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 

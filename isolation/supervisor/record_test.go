@@ -21,7 +21,6 @@ import (
 )
 
 func TestNoDamageToARunsFileChangesWhatItSays(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	o := launchRecord{Spec: &isolation.Spec{Container: "a", Sandbox: "/s"}, Plan: &isolation.Plan{Argv: []string{"true"}}, Boot: "b"}

@@ -59,7 +59,6 @@ func TestMain(m *testing.M) {
 	}
 	Main(testFuncs)
 	vm.Main()
-	testenv.SetParallel(12)
 	goleak.VerifyTestMain(m)
 }
 

@@ -24,7 +24,6 @@ import (
 
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
-	testenv.SetParallel(4)
 	os.Exit(m.Run())
 }
 
@@ -116,6 +115,7 @@ func TestClusterTaskLifecycle(t *testing.T) {
 }
 
 func TestClusterFailover(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	cluster, ctx := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 3}), t.Context()
 	c := connect(t, cluster)

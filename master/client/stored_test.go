@@ -20,6 +20,7 @@ import (
 
 // One call reads a job's log while it runs, during an election, and after its slave is gone.
 func TestLog_LiveAndStored(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	cluster, ctx := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 4}), t.Context()
 	c, err := client.New(client.Config{Masters: cluster.Masters(), LeaderWait: 1, Timeout: testenv.Timeout})

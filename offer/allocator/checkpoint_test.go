@@ -7,12 +7,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meros-project/meros/internal/storage/memimage"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestAnAllocatorThatWasKeptAtAnyEventGoesOnTheSame replaces the twin of the model by what comes out of its image, as a recording does.
 func TestAnAllocatorThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
-	testenv.Integration(t)
 	images, err := memimage.New[Hierarchical](nil)
 	require.NoError(t, err)
 	rapid.Check(t, func(t *rapid.T) {

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -34,7 +33,6 @@ func (w *world) explain(l *line) string {
 // TestExplainAgreesWithTheNextRun asks about every framework, role and slave of random worlds and compares the answers with what the next run
 // does. The twin of the model is never asked, and must do the same. At last, what is said to end a cause is done, and must end it.
 func TestExplainAgreesWithTheNextRun(t *testing.T) {
-	testenv.Integration(t)
 	for _, once := range []struct {
 		seed   uint64
 		events int

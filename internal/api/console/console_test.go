@@ -32,7 +32,6 @@ import (
 
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
-	testenv.SetParallel(4)
 	os.Exit(m.Run())
 }
 
@@ -166,6 +165,7 @@ func runFramework(t *testing.T, c *clustertest.Cluster, name string) (query, san
 }
 
 func TestRequests(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Masters: 2, Slaves: -1})
 	r := newReader(t, c, 1-c.Leader())

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -242,6 +243,7 @@ func TestAClientThatReadsLaterIsNotHeldUp(t *testing.T) {
 }
 
 func TestAQuietStreamOutlivesTheServersTimeouts(t *testing.T) {
+	testenv.Integration(t) // it must keep ahead of a short real timeout
 	for _, http2 := range []bool{false, true} {
 		s := source(aView(t))
 		l := newLink()

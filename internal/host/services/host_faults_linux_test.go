@@ -44,6 +44,7 @@ func TestKernel_FirewallAndFlush(t *testing.T) {
 }
 
 func TestUpstream_PrefersTheResolverThatAnswers(t *testing.T) {
+	testenv.Integration(t) // it must keep ahead of a short real timeout
 	t.Parallel()
 	var awake atomic.Bool
 	var servers []string

@@ -24,7 +24,6 @@ func policyOfThePage(t testing.TB) []byte {
 
 // The page's commands run in order against a cluster made by init.
 func TestDocsAccess(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	dir, address, admin := folder(t), reservePorts(t, 1)[0], newUser(t)
 	file, log := filepath.Join(dir, "policy.yaml"), filepath.Join(dir, "audit.log")

@@ -50,7 +50,6 @@ func (c *appsCluster) write(name, text string) {
 
 // TestApplyManual runs the commands of applySection.
 func TestApplyManual(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	c := startAppsCluster(t)
 	page := []byte(manualText(t, applySection))

@@ -41,7 +41,6 @@ func parses(args []string) error {
 }
 
 func TestEveryCommandInTheDocumentationParses(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
 	require.NoError(t, err)

@@ -16,7 +16,6 @@ import (
 
 // The page's commands run in order against a TLS cluster whose slave has the page's configuration file.
 func TestDocsCLI(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	dir, addresses, a := folder(t), reservePorts(t, 2), newAuthority(t)
 	nodeCert, nodeKey := a.leaf("node")

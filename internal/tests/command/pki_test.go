@@ -140,7 +140,6 @@ func (c *secureCluster) member(address string) (found server.MemberRow) {
 
 // TestSecurityPage runs the commands of docs/security.md on one master.
 func TestSecurityPage(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	c, first := initCluster(t)
 	c.admin.fails("has credentials already", "init", "--work-dir", c.workDir(first), "--listen", first)

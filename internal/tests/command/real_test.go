@@ -335,6 +335,7 @@ func TestRunStreamsOutputAndTakesOverTheExitStatus(t *testing.T) {
 }
 
 func TestNothingIsLostWhateverIsKilled(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) *cluster{"by address": startByAddress, "by gossip": startByGossip} {
 		t.Run(name, func(t *testing.T) {

@@ -384,7 +384,6 @@ func TestRun_StartsOverAfterADrain(t *testing.T) {
 
 // The page promises that its examples need two cpus.
 func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 2)
 	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:2;mem:1G")

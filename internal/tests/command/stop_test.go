@@ -17,6 +17,7 @@ import (
 )
 
 func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	c := startCluster(t, 3, 1)
 	release := filepath.Join(openFolder(t), "release")

@@ -12,7 +12,6 @@ import (
 )
 
 func TestUsage_CommandsOfThePage(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	c.awaitSlaves()

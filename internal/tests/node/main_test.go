@@ -8,22 +8,17 @@ import (
 	"testing"
 
 	"github.com/meros-project/meros/framework/task"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
 )
 
 // repository is the path from this package to the root.
 const repository = "../../../"
 
-// parallelTests is raised in the plain tier alone: the integration tests need the processors.
-var parallelTests int
-
 func TestMain(m *testing.M) {
 	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, holdRoom, releaseRoom))
 	if plan := os.Getenv(crashVariable); plan != "" {
 		runCrashingReplica(plan)
 	}
-	testenv.SetParallel(parallelTests)
 	os.Exit(m.Run())
 }
 

@@ -183,6 +183,7 @@ func TestRegisterRerunsOnlyReplacedFrameworks(t *testing.T) {
 
 // When the leading instance's node dies, another instance takes over with the same store.
 func TestRegisterFailsOver(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	var leader, leaders atomic.Int64
 	c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: -1, Setup: func(i int, n *meros.Node) {
@@ -207,6 +208,7 @@ func TestRegisterFailsOver(t *testing.T) {
 
 // Every node answers under the host's prefix, whichever master and whichever instance leads.
 func TestHandlerUnderPrefix(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 4, Setup: func(_ int, n *meros.Node) {
 		require.NoError(t, n.Register("marathon", marathon.Service(marathon.Config{})))
@@ -248,6 +250,7 @@ func TestHandlerUnderPrefix(t *testing.T) {
 
 // The program's own users reach the leader as themselves, through any node.
 func TestHandlerKeepsTheCallersIdentity(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 4,
 		Configure: func(_ int, cfg *meros.Config) {

@@ -195,6 +195,7 @@ func (all replicas) leader() (leader *master.Master) {
 }
 
 func TestReplicas_FormASecuredCluster(t *testing.T) {
+	testenv.Integration(t) // real elections
 	t.Parallel()
 	all := newReplicas(t)
 	for _, r := range all {

@@ -22,7 +22,6 @@ import (
 
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
-	testenv.SetParallel(16)
 	os.Exit(m.Run())
 }
 

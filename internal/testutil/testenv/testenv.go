@@ -1,16 +1,14 @@
 // Package testenv checks the prerequisites of a test and waits for conditions.
 //
-// Tests come in two tiers. Plain `go test` needs only Go and passes for any user. With the build
-// tag `integration`, tests may need root, servers and other programs, and a missing prerequisite
-// fails the test, so that CI cannot pass by skipping it.
+// Plain `go test` runs the tests whose result depends neither on the user nor on the machine's load.
+// The build tag `integration` adds those that a stall could fail, that take long, or that need root or
+// other programs. There a missing prerequisite fails the test, so that CI cannot pass by skipping it.
+// CONTRIBUTING.md says how to choose a tier.
 package testenv
 
 import (
-	"flag"
 	"os"
 	"os/exec"
-	"runtime"
-	"strconv"
 	"testing"
 	"time"
 )
@@ -21,7 +19,8 @@ const Timeout = 90 * time.Second
 
 const howToInstall = "Run .ci/install as root. It needs micromamba on PATH for the programs in /var/cache/meros."
 
-// Integration skips the test unless it was built with the tag `integration`.
+// Integration skips the test unless it was built with the tag `integration`. It is for a test that
+// has no prerequisite, but takes long or races a real timer. Try testing/synctest first.
 func Integration(t testing.TB) {
 	t.Helper()
 	if !integrationBuild {
@@ -68,17 +67,6 @@ func Eventually(t testing.TB, what string, cond func() bool) {
 			t.Fatalf("timed out after %v waiting for: %s", Timeout, what)
 		}
 		time.Sleep(pause)
-	}
-}
-
-// SetParallel lets n parallel tests run at once, unless -parallel was given. Call it from TestMain
-// in a package whose tests mostly wait: the default, GOMAXPROCS, leaves a small machine idle.
-func SetParallel(n int) {
-	flag.Parse()
-	given := false
-	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
-	if !given && n > runtime.GOMAXPROCS(0) {
-		_ = flag.Set("test.parallel", strconv.Itoa(n)) // fails only outside a test binary
 	}
 }
 

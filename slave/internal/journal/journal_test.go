@@ -316,7 +316,6 @@ func TestJournalWaitsForRoom(t *testing.T) {
 // Whatever one bit of a journal without an end file says instead of the truth, the slave refuses the file by its name, or has what was written before the damage and
 // says that it has left something out. It never has anything else.
 func TestAJournalWithAnyBitFlippedIsRefusedOrCutAndSaidSo(t *testing.T) {
-	testenv.Integration(t)
 	t.Parallel()
 	file, ends := blocks(t, 4)
 	whole := containersOf(t, someRecords(4))

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
 )
@@ -49,6 +50,7 @@ func probeOf(port uint16) *slavecore.Probe {
 }
 
 func TestAnswersThatAreNoneAreFailuresAndCostLittle(t *testing.T) {
+	testenv.Integration(t) // it must keep ahead of a short real timeout
 	t.Parallel()
 	s := New(t.Context(), Env{Log: slog.New(slog.DiscardHandler), CheckPort: func(string, *offer.Check) error { return nil }})
 	look := func(p *slavecore.Probe) slavecore.Probed {
