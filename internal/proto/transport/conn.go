@@ -205,6 +205,10 @@ func (c *Conn) seal() {
 	c.out, c.inOut = nil, 0
 }
 
+// messageRoom is enough for most messages, without their bulk. With that much room a batch grows
+// through pooled buffers; the encoder would allocate a new one for each quarter.
+const messageRoom = 1 << 10
+
 // enqueue encodes a message into the open batch, or a new one.
 func (c *Conn) enqueue(encode func([]byte, message.Message) ([]byte, error), e *message.Envelope) error {
 	if len(c.out) >= softFrame {
@@ -221,7 +225,7 @@ func (c *Conn) enqueue(encode func([]byte, message.Message) ([]byte, error), e *
 			c.beginBatch(e)
 		}
 		before := len(c.out)
-		c.out = growBuffer(c.out, message.BulkSize(e.Message))
+		c.out = growBuffer(c.out, message.BulkSize(e.Message)+messageRoom)
 		out, err := encode(c.out, e.Message)
 		c.out = out
 		switch {
