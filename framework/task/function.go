@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/base/jsonvalue"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // Size limits, in bytes of JSON. Larger values go through the cluster's file store, up to MaxStored.
@@ -32,6 +33,11 @@ type Function[In, Out any] struct {
 	after   []string
 	limit   launcher.Limit // none if its Key is empty
 	key     func(In) string
+
+	// These follow from options. The launcher encodes resources only once if calls share them.
+	resources  resource.Resources
+	limits     []offer.Limit
+	optionsErr error
 }
 
 // A definition is a function with its types erased. The copies that With makes share it.
@@ -76,7 +82,8 @@ func Func[In, Out any](name string, f func(ctx context.Context, in In) (Out, err
 		}
 		return storeResult(ctx, result)
 	}
-	return &Function[In, Out]{def: &definition{name: name, run: run}, options: Options{}.withDefaults()}
+	bare := Function[In, Out]{def: &definition{name: name, run: run}}
+	return bare.With(Options{})
 }
 
 // Name returns the name that was given to Func.
@@ -90,6 +97,8 @@ func (f *Function[In, Out]) With(options Options) *Function[In, Out] {
 	g := *f
 	g.options = options.withDefaults()
 	g.worker = g.options.executor()
+	g.resources, g.limits = g.options.perCall()
+	g.optionsErr = g.options.Validate()
 	return &g
 }
 
@@ -216,17 +225,18 @@ func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
 	if err != nil {
 		return launcher.Task{}, f.wrap(id, err)
 	}
-	return f.task(id, data.bytes, in)
+	t, err := f.task(id, data.bytes, in)
+	t.Task.Limits = slices.Clone(t.Task.Limits) // the caller may change them
+	return t, err
 }
 
 func (f *Function[In, Out]) task(id string, data []byte, in In) (launcher.Task, error) {
-	o := &f.options
-	if err := o.Validate(); err != nil {
-		return launcher.Task{}, err
+	if f.optionsErr != nil {
+		return launcher.Task{}, f.optionsErr
 	}
-	resources, limits := o.perCall()
+	o := &f.options
 	t := launcher.Task{
-		Task: offer.Task{ID: offer.TaskID(id), Name: f.def.name, Resources: resources, Limits: limits, MaxCompletion: o.Timeout,
+		Task: offer.Task{ID: offer.TaskID(id), Name: f.def.name, Resources: f.resources, Limits: f.limits, MaxCompletion: o.Timeout,
 			Secrets: o.Secrets, Labels: o.Labels, Kill: offer.KillPolicy{Grace: o.Grace}, Lease: o.Lease},
 		Priority:  o.Priority,
 		Borrow:    o.Borrow,
