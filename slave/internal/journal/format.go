@@ -37,11 +37,12 @@ func appendBlock(dst []byte, offset int64, records []slavecore.Record) ([]byte, 
 	n := 0
 	w := wire.NewWriter()
 	defer w.Close()
+	var dater launchDater
 	for _, r := range records {
 		at := len(dst)
 		dst = append(dst, 0, 0, 0, 0)
 		var err error
-		if dst, err = w.Record(dst, withUptime(redactRecord(r))); err != nil {
+		if dst, err = w.Record(dst, dater.withUptime(redactRecord(r))); err != nil {
 			return dst[:start], 0, fmt.Errorf("encode %T: %w", r, err)
 		}
 		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))

@@ -7,14 +7,25 @@ import (
 	"github.com/meros-project/meros/isolation/process"
 )
 
+// A launchDater dates the launches of one block. It reads the clock since boot only once, because
+// that takes a system call.
+type launchDater struct {
+	now    time.Time // zero until the first launch
+	uptime time.Duration
+}
+
 // withUptime adds to a launch's record when it was accepted by the clock since boot.
-func withUptime(r slavecore.Record) slavecore.Record {
+func (d *launchDater) withUptime(r slavecore.Record) slavecore.Record {
 	launched, ok := r.(*slavecore.Launched)
 	if !ok || launched.At == launched.At.Round(0) { // without a monotonic reading its age is not known
 		return r
 	}
+	if d.now.IsZero() {
+		d.uptime = process.Clock()
+		d.now = time.Now()
+	}
 	out := *launched
-	out.Uptime = process.Clock() - time.Since(launched.At)
+	out.Uptime = d.uptime - d.now.Sub(launched.At)
 	return &out
 }
 
