@@ -157,7 +157,7 @@ func show(v *core.View) Job {
 	if !v.Off() {
 		j.NextRun = stamp(v.Next)
 	}
-	if parts := repeating.FindStringSubmatch(j.Schedule); parts != nil {
+	if parts := repeating().FindStringSubmatch(j.Schedule); parts != nil {
 		start, repeats := parts[2], ""
 		if v.Next != 0 {
 			start = core.Time(v.Next).In(v.Job.Schedule.Start.Location()).Format("2006-01-02T15:04:05.000Z07:00")
@@ -234,7 +234,7 @@ func showRows(rows []core.Row) []Row {
 }
 
 func (c *Chronos) storedRows(name string, done func([]core.Row, error)) {
-	if !names.MatchString(name) {
+	if !names().MatchString(name) {
 		done(nil, &Error{http.StatusNotFound, "name", fmt.Sprintf("%.80q: there is no such job", name)})
 		return
 	}

@@ -1,14 +1,14 @@
 package chronos
 
 import (
-	"regexp"
 	"time"
 
 	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // filledStart matches a start as parseSchedule writes it into a schedule that has none.
-var filledStart = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(Z|[+-]\d\d:\d\d)$`)
+var filledStart = lazy.Regexp(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(Z|[+-]\d\d:\d\d)$`)
 
 // checkEdit is check for a job that may replace a stored one. A schedule without a start keeps the
 // stored start if the edit is about something else. Sending the same job again asks for new runs, and
@@ -40,8 +40,8 @@ func (c *Chronos) checkEdit(j Job, now time.Time) (*core.Job, *Error) {
 // sameStartless reports whether two completed jobs have one schedule, apart from starts that were
 // filled in.
 func sameStartless(a, b *Job) bool {
-	x, y := repeating.FindStringSubmatch(a.Schedule), repeating.FindStringSubmatch(b.Schedule)
-	if x == nil || y == nil || !filledStart.MatchString(x[2]) {
+	x, y := repeating().FindStringSubmatch(a.Schedule), repeating().FindStringSubmatch(b.Schedule)
+	if x == nil || y == nil || !filledStart().MatchString(x[2]) {
 		return false
 	}
 	return x[1] == y[1] && x[3] == y[3] && a.ScheduleTimeZone == b.ScheduleTimeZone

@@ -53,13 +53,13 @@ func (c *Chronos) servePlan(w http.ResponseWriter, r *http.Request) error {
 
 // startsNow reports whether a job's schedule begins whenever it is submitted.
 func startsNow(j *Job) bool {
-	parts := repeating.FindStringSubmatch(strings.TrimSpace(j.Schedule))
+	parts := repeating().FindStringSubmatch(strings.TrimSpace(j.Schedule))
 	return strings.TrimSpace(j.Schedule) == "" || parts != nil && parts[2] == ""
 }
 
 func sameButForStart(a, b Job) bool {
 	for _, j := range []*Job{&a, &b} {
-		if parts := repeating.FindStringSubmatch(j.Schedule); parts != nil {
+		if parts := repeating().FindStringSubmatch(j.Schedule); parts != nil {
 			j.Schedule = parts[1] + "/" + parts[3]
 		}
 	}

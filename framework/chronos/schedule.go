@@ -3,7 +3,6 @@ package chronos
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -12,12 +11,13 @@ import (
 
 	"github.com/meros-project/meros/framework/chronos/core"
 	"github.com/meros-project/meros/framework/internal/calendar"
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // zones are the time zones that jobs have asked for.
 type zones struct{ calendar.Zones }
 
-var repeating = regexp.MustCompile(`^R([^/]*)/([^/]*)/([^/]*)$`)
+var repeating = lazy.Regexp(`^R([^/]*)/([^/]*)/([^/]*)$`)
 
 // times are the forms of ISO-8601 that a start may have. Without a zone it is UTC.
 var times = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02",
@@ -34,7 +34,7 @@ func (z *zones) parseSchedule(text, zone string, now time.Time) (*core.Schedule,
 		}
 		location = l
 	}
-	parts := repeating.FindStringSubmatch(text)
+	parts := repeating().FindStringSubmatch(text)
 	if parts == nil {
 		return parseCrontab(text, location, now)
 	}

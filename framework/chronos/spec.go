@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -31,11 +31,11 @@ const (
 	maxCompletion = 366 * 24 * 3600
 )
 
-var names = regexp.MustCompile(`^[\w-][\w.-]*$`)
+var names = lazy.Regexp(`^[\w-][\w.-]*$`)
 
 // check reads a job that somebody sends, and completes it: what is returned and kept means the same for ever.
 func (c *Chronos) check(j Job, now time.Time) (*core.Job, *Error) {
-	if len(j.Name) > maxName || !names.MatchString(j.Name) {
+	if len(j.Name) > maxName || !names().MatchString(j.Name) {
 		return nil, wrong("name", j.Name, fmt.Sprintf("must have 1 to %d letters, digits, '_', '-' and '.', and not begin with '.'", maxName))
 	}
 	switch {

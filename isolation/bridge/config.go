@@ -3,7 +3,8 @@ package bridge
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // Config is the configuration of the bridge isolator.
@@ -15,14 +16,14 @@ type Config struct {
 	Name string
 }
 
-var names = regexp.MustCompile(`^[a-z0-9]{0,12}$`)
+var names = lazy.Regexp(`^[a-z0-9]{0,12}$`)
 
 // Validate reports the first field that cannot be used. The zero Config is valid.
 func (c Config) Validate() error {
 	if s := c.Subnet; s != (netip.Prefix{}) && (!s.IsValid() || !s.Addr().Is4() || s.Bits() < 16 || s.Bits() > 29 || s != s.Masked()) {
 		return fmt.Errorf("bridge: config: Subnet is %v (allowed: an IPv4 network of /16 to /29, such as 172.30.0.0/16)", s)
 	}
-	if !names.MatchString(c.Name) {
+	if !names().MatchString(c.Name) {
 		return fmt.Errorf("bridge: config: Name is %q (allowed: up to 12 lower-case letters and digits)", c.Name)
 	}
 	return nil

@@ -10,13 +10,13 @@ import (
 	"mime"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	taskhistory "github.com/meros-project/meros/internal/storage/history"
@@ -173,7 +173,7 @@ type chunk struct {
 }
 
 // terminalCodes matches the escape sequences with which programs colour their output.
-var terminalCodes = regexp.MustCompile(`\x1b\[[0-9;?]*[ -/]*[@-~]`)
+var terminalCodes = lazy.Regexp(`\x1b\[[0-9;?]*[ -/]*[@-~]`)
 
 // chunkOf turns bytes into text. With cut, it drops a first line that may have begun earlier. It
 // leaves an unfinished character at the end for the next chunk.
@@ -191,7 +191,7 @@ func chunkOf(data []byte, start int64, cut bool) chunk {
 			break
 		}
 	}
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(terminalCodes.ReplaceAllString(string(data), ""))
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(terminalCodes().ReplaceAllString(string(data), ""))
 	return chunk{Text: printable(text), Start: start, End: start + int64(len(data))}
 }
 

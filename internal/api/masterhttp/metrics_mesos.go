@@ -3,9 +3,9 @@ package masterhttp
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 
 	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -36,11 +36,11 @@ var messageKeys = map[message.Kind]string{
 	message.KindRequest:              "resource_request",
 }
 
-var mesosDuration = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?(ns|us|ms|secs|mins|hrs|days|weeks)$`)
+var mesosDuration = lazy.Regexp(`^[0-9]+(\.[0-9]+)?(ns|us|ms|secs|mins|hrs|days|weeks)$`)
 
 // metricsOfMesos has no use for Mesos' parameter timeout, because no metric blocks.
 func (h *handler) metricsOfMesos(w http.ResponseWriter, r *http.Request) {
-	if timeout := r.URL.Query().Get("timeout"); h.s.MesosCompat && timeout != "" && !mesosDuration.MatchString(timeout) {
+	if timeout := r.URL.Query().Get("timeout"); h.s.MesosCompat && timeout != "" && !mesosDuration().MatchString(timeout) {
 		http.Error(w, fmt.Sprintf("timeout %.40q: must be a duration such as 5secs", timeout), http.StatusBadRequest)
 		return
 	}

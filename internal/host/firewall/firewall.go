@@ -6,10 +6,11 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // A Chain drops forwarded IPv4 packets unless one of its rules accepts them.
@@ -51,7 +52,7 @@ func Dropping(ctx context.Context) []Chain {
 	return chains
 }
 
-var acceptsDNAT = regexp.MustCompile(`(?m)^\s*ct status dnat (counter packets \d+ bytes \d+ )?accept|` +
+var acceptsDNAT = lazy.Regexp(`(?m)^\s*ct status dnat (counter packets \d+ bytes \d+ )?accept|` +
 	`^-A \S+ -m conntrack --ctstate \S*DNAT\S* (-m comment .*)?-j ACCEPT`)
 
 // AllowDNAT returns the shell command that lets redirected connections, such as those to service
@@ -66,7 +67,7 @@ func AllowDNAT(chains []Chain) string {
 			flag, verb = "-I", "insert"
 		}
 		switch {
-		case acceptsDNAT.MatchString(reachable):
+		case acceptsDNAT().MatchString(reachable):
 		case c.Program != "":
 			commands = append(commands, c.Program+" "+flag+" FORWARD -m conntrack --ctstate DNAT -j ACCEPT")
 		default:

@@ -7,10 +7,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // agentScript stands in for ssh. It writes the command into a file that is named after the host.
@@ -98,14 +99,14 @@ func (m *member) lead(ctx context.Context, argv []string) (int, error) {
 }
 
 // leaderDevice matches the leader's choice of a network device, which mpirun passes on.
-var leaderDevice = regexp.MustCompile(` --?(?:prte)?mca (?:oob_tcp|prte)_if_include \S+`)
+var leaderDevice = lazy.Regexp(` --?(?:prte)?mca (?:oob_tcp|prte)_if_include \S+`)
 
 // daemonCommand returns the command that the agent has written for a member, once it is whole.
 func (m *member) daemonCommand(rank int) (string, bool) {
 	text, _ := os.ReadFile(filepath.Join(m.dir, hostName(rank)))
 	command, whole := strings.CutSuffix(string(text), "\n\x00")
 	if os.Getenv(m.dialect.devices+"include") == "" {
-		command = leaderDevice.ReplaceAllString(command, "")
+		command = leaderDevice().ReplaceAllString(command, "")
 	}
 	return m.dialect.named(command, rank), whole
 }

@@ -6,8 +6,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"regexp"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // Limits of the format.
@@ -127,7 +128,7 @@ type storedHead struct {
 }
 
 // namePattern matches IDs and series.
-var namePattern = regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{6}$`)
+var namePattern = lazy.Regexp(`^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{6}$`)
 
 const nameLayout = "20060102T150405Z"
 

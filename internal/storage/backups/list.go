@@ -112,7 +112,7 @@ func (r *listReader) header() (info Info, err error) {
 	if err := json.Unmarshal([]byte(header), &info); err != nil {
 		return info, fmt.Errorf("%w: its header: %v", ErrDamaged, err)
 	}
-	named := namePattern.MatchString(info.ID) && namePattern.MatchString(info.Series)
+	named := namePattern().MatchString(info.ID) && namePattern().MatchString(info.Series)
 	if !named || info.Files < 0 || info.Files > maxFiles {
 		return info, fmt.Errorf("%w: its header has an invalid ID, series or count of files", ErrDamaged)
 	}
@@ -216,7 +216,7 @@ func List(ctx context.Context, place filestore.Store) (Listing, error) {
 func listKeys(ctx context.Context, place filestore.Store) (keys []string, err error) {
 	err = place.List(ctx, listsDir, func(key string, _ int64) {
 		series, id, _ := strings.Cut(strings.TrimPrefix(key, listsDir), "/")
-		if namePattern.MatchString(series) && namePattern.MatchString(id) {
+		if namePattern().MatchString(series) && namePattern().MatchString(id) {
 			keys = append(keys, key)
 		}
 	})

@@ -159,7 +159,7 @@ func (u *usedObjects) spare(ctx context.Context, place filestore.Store, missing 
 	return place.List(ctx, dataDir(u.series), func(key string, _ int64) {
 		id := path.Base(path.Dir(key))
 		taken, _, _ := strings.Cut(id, "-")
-		if !namePattern.MatchString(id) || taken > until {
+		if !namePattern().MatchString(id) || taken > until {
 			return
 		}
 		if _, listed := slices.BinarySearch(listing.keys, listKey(Info{Series: u.series, ID: id})); !listed {
@@ -176,6 +176,6 @@ func (u *usedObjects) excludes(key string) bool {
 	}
 	id, _, _ := strings.Cut(strings.TrimPrefix(key, dataDir(u.series)), "/")
 	owner := Info{Series: u.series, ID: id}
-	isOurs := namePattern.MatchString(id) && (key == headKey(owner) || key == stateKey(owner))
+	isOurs := namePattern().MatchString(id) && (key == headKey(owner) || key == stateKey(owner))
 	return isOurs && !u.ids[id]
 }

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"regexp"
 	"slices"
 
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/filestore"
 )
@@ -98,14 +98,14 @@ func (b *Backup) openOwn(ctx context.Context, key string) (*object, error) {
 }
 
 // fileKeyPattern keeps a forged backup from writing outside the cluster's directory.
-var fileKeyPattern = regexp.MustCompile(`^[0-9a-f]{16}/([0-9a-f]{64}|packs/[0-9A-Za-z_-]+\.pack)$`)
+var fileKeyPattern = lazy.Regexp(`^[0-9a-f]{16}/([0-9a-f]{64}|packs/[0-9A-Za-z_-]+\.pack)$`)
 
 func (b *Backup) openFile(ctx context.Context, name fileName) (*object, error) {
 	o, err := openObject(ctx, b.place, name.key(b.Series), b.key)
 	if err != nil {
 		return nil, err
 	}
-	if nameOf(b.namingKey, o.label) != name || !fileKeyPattern.MatchString(o.label) {
+	if nameOf(b.namingKey, o.label) != name || !fileKeyPattern().MatchString(o.label) {
 		return nil, misplaced(o)
 	}
 	return o, nil

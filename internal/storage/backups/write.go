@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/master/filestore"
 )
 
@@ -156,7 +156,7 @@ func (w *Writer) copyFile(ctx context.Context, name fileName, f File) error {
 }
 
 // digestPattern matches a file's digest, with which a reader of the list could confirm a guessed content.
-var digestPattern = regexp.MustCompile(`[0-9a-f]{64}`)
+var digestPattern = lazy.Regexp(`[0-9a-f]{64}`)
 
 // Lack records that the backup lacks files. The first reason is stored in plain text, without
 // digests. Finish returns it with them.
@@ -164,7 +164,7 @@ func (w *Writer) Lack(files int64, reason error) {
 	w.info.FilesMissing += files
 	if w.info.FilesError == "" {
 		w.lacking = fmt.Sprintf("%.*s", maxFilesError, reason.Error())
-		w.info.FilesError = fmt.Sprintf("%.*s", maxFilesError, digestPattern.ReplaceAllString(reason.Error(), "DIGEST"))
+		w.info.FilesError = fmt.Sprintf("%.*s", maxFilesError, digestPattern().ReplaceAllString(reason.Error(), "DIGEST"))
 	}
 }
 

@@ -10,11 +10,11 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -43,7 +43,7 @@ func (p inputProvider) Provides(spec *isolation.Spec) bool {
 }
 
 // reservedName matches the slave's own files in a sandbox.
-var reservedName = regexp.MustCompile(`^((std(out|err)(\.\d+|\.lost)?|\.meros-(var-)?tmp)(/|$)|\.meros-(result|progress|page)-)`)
+var reservedName = lazy.Regexp(`^((std(out|err)(\.\d+|\.lost)?|\.meros-(var-)?tmp)(/|$)|\.meros-(result|progress|page)-)`)
 
 func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	wanted := p.s.of(spec.Container).Files
@@ -199,7 +199,7 @@ func (p inputProvider) list(ctx context.Context, inputs []offer.Input) (all []fi
 			return nil, fmt.Errorf("the list of files of input %d: %w", i+1, err)
 		}
 		for _, e := range tree.Entries {
-			if e.Path = path.Join(in.Path, e.Path); reservedName.MatchString(e.Path) {
+			if e.Path = path.Join(in.Path, e.Path); reservedName().MatchString(e.Path) {
 				return nil, fmt.Errorf("input %q: the slave uses that name in a sandbox", e.Path)
 			}
 			all = append(all, e)

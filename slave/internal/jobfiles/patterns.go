@@ -22,7 +22,7 @@ func (s *Store) selectOutputs(t *taskFiles, selection *files.Selection, root *os
 		if _, err := root.Lstat(text); err != nil {
 			pattern, err := files.ParsePattern(text)
 			if err == nil {
-				names, err = selection.Glob(root, ".", pattern, reservedName.MatchString)
+				names, err = selection.Glob(root, ".", pattern, reservedName().MatchString)
 			}
 			if err != nil {
 				return fmt.Errorf("the output %q: %w", text, err)
@@ -36,7 +36,7 @@ func (s *Store) selectOutputs(t *taskFiles, selection *files.Selection, root *os
 				search = skipping
 			}
 		}
-		if len(names) == 0 || reservedName.MatchString(names[0]) {
+		if len(names) == 0 || reservedName().MatchString(names[0]) {
 			if t.skipMissing {
 				continue
 			}
@@ -88,7 +88,7 @@ func (o *outputSearch) add(name string) (added bool, err error) {
 	switch info, err := o.root.Lstat(name); {
 	case err != nil: // Add follows the link, or says what is wrong
 	case info.IsDir() && o.inputDirs[name] != 0:
-		children, err := o.selection.Glob(o.root, name, files.Pattern{"*"}, reservedName.MatchString)
+		children, err := o.selection.Glob(o.root, name, files.Pattern{"*"}, reservedName().MatchString)
 		if err != nil {
 			return false, err
 		}
