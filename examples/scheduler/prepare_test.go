@@ -10,7 +10,6 @@ import (
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/store"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -33,7 +32,6 @@ func TestMain(m *testing.M) {
 }
 
 func TestPrepareReachesANodeThatWasDown(t *testing.T) {
-	testenv.Integration(t) // real elections
 	started := make(chan int, 100)
 	c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 3,
 		Configure: func(i int, cfg *meros.Config) {
