@@ -16,6 +16,7 @@ import (
 
 // The page's commands run in order against a TLS cluster whose slave has the page's configuration file.
 func TestDocsCLI(t *testing.T) {
+	testenv.Integration(t) // it expects no problems, and a slow or nearly full disk is one
 	t.Parallel()
 	dir, addresses, a := folder(t), reservePorts(t, 2), newAuthority(t)
 	nodeCert, nodeKey := a.leaf("node")
