@@ -96,7 +96,7 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 	testenv.Eventually(t, "three masters vote", func() bool {
 		members = nil
 		require.NoError(t, json.Unmarshal([]byte(s.run("admin", "members", "--json")), &members))
-		return members.Voters() == 3
+		return members.Voters() == 3 && members.Leader() != ""
 	})
 	token := s.run("admin", "token", "create", "marathon", "--join", "--group", "framework")
 	s.start("marathon", "marathon", "--http", harness.Address(t), "--tls-dir", s.dir+"/marathon", "--join-token", strings.TrimSpace(token))
