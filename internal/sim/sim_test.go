@@ -32,10 +32,10 @@ func tier[T any](t testing.TB, plain, integration T) T {
 
 func run(t *testing.T, cfg sim.Config) *sim.Report {
 	t.Helper()
-	cfg.Keep = 60
 	r := sim.Run(cfg)
 	if r.Violation != nil {
-		t.Fatalf("%s\n%v\n%s", strings.Join(r.Trace, "\n"), r.Violation, r.Scenario())
+		cfg.Keep = 60 // formatting a trace is slow, so only a failure is repeated with one
+		t.Fatalf("%s\n%v\n%s", strings.Join(sim.Run(cfg).Trace, "\n"), r.Violation, r.Scenario())
 	}
 	return r
 }
@@ -81,9 +81,17 @@ func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
 }
 
 // Scenarios of bugs that were found: each has failed once and never fails again.
-func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
+func TestWhatWasFoundOnceStaysFixed(t *testing.T) { runScenarios(t, "testdata/regress/*.txt") }
+
+// These have a test of their own because CI repeats a whole test with the tag if a part of it was skipped.
+func TestWhatWasFoundOnceStaysFixed_Slow(t *testing.T) {
+	testenv.Integration(t)
+	runScenarios(t, "testdata/regress/slow/*.txt")
+}
+
+func runScenarios(t *testing.T, pattern string) {
 	t.Parallel()
-	files, err := filepath.Glob("testdata/regress/*.txt")
+	files, err := filepath.Glob(pattern)
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	for _, file := range files {
@@ -93,10 +101,6 @@ func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 			defer func() { require.NoError(t, f.Close()) }()
 			cfg, err := sim.ParseScenario(f, plants.All)
 			require.NoError(t, err)
-			slaveTime := time.Duration(cfg.Slaves*cfg.Rounds) * cfg.Trouble
-			if slaveTime > 200*time.Minute {
-				testenv.Integration(t) // together these take minutes
-			}
 			t.Parallel()
 			run(t, cfg)
 		})
