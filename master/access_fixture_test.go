@@ -26,6 +26,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -97,14 +98,11 @@ func newSecured(t *testing.T, p *access.Policy, cfg master.Config) *secured {
 			return p, nil
 		})
 	}
-	s.m, err = master.New(cfg)
-	require.NoError(t, err)
-	run := start(context.Background(), s.m.Run)
+	s.m, _ = synccluster.RunMaster(t, cfg)
 	t.Cleanup(func() {
 		for _, c := range s.clients {
 			c.CloseIdleConnections()
 		}
-		require.NoError(t, run.stop())
 	})
 	<-s.m.Ready()
 	synctest.Wait()

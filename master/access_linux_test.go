@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
@@ -43,8 +44,8 @@ func TestATaskOnPlainLoopbackIsNoOperator(t *testing.T) {
 	address := ln.Addr().String()
 	m, err := master.New(master.Config{Election: election.Standalone(), Listener: ln})
 	require.NoError(t, err)
-	run := start(t.Context(), m.Run)
-	defer func() { require.NoError(t, run.stop()) }()
+	run := synccluster.Start(t.Context(), m.Run)
+	defer func() { require.NoError(t, run.Stop()) }()
 	testenv.Eventually(t, "the master leads", func() bool { _, leads := m.Leading(); return leads })
 
 	for network, write := range map[transport.Network]int{transport.TCP(): http.StatusOK, asNobody{}: http.StatusForbidden} {

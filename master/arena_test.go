@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -89,8 +90,7 @@ func newArena(t *testing.T, cfg master.Config) *arena {
 }
 
 func (a *arena) run(f func(context.Context) error) {
-	r := start(a.t.Context(), f)
-	a.stops = append(a.stops, r.stop)
+	a.stops = append(a.stops, synccluster.Start(a.t.Context(), f).Stop)
 }
 
 // healthy is what the books say of the healthy slave, framework and task. What is offered is left out.

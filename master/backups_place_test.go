@@ -47,7 +47,7 @@ func (p backupPlace) limit(objects int) {
 }
 
 func (c *trio) backupProblems() (codes []string) {
-	for _, code := range c.masters[c.leader()].ProblemCodes() {
+	for _, code := range c.Masters[c.Leader()].ProblemCodes() {
 		if strings.HasPrefix(code, "backup-") {
 			codes = append(codes, code)
 		}
@@ -56,18 +56,18 @@ func (c *trio) backupProblems() (codes []string) {
 }
 
 func (c *trio) restartWith(settings master.Backups) {
-	c.stopAll()
+	c.StopAll()
 	c.backups = settings
-	c.startAll()
-	c.leader()
+	c.StartAll()
+	c.Leader()
 }
 
 func TestBackups_MissingUntilThePlaceReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		place, c := newBackupPlace(t), newTrio(t)
 		c.backups = place.settings(master.Backups{})
-		c.startAll()
-		defer c.stopAll()
+		c.StartAll()
+		defer c.StopAll()
 		require.Len(t, place.after(10*time.Second), 1)
 
 		mount := place.unmount()
@@ -133,12 +133,12 @@ func TestBackups_UnsharedPlaceIsAProblem(t *testing.T) {
 		c.backups.Keys = newBackupPlace(t).key.Public()
 		for i := range 3 {
 			c.backups.Place = unsharedDir{filestore.Dir(t.TempDir())}
-			c.start(i)
+			c.Start(i)
 		}
-		defer c.stopAll()
+		defer c.StopAll()
 		time.Sleep(45 * time.Second)
 		require.Equal(t, []string{"backup-unreachable", "backup-unreachable"}, c.backupProblems())
-		c.stop(c.leader())
+		c.Stop(c.Leader())
 		time.Sleep(10 * time.Second)
 		require.Contains(t, c.backupProblems(), "backup-missing")
 	})
@@ -148,8 +148,8 @@ func TestBackups_ChangedPlaceIsANotice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
 		c.backups = newBackupPlace(t).settings(master.Backups{})
-		c.startAll()
-		defer c.stopAll()
+		c.StartAll()
+		defer c.StopAll()
 		time.Sleep(10 * time.Second)
 		for _, settings := range []master.Backups{newBackupPlace(t).settings(master.Backups{}), {}} {
 			c.restartWith(settings)
@@ -164,14 +164,14 @@ func TestBackups_LowerKeepFreesAFullPlace(t *testing.T) {
 		place, c := newBackupPlace(t), newTrio(t)
 		place.limit(4*3 + 1)
 		c.backups = place.settings(master.Backups{Every: time.Second})
-		c.startAll()
-		defer c.stopAll()
+		c.StartAll()
+		defer c.StopAll()
 		require.Len(t, place.after(15*time.Second), 4)
 		require.Equal(t, []string{"backup-failed"}, c.backupProblems())
 		require.Equal(t, 4*3, place.objects(), "failed attempts leave nothing")
 
 		c.restartWith(place.settings(master.Backups{Keep: 2, KeepDays: -1}))
-		_, err := c.masters[c.leader()].Backup(t.Context())
+		_, err := c.Masters[c.Leader()].Backup(t.Context())
 		require.NoError(t, err, "at the first attempt")
 	})
 }
@@ -260,8 +260,8 @@ func TestBackups_LeaderStopsBesideADeadMount(t *testing.T) {
 		place, c := newBackupPlace(t), newTrio(t)
 		mount := &hardMount{Store: place.Dir, revived: make(chan struct{})}
 		c.backups = master.Backups{Place: mount, Keys: place.key.Public()}
-		c.startAll()
-		defer c.stopAll()
+		c.StartAll()
+		defer c.StopAll()
 		require.Len(t, place.after(10*time.Second), 1)
 		mount.dead.Store(true)
 		time.Sleep(20 * time.Second)
@@ -269,7 +269,7 @@ func TestBackups_LeaderStopsBesideADeadMount(t *testing.T) {
 			mount.dead.Store(false)
 			close(mount.revived)
 		})
-		c.stop(c.leader())
+		c.Stop(c.Leader())
 		require.True(t, mount.dead.Load(), "the leader has waited for the mount")
 		<-mount.revived
 	})

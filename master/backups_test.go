@@ -311,15 +311,15 @@ func TestBackups_NewLeaderContinuesTheSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		place, c := newBackupPlace(t), newTrio(t)
 		c.backups = place.settings(master.Backups{Every: 30 * time.Second})
-		c.startAll()
-		defer c.stopAll()
-		first := c.leader()
+		c.StartAll()
+		defer c.StopAll()
+		first := c.Leader()
 		require.Len(t, place.after(10*time.Second), 1)
-		_, err := c.masters[(first+1)%3].Backup(t.Context())
+		_, err := c.Masters[(first+1)%3].Backup(t.Context())
 		require.ErrorIs(t, err, offer.Refuse(offer.ReasonNotLeader, ""))
 
-		c.stop(first)
-		c.leader()
+		c.Stop(first)
+		c.Leader()
 		require.Len(t, place.after(5*time.Second), 1)
 		list := place.after(25 * time.Second)
 		require.Len(t, list, 2)
@@ -334,20 +334,20 @@ func TestBackups_NewLeaderContinuesTheSchedule(t *testing.T) {
 func TestBackups_LeaderWithoutAPlaceIsAProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		place, c := newBackupPlace(t), newTrio(t)
-		c.start(0)
-		c.start(1)
-		leader := c.masters[c.leader()]
+		c.Start(0)
+		c.Start(1)
+		leader := c.Masters[c.Leader()]
 		c.backups = place.settings(master.Backups{})
-		c.start(2)
-		defer c.stopAll()
+		c.Start(2)
+		defer c.StopAll()
 		_, err := leader.Backup(t.Context())
 		require.ErrorContains(t, err, "--backup")
 		assert.Empty(t, place.after(80*time.Second))
 		assert.Contains(t, leader.ProblemCodes(), "backup-unconfigured")
 
-		require.NoError(t, leader.Transfer(t.Context(), c.peers[2].ID))
+		require.NoError(t, leader.Transfer(t.Context(), c.Peers[2].ID))
 		assert.Len(t, place.after(10*time.Second), 1)
-		assert.NotContains(t, c.masters[2].ProblemCodes(), "backup-unconfigured")
+		assert.NotContains(t, c.Masters[2].ProblemCodes(), "backup-unconfigured")
 	})
 }
 

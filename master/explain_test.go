@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -26,16 +27,16 @@ func TestAFrameworkLearnsWhyItIsOfferedNothing(t *testing.T) {
 		require.NoError(t, err)
 		_, err = m.Explain(t.Context(), "f-1", "", "")
 		require.ErrorIs(t, err, offer.Refuse(offer.ReasonNotLeader, ""), "before Run")
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		s := newSlave(t, n, "s", "m:1")
-		slave := start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+		slave := synccluster.Start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
 		session, err := framework.New(framework.Config{Name: "picky", Roles: []string{"web"}, Masters: []string{"m:1"}, Network: n}, framework.Funcs{
 			OnOffers: func(_ context.Context, s *framework.Session, offers []offer.Offer) error {
 				return s.Decline(framework.IDs(offers), framework.Refuse(time.Hour))
 			},
 		})
 		require.NoError(t, err)
-		fw := start(t.Context(), session.Run)
+		fw := synccluster.Start(t.Context(), session.Run)
 		time.Sleep(time.Second)
 
 		e, err := m.Explain(t.Context(), session.ID(), "web", s.id())
@@ -75,9 +76,9 @@ func TestAFrameworkLearnsWhyItIsOfferedNothing(t *testing.T) {
 		time.Sleep(time.Second)
 		_, err = m.Explain(t.Context(), session.ID(), "", "")
 		require.NoError(t, err)
-		require.NoError(t, fw.stop())
-		require.NoError(t, slave.stop())
-		require.NoError(t, run.stop())
+		require.NoError(t, fw.Stop())
+		require.NoError(t, slave.Stop())
+		require.NoError(t, run.Stop())
 		_, err = m.Explain(t.Context(), session.ID(), "", "")
 		require.ErrorIs(t, err, offer.Refuse(offer.ReasonNotLeader, ""), "after Run")
 	})

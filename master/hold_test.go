@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
@@ -43,20 +44,20 @@ func listedProblems(t *testing.T, m *master.Master) map[string]offer.Problem {
 func TestHold_PoolsWaitForTheResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		b := &bench{c: c, slaves: map[string]*running{}}
+		b := &bench{c: c, slaves: map[string]*synccluster.Process{}}
 		c.providers = map[string]pool.Provider{"bench": b}
-		c.startAll()
-		defer c.stopAll()
+		c.StartAll()
+		defer c.StopAll()
 		const def = `{"provider":"bench","types":[{"name":"a","resources":"cpus:8;mem:8192"}],"min":1,"max":2}`
-		first := c.leader()
+		first := c.Leader()
 		c.await(func() bool {
-			code, _ := request(c.masters[first], "PUT", "/pools/p", def)
+			code, _ := request(c.Masters[first], "PUT", "/pools/p", def)
 			return code == http.StatusOK
 		})
-		require.NoError(t, c.masters[first].StoreHold(t.Context()))
-		c.stop(first)
+		require.NoError(t, c.Masters[first].StoreHold(t.Context()))
+		c.Stop(first)
 		before, _ := b.count()
-		m := c.masters[c.successor(first)]
+		m := c.Masters[c.Successor(first)]
 		time.Sleep(time.Minute)
 
 		report, err := m.Hold(t.Context())
@@ -77,7 +78,7 @@ func TestHold_PoolsWaitForTheResume(t *testing.T) {
 		require.JSONEq(t, `{"on_hold":false,"missing_count":0,"ending_count":0}`, text)
 		c.await(func() bool { requests, _ := b.count(); return requests > before })
 		for _, s := range b.slaves {
-			require.NoError(t, s.stop())
+			require.NoError(t, s.Stop())
 		}
 	})
 }
@@ -88,7 +89,7 @@ func TestRefusedNodes_AreProblems(t *testing.T) {
 		n := memtransport.New()
 		m, err := master.New(master.Config{Election: election.Standalone(), Listen: "m:1", Network: n})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		<-m.Ready()
 		synctest.Wait()
 		try := func(e message.Envelope) {
@@ -135,6 +136,6 @@ func TestRefusedNodes_AreProblems(t *testing.T) {
 		require.Contains(t, list, "slave-id-collision twin")
 		time.Sleep(3 * time.Minute)
 		require.NotContains(t, listedProblems(t, m), "slave-id-collision twin")
-		require.NoError(t, run.stop())
+		require.NoError(t, run.Stop())
 	})
 }

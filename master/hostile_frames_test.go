@@ -28,6 +28,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/master"
@@ -228,7 +229,7 @@ func TestBadFramesOverRealSockets(t *testing.T) {
 			m, err := master.New(master.Config{Election: election.Standalone(), Listener: ln, TLS: secure})
 			require.NoError(t, err)
 			address := ln.Addr().String()
-			run := start(context.Background(), m.Run)
+			run := synccluster.Start(context.Background(), m.Run)
 			dir, err := os.MkdirTemp("/tmp", "ms")
 			require.NoError(t, err)
 			defer os.RemoveAll(dir)
@@ -241,11 +242,11 @@ func TestBadFramesOverRealSockets(t *testing.T) {
 			s, err := slave.New(slave.Config{WorkDir: dir + "/work", Masters: []string{address}, TLS: secure, Listen: "none", Hostname: "healthy",
 				Resources: resource.Must("cpus:4;mem:4096"), Runner: runner})
 			require.NoError(t, err)
-			sl := start(context.Background(), s.Run)
+			sl := synccluster.Start(context.Background(), s.Run)
 			by := newBystander()
 			session, err := framework.New(framework.Config{Name: "bystander", Masters: []string{address}, TLS: secure}, by)
 			require.NoError(t, err)
-			fw := start(context.Background(), session.Run)
+			fw := synccluster.Start(context.Background(), session.Run)
 			by.want("steady")
 			by.await("steady", offer.Running)
 			for name, bad := range badFrames(t) {
@@ -284,9 +285,9 @@ func TestBadFramesOverRealSockets(t *testing.T) {
 			by.await("steady", offer.Finished)
 			require.Equal(t, 1, by.subscriptions())
 			require.Empty(t, by.strange())
-			require.NoError(t, fw.stop())
-			require.NoError(t, sl.stop())
-			require.NoError(t, run.stop())
+			require.NoError(t, fw.Stop())
+			require.NoError(t, sl.Stop())
+			require.NoError(t, run.Stop())
 		})
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 )
@@ -52,62 +53,62 @@ func (r presentReader) Apply(index uint64, entry []byte) (any, error) {
 
 // upgrade starts master i anew with the next program, or with the present one.
 func (c *trio) upgrade(i int, next bool) {
-	if c.runs[i] != nil {
-		c.stop(i)
+	if c.Processes[i] != nil {
+		c.Stop(i)
 	}
 	c.next[i] = next
-	c.start(i)
+	c.Start(i)
 }
 
 // endsAsTooOld waits until master i has ended, and looks at what it says.
 func (c *trio) endsAsTooOld(i int) {
 	c.t.Helper()
 	select {
-	case err := <-c.runs[i].done:
+	case err := <-c.Processes[i].Done:
 		require.ErrorContains(c.t, err, tooOld)
 	case <-time.After(time.Minute):
 		require.Fail(c.t, "it runs on")
 	}
-	c.runs[i] = nil
+	c.Processes[i] = nil
 }
 
 func TestMastersAreGivenWhatTheNextProgramWritesOnceAllHaveIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
 		c.next = []bool{true, true, false}
-		c.startAll()
-		lead := c.leader()
+		c.StartAll()
+		lead := c.Leader()
 		if lead == 2 {
-			require.NoError(t, c.masters[2].Transfer(t.Context(), c.peers[0].ID))
-			lead = c.successor(2)
+			require.NoError(t, c.Masters[2].Transfer(t.Context(), c.Peers[0].ID))
+			lead = c.Successor(2)
 		}
 		for range 2 {
-			err := c.masters[lead].SetWeight(t.Context(), "web", 2000) // which the core writes
+			err := c.Masters[lead].SetWeight(t.Context(), "web", 2000) // which the core writes
 			requireReason(t, offer.ReasonUnsupported, err)
 			require.ErrorContains(t, err, "id-3 at m3:5050 can read up to level 11")
-			_, _, err = c.masters[lead].NewToken(t.Context(), time.Minute) // which the shell does
+			_, _, err = c.Masters[lead].NewToken(t.Context(), time.Minute) // which the shell does
 			requireReason(t, offer.ReasonUnsupported, err)
-			require.NoError(t, c.masters[lead].Save(t.Context(), io.Discard), "what all can read")
+			require.NoError(t, c.Masters[lead].Save(t.Context(), io.Discard), "what all can read")
 			time.Sleep(time.Minute)
 		}
-		require.Empty(t, c.runs[2].done, "the old one has ended")
+		require.Empty(t, c.Processes[2].Done, "the old one has ended")
 
 		c.upgrade(2, true)
-		c.await(func() bool { return c.masters[lead].SetWeight(t.Context(), "web", 2000) == nil })
-		_, _, err := c.masters[lead].NewToken(t.Context(), time.Minute)
+		c.await(func() bool { return c.Masters[lead].SetWeight(t.Context(), "web", 2000) == nil })
+		_, _, err := c.Masters[lead].NewToken(t.Context(), time.Minute)
 		require.NoError(t, err)
 
 		// There is no way back, and none in for an old one. The others do not notice.
 		c.upgrade((lead+1)%3, false)
 		c.endsAsTooOld((lead + 1) % 3)
 		_, run := c.fourth()
-		err = c.masters[lead].AddMember(t.Context(), election.Peer{ID: "id-4", Address: "m4:5050"})
+		err = c.Masters[lead].AddMember(t.Context(), election.Peer{ID: "id-4", Address: "m4:5050"})
 		require.ErrorContains(t, err, "it can read up to level 11 of the log, which is at 12: use a later version")
-		require.NoError(t, run.stop())
-		require.NoError(t, c.masters[lead].SetWeight(t.Context(), "web", 3000))
+		require.NoError(t, run.Stop())
+		require.NoError(t, c.Masters[lead].SetWeight(t.Context(), "web", 3000))
 		c.upgrade((lead+1)%3, true)
-		require.NoError(t, c.masters[lead].Transfer(t.Context(), c.peers[(lead+1)%3].ID))
-		c.stopAll()
+		require.NoError(t, c.Masters[lead].Transfer(t.Context(), c.Peers[(lead+1)%3].ID))
+		c.StopAll()
 	})
 }
 
@@ -122,7 +123,7 @@ func TestAnOlderProgramRefusesTheDirectoryAndTheSavedRegistryOfALaterOne(t *test
 		}
 		later := program(election.Standalone(election.InDir(dir)))
 		later.OfNextLevel(comesNext...)
-		run := start(t.Context(), later.Run)
+		run := synccluster.Start(t.Context(), later.Run)
 		for began := time.Now(); later.SetWeight(t.Context(), "web", 2000) != nil; time.Sleep(time.Second) {
 			require.Less(t, time.Since(began), time.Minute)
 		}
@@ -130,7 +131,7 @@ func TestAnOlderProgramRefusesTheDirectoryAndTheSavedRegistryOfALaterOne(t *test
 		require.NoError(t, err)
 		require.NoError(t, later.Save(t.Context(), f))
 		require.NoError(t, f.Close())
-		require.NoError(t, run.stop())
+		require.NoError(t, run.Stop())
 
 		require.ErrorContains(t, program(election.Standalone(election.InDir(dir))).Run(t.Context()), tooOld)
 		saved, err := election.OpenSaved(file)
@@ -142,10 +143,10 @@ func TestAnOlderProgramRefusesTheDirectoryAndTheSavedRegistryOfALaterOne(t *test
 		// The first leader of a new log commits its own level, also under the user's own elector.
 		later = program(struct{ election.Elector }{election.Standalone()})
 		later.OfNextLevel(comesNext...)
-		run = start(t.Context(), later.Run)
+		run = synccluster.Start(t.Context(), later.Run)
 		time.Sleep(time.Minute)
 		require.NoError(t, later.SetWeight(t.Context(), "web", 2000))
-		require.NoError(t, run.stop())
+		require.NoError(t, run.Stop())
 	})
 }
 
@@ -153,15 +154,15 @@ func TestAnOlderProgramRefusesTheDirectoryAndTheSavedRegistryOfALaterOne(t *test
 func TestAMasterThatIsTooOldForASnapshotSaysSoAndGoesOnWhenUpgraded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		c.raft = raft.Config{SnapshotThreshold: 8, SnapshotInterval: time.Second, TrailingLogs: 1}
+		c.Raft = raft.Config{SnapshotThreshold: 8, SnapshotInterval: time.Second, TrailingLogs: 1}
 		c.next = []bool{true, true, true}
-		c.startAll()
-		lead := c.leader()
+		c.StartAll()
+		lead := c.Leader()
 		away := (lead + 1) % 3
-		c.await(func() bool { return c.masters[lead].SetWeight(t.Context(), "web", 2000) == nil })
-		c.stop(away)
+		c.await(func() bool { return c.Masters[lead].SetWeight(t.Context(), "web", 2000) == nil })
+		c.Stop(away)
 		for range 20 {
-			require.NoError(t, c.masters[lead].SetWeight(t.Context(), "web", 3000))
+			require.NoError(t, c.Masters[lead].SetWeight(t.Context(), "web", 3000))
 		}
 		time.Sleep(time.Minute)
 		for range 2 { // from the leader, and from its own folder
@@ -169,9 +170,9 @@ func TestAMasterThatIsTooOldForASnapshotSaysSoAndGoesOnWhenUpgraded(t *testing.T
 			c.endsAsTooOld(away)
 		}
 		c.upgrade(away, true)
-		c.await(func() bool { return c.masters[lead].Transfer(t.Context(), c.peers[away].ID) == nil })
-		require.Equal(t, away, c.successor(lead))
-		require.NoError(t, c.masters[away].SetWeight(t.Context(), "web", 4000))
-		c.stopAll()
+		c.await(func() bool { return c.Masters[lead].Transfer(t.Context(), c.Peers[away].ID) == nil })
+		require.Equal(t, away, c.Successor(lead))
+		require.NoError(t, c.Masters[away].SetWeight(t.Context(), "web", 4000))
+		c.StopAll()
 	})
 }

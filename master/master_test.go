@@ -22,6 +22,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
@@ -29,24 +30,6 @@ import (
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// A running part of a cluster, stopped by stop, which returns what Run did.
-type running struct {
-	cancel context.CancelFunc
-	done   chan error
-}
-
-func start(ctx context.Context, run func(context.Context) error) *running {
-	ctx, cancel := context.WithCancel(ctx)
-	r := &running{cancel: cancel, done: make(chan error, 1)}
-	go func() { r.done <- run(ctx) }()
-	return r
-}
-
-func (r *running) stop() error {
-	r.cancel()
-	return <-r.done
-}
 
 // A batch is a scheduler that wants its tasks to finish.
 type batch struct {
@@ -131,25 +114,25 @@ func TestAWholeClusterRunsTasksToTheirEnd(t *testing.T) {
 		n := memtransport.New()
 		m, err := master.New(master.Config{Election: election.Standalone(), Listen: "m:1", Network: n})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		<-m.Ready()
-		var slaves []*running
+		var slaves []*synccluster.Process
 		for i := range 3 {
 			s := newSlave(t, n, fmt.Sprintf("s%d", i), "m:1")
-			slaves = append(slaves, start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil }))
+			slaves = append(slaves, synccluster.Start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil }))
 		}
 		b := newBatch(40)
 		session, err := framework.New(framework.Config{Name: "batch", Masters: []string{"m:1"}, Network: n}, b)
 		require.NoError(t, err)
-		fw := start(t.Context(), session.Run)
+		fw := synccluster.Start(t.Context(), session.Run)
 		<-b.done
 		b.finished(t)
 		require.NoError(t, session.Teardown())
-		require.NoError(t, <-fw.done)
+		require.NoError(t, <-fw.Done)
 		for _, s := range slaves {
-			require.NoError(t, s.stop())
+			require.NoError(t, s.Stop())
 		}
-		require.NoError(t, run.stop())
+		require.NoError(t, run.Stop())
 	})
 }
 
@@ -159,13 +142,13 @@ func TestALeaderThatResignsLosesNothing(t *testing.T) {
 		terms := make(chan election.Term, 4)
 		m, err := master.New(master.Config{Election: spy{election.Standalone(), terms}, Listen: "m:1", Network: n})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		s := newSlave(t, n, "s", "m:1")
-		slave := start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+		slave := synccluster.Start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
 		b := newBatch(20)
 		session, err := framework.New(framework.Config{Name: "batch", Masters: []string{"m:1"}, Network: n}, b)
 		require.NoError(t, err)
-		fw := start(t.Context(), session.Run)
+		fw := synccluster.Start(t.Context(), session.Run)
 		term := <-terms
 		<-b.launch
 		require.NoError(t, term.Resign(t.Context()))
@@ -179,9 +162,9 @@ func TestALeaderThatResignsLosesNothing(t *testing.T) {
 			}
 			require.Equal(t, runs, s.started(string(id)), "%s: %v", id, states)
 		}
-		require.NoError(t, fw.stop())
-		require.NoError(t, slave.stop())
-		require.NoError(t, run.stop())
+		require.NoError(t, fw.Stop())
+		require.NoError(t, slave.Stop())
+		require.NoError(t, run.Stop())
 	})
 }
 
@@ -212,14 +195,14 @@ func TestOperatorsDrainASlaveAndTearAFrameworkDown(t *testing.T) {
 			Hooks: master.Hooks{Note: func(x master.Note) { mu.Lock(); notes = append(notes, x); mu.Unlock() }}})
 		require.NoError(t, err)
 		require.ErrorIs(t, m.Deactivate(t.Context(), "s"), offer.Refuse(offer.ReasonNotLeader, ""), "before Run")
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		s := newSlave(t, n, "s", "m:1")
 		s.runs = time.Hour
-		slave := start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+		slave := synccluster.Start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
 		b := newBatch(3)
 		session, err := framework.New(framework.Config{Name: "batch", Masters: []string{"m:1"}, Network: n}, b)
 		require.NoError(t, err)
-		fw := start(t.Context(), session.Run)
+		fw := synccluster.Start(t.Context(), session.Run)
 		for range 3 {
 			<-b.launch
 		}
@@ -239,9 +222,9 @@ func TestOperatorsDrainASlaveAndTearAFrameworkDown(t *testing.T) {
 		require.NoError(t, m.SetWeight(t.Context(), "ops", 2000))
 		require.Contains(t, roles(), `"name":"ops","weight":2`, "who is answered may look at once")
 		require.NoError(t, m.Teardown(t.Context(), session.ID()))
-		require.ErrorIs(t, <-fw.done, offer.Refuse(offer.ReasonFrameworkCompleted, ""))
-		require.NoError(t, slave.stop())
-		require.NoError(t, run.stop())
+		require.ErrorIs(t, <-fw.Done, offer.Refuse(offer.ReasonFrameworkCompleted, ""))
+		require.NoError(t, slave.Stop())
+		require.NoError(t, run.Stop())
 		mu.Lock()
 		defer mu.Unlock()
 		require.NotEmpty(t, notes)
@@ -254,7 +237,7 @@ func TestAMasterThatDoesNotLeadSaysSo(t *testing.T) {
 		e := &follower{terms: make(chan election.Term), changed: make(chan struct{})}
 		m, err := master.New(master.Config{Election: e, Listen: "m:1", Network: n})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		<-m.Ready()
 		dial := func() *transport.Conn {
 			nc, err := transport.Dialer{Network: n}.Dial(t.Context(), "m:1", transport.Node)
@@ -277,7 +260,7 @@ func TestAMasterThatDoesNotLeadSaysSo(t *testing.T) {
 		require.Equal(t, &message.Leader{Known: true, ID: "x", Address: "x:1"}, next(slave))
 		watch.Close()
 		slave.Close()
-		require.NoError(t, run.stop())
+		require.NoError(t, run.Stop())
 	})
 }
 
@@ -304,7 +287,7 @@ func TestNoChangeOfTheLeaderIsMissed(t *testing.T) {
 	}
 	m, err := master.New(master.Config{Election: e, Listen: "m:1", Network: n})
 	require.NoError(t, err)
-	run := start(t.Context(), m.Run)
+	run := synccluster.Start(t.Context(), m.Run)
 	<-m.Ready()
 	nc, err := transport.Dialer{Network: n}.Dial(t.Context(), "m:1", transport.Node)
 	require.NoError(t, err)
@@ -331,7 +314,7 @@ func TestNoChangeOfTheLeaderIsMissed(t *testing.T) {
 			t.Fatal("the last change was not told")
 		}
 	}
-	require.NoError(t, run.stop())
+	require.NoError(t, run.Stop())
 	<-over
 	require.Equal(t, third.ID, last)
 	c.Close()
@@ -397,7 +380,7 @@ func TestAFailureOfTheCoreEndsTheMasterAndTurnsThePeerAwayThatBroughtIt(t *testi
 			Deposed: func(reign uint64) { deposed = reign },
 		}})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		<-m.Ready()
 		synctest.Wait()
 		nc, err := transport.Dialer{Network: n}.Dial(t.Context(), "m:1", transport.Node)
@@ -405,7 +388,7 @@ func TestAFailureOfTheCoreEndsTheMasterAndTurnsThePeerAwayThatBroughtIt(t *testi
 		c := transport.NewConn(nc, transport.ConnConfig{})
 		defer c.Close()
 		require.NoError(t, c.Send(message.Envelope{Message: &message.Subscribe{Nonce: offer.UUID{1}, Framework: offer.Framework{Name: "f", Roles: []string{"*"}}}}))
-		err = <-run.done
+		err = <-run.Done
 		require.ErrorContains(t, err, "boom at")
 		require.ErrorContains(t, err, "reign 1")
 		require.Equal(t, uint64(1), deposed)
@@ -417,7 +400,7 @@ func TestAFrameworkThatDoesNotReadIsCutAndOthersGoOn(t *testing.T) {
 		n := memtransport.New()
 		m, err := master.New(master.Config{Election: election.Standalone(), Listen: "m:1", Network: n})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		<-m.Ready()
 		synctest.Wait()
 		nc, err := transport.Dialer{Network: n}.Dial(t.Context(), "m:1", transport.Node)
@@ -435,20 +418,20 @@ func TestAFrameworkThatDoesNotReadIsCutAndOthersGoOn(t *testing.T) {
 			require.NoError(t, deaf.Send(message.Envelope{Message: &message.Reconcile{Tasks: refs}}))
 		}
 		s := newSlave(t, n, "s", "m:1")
-		slave := start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+		slave := synccluster.Start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
 		b := newBatch(5)
 		session, err := framework.New(framework.Config{Name: "batch", Masters: []string{"m:1"}, Network: n}, b)
 		require.NoError(t, err)
-		fw := start(t.Context(), session.Run)
+		fw := synccluster.Start(t.Context(), session.Run)
 		<-b.done
 		time.Sleep(time.Minute)
 		for err == nil { // what had arrived, and then the end
 			_, err = deaf.Receive(nil)
 		}
 		require.NoError(t, deaf.Close())
-		require.NoError(t, fw.stop())
-		require.NoError(t, slave.stop())
-		require.NoError(t, run.stop())
+		require.NoError(t, fw.Stop())
+		require.NoError(t, slave.Stop())
+		require.NoError(t, run.Stop())
 	})
 }
 
@@ -457,7 +440,7 @@ func TestAStrangersClusterIsTurnedAway(t *testing.T) {
 		n := memtransport.New()
 		m, err := master.New(master.Config{Election: election.Standalone(), Listen: "m:1", Network: n})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
+		run := synccluster.Start(t.Context(), m.Run)
 		<-m.Ready()
 		synctest.Wait()
 		for _, msg := range []message.Message{
@@ -484,7 +467,7 @@ func TestAStrangersClusterIsTurnedAway(t *testing.T) {
 			require.Error(t, err)
 			c.Close()
 		}
-		require.NoError(t, run.stop())
+		require.NoError(t, run.Stop())
 	})
 }
 
@@ -531,15 +514,15 @@ func TestRealSocketsServeNodesAndHTTPOnOnePort(t *testing.T) {
 	require.NoError(t, err)
 	m, err := master.New(master.Config{Election: election.Standalone(election.InDir(t.TempDir())), Listener: ln})
 	require.NoError(t, err)
-	run := start(t.Context(), m.Run)
+	run := synccluster.Start(t.Context(), m.Run)
 	address := ln.Addr().String()
 	s := newSlave(t, transport.TCP(), "s", address)
 	s.runs = 10 * time.Millisecond
-	slave := start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+	slave := synccluster.Start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
 	b := newBatch(10)
 	session, err := framework.New(framework.Config{Name: "batch", Masters: []string{address}}, b)
 	require.NoError(t, err)
-	fw := start(t.Context(), session.Run)
+	fw := synccluster.Start(t.Context(), session.Run)
 	<-b.done
 	b.finished(t)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -563,7 +546,7 @@ func TestRealSocketsServeNodesAndHTTPOnOnePort(t *testing.T) {
 		return len(slaves.Slaves) == 1
 	}, 30*time.Second, 10*time.Millisecond)
 	require.Equal(t, "s", slaves.Slaves[0].Hostname)
-	require.NoError(t, fw.stop())
-	require.NoError(t, slave.stop())
-	require.NoError(t, run.stop())
+	require.NoError(t, fw.Stop())
+	require.NoError(t, slave.Stop())
+	require.NoError(t, run.Stop())
 }

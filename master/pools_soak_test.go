@@ -24,6 +24,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
@@ -35,7 +36,7 @@ type joiningProvider struct {
 	master  *master.Master
 	network transport.Network
 	roots   *x509.CertPool
-	slaves  sync.Map // by key, each a *running
+	slaves  sync.Map // by key, each a *synccluster.Process
 }
 
 func (*joiningProvider) List(context.Context, pool.Scope) ([]pool.Machine, error) { return nil, nil }
@@ -54,13 +55,13 @@ func (p *joiningProvider) Create(_ context.Context, r pool.Request) (pool.Machin
 	s := newSlave(p.t, p.network, r.Key, r.Masters...)
 	s.attributes, _ = offer.ParseAttributes(r.Attributes)
 	s.tls = &tls.Config{RootCAs: p.roots, Certificates: []tls.Certificate{{Certificate: answer.Chain, PrivateKey: key}}}
-	p.slaves.Store(r.Key, start(p.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil }))
+	p.slaves.Store(r.Key, synccluster.Start(p.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil }))
 	return pool.Machine{Key: r.Key, ID: r.Key}, nil
 }
 
 func (p *joiningProvider) Delete(_ context.Context, _ pool.Scope, m pool.Machine) error {
 	if s, ok := p.slaves.LoadAndDelete(m.Key); ok {
-		return s.(*running).stop()
+		return s.(*synccluster.Process).Stop()
 	}
 	return nil
 }
@@ -80,8 +81,8 @@ func TestPools_ChurnLeavesTheRegistryBounded(t *testing.T) {
 			Providers: map[string]pool.Provider{"x": p}})
 		require.NoError(t, err)
 		p.master = m
-		run := start(t.Context(), m.Run)
-		defer func() { require.NoError(t, run.stop()) }()
+		run := synccluster.Start(t.Context(), m.Run)
+		defer func() { require.NoError(t, run.Stop()) }()
 		time.Sleep(time.Second)
 
 		resize := func(n int) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 )
@@ -23,7 +24,7 @@ type bench struct {
 	c        *trio
 	mu       sync.Mutex
 	requests []pool.Request
-	slaves   map[string]*running
+	slaves   map[string]*synccluster.Process
 }
 
 func (*bench) List(context.Context, pool.Scope) ([]pool.Machine, error) { return nil, nil }
@@ -39,7 +40,7 @@ func (b *bench) Create(ctx context.Context, r pool.Request) (pool.Machine, error
 	}
 	s := newSlave(b.c.t, b.c.network, r.Key, r.Masters...)
 	s.attributes, _ = offer.ParseAttributes(r.Attributes)
-	b.slaves[r.Key] = start(b.c.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+	b.slaves[r.Key] = synccluster.Start(b.c.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
 	return pool.Machine{Key: r.Key, ID: "i-1"}, nil
 }
 
@@ -47,7 +48,7 @@ func (b *bench) Delete(_ context.Context, _ pool.Scope, m pool.Machine) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	defer delete(b.slaves, m.Key)
-	return b.slaves[m.Key].stop()
+	return b.slaves[m.Key].Stop()
 }
 
 func (b *bench) count() (requests, slaves int) {
@@ -60,14 +61,14 @@ func (b *bench) count() (requests, slaves int) {
 func TestPools_FailoverRepeatsTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		b := &bench{c: c, slaves: map[string]*running{}}
+		b := &bench{c: c, slaves: map[string]*synccluster.Process{}}
 		c.providers = map[string]pool.Provider{"bench": b}
-		c.startAll()
-		defer c.stopAll()
-		first := c.leader()
+		c.StartAll()
+		defer c.StopAll()
+		first := c.Leader()
 		ask := func(method, path, body string) (int, string) {
 			w := httptest.NewRecorder()
-			c.masters[c.leader()].Handler().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
+			c.Masters[c.Leader()].Handler().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 			return w.Code, w.Body.String()
 		}
 		const def = `{"provider":"bench","types":[{"name":"a","resources":"cpus:8;mem:8192","price":2}],"min":1,"max":2}`
@@ -79,7 +80,7 @@ func TestPools_FailoverRepeatsTheRequest(t *testing.T) {
 		c.await(func() bool { code, _ = ask("PUT", "/pools/p", "\ufeff"+def); return code == http.StatusOK })
 		c.await(func() bool { n, _ := b.count(); return n == 1 })
 
-		c.stop(first)
+		c.Stop(first)
 		var got struct{ Pools []pool.Status }
 		c.await(func() bool {
 			code, text = ask("GET", "/pools", "")
@@ -104,10 +105,10 @@ func TestPools_NoSlavesIsNoProblemWhileAPoolCanAddOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
 		c.providers = map[string]pool.Provider{"bench": &bench{}}
-		at := c.startAll()
-		defer c.stopAll()
-		leader := c.leader()
-		m := c.masters[leader]
+		at := c.StartAll()
+		defer c.StopAll()
+		leader := c.Leader()
+		m := c.Masters[leader]
 		require.Equal(t, []string{"no-slaves meros"}, c.problems(leader))
 		def := pool.Pool{Name: "p", Provider: "bench", Max: 1, Types: []pool.Type{{Name: "a", Resources: "cpus:1;mem:64"}}}
 		c.await(func() bool { return m.SetPool(t.Context(), def) == nil })
@@ -115,9 +116,9 @@ func TestPools_NoSlavesIsNoProblemWhileAPoolCanAddOne(t *testing.T) {
 
 		// A pool does not excuse the loss of the other slaves.
 		s := newSlave(t, c.network, "fixed", at...)
-		fixed := start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+		fixed := synccluster.Start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
 		c.await(func() bool { return s.id() != "" })
-		require.NoError(t, fixed.stop())
+		require.NoError(t, fixed.Stop())
 		c.await(func() bool { return slices.Contains(c.problems(leader), "no-slaves meros") })
 		require.NoError(t, m.MarkGone(t.Context(), s.id()))
 		c.await(func() bool { return len(c.problems(leader)) == 0 })

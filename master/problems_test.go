@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -37,7 +38,7 @@ func problemLines(t *testing.T, body string) (lines []string) {
 
 func (c *trio) read(i int, path string) string {
 	w := httptest.NewRecorder()
-	c.masters[i].Handler().ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	c.Masters[i].Handler().ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 	require.Equal(c.t, 200, w.Code, w.Body)
 	return w.Body.String()
 }
@@ -49,9 +50,9 @@ const problemDelay = 15 * time.Second
 func TestProblems_AppearOnEveryMasterAndClear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		at := c.startAll()
-		defer c.stopAll()
-		first := c.leader()
+		at := c.StartAll()
+		defer c.StopAll()
+		first := c.Leader()
 		require.Equal(t, []string{"no-slaves meros"}, c.problems(first))
 		load := c.load(200, at)
 		defer load.stop(t)
@@ -61,24 +62,24 @@ func TestProblems_AppearOnEveryMasterAndClear(t *testing.T) {
 		}
 
 		a, b := (first+1)%3, (first+2)%3
-		c.network.Cut(host(a), host(b))
+		c.network.Cut(synccluster.Host(a), synccluster.Host(b))
 		time.Sleep(problemDelay)
 		for i := range 3 {
 			require.ElementsMatch(t, []string{"master-unreachable " + at[a], "master-unreachable " + at[b]}, c.problems(i), "a link between followers")
 		}
 		require.Contains(t, c.read(first, "/metrics"), `meros_problems{code="master-unreachable",scope="cluster",severity="warning"} 2`)
 		require.NotContains(t, c.read(a, "/metrics"), "master-unreachable")
-		c.network.Heal(host(a), host(b))
+		c.network.Heal(synccluster.Host(a), synccluster.Host(b))
 
-		c.cutOff(first)
+		c.CutOff(first)
 		time.Sleep(problemDelay)
-		second := c.successor(first)
+		second := c.Successor(first)
 		require.Subset(t, c.problems(first), []string{"no-leader meros", "master-unreachable " + at[a], "master-unreachable " + at[b]})
 		require.Contains(t, c.read(first, "/metrics"), `meros_problems{code="no-leader",scope="cluster",severity="critical"} 1`)
 		require.Equal(t, []string{"master-unreachable " + at[first], "leader-changed " + at[second]}, c.problems(a))
 
-		c.network.Heal(host(first), host(a))
-		c.network.Heal(host(first), host(b))
+		c.network.Heal(synccluster.Host(first), synccluster.Host(a))
+		c.network.Heal(synccluster.Host(first), synccluster.Host(b))
 		time.Sleep(offer.ProblemEventTime - time.Minute)
 		require.Equal(t, []string{"leader-changed " + at[second]}, c.problems(first))
 		time.Sleep(time.Minute)
@@ -89,12 +90,12 @@ func TestProblems_AppearOnEveryMasterAndClear(t *testing.T) {
 func TestProblems_FollowerAnswersWithoutItsLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		at := c.startAll()
-		defer c.stopAll()
-		leader := c.leader()
+		at := c.StartAll()
+		defer c.StopAll()
+		leader := c.Leader()
 		time.Sleep(problemDelay)
 		follower := (leader + 1) % 3
-		c.network.Cut(host(leader), host(follower))
+		c.network.Cut(synccluster.Host(leader), synccluster.Host(follower))
 		require.Contains(t, c.problems(follower), "leader-unreachable "+at[follower])
 	})
 }
@@ -102,15 +103,15 @@ func TestProblems_FollowerAnswersWithoutItsLeader(t *testing.T) {
 func TestProblems_RepeatedElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		at := c.startAll()
-		defer c.stopAll()
-		from := c.leader()
+		at := c.StartAll()
+		defer c.StopAll()
+		from := c.Leader()
 		to := (from + 1) % 3
 		for range 5 {
 			time.Sleep(5 * time.Second)
 			require.NotContains(t, c.read(from, "/problems"), "leader-unstable")
-			require.NoError(t, c.masters[from].Transfer(t.Context(), c.peers[to].ID))
-			from, to = c.successor(from), from
+			require.NoError(t, c.Masters[from].Transfer(t.Context(), c.Peers[to].ID))
+			from, to = c.Successor(from), from
 		}
 		require.Contains(t, c.problems(from), "leader-unstable "+at[from])
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
@@ -24,75 +25,30 @@ import (
 
 // trio is three masters on Raft, in one process and one bubble.
 type trio struct {
+	*synccluster.Cluster
 	t       *testing.T
 	network *memtransport.Network
-	peers   []election.Peer
-	dirs    []string
-	masters []*master.Master
-	runs    []*running
 
 	providers map[string]pool.Provider
 	backups   master.Backups
 
 	recorder func(i int) master.Recorder // nil for none
-	raft     raft.Config                 // but for the folder and the peers
 	next     []bool                      // who has the next program, see comesNext; nil: there is none
 }
 
-func host(i int) string { return fmt.Sprintf("m%d", i+1) }
-
 func newTrio(t *testing.T) *trio {
-	c := &trio{t: t, network: memtransport.New(), masters: make([]*master.Master, 3), runs: make([]*running, 3)}
-	for i := range 3 {
-		c.peers = append(c.peers, election.Peer{ID: fmt.Sprintf("id-%d", i+1), Address: host(i) + ":5050"})
-		c.dirs = append(c.dirs, t.TempDir())
-	}
+	c := &trio{t: t, network: memtransport.New()}
+	c.Cluster = synccluster.New(t, c.network, (*testing.T).TempDir)
+	c.NewMaster = c.newMaster
 	return c
-}
-
-// startAll starts all three and returns their addresses.
-func (c *trio) startAll() (addresses []string) {
-	for i, p := range c.peers {
-		addresses = append(addresses, p.Address)
-		c.start(i)
-	}
-	return addresses
-}
-
-// stopAll stops those that run.
-func (c *trio) stopAll() {
-	for i, r := range c.runs {
-		if r != nil {
-			c.stop(i)
-		}
-	}
-}
-
-// cutOff takes master i's network to the others.
-func (c *trio) cutOff(i int) {
-	for k := range c.peers {
-		if k != i {
-			c.network.Cut(host(i), host(k))
-		}
-	}
-}
-
-// successor waits for a master that leads and is another than first.
-func (c *trio) successor(first int) int {
-	for {
-		if i := c.leader(); i != first {
-			return i
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
 }
 
 // A trioLoad is two slaves and a framework with a batch of tasks.
 type trioLoad struct {
 	*batch
 	session   *framework.Session
-	framework *running
-	slaves    []*running
+	framework *synccluster.Process
+	slaves    []*synccluster.Process
 }
 
 // load starts them.
@@ -100,121 +56,100 @@ func (c *trio) load(tasks int, addresses []string) *trioLoad {
 	l := &trioLoad{batch: newBatch(tasks)}
 	for i := range 2 {
 		s := newSlave(c.t, c.network, fmt.Sprintf("s%d", i), addresses...)
-		l.slaves = append(l.slaves, start(c.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil }))
+		l.slaves = append(l.slaves, synccluster.Start(c.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil }))
 	}
 	var err error
 	l.session, err = framework.New(framework.Config{Name: "batch", Masters: addresses, Network: c.network}, l.batch)
 	require.NoError(c.t, err)
-	l.framework = start(c.t.Context(), l.session.Run)
+	l.framework = synccluster.Start(c.t.Context(), l.session.Run)
 	return l
 }
 
 // stop ends the framework for good, and the slaves.
 func (l *trioLoad) stop(t *testing.T) {
 	require.NoError(t, l.session.Teardown())
-	require.NoError(t, <-l.framework.done)
+	require.NoError(t, <-l.framework.Done)
 	for _, s := range l.slaves {
-		require.NoError(t, s.stop())
+		require.NoError(t, s.Stop())
 	}
 }
 
-func (c *trio) start(i int) {
-	log := c.raft
-	log.Dir, log.Bootstrap = c.dirs[i], c.peers
-	elector, err := raft.New(log)
-	require.NoError(c.t, err)
-	address := c.peers[i].Address
-	cfg := master.Config{Election: elector, Listen: address, Advertise: address, Network: c.network.From(host(i)), Providers: c.providers, Backups: c.backups}
+func (c *trio) newMaster(i int, cfg master.Config) (*master.Master, error) {
+	cfg.Providers = c.providers
+	cfg.Backups = c.backups
 	if c.recorder != nil {
 		cfg.Recorder = c.recorder(i)
 	}
 	if c.next != nil && !c.next[i] {
-		cfg.Election = presentProgram{elector}
+		cfg.Election = presentProgram{c.Electors[i]}
 	}
 	m, err := master.New(cfg)
-	require.NoError(c.t, err)
+	if err != nil {
+		return nil, err
+	}
 	if c.next != nil && c.next[i] {
 		m.OfNextLevel(comesNext...)
 	}
-	c.masters[i], c.runs[i] = m, start(c.t.Context(), m.Run)
-}
-
-// leader waits for a master that leads.
-func (c *trio) leader() int {
-	for {
-		for i, m := range c.masters {
-			if c.runs[i] != nil {
-				if _, ok := m.Leading(); ok {
-					return i
-				}
-			}
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
-func (c *trio) stop(i int) {
-	require.NoError(c.t, c.runs[i].stop())
-	c.runs[i] = nil
+	return m, nil
 }
 
 func TestThreeMastersOnRaftLoseNoTaskWhenTheLeaderStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		b := c.load(30, c.startAll())
+		b := c.load(30, c.StartAll())
 		for range 5 {
 			<-b.launch
 		}
-		first := c.leader()
-		reign, _ := c.masters[first].Leading()
-		c.stop(first)
-		second := c.leader()
+		first := c.Leader()
+		reign, _ := c.Masters[first].Leading()
+		c.Stop(first)
+		second := c.Leader()
 		require.NotEqual(t, first, second)
-		later, _ := c.masters[second].Leading()
+		later, _ := c.Masters[second].Leading()
 		require.Greater(t, later, reign)
 		<-b.done
 		b.finished(t)
-		c.start(first)
+		c.Start(first)
 		b.stop(t)
-		c.stopAll()
+		c.StopAll()
 	})
 }
 
 func TestALeaderThatIsCutOffIsSucceededAndItsWritesAreNotBelieved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		c.startAll()
-		first := c.leader()
-		require.NoError(t, c.masters[first].SetWeight(t.Context(), "before", 2000))
-		c.cutOff(first)
+		c.StartAll()
+		first := c.Leader()
+		require.NoError(t, c.Masters[first].SetWeight(t.Context(), "before", 2000))
+		c.CutOff(first)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		require.Error(t, c.masters[first].SetWeight(ctx, "lost", 2000))
+		require.Error(t, c.Masters[first].SetWeight(ctx, "lost", 2000))
 		cancel()
-		second := c.successor(first)
-		require.NoError(t, c.masters[second].SetWeight(t.Context(), "after", 3000))
-		for i := range c.peers {
+		second := c.Successor(first)
+		require.NoError(t, c.Masters[second].SetWeight(t.Context(), "after", 3000))
+		for i := range c.Peers {
 			if i != first {
-				c.network.Heal(host(first), host(i))
+				c.network.Heal(synccluster.Host(first), synccluster.Host(i))
 			}
 		}
 		time.Sleep(5 * time.Second)
-		_, still := c.masters[first].Leading()
+		_, still := c.Masters[first].Leading()
 		require.False(t, still)
-		require.ErrorIs(t, c.masters[first].SetWeight(t.Context(), "x", 1), offer.Refuse(offer.ReasonNotLeader, ""))
-		members, err := c.masters[second].Members(t.Context())
+		require.ErrorIs(t, c.Masters[first].SetWeight(t.Context(), "x", 1), offer.Refuse(offer.ReasonNotLeader, ""))
+		members, err := c.Masters[second].Members(t.Context())
 		require.NoError(t, err)
 		require.Len(t, members, 3)
-		c.stopAll()
+		c.StopAll()
 	})
 }
 
 // fourth starts a master that waits to be added, as id-4 at m4:5050.
-func (c *trio) fourth() (*master.Master, *running) {
+func (c *trio) fourth() (*master.Master, *synccluster.Process) {
 	elector, err := raft.New(raft.Config{Dir: c.t.TempDir(), NodeID: "id-4", Join: true})
 	require.NoError(c.t, err)
 	m, err := master.New(master.Config{Election: elector, Listen: "m4:5050", Advertise: "m4:5050", Network: c.network.From("m4")})
 	require.NoError(c.t, err)
-	run := start(c.t.Context(), m.Run)
+	run := synccluster.Start(c.t.Context(), m.Run)
 	<-m.Ready()
 	return m, run
 }
@@ -223,30 +158,30 @@ func (c *trio) fourth() (*master.Master, *running) {
 func TestAMasterThatWasAwayFollowsOneThatJoinedMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		c.startAll()
-		first := c.leader()
-		require.NoError(t, c.masters[first].SetWeight(t.Context(), "before", 2000))
+		c.StartAll()
+		first := c.Leader()
+		require.NoError(t, c.Masters[first].SetWeight(t.Context(), "before", 2000))
 		time.Sleep(time.Second) // all have heard of it
 		away := (first + 1) % 3
-		c.stop(away)
+		c.Stop(away)
 		fourth, run := c.fourth()
 		joined := election.Peer{ID: "id-4", Address: "m4:5050"}
-		require.NoError(t, c.masters[first].AddMember(t.Context(), joined))
-		require.NoError(t, c.masters[first].Transfer(t.Context(), joined.ID))
+		require.NoError(t, c.Masters[first].AddMember(t.Context(), joined))
+		require.NoError(t, c.Masters[first].Transfer(t.Context(), joined.ID))
 		c.await(func() bool { _, leads := fourth.Leading(); return leads })
 		time.Sleep(time.Minute) // nothing that the first leader has sent is still on its way
-		c.start(away)
-		c.await(func() bool { p, _ := c.masters[away].Leader(); return p == joined })
-		require.NoError(t, run.stop())
-		c.stopAll()
+		c.Start(away)
+		c.await(func() bool { p, _ := c.Masters[away].Leader(); return p == joined })
+		require.NoError(t, run.Stop())
+		c.StopAll()
 	})
 }
 
 func TestAMasterIsAddedByHTTPAndAnotherRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		c.startAll()
-		lead := c.leader()
+		c.StartAll()
+		lead := c.Leader()
 		fourth, run := c.fourth()
 		ask := func(m *master.Master, method, path, body string) (int, string) {
 			w := httptest.NewRecorder()
@@ -254,20 +189,20 @@ func TestAMasterIsAddedByHTTPAndAnotherRemoved(t *testing.T) {
 			return w.Code, w.Body.String()
 		}
 		other := (lead + 1) % 3
-		code, body := ask(c.masters[other], "POST", "/members", `{"id":"id-4","address":"m4:5050"}`)
+		code, body := ask(c.Masters[other], "POST", "/members", `{"id":"id-4","address":"m4:5050"}`)
 		require.Equal(t, http.StatusOK, code, body)
-		code, body = ask(c.masters[lead], "DELETE", "/members/"+c.peers[other].ID, "")
+		code, body = ask(c.Masters[lead], "DELETE", "/members/"+c.Peers[other].ID, "")
 		require.Equal(t, http.StatusOK, code, body)
-		code, body = ask(c.masters[lead], "GET", "/members", "")
+		code, body = ask(c.Masters[lead], "GET", "/members", "")
 		require.Equal(t, http.StatusOK, code)
 		require.Contains(t, body, "id-4")
-		require.NotContains(t, body, c.peers[other].ID)
+		require.NotContains(t, body, c.Peers[other].ID)
 		time.Sleep(5 * time.Second)
 		leader, ok := fourth.Leader()
 		require.True(t, ok)
-		require.Equal(t, c.peers[lead].Address, leader.Address)
-		require.NoError(t, run.stop())
-		c.stopAll()
+		require.Equal(t, c.Peers[lead].Address, leader.Address)
+		require.NoError(t, run.Stop())
+		c.StopAll()
 	})
 }
 
@@ -276,10 +211,10 @@ func TestAMasterIsAddedByHTTPAndAnotherRemoved(t *testing.T) {
 func TestASlaveThatOnlyLostMastersHadAdmittedKeepsItsID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		addresses := c.startAll()
-		first := c.leader()
+		addresses := c.StartAll()
+		first := c.Leader()
 		second, left := (first+1)%3, (first+2)%3
-		c.stop(left)
+		c.Stop(left)
 		admitted := newSlave(t, c.network, "admitted", addresses...)
 		refused := make(chan *message.SlaveRefused, 100)
 		admitted.heard = func(m message.Message) {
@@ -287,50 +222,50 @@ func TestASlaveThatOnlyLostMastersHadAdmittedKeepsItsID(t *testing.T) {
 				refused <- m
 			}
 		}
-		run := start(t.Context(), func(ctx context.Context) error { admitted.run(ctx); return nil })
+		run := synccluster.Start(t.Context(), func(ctx context.Context) error { admitted.run(ctx); return nil })
 		registered := func(s *testSlave, in int) func() bool {
 			return func() bool {
-				id, lead := s.id(), c.leader()
+				id, lead := s.id(), c.Leader()
 				return id != "" && lead == in && strings.Contains(c.slaves(lead), `"`+s.name+`"`)
 			}
 		}
 		c.await(registered(admitted, first))
 		for range 3 { // from one to the other and back
-			require.NoError(t, c.masters[first].Transfer(t.Context(), c.peers[second].ID))
+			require.NoError(t, c.Masters[first].Transfer(t.Context(), c.Peers[second].ID))
 			first, second = second, first
 			c.await(registered(admitted, first))
 		}
-		reign, _ := c.masters[first].Leading()
-		require.NoError(t, run.stop())
-		c.stop(first)
-		c.stop(second)
+		reign, _ := c.Masters[first].Leading()
+		require.NoError(t, run.Stop())
+		c.Stop(first)
+		c.Stop(second)
 
-		_, err := raft.RecoverQuorum(t.Context(), raft.Config{Dir: c.dirs[left]}, c.network.From(host(left)).Dial)
+		_, err := raft.RecoverQuorum(t.Context(), raft.Config{Dir: c.Dirs[left]}, c.network.From(synccluster.Host(left)).Dial)
 		require.NoError(t, err)
-		c.start(left)
-		require.Equal(t, left, c.leader())
-		next, _ := c.masters[left].Leading()
+		c.Start(left)
+		require.Equal(t, left, c.Leader())
+		next, _ := c.Masters[left].Leading()
 		require.Greater(t, next, reign)
 		other := newSlave(t, c.network, "other", addresses...)
-		runs := []*running{start(t.Context(), func(ctx context.Context) error { other.run(ctx); return nil })}
+		runs := []*synccluster.Process{synccluster.Start(t.Context(), func(ctx context.Context) error { other.run(ctx); return nil })}
 		c.await(registered(other, left))
 		require.NotEqual(t, admitted.id(), other.id())
 		id := admitted.id()
-		runs = append(runs, start(t.Context(), func(ctx context.Context) error { admitted.run(ctx); return nil }))
+		runs = append(runs, synccluster.Start(t.Context(), func(ctx context.Context) error { admitted.run(ctx); return nil }))
 		c.await(registered(admitted, left))
 		require.Equal(t, id, admitted.id())
 		require.Empty(t, refused)
 		for _, r := range runs {
-			require.NoError(t, r.stop())
+			require.NoError(t, r.Stop())
 		}
 
 		// That is done once: the next reign follows the last, and the next slave.
-		c.stop(left)
-		c.start(left)
-		require.Equal(t, left, c.leader())
-		again, _ := c.masters[left].Leading()
+		c.Stop(left)
+		c.Start(left)
+		require.Equal(t, left, c.Leader())
+		again, _ := c.Masters[left].Leading()
 		require.Equal(t, next+1, again)
-		c.stopAll()
+		c.StopAll()
 	})
 }
 
@@ -345,7 +280,7 @@ func (c *trio) await(holds func() bool) {
 // slaves is what master i says of the slaves that it knows.
 func (c *trio) slaves(i int) string {
 	w := httptest.NewRecorder()
-	c.masters[i].Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://m/slaves", nil).WithContext(c.t.Context()))
+	c.Masters[i].Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://m/slaves", nil).WithContext(c.t.Context()))
 	return w.Body.String()
 }
 
@@ -374,8 +309,8 @@ func TestMembers_StartingMasterIsUnavailable(t *testing.T) {
 		elector := unstarted{Elector: election.Standalone(), terms: make(chan election.Term)}
 		m, err := master.New(master.Config{Election: elector, Listen: "m1:5050", Network: memtransport.New()})
 		require.NoError(t, err)
-		run := start(t.Context(), m.Run)
-		defer func() { require.NoError(t, run.stop()) }()
+		run := synccluster.Start(t.Context(), m.Run)
+		defer func() { require.NoError(t, run.Stop()) }()
 		synctest.Wait()
 
 		w := httptest.NewRecorder()

@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 )
@@ -45,25 +46,25 @@ func replayed(t *testing.T, dir string) (events int, reigns map[uint64]bool) {
 // ended, the next one goes on; what both decided is decided again by their recordings.
 func TestReplaysOfBothLeadersDecideAsTheyDid(t *testing.T) {
 	root := t.TempDir()
-	dir := func(i int) string { return filepath.Join(root, host(i)) }
+	dir := func(i int) string { return filepath.Join(root, synccluster.Host(i)) }
 	var first, second int
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
 		c.recorder = func(i int) master.Recorder { return master.Recorder{Dir: dir(i)} }
-		b := c.load(120, c.startAll())
+		b := c.load(120, c.StartAll())
 		for range 50 {
 			<-b.launch
 		}
-		first = c.leader()
-		require.NoError(t, c.masters[first].SetWeight(t.Context(), "batch", 2000))
-		c.cutOff(first)
-		second = c.successor(first)
-		c.stop(first)
+		first = c.Leader()
+		require.NoError(t, c.Masters[first].SetWeight(t.Context(), "batch", 2000))
+		c.CutOff(first)
+		second = c.Successor(first)
+		c.Stop(first)
 		<-b.done
 		b.finished(t)
-		require.NoError(t, c.masters[second].SetWeight(t.Context(), "batch", 3000))
+		require.NoError(t, c.Masters[second].SetWeight(t.Context(), "batch", 3000))
 		b.stop(t)
-		c.stopAll()
+		c.StopAll()
 	})
 	seen := map[uint64]bool{}
 	for _, i := range []int{first, second} {
@@ -73,7 +74,7 @@ func TestReplaysOfBothLeadersDecideAsTheyDid(t *testing.T) {
 			require.False(t, seen[reign], "one leader a reign")
 			seen[reign] = true
 		}
-		t.Logf("%s: %d events in %d reigns", host(i), events, len(reigns))
+		t.Logf("%s: %d events in %d reigns", synccluster.Host(i), events, len(reigns))
 	}
 }
 

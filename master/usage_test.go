@@ -47,11 +47,11 @@ func TestUsage_ATenantSeesItsOwn(t *testing.T) {
 func TestUsage_SurvivesHandoversAndRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
-		addresses := c.startAll()
+		addresses := c.StartAll()
 		cpuSeconds := func() float64 {
 			time.Sleep(time.Second) // for a fresh view
 			w := httptest.NewRecorder()
-			c.masters[c.leader()].Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/usage", nil))
+			c.Masters[c.Leader()].Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/usage", nil))
 			var answer struct{ Usage []usage.Row }
 			require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer), w.Body.String())
 			require.Len(t, answer.Usage, 1, w.Body.String())
@@ -64,16 +64,16 @@ func TestUsage_SurvivesHandoversAndRestarts(t *testing.T) {
 		}
 		run()
 		require.InDelta(t, 6, cpuSeconds(), 0.1)
-		first := c.leader()
-		require.NoError(t, c.masters[first].Transfer(t.Context(), c.peers[(first+1)%3].ID))
-		second := c.successor(first)
+		first := c.Leader()
+		require.NoError(t, c.Masters[first].Transfer(t.Context(), c.Peers[(first+1)%3].ID))
+		second := c.Successor(first)
 		require.InDelta(t, 6, cpuSeconds(), 0.1)
 
 		run()
-		c.stop(second)
-		c.stopAll()
-		c.startAll()
+		c.Stop(second)
+		c.StopAll()
+		c.StartAll()
 		require.InDelta(t, 12, cpuSeconds(), 0.1)
-		c.stopAll()
+		c.StopAll()
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"path/filepath"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,23 +15,10 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/store/storetest"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 )
-
-// runMaster runs a master until stop is called.
-func runMaster(t *testing.T, cfg master.Config) (stop func()) {
-	t.Helper()
-	m, err := master.New(cfg)
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- m.Run(ctx) }()
-	return sync.OnceFunc(func() {
-		cancel()
-		require.NoError(t, <-ended)
-	})
-}
 
 // inCluster subscribes a framework that does nothing but to store.
 func inCluster(t *testing.T, cfg framework.Config) store.Store {
@@ -59,7 +45,7 @@ func inCluster(t *testing.T, cfg framework.Config) store.Store {
 func TestInCluster(t *testing.T) {
 	t.Parallel()
 	network := memtransport.New()
-	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
+	_, stop := synccluster.RunMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 	defer stop()
 	storetest.Run(t, func(t *testing.T) store.Store { return inCluster(t, framework.Config{Network: network}) })
 }
@@ -69,7 +55,8 @@ func TestNothingIsLostWhenMastersChange(t *testing.T) {
 	t.Parallel()
 	network, dir := memtransport.New(), t.TempDir()
 	begin := func() (stop func()) {
-		return runMaster(t, master.Config{Election: election.Standalone(election.InDir(dir), election.SnapshotEvery(20)), Listen: "m:5050", Network: network})
+		_, stop = synccluster.RunMaster(t, master.Config{Election: election.Standalone(election.InDir(dir), election.SnapshotEvery(20)), Listen: "m:5050", Network: network})
+		return stop
 	}
 	stop := begin()
 	defer func() { stop() }()
@@ -102,7 +89,7 @@ func TestNothingIsLostWhenMastersChange(t *testing.T) {
 func TestAMasterLimitsStores(t *testing.T) {
 	t.Parallel()
 	network := memtransport.New()
-	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network, MaxStore: 1000, MaxStores: 1500})
+	_, stop := synccluster.RunMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network, MaxStore: 1000, MaxStores: 1500})
 	defer stop()
 	put := func(s store.Store, key string, bytes int) error {
 		_, err := store.Put(t.Context(), s, key, make([]byte, bytes), store.Any)
@@ -120,7 +107,7 @@ func TestAMasterLimitsStores(t *testing.T) {
 func TestAFileKnowsWhoseStateItHas(t *testing.T) {
 	t.Parallel()
 	network, path := memtransport.New(), filepath.Join(t.TempDir(), "state.db")
-	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
+	_, stop := synccluster.RunMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 	defer stop()
 	run := func() (id offer.FrameworkID) {
 		s, err := store.Open(path)
@@ -148,7 +135,7 @@ func TestAFileKnowsWhoseStateItHas(t *testing.T) {
 func TestMemoryAnswersWhenItsSessionHasEnded(t *testing.T) {
 	t.Parallel()
 	network := memtransport.New()
-	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
+	_, stop := synccluster.RunMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 	defer stop()
 	s := store.Memory()
 	run := func(subscribed func(end func())) {
@@ -196,7 +183,7 @@ func TestAnInstanceThatIsReplacedIsFenced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		network := memtransport.New()
-		stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
+		_, stop := synccluster.RunMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 		defer stop()
 		cfg := framework.Config{Name: "twice", Masters: []string{"m:5050"}, Network: network}
 		first, second := store.InCluster(), store.InCluster()
@@ -252,7 +239,7 @@ func TestAnotherProcessTakesOver(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	stop := runMaster(t, master.Config{Election: election.Standalone(election.InDir(filepath.Join(t.TempDir(), "m"))), Listener: ln})
+	_, stop := synccluster.RunMaster(t, master.Config{Election: election.Standalone(election.InDir(filepath.Join(t.TempDir(), "m"))), Listener: ln})
 	defer stop()
 	first := startInstance(t, ln.Addr().String())
 	require.Equal(t, uint64(0), first.leads(), "nobody has stored anything")

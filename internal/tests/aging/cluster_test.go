@@ -31,6 +31,7 @@ import (
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/cli"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/batch"
 	"github.com/meros-project/meros/master/pool"
@@ -78,7 +79,7 @@ func (n *node) register(name string, run service.Func) error {
 
 // found starts a cluster with the things that live as long as it does.
 func found(t *testing.T) *cluster {
-	c := &cluster{t: t, dir: memoryDir(t), network: memtransport.New()}
+	c := &cluster{t: t, dir: synccluster.MemoryDir(t), network: memtransport.New()}
 	c.cloud.cluster = c
 	dial.Substitute = c.network.From("127.0.0.1").Dial
 	t.Setenv("MEROS_CONFIG", c.path("contexts.yaml"))
@@ -95,16 +96,6 @@ func found(t *testing.T) *cluster {
 		{name: resident, command: resident cron, schedule: "0 0 1 7 *"},
 		{kind: prepare, name: resident, spec: {command: prepare resident}}]`, "apply -")
 	return c
-}
-
-// memoryDir spares the test thousands of flushes, where the system allows.
-func memoryDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "aging-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(dir)) })
-	return dir
 }
 
 func (c *cluster) path(parts ...string) string { return filepath.Join(c.dir, filepath.Join(parts...)) }
@@ -148,16 +139,9 @@ func (c *cluster) startNode(name, address, token string, cfg meros.Config) (*nod
 	if err != nil {
 		return nil, err
 	}
-	ctx, stop := context.WithCancel(c.t.Context())
-	done := make(chan error, 1)
-	go func() { done <- made.Run(ctx) }()
-	n := &node{Node: made, credentials: credentials, stop: sync.OnceValue(func() error {
-		stop()
-		return <-done
-	})}
-	stopNode := n.stop
-	c.t.Cleanup(func() { _ = stopNode() }) // one that was removed has failed
-	return n, nil
+	stop := sync.OnceValue(synccluster.Start(c.t.Context(), made.Run).Stop)
+	c.t.Cleanup(func() { _ = stop() }) // one that was removed has failed
+	return &node{Node: made, credentials: credentials, stop: stop}, nil
 }
 
 func (c *cluster) awaitReady(n *node) {

@@ -258,6 +258,7 @@ var rooms = []room{
 	{path: "internal/testutil/cronjudge", doors: []string{"github.com/anishathalye/porcupine"}},
 	{path: "internal/testutil/histories", ours: []string{"..."}},
 	{path: "internal/testutil/memcluster", ours: []string{"..."}},
+	{path: "internal/testutil/synccluster", ours: []string{"election", "election/raft", "master", "internal/proto/transport/memtransport"}},
 	{path: "internal/testutil/workflows", ours: []string{"framework/task", "offer/resource"}},
 	{path: "internal/testutil/stall", ours: []string{"..."}},
 	{path: "internal/testutil/hardcluster", ours: []string{"internal/testutil/...", "internal/base/shellword", "offer"}},

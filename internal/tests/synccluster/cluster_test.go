@@ -1,19 +1,18 @@
 package synccluster
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/master"
@@ -22,42 +21,22 @@ import (
 	"github.com/meros-project/meros/slave"
 )
 
-// A process is something with a Run that is stopped and started again.
+// A process is a slave or a framework, which keeps its name across restarts.
 type process struct {
-	name   string
-	cancel context.CancelFunc
-	done   chan error // nil while it is not running
+	*synccluster.Process
+	name string
 }
 
-func (p *process) start(t *testing.T, run func(context.Context) error) {
-	ctx, cancel := context.WithCancel(t.Context())
-	p.cancel, p.done = cancel, make(chan error, 1)
-	go func(done chan error) { done <- run(ctx) }(p.done)
-}
-
-func (p *process) alive() bool { return p.done != nil }
-
-// stop ends it, if it runs.
-func (p *process) stop(t *testing.T) {
-	if p.done == nil {
-		return
-	}
-	p.cancel()
-	require.NoError(t, <-p.done, "%s", p.name)
-	p.done = nil
-}
+func (p *process) stop(t *testing.T) { require.NoError(t, p.Stop(), p.name) }
 
 // A cluster is all of it. It is driven by the bubble's first goroutine.
 type cluster struct {
-	t       *testing.T
-	random  *rand.Rand
-	network *network
-	peers   []election.Peer
-	dirs    []string // of masters
+	*synccluster.Cluster
+	t         *testing.T
+	random    *rand.Rand
+	network   *network
+	addresses []string // of masters
 
-	electors   []*raft.Elector
-	masters    []*master.Master
-	mprocs     []*process
 	slaves     []*process
 	runners    []*isolationtest.Runner
 	work       []string // folders of slaves
@@ -76,31 +55,15 @@ const (
 	jobs       = 80 // of each framework
 )
 
-// folder is a new one, in memory where the system has such a place: the bubble's time stands still while a disk writes, ours does not.
-func folder(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "synctier-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
-}
-
 func newCluster(t *testing.T, seed uint64) *cluster {
 	c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0x74696572)), network: newNetwork(), starts: map[offer.TaskID]int{}, reigns: map[uint64]int{}}
-	for i := range 3 {
-		name := fmt.Sprintf("m%d", i+1)
-		c.peers = append(c.peers, election.Peer{ID: name, Address: name + ":5050"})
-		c.dirs = append(c.dirs, folder(t))
-		c.mprocs = append(c.mprocs, &process{name: name})
-	}
-	c.masters, c.electors = make([]*master.Master, 3), make([]*raft.Elector, 3)
-	for i := range 3 {
-		c.startMaster(i)
-	}
+	c.Cluster = synccluster.New(t, c.network.Network, synccluster.MemoryDir)
+	c.Raft = raft.Config{SnapshotThreshold: 64, SnapshotInterval: 10 * time.Second, TrailingLogs: 16}
+	c.NewMaster = c.newMaster
+	c.addresses = c.StartAll()
 	for i := range slaves {
 		c.slaves = append(c.slaves, &process{name: fmt.Sprintf("s%d", i+1)})
-		c.work = append(c.work, folder(t))
+		c.work = append(c.work, synccluster.MemoryDir(t))
 		c.runners = append(c.runners, c.newRunner(rand.New(rand.NewPCG(seed, uint64(i)))))
 		c.startSlave(i)
 	}
@@ -112,22 +75,10 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 	return c
 }
 
-func (c *cluster) addresses() (out []string) {
-	for _, p := range c.peers {
-		out = append(out, p.Address)
-	}
-	return out
-}
-
-func (c *cluster) startMaster(i int) {
-	elector, err := raft.New(raft.Config{Dir: c.dirs[i], Bootstrap: c.peers, SnapshotThreshold: 64, SnapshotInterval: 10 * time.Second, TrailingLogs: 16})
-	require.NoError(c.t, err)
-	address := c.peers[i].Address
-	m, err := master.New(master.Config{Election: elector, Listen: address, Advertise: address, Network: c.network.from(c.mprocs[i].name),
-		Hooks: master.Hooks{Elected: func(reign uint64) { c.elected(i, reign) }}})
-	require.NoError(c.t, err)
-	c.masters[i], c.electors[i] = m, elector
-	c.mprocs[i].start(c.t, m.Run)
+func (c *cluster) newMaster(i int, cfg master.Config) (*master.Master, error) {
+	cfg.Network = c.network.from(synccluster.Host(i))
+	cfg.Hooks.Elected = func(reign uint64) { c.elected(i, reign) }
+	return master.New(cfg)
 }
 
 // elected sees each reign: it is one master's.
@@ -135,7 +86,7 @@ func (c *cluster) elected(i int, reign uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if who, again := c.reigns[reign]; again {
-		c.t.Errorf("reign %d is of %s and of %s", reign, c.mprocs[who].name, c.mprocs[i].name)
+		c.t.Errorf("reign %d is of %s and of %s", reign, synccluster.Host(who), synccluster.Host(i))
 	}
 	c.reigns[reign] = i
 }
@@ -165,40 +116,30 @@ func (c *cluster) startSlave(i int) {
 	name := c.slaves[i].name
 	executors, err := c.network.Listen(c.t.Context(), name+":0")
 	require.NoError(c.t, err)
-	s, err := slave.New(slave.Config{WorkDir: c.work[i], Masters: c.addresses(), Network: c.network.from(name), Hostname: name, Runner: c.runners[i],
+	s, err := slave.New(slave.Config{WorkDir: c.work[i], Masters: c.addresses, Network: c.network.from(name), Hostname: name, Runner: c.runners[i],
 		Executors: executors, Resources: resource.Must("cpus:4;mem:4096;ports:[31000-31099]")})
 	require.NoError(c.t, err)
-	c.slaves[i].start(c.t, s.Run)
+	c.slaves[i].Process = synccluster.Start(c.t.Context(), s.Run)
 }
 
 func (c *cluster) startFramework(i int) {
 	p := c.frameworks[i]
-	s, err := framework.New(framework.Config{Name: p.name, ID: p.remembered(), Masters: c.addresses(), Network: c.network.from(p.name),
+	s, err := framework.New(framework.Config{Name: p.name, ID: p.remembered(), Masters: c.addresses, Network: c.network.from(p.name),
 		FailoverTimeout: time.Hour}, p)
 	require.NoError(c.t, err)
 	p.use(s)
-	c.fprocs[i].start(c.t, s.Run)
-}
-
-// leaders are the masters that say that they lead.
-func (c *cluster) leaders() (out []int) {
-	for i, m := range c.masters {
-		if _, leads := m.Leading(); leads && c.mprocs[i].alive() {
-			out = append(out, i)
-		}
-	}
-	return out
+	c.fprocs[i].Process = synccluster.Start(c.t.Context(), s.Run)
 }
 
 // divided says where the masters do not agree on the one that leads.
 func (c *cluster) divided() string {
-	leaders := c.leaders()
+	leaders := c.Leaders()
 	if len(leaders) != 1 {
 		return fmt.Sprintf("%d masters lead", len(leaders))
 	}
-	for i, e := range c.electors {
-		if p, known := e.Leader(); !known || p.ID != c.peers[leaders[0]].ID {
-			return fmt.Sprintf("%s leads, and %s knows of %q", c.peers[leaders[0]].ID, c.peers[i].ID, p.ID)
+	for i, e := range c.Electors {
+		if p, known := e.Leader(); !known || p.ID != c.Peers[leaders[0]].ID {
+			return fmt.Sprintf("%s leads, and %s knows of %q", c.Peers[leaders[0]].ID, c.Peers[i].ID, p.ID)
 		}
 	}
 	return ""
@@ -206,10 +147,11 @@ func (c *cluster) divided() string {
 
 // names are the hosts.
 func (c *cluster) names() (out []string) {
-	for _, list := range [][]*process{c.mprocs, c.slaves, c.fprocs} {
-		for _, p := range list {
-			out = append(out, p.name)
-		}
+	for i := range c.Masters {
+		out = append(out, synccluster.Host(i))
+	}
+	for _, p := range slices.Concat(c.slaves, c.fprocs) {
+		out = append(out, p.name)
 	}
 	return out
 }

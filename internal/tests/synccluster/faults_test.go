@@ -1,6 +1,10 @@
 package synccluster
 
-import "time"
+import (
+	"time"
+
+	"github.com/meros-project/meros/internal/testutil/synccluster"
+)
 
 func (c *cluster) between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(c.random.Int64N(int64(hi-lo)))
@@ -20,11 +24,11 @@ func (c *cluster) strike() {
 	names := c.names()
 	switch c.random.IntN(8) {
 	case 0: // the leader hands over and stops
-		if l := c.leaders(); len(l) > 0 {
+		if l := c.Leaders(); len(l) > 0 {
 			c.restartMaster(l[0], false)
 		}
 	case 1: // the leader dies: nobody hears a word of it
-		if l := c.leaders(); len(l) > 0 {
+		if l := c.Leaders(); len(l) > 0 {
 			c.restartMaster(l[0], true)
 		}
 	case 2:
@@ -63,13 +67,13 @@ func (c *cluster) strike() {
 
 // restartMaster stops a master and starts it again on its files. One that dies is cut off first, so that it cannot say goodbye.
 func (c *cluster) restartMaster(i int, dies bool) {
-	name := c.mprocs[i].name
+	name := synccluster.Host(i)
 	if dies {
 		for _, other := range c.names() {
 			c.network.Cut(name, other)
 		}
 	}
-	c.mprocs[i].stop(c.t)
+	c.Stop(i)
 	for _, other := range c.names() {
 		c.network.Reset(name, other)
 		if dies {
@@ -77,7 +81,7 @@ func (c *cluster) restartMaster(i int, dies bool) {
 		}
 	}
 	time.Sleep(c.between(0, 10*time.Second))
-	c.startMaster(i)
+	c.Start(i)
 }
 
 // heal ends all faults.

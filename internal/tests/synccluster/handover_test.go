@@ -28,30 +28,31 @@ func TestHandover(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 1)
+				defer c.StopAll()
 				defer func() {
-					for _, p := range slices.Concat(c.fprocs, c.slaves, c.mprocs) {
+					for _, p := range slices.Concat(c.fprocs, c.slaves) {
 						p.stop(t)
 					}
 				}()
 				c.await("one leader", time.Minute, c.divided)
-				require.NoError(t, c.masters[c.leaders()[0]].Transfer(t.Context(), "m1"))
+				require.NoError(t, c.Masters[c.Leaders()[0]].Transfer(t.Context(), c.Peers[0].ID))
 				time.Sleep(6 * time.Second)
 				problems := func(i int) string {
 					w := httptest.NewRecorder()
-					c.masters[i].Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/problems", nil))
+					c.Masters[i].Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/problems", nil))
 					return w.Body.String()
 				}
-				epoch, _ := c.masters[0].Leading()
+				epoch, _ := c.Masters[0].Leading()
 				for link := range strings.FieldsSeq(tc.cuts) {
 					c.network.Cut(link[:2], link[3:])
 				}
 				began, seen := time.Now(), ""
-				for slices.Contains(c.leaders(), 0) && time.Since(began) < 40*time.Second {
+				for slices.Contains(c.Leaders(), 0) && time.Since(began) < 40*time.Second {
 					seen += problems(0)
 					time.Sleep(250 * time.Millisecond)
 				}
 				if tc.heirs == nil {
-					now, _ := c.masters[0].Leading()
+					now, _ := c.Masters[0].Leading()
 					require.Equal(t, epoch, now)
 					return
 				}
@@ -59,11 +60,11 @@ func TestHandover(t *testing.T) {
 				require.Less(t, time.Since(began), 14*time.Second)
 				require.Contains(t, seen, "leader-poorly-connected")
 				time.Sleep(time.Second)
-				heir := c.leaders()[0]
+				heir := c.Leaders()[0]
 				require.Contains(t, tc.heirs, heir)
 				require.NotContains(t, problems(heir), `"slave-`)
 				time.Sleep(20 * time.Second)
-				require.Equal(t, []int{heir}, c.leaders())
+				require.Equal(t, []int{heir}, c.Leaders())
 				require.Contains(t, problems(heir), "leader-handed-over")
 				require.NotRegexp(t, `leader-poorly-connected|"slave-`, problems(heir))
 			})

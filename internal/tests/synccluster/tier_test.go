@@ -90,11 +90,12 @@ func (c *cluster) verdict() {
 func (c *cluster) teardown() {
 	for i, p := range c.frameworks {
 		require.NoError(c.t, p.session.Teardown())
-		require.NoError(c.t, <-c.fprocs[i].done)
+		require.NoError(c.t, <-c.fprocs[i].Done)
 	}
-	for _, p := range append(c.slaves, c.mprocs...) {
+	for _, p := range c.slaves {
 		p.stop(c.t)
 	}
+	c.StopAll()
 	synctest.Wait()
 	require.Zero(c.t, c.network.Connections())
 }

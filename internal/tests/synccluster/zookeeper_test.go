@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election/zookeeper"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -26,14 +27,11 @@ func TestHandover_ZooKeeper(t *testing.T) {
 	ensemble, network := zkserver.URL(servers, "/test"), newNetwork()
 	var masters []*master.Master
 	for _, name := range []string{"m1", "m2"} {
-		elector, err := zookeeper.New(zookeeper.Config{Address: ensemble, Dir: folder(t)})
+		elector, err := zookeeper.New(zookeeper.Config{Address: ensemble, Dir: synccluster.MemoryDir(t)})
 		require.NoError(t, err)
-		m, err := master.New(master.Config{Election: elector, Listen: name + ":5050", Network: network.from(name),
+		m, stop := synccluster.RunMaster(t, master.Config{Election: elector, Listen: name + ":5050", Network: network.from(name),
 			PingInterval: 200 * time.Millisecond, MaxMissedPings: 100})
-		require.NoError(t, err)
-		p := &process{name: name}
-		p.start(t, m.Run)
-		defer p.stop(t)
+		defer stop()
 		masters = append(masters, m)
 		testenv.Eventually(t, "it knows the leader", func() bool { _, ok := m.Leader(); return ok })
 	}
@@ -42,12 +40,11 @@ func TestHandover_ZooKeeper(t *testing.T) {
 	defer detector.Close()
 	executors, err := network.Listen(t.Context(), "s:0")
 	require.NoError(t, err)
-	s, err := slave.New(slave.Config{WorkDir: folder(t), Detector: detector, Network: network.from("s"), Hostname: "s",
+	s, err := slave.New(slave.Config{WorkDir: synccluster.MemoryDir(t), Detector: detector, Network: network.from("s"), Hostname: "s",
 		Runner: &isolationtest.Runner{}, Executors: executors, Resources: resource.Must("cpus:1;mem:64")})
 	require.NoError(t, err)
-	p := &process{name: "s"}
-	p.start(t, s.Run)
-	defer p.stop(t)
+	stop := synccluster.Run(t, s.Run)
+	defer stop()
 	// The leader reads the list of masters twice a second, and its pings carry it.
 	testenv.Eventually(t, "the slave has had many pings", func() bool { return s.ID() != "" && network.reads.Load() > 30 })
 

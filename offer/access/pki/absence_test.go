@@ -1,15 +1,14 @@
 package pki_test
 
 import (
-	"context"
 	"path/filepath"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/access/pki"
 )
@@ -25,7 +24,7 @@ func TestAbsence_SlaveRenewsByItself(t *testing.T) {
 
 	slave, err := pki.Open(t.Context(), pki.Config{Dir: filepath.Dir(before.Files().Key)})
 	require.NoError(t, err)
-	background(t, func(ctx context.Context) { assert.NoError(t, slave.Run(ctx)) })
+	synccluster.Run(t, slave.Run)
 	c.start()
 	testenv.Eventually(t, "it is renewed", func() bool { return slave.Expires().After(time.Now()) })
 	require.Equal(t, idOf(before), idOf(slave))

@@ -21,13 +21,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer/access"
@@ -64,24 +64,13 @@ func (c *cluster) start() {
 	var err error
 	c.own, err = pki.Open(c.t.Context(), pki.Config{Dir: c.dir, Address: c.address})
 	require.NoError(c.t, err)
-	c.Master, err = master.New(master.Config{Election: election.Standalone(c.storage...), Listen: c.address, TLS: c.own.TLS(), TLSDomain: c.own.Domain(),
+	c.Master, c.stop = synccluster.RunMaster(c.t, master.Config{Election: election.Standalone(c.storage...), Listen: c.address, TLS: c.own.TLS(), TLSDomain: c.own.Domain(),
 		Auditor: access.AuditorFunc(func(r access.Record) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.audited = append(c.audited, r)
 		})})
-	require.NoError(c.t, err)
-	c.stop = background(c.t, func(ctx context.Context) { assert.NoError(c.t, c.Run(ctx)) })
 	testenv.Eventually(c.t, "the CA is in the registry", func() bool { _, err := c.CAStatus(); return err == nil })
-}
-
-func background(t *testing.T, run func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() { run(ctx) })
-	stop = func() { cancel(); wg.Wait() }
-	t.Cleanup(stop)
-	return stop
 }
 
 func (c *cluster) token(spec pki.TokenSpec) pki.Token {
@@ -283,9 +272,9 @@ func TestJoin(t *testing.T) {
 func TestRevocation(t *testing.T) {
 	c := newCluster(t)
 	alice, bob := c.viewer("alice"), c.viewer("bob")
-	background(t, func(ctx context.Context) { assert.NoError(t, bob.Run(ctx)) })
+	synccluster.Run(t, bob.Run)
 	result := make(chan error, 1)
-	background(t, func(ctx context.Context) { result <- alice.Run(ctx) })
+	synccluster.Run(t, func(ctx context.Context) error { result <- alice.Run(ctx); return nil })
 	ends := c.watch(alice.TLS(), "")
 	chains, err := ca.Of(bob.TLS()).VerifyClient([]*x509.Certificate{leaf(alice)})
 	require.NoError(t, err)
@@ -318,7 +307,7 @@ func TestRotation(t *testing.T) {
 	running, absent := c.viewer("running"), c.viewer("absent")
 	startedWith := running.TLS()
 	for _, creds := range []*pki.Credentials{c.own, running} {
-		background(t, func(ctx context.Context) { assert.NoError(t, creds.Run(ctx)) })
+		synccluster.Run(t, creds.Run)
 	}
 	require.ErrorContains(t, c.RetireCA(t.Context(), false), "rotate first")
 	ends := c.watch(absent.TLS(), "")
