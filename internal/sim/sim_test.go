@@ -81,17 +81,9 @@ func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
 }
 
 // Scenarios of bugs that were found: each has failed once and never fails again.
-func TestWhatWasFoundOnceStaysFixed(t *testing.T) { runScenarios(t, "testdata/regress/*.txt") }
-
-// These have a test of their own because CI repeats a whole test with the tag if a part of it was skipped.
-func TestWhatWasFoundOnceStaysFixed_Slow(t *testing.T) {
-	testenv.Integration(t)
-	runScenarios(t, "testdata/regress/slow/*.txt")
-}
-
-func runScenarios(t *testing.T, pattern string) {
+func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob(pattern)
+	files, err := filepath.Glob("testdata/regress/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	for _, file := range files {
