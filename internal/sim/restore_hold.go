@@ -19,6 +19,9 @@ func (w *World) RestoreOnHold(saved []byte) {
 	}
 }
 
+// OnHold reports whether the committed registry is on hold.
+func (w *World) OnHold() bool { return w.importSnapshot(w.SaveSnapshot()).Items().OnHold() }
+
 // Resume has the operator confirm the end of the hold, and repeat that until a leader has committed it.
 func (w *World) Resume() {
 	if r := w.log.leader; r != nil && !r.m.state.Items().OnHold() {

@@ -23,6 +23,7 @@ type wish struct {
 type backup struct {
 	snapshot []byte
 	wish     wish
+	onHold   bool // it restores the hold too
 }
 
 type user struct {
@@ -206,7 +207,9 @@ func (u *user) volume(id string) *sim.Volume {
 	return nil
 }
 
-func (u *user) save(int) { u.backups = append(u.backups, backup{u.world.SaveSnapshot(), u.wish}) }
+func (u *user) save(int) {
+	u.backups = append(u.backups, backup{u.world.SaveSnapshot(), u.wish, u.world.OnHold()})
+}
 
 // scaleAndSave saves in the middle of the deployment, when a slave first makes a volume or runs a
 // process for it. Such a state lasts only for milliseconds.
@@ -239,8 +242,12 @@ func (u *user) restore(n int) { u.restoreWith(n, u.world.RestoreSnapshot) }
 func (u *user) restoreOnHold(n int) {
 	u.restoreWith(n, func(snapshot []byte) {
 		u.world.RestoreOnHold(snapshot)
-		u.world.After(u.lasting(time.Duration(1+n)*25*time.Second), u.world.Resume)
+		u.resumeLater(n)
 	})
+}
+
+func (u *user) resumeLater(n int) {
+	u.world.After(u.lasting(time.Duration(1+n)*25*time.Second), u.world.Resume)
 }
 
 func (u *user) restoreWith(n int, restore func(snapshot []byte)) {
@@ -249,6 +256,9 @@ func (u *user) restoreWith(n int, restore func(snapshot []byte)) {
 	}
 	saved := u.backups[max(len(u.backups)-1-n/2, 0)]
 	restore(saved.snapshot)
+	if saved.onHold {
+		u.resumeLater(n)
+	}
 	if n%2 == 0 {
 		u.subject.Kill(time.Second)
 	}
