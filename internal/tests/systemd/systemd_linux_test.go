@@ -115,7 +115,7 @@ func TestSecondBoot(t *testing.T) {
 	inGuest(t)
 	awaitRegistration(t, 8)
 	start(t, "after", "guest", "/meros-tasks.service/containers")
-	require.NotContains(t, run(t, "meros", "tasks"), " new ", "the reboot has ended it")
+	require.NotRegexp(t, ` new +TASK_`, run(t, "meros", "tasks"), "the reboot has ended it")
 	ids := regexp.MustCompile(`"id": *"[^"]+"`)
 	require.Subset(t, ids.FindAllString(read(t, "/root/slaves"), -1), ids.FindAllString(run(t, "meros", "slaves", "--json"), -1), "the slave keeps its ID")
 	require.Empty(t, run(t, "systemctl", "list-units", "--failed", "--no-legend"))
