@@ -22,6 +22,11 @@ func TestIDMapIsOfferedToImages(t *testing.T) {
 		return plan.IDMap
 	}
 	i := &Isolator{cfg: Config{IDBase: DefaultIDBase}}
+	if os.Geteuid() != 0 {
+		own := &isolation.IDMap{RootUID: os.Geteuid(), RootGID: os.Getegid(), Single: true}
+		require.Equal(t, own, offered(i, offer.NetworkHost, 1000), "a user without root can map only itself")
+		return
+	}
 	require.Equal(t, &isolation.IDMap{RootUID: 1000, RootGID: 100, Base: DefaultIDBase, Size: idCount}, offered(i, offer.NetworkHost, 1000))
 	require.Empty(t, i.Lacks())
 	require.Nil(t, offered(i, offer.NetworkHost, 0), "the container's root is never the host's")

@@ -48,7 +48,7 @@ func TestTheNextLabRemovesWhatAKilledOneHasLeft(t *testing.T) {
 	require.Equal(t, syscall.SIGKILL, left.Wait().Sys().(syscall.WaitStatus).Signal())
 	require.DirExists(t, living.Dir)
 
-	elsewhere := netns.Space(living.Prefix() + "s1") // a lab whose folder is in another mount namespace
+	elsewhere := netns.Space(living.Prefix() + "s1") // a lab whose directory is in another mount namespace
 	require.NoError(t, netns.Tool("", "ip", "netns", "add", string(elsewhere)))
 	t.Cleanup(func() { _ = netns.Tool("", "ip", "netns", "del", string(elsewhere)) })
 	require.NoError(t, os.Remove(living.Dir))
