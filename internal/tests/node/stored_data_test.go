@@ -94,7 +94,8 @@ func storedConfig(dir string) meros.Config {
 func startStoredNode(t *testing.T, cfg meros.Config) *storedNode {
 	node, err := meros.New(cfg)
 	require.NoError(t, err)
-	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+	const tenYears = 10 * 365 * 24 * time.Hour // the ended jobs of fixtures must not expire
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster(), KeepFor: tenYears})
 	require.NoError(t, err)
 	require.NoError(t, node.Register("jobs", jobs.Serve))
 	kind := controller.Kind[greetingSpec, greetingStatus]{Name: "greeting", Reconcile: reconcileGreeting}
@@ -146,6 +147,10 @@ func writeStoredNode(t *testing.T, dir, archive string) {
 		return err == nil && strings.Contains(j.Why, "second")
 	})
 	n.signal("third", `"trois"`)
+	archiveRunningNode(t, dir, archive)
+}
+
+func archiveRunningNode(t *testing.T, dir, archive string) {
 	testenv.Eventually(t, "no file changes while tar reads it", func() bool {
 		return exec.Command("tar", "-czf", archive, "-C", dir, "--numeric-owner", "--exclude=slave/run", ".").Run() == nil
 	})

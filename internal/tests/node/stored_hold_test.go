@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -26,8 +25,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// The archive in testdata/v6 has a backup, its key, and a replica that was restored from it and is
-// still on hold. It was written in a checkout of release 6, with this file and TestMain copied into it:
+// The archives in testdata/v6 and v7 have a backup, its key, and a replica that was restored from it and is
+// still on hold. Each was written in a checkout of its release, with this file and TestMain copied into it:
 //
 //	go test -tags integration . -run StoredHold -write-fixture hold.tar.gz
 
@@ -116,9 +115,7 @@ func writeStoredHold(t *testing.T, dir, archive string) {
 	}
 	values, _ := filepath.Glob(filepath.Join(r.cfg.Dir, "values", "*"))
 	require.NotEmpty(t, values)
-	testenv.Eventually(t, "no file changes while tar reads it", func() bool {
-		return exec.Command("tar", "-czf", archive, "-C", dir, "--numeric-owner", "--exclude=slave/run", ".").Run() == nil
-	})
+	archiveRunningNode(t, dir, archive)
 }
 
 func checkStoredHold(t *testing.T, all replicas) {
@@ -157,9 +154,15 @@ func TestStoredHold(t *testing.T) {
 		writeStoredHold(t, testenv.WorkDir(t), *writeFixture)
 		return
 	}
+	for _, version := range []string{"v6", "v7"} {
+		t.Run(version, func(t *testing.T) { openStoredHold(t, version) })
+	}
+}
+
+func openStoredHold(t *testing.T, version string) {
 	open := func(t *testing.T) (replicas, master.RestoreOptions) {
 		dir := testenv.WorkDir(t)
-		unpackFixture(t, "v6/hold", dir)
+		unpackFixture(t, version+"/hold", dir)
 		return heldReplica(t, dir)
 	}
 	t.Run("directory", func(t *testing.T) {

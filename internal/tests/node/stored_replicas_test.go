@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -124,9 +123,7 @@ func (r storedReplica) write(t *testing.T, dir, archive string) {
 		j, err := r.jobs.Inspect(ctx, "trip")
 		return err == nil && strings.Contains(j.Why, "paid")
 	})
-	testenv.Eventually(t, "no file changes while tar reads it", func() bool {
-		return exec.Command("tar", "-czf", archive, "-C", dir, "--numeric-owner", "--exclude=slave/run", ".").Run() == nil
-	})
+	archiveRunningNode(t, dir, archive)
 }
 
 // The certificates in the fixture last 30 days. Masters renew their own, also once they have expired.

@@ -12,7 +12,7 @@ import (
 )
 
 // lastRelease is the commit that one slave runs.
-const lastRelease = "04bd9242"
+const lastRelease = "c09dc71a"
 
 // The names of the programs in DIR/bin.
 const (
