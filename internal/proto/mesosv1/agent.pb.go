@@ -5,7 +5,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: agent.proto
+// source: meros/internal/mesosv1/agent.proto
 
 package mesosv1
 
@@ -147,11 +147,11 @@ func (x AgentCall_Type) String() string {
 }
 
 func (AgentCall_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_proto_enumTypes[0].Descriptor()
+	return file_meros_internal_mesosv1_agent_proto_enumTypes[0].Descriptor()
 }
 
 func (AgentCall_Type) Type() protoreflect.EnumType {
-	return &file_agent_proto_enumTypes[0]
+	return &file_meros_internal_mesosv1_agent_proto_enumTypes[0]
 }
 
 func (x AgentCall_Type) Number() protoreflect.EnumNumber {
@@ -170,7 +170,7 @@ func (x *AgentCall_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use AgentCall_Type.Descriptor instead.
 func (AgentCall_Type) EnumDescriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 0}
 }
 
 type AgentCall_AttachContainerInput_Type int32
@@ -206,11 +206,11 @@ func (x AgentCall_AttachContainerInput_Type) String() string {
 }
 
 func (AgentCall_AttachContainerInput_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_proto_enumTypes[1].Descriptor()
+	return file_meros_internal_mesosv1_agent_proto_enumTypes[1].Descriptor()
 }
 
 func (AgentCall_AttachContainerInput_Type) Type() protoreflect.EnumType {
-	return &file_agent_proto_enumTypes[1]
+	return &file_meros_internal_mesosv1_agent_proto_enumTypes[1]
 }
 
 func (x AgentCall_AttachContainerInput_Type) Number() protoreflect.EnumNumber {
@@ -229,7 +229,7 @@ func (x *AgentCall_AttachContainerInput_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use AgentCall_AttachContainerInput_Type.Descriptor instead.
 func (AgentCall_AttachContainerInput_Type) EnumDescriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 6, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 6, 0}
 }
 
 type AgentResponse_Type int32
@@ -310,11 +310,11 @@ func (x AgentResponse_Type) String() string {
 }
 
 func (AgentResponse_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_proto_enumTypes[2].Descriptor()
+	return file_meros_internal_mesosv1_agent_proto_enumTypes[2].Descriptor()
 }
 
 func (AgentResponse_Type) Type() protoreflect.EnumType {
-	return &file_agent_proto_enumTypes[2]
+	return &file_meros_internal_mesosv1_agent_proto_enumTypes[2]
 }
 
 func (x AgentResponse_Type) Number() protoreflect.EnumNumber {
@@ -333,7 +333,7 @@ func (x *AgentResponse_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use AgentResponse_Type.Descriptor instead.
 func (AgentResponse_Type) EnumDescriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 0}
 }
 
 type ProcessIO_Type int32
@@ -369,11 +369,11 @@ func (x ProcessIO_Type) String() string {
 }
 
 func (ProcessIO_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_proto_enumTypes[3].Descriptor()
+	return file_meros_internal_mesosv1_agent_proto_enumTypes[3].Descriptor()
 }
 
 func (ProcessIO_Type) Type() protoreflect.EnumType {
-	return &file_agent_proto_enumTypes[3]
+	return &file_meros_internal_mesosv1_agent_proto_enumTypes[3]
 }
 
 func (x ProcessIO_Type) Number() protoreflect.EnumNumber {
@@ -392,7 +392,7 @@ func (x *ProcessIO_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ProcessIO_Type.Descriptor instead.
 func (ProcessIO_Type) EnumDescriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{2, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{2, 0}
 }
 
 type ProcessIO_Data_Type int32
@@ -431,11 +431,11 @@ func (x ProcessIO_Data_Type) String() string {
 }
 
 func (ProcessIO_Data_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_proto_enumTypes[4].Descriptor()
+	return file_meros_internal_mesosv1_agent_proto_enumTypes[4].Descriptor()
 }
 
 func (ProcessIO_Data_Type) Type() protoreflect.EnumType {
-	return &file_agent_proto_enumTypes[4]
+	return &file_meros_internal_mesosv1_agent_proto_enumTypes[4]
 }
 
 func (x ProcessIO_Data_Type) Number() protoreflect.EnumNumber {
@@ -454,7 +454,7 @@ func (x *ProcessIO_Data_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ProcessIO_Data_Type.Descriptor instead.
 func (ProcessIO_Data_Type) EnumDescriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{2, 0, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{2, 0, 0}
 }
 
 type ProcessIO_Control_Type int32
@@ -490,11 +490,11 @@ func (x ProcessIO_Control_Type) String() string {
 }
 
 func (ProcessIO_Control_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_agent_proto_enumTypes[5].Descriptor()
+	return file_meros_internal_mesosv1_agent_proto_enumTypes[5].Descriptor()
 }
 
 func (ProcessIO_Control_Type) Type() protoreflect.EnumType {
-	return &file_agent_proto_enumTypes[5]
+	return &file_meros_internal_mesosv1_agent_proto_enumTypes[5]
 }
 
 func (x ProcessIO_Control_Type) Number() protoreflect.EnumNumber {
@@ -513,12 +513,12 @@ func (x *ProcessIO_Control_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ProcessIO_Control_Type.Descriptor instead.
 func (ProcessIO_Control_Type) EnumDescriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{2, 1, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{2, 1, 0}
 }
 
 type AgentCall struct {
 	state                        protoimpl.MessageState                  `protogen:"open.v1"`
-	Type                         *AgentCall_Type                         `protobuf:"varint,1,opt,name=type,enum=mesos.v1.agent.AgentCall_Type" json:"type,omitempty"`
+	Type                         *AgentCall_Type                         `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.agent.AgentCall_Type" json:"type,omitempty"`
 	ListFiles                    *AgentCall_ListFiles                    `protobuf:"bytes,4,opt,name=list_files,json=listFiles" json:"list_files,omitempty"`
 	ReadFile                     *AgentCall_ReadFile                     `protobuf:"bytes,5,opt,name=read_file,json=readFile" json:"read_file,omitempty"`
 	WaitNestedContainer          *AgentCall_WaitNestedContainer          `protobuf:"bytes,7,opt,name=wait_nested_container,json=waitNestedContainer" json:"wait_nested_container,omitempty"`
@@ -536,7 +536,7 @@ type AgentCall struct {
 
 func (x *AgentCall) Reset() {
 	*x = AgentCall{}
-	mi := &file_agent_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +548,7 @@ func (x *AgentCall) String() string {
 func (*AgentCall) ProtoMessage() {}
 
 func (x *AgentCall) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +561,7 @@ func (x *AgentCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall.ProtoReflect.Descriptor instead.
 func (*AgentCall) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *AgentCall) GetType() AgentCall_Type {
@@ -650,7 +650,7 @@ func (x *AgentCall) GetRemoveContainer() *AgentCall_RemoveContainer {
 
 type AgentResponse struct {
 	state               protoimpl.MessageState             `protogen:"open.v1"`
-	Type                *AgentResponse_Type                `protobuf:"varint,1,opt,name=type,enum=mesos.v1.agent.AgentResponse_Type" json:"type,omitempty"`
+	Type                *AgentResponse_Type                `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.agent.AgentResponse_Type" json:"type,omitempty"`
 	GetHealth           *AgentResponse_GetHealth           `protobuf:"bytes,2,opt,name=get_health,json=getHealth" json:"get_health,omitempty"`
 	GetFlags            *AgentResponse_GetFlags            `protobuf:"bytes,3,opt,name=get_flags,json=getFlags" json:"get_flags,omitempty"`
 	GetVersion          *AgentResponse_GetVersion          `protobuf:"bytes,4,opt,name=get_version,json=getVersion" json:"get_version,omitempty"`
@@ -673,7 +673,7 @@ type AgentResponse struct {
 
 func (x *AgentResponse) Reset() {
 	*x = AgentResponse{}
-	mi := &file_agent_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +685,7 @@ func (x *AgentResponse) String() string {
 func (*AgentResponse) ProtoMessage() {}
 
 func (x *AgentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +698,7 @@ func (x *AgentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse.ProtoReflect.Descriptor instead.
 func (*AgentResponse) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *AgentResponse) GetType() AgentResponse_Type {
@@ -822,7 +822,7 @@ func (x *AgentResponse) GetWaitContainer() *AgentResponse_WaitContainer {
 
 type ProcessIO struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          *ProcessIO_Type        `protobuf:"varint,1,opt,name=type,enum=mesos.v1.agent.ProcessIO_Type" json:"type,omitempty"`
+	Type          *ProcessIO_Type        `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.agent.ProcessIO_Type" json:"type,omitempty"`
 	Data          *ProcessIO_Data        `protobuf:"bytes,2,opt,name=data" json:"data,omitempty"`
 	Control       *ProcessIO_Control     `protobuf:"bytes,3,opt,name=control" json:"control,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -831,7 +831,7 @@ type ProcessIO struct {
 
 func (x *ProcessIO) Reset() {
 	*x = ProcessIO{}
-	mi := &file_agent_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +843,7 @@ func (x *ProcessIO) String() string {
 func (*ProcessIO) ProtoMessage() {}
 
 func (x *ProcessIO) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +856,7 @@ func (x *ProcessIO) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessIO.ProtoReflect.Descriptor instead.
 func (*ProcessIO) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{2}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ProcessIO) GetType() ProcessIO_Type {
@@ -895,7 +895,7 @@ type AgentFile struct {
 
 func (x *AgentFile) Reset() {
 	*x = AgentFile{}
-	mi := &file_agent_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +907,7 @@ func (x *AgentFile) String() string {
 func (*AgentFile) ProtoMessage() {}
 
 func (x *AgentFile) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +920,7 @@ func (x *AgentFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentFile.ProtoReflect.Descriptor instead.
 func (*AgentFile) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{3}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *AgentFile) GetPath() string {
@@ -990,7 +990,7 @@ type AgentStatistics struct {
 
 func (x *AgentStatistics) Reset() {
 	*x = AgentStatistics{}
-	mi := &file_agent_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +1002,7 @@ func (x *AgentStatistics) String() string {
 func (*AgentStatistics) ProtoMessage() {}
 
 func (x *AgentStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +1015,7 @@ func (x *AgentStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentStatistics.ProtoReflect.Descriptor instead.
 func (*AgentStatistics) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{4}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AgentStatistics) GetTimestamp() float64 {
@@ -1097,7 +1097,7 @@ type AgentCall_ListFiles struct {
 
 func (x *AgentCall_ListFiles) Reset() {
 	*x = AgentCall_ListFiles{}
-	mi := &file_agent_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1109,7 @@ func (x *AgentCall_ListFiles) String() string {
 func (*AgentCall_ListFiles) ProtoMessage() {}
 
 func (x *AgentCall_ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1122,7 @@ func (x *AgentCall_ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_ListFiles.ProtoReflect.Descriptor instead.
 func (*AgentCall_ListFiles) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 0}
 }
 
 func (x *AgentCall_ListFiles) GetPath() string {
@@ -1143,7 +1143,7 @@ type AgentCall_ReadFile struct {
 
 func (x *AgentCall_ReadFile) Reset() {
 	*x = AgentCall_ReadFile{}
-	mi := &file_agent_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1155,7 @@ func (x *AgentCall_ReadFile) String() string {
 func (*AgentCall_ReadFile) ProtoMessage() {}
 
 func (x *AgentCall_ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1168,7 @@ func (x *AgentCall_ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_ReadFile.ProtoReflect.Descriptor instead.
 func (*AgentCall_ReadFile) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 1}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 1}
 }
 
 func (x *AgentCall_ReadFile) GetPath() string {
@@ -1201,7 +1201,7 @@ type AgentCall_WaitNestedContainer struct {
 
 func (x *AgentCall_WaitNestedContainer) Reset() {
 	*x = AgentCall_WaitNestedContainer{}
-	mi := &file_agent_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1213,7 @@ func (x *AgentCall_WaitNestedContainer) String() string {
 func (*AgentCall_WaitNestedContainer) ProtoMessage() {}
 
 func (x *AgentCall_WaitNestedContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1226,7 @@ func (x *AgentCall_WaitNestedContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_WaitNestedContainer.ProtoReflect.Descriptor instead.
 func (*AgentCall_WaitNestedContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 2}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 2}
 }
 
 func (x *AgentCall_WaitNestedContainer) GetContainerId() *ContainerID {
@@ -1246,7 +1246,7 @@ type AgentCall_KillNestedContainer struct {
 
 func (x *AgentCall_KillNestedContainer) Reset() {
 	*x = AgentCall_KillNestedContainer{}
-	mi := &file_agent_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1258,7 @@ func (x *AgentCall_KillNestedContainer) String() string {
 func (*AgentCall_KillNestedContainer) ProtoMessage() {}
 
 func (x *AgentCall_KillNestedContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1271,7 @@ func (x *AgentCall_KillNestedContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_KillNestedContainer.ProtoReflect.Descriptor instead.
 func (*AgentCall_KillNestedContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 3}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 3}
 }
 
 func (x *AgentCall_KillNestedContainer) GetContainerId() *ContainerID {
@@ -1297,7 +1297,7 @@ type AgentCall_RemoveNestedContainer struct {
 
 func (x *AgentCall_RemoveNestedContainer) Reset() {
 	*x = AgentCall_RemoveNestedContainer{}
-	mi := &file_agent_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1309,7 @@ func (x *AgentCall_RemoveNestedContainer) String() string {
 func (*AgentCall_RemoveNestedContainer) ProtoMessage() {}
 
 func (x *AgentCall_RemoveNestedContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1322,7 @@ func (x *AgentCall_RemoveNestedContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_RemoveNestedContainer.ProtoReflect.Descriptor instead.
 func (*AgentCall_RemoveNestedContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 4}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 4}
 }
 
 func (x *AgentCall_RemoveNestedContainer) GetContainerId() *ContainerID {
@@ -1343,7 +1343,7 @@ type AgentCall_LaunchNestedContainerSession struct {
 
 func (x *AgentCall_LaunchNestedContainerSession) Reset() {
 	*x = AgentCall_LaunchNestedContainerSession{}
-	mi := &file_agent_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1355,7 @@ func (x *AgentCall_LaunchNestedContainerSession) String() string {
 func (*AgentCall_LaunchNestedContainerSession) ProtoMessage() {}
 
 func (x *AgentCall_LaunchNestedContainerSession) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1368,7 @@ func (x *AgentCall_LaunchNestedContainerSession) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use AgentCall_LaunchNestedContainerSession.ProtoReflect.Descriptor instead.
 func (*AgentCall_LaunchNestedContainerSession) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 5}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 5}
 }
 
 func (x *AgentCall_LaunchNestedContainerSession) GetContainerId() *ContainerID {
@@ -1394,7 +1394,7 @@ func (x *AgentCall_LaunchNestedContainerSession) GetContainer() *ContainerInfo {
 
 type AgentCall_AttachContainerInput struct {
 	state         protoimpl.MessageState               `protogen:"open.v1"`
-	Type          *AgentCall_AttachContainerInput_Type `protobuf:"varint,1,opt,name=type,enum=mesos.v1.agent.AgentCall_AttachContainerInput_Type" json:"type,omitempty"`
+	Type          *AgentCall_AttachContainerInput_Type `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.agent.AgentCall_AttachContainerInput_Type" json:"type,omitempty"`
 	ContainerId   *ContainerID                         `protobuf:"bytes,2,opt,name=container_id,json=containerId" json:"container_id,omitempty"`
 	ProcessIo     *ProcessIO                           `protobuf:"bytes,3,opt,name=process_io,json=processIo" json:"process_io,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1403,7 +1403,7 @@ type AgentCall_AttachContainerInput struct {
 
 func (x *AgentCall_AttachContainerInput) Reset() {
 	*x = AgentCall_AttachContainerInput{}
-	mi := &file_agent_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1415,7 @@ func (x *AgentCall_AttachContainerInput) String() string {
 func (*AgentCall_AttachContainerInput) ProtoMessage() {}
 
 func (x *AgentCall_AttachContainerInput) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1428,7 @@ func (x *AgentCall_AttachContainerInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_AttachContainerInput.ProtoReflect.Descriptor instead.
 func (*AgentCall_AttachContainerInput) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 6}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 6}
 }
 
 func (x *AgentCall_AttachContainerInput) GetType() AgentCall_AttachContainerInput_Type {
@@ -1461,7 +1461,7 @@ type AgentCall_AttachContainerOutput struct {
 
 func (x *AgentCall_AttachContainerOutput) Reset() {
 	*x = AgentCall_AttachContainerOutput{}
-	mi := &file_agent_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1473,7 @@ func (x *AgentCall_AttachContainerOutput) String() string {
 func (*AgentCall_AttachContainerOutput) ProtoMessage() {}
 
 func (x *AgentCall_AttachContainerOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1486,7 @@ func (x *AgentCall_AttachContainerOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_AttachContainerOutput.ProtoReflect.Descriptor instead.
 func (*AgentCall_AttachContainerOutput) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 7}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 7}
 }
 
 func (x *AgentCall_AttachContainerOutput) GetContainerId() *ContainerID {
@@ -1505,7 +1505,7 @@ type AgentCall_WaitContainer struct {
 
 func (x *AgentCall_WaitContainer) Reset() {
 	*x = AgentCall_WaitContainer{}
-	mi := &file_agent_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1517,7 @@ func (x *AgentCall_WaitContainer) String() string {
 func (*AgentCall_WaitContainer) ProtoMessage() {}
 
 func (x *AgentCall_WaitContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1530,7 @@ func (x *AgentCall_WaitContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_WaitContainer.ProtoReflect.Descriptor instead.
 func (*AgentCall_WaitContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 8}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 8}
 }
 
 func (x *AgentCall_WaitContainer) GetContainerId() *ContainerID {
@@ -1550,7 +1550,7 @@ type AgentCall_KillContainer struct {
 
 func (x *AgentCall_KillContainer) Reset() {
 	*x = AgentCall_KillContainer{}
-	mi := &file_agent_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1562,7 @@ func (x *AgentCall_KillContainer) String() string {
 func (*AgentCall_KillContainer) ProtoMessage() {}
 
 func (x *AgentCall_KillContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1575,7 @@ func (x *AgentCall_KillContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_KillContainer.ProtoReflect.Descriptor instead.
 func (*AgentCall_KillContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 9}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 9}
 }
 
 func (x *AgentCall_KillContainer) GetContainerId() *ContainerID {
@@ -1601,7 +1601,7 @@ type AgentCall_RemoveContainer struct {
 
 func (x *AgentCall_RemoveContainer) Reset() {
 	*x = AgentCall_RemoveContainer{}
-	mi := &file_agent_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1613,7 @@ func (x *AgentCall_RemoveContainer) String() string {
 func (*AgentCall_RemoveContainer) ProtoMessage() {}
 
 func (x *AgentCall_RemoveContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1626,7 @@ func (x *AgentCall_RemoveContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCall_RemoveContainer.ProtoReflect.Descriptor instead.
 func (*AgentCall_RemoveContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{0, 10}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{0, 10}
 }
 
 func (x *AgentCall_RemoveContainer) GetContainerId() *ContainerID {
@@ -1645,7 +1645,7 @@ type AgentResponse_GetHealth struct {
 
 func (x *AgentResponse_GetHealth) Reset() {
 	*x = AgentResponse_GetHealth{}
-	mi := &file_agent_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1657,7 @@ func (x *AgentResponse_GetHealth) String() string {
 func (*AgentResponse_GetHealth) ProtoMessage() {}
 
 func (x *AgentResponse_GetHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1670,7 @@ func (x *AgentResponse_GetHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetHealth.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetHealth) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 0}
 }
 
 func (x *AgentResponse_GetHealth) GetHealthy() bool {
@@ -1689,7 +1689,7 @@ type AgentResponse_GetFlags struct {
 
 func (x *AgentResponse_GetFlags) Reset() {
 	*x = AgentResponse_GetFlags{}
-	mi := &file_agent_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1701,7 @@ func (x *AgentResponse_GetFlags) String() string {
 func (*AgentResponse_GetFlags) ProtoMessage() {}
 
 func (x *AgentResponse_GetFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1714,7 @@ func (x *AgentResponse_GetFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetFlags.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetFlags) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 1}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 1}
 }
 
 func (x *AgentResponse_GetFlags) GetFlags() []*Flag {
@@ -1733,7 +1733,7 @@ type AgentResponse_GetLoggingLevel struct {
 
 func (x *AgentResponse_GetLoggingLevel) Reset() {
 	*x = AgentResponse_GetLoggingLevel{}
-	mi := &file_agent_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1745,7 @@ func (x *AgentResponse_GetLoggingLevel) String() string {
 func (*AgentResponse_GetLoggingLevel) ProtoMessage() {}
 
 func (x *AgentResponse_GetLoggingLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1758,7 @@ func (x *AgentResponse_GetLoggingLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetLoggingLevel.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetLoggingLevel) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 2}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 2}
 }
 
 func (x *AgentResponse_GetLoggingLevel) GetLevel() uint32 {
@@ -1777,7 +1777,7 @@ type AgentResponse_GetOperations struct {
 
 func (x *AgentResponse_GetOperations) Reset() {
 	*x = AgentResponse_GetOperations{}
-	mi := &file_agent_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1789,7 @@ func (x *AgentResponse_GetOperations) String() string {
 func (*AgentResponse_GetOperations) ProtoMessage() {}
 
 func (x *AgentResponse_GetOperations) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1802,7 @@ func (x *AgentResponse_GetOperations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetOperations.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetOperations) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 3}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 3}
 }
 
 func (x *AgentResponse_GetOperations) GetOperations() []*Operation {
@@ -1821,7 +1821,7 @@ type AgentResponse_GetVersion struct {
 
 func (x *AgentResponse_GetVersion) Reset() {
 	*x = AgentResponse_GetVersion{}
-	mi := &file_agent_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1833,7 +1833,7 @@ func (x *AgentResponse_GetVersion) String() string {
 func (*AgentResponse_GetVersion) ProtoMessage() {}
 
 func (x *AgentResponse_GetVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1846,7 +1846,7 @@ func (x *AgentResponse_GetVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetVersion.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetVersion) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 4}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 4}
 }
 
 func (x *AgentResponse_GetVersion) GetVersionInfo() *VersionInfo {
@@ -1865,7 +1865,7 @@ type AgentResponse_GetMetrics struct {
 
 func (x *AgentResponse_GetMetrics) Reset() {
 	*x = AgentResponse_GetMetrics{}
-	mi := &file_agent_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +1877,7 @@ func (x *AgentResponse_GetMetrics) String() string {
 func (*AgentResponse_GetMetrics) ProtoMessage() {}
 
 func (x *AgentResponse_GetMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +1890,7 @@ func (x *AgentResponse_GetMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetMetrics.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetMetrics) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 5}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 5}
 }
 
 func (x *AgentResponse_GetMetrics) GetMetrics() []*Metric {
@@ -1909,7 +1909,7 @@ type AgentResponse_ListFiles struct {
 
 func (x *AgentResponse_ListFiles) Reset() {
 	*x = AgentResponse_ListFiles{}
-	mi := &file_agent_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +1921,7 @@ func (x *AgentResponse_ListFiles) String() string {
 func (*AgentResponse_ListFiles) ProtoMessage() {}
 
 func (x *AgentResponse_ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +1934,7 @@ func (x *AgentResponse_ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_ListFiles.ProtoReflect.Descriptor instead.
 func (*AgentResponse_ListFiles) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 6}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 6}
 }
 
 func (x *AgentResponse_ListFiles) GetFileInfos() []*AgentFile {
@@ -1954,7 +1954,7 @@ type AgentResponse_ReadFile struct {
 
 func (x *AgentResponse_ReadFile) Reset() {
 	*x = AgentResponse_ReadFile{}
-	mi := &file_agent_proto_msgTypes[23]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +1966,7 @@ func (x *AgentResponse_ReadFile) String() string {
 func (*AgentResponse_ReadFile) ProtoMessage() {}
 
 func (x *AgentResponse_ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[23]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +1979,7 @@ func (x *AgentResponse_ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_ReadFile.ProtoReflect.Descriptor instead.
 func (*AgentResponse_ReadFile) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 7}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 7}
 }
 
 func (x *AgentResponse_ReadFile) GetSize() uint64 {
@@ -2007,7 +2007,7 @@ type AgentResponse_GetState struct {
 
 func (x *AgentResponse_GetState) Reset() {
 	*x = AgentResponse_GetState{}
-	mi := &file_agent_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2019,7 @@ func (x *AgentResponse_GetState) String() string {
 func (*AgentResponse_GetState) ProtoMessage() {}
 
 func (x *AgentResponse_GetState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2032,7 @@ func (x *AgentResponse_GetState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetState.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetState) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 8}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 8}
 }
 
 func (x *AgentResponse_GetState) GetGetTasks() *AgentResponse_GetTasks {
@@ -2065,7 +2065,7 @@ type AgentResponse_GetContainers struct {
 
 func (x *AgentResponse_GetContainers) Reset() {
 	*x = AgentResponse_GetContainers{}
-	mi := &file_agent_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2077,7 +2077,7 @@ func (x *AgentResponse_GetContainers) String() string {
 func (*AgentResponse_GetContainers) ProtoMessage() {}
 
 func (x *AgentResponse_GetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2090,7 @@ func (x *AgentResponse_GetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetContainers.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetContainers) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 9}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 9}
 }
 
 func (x *AgentResponse_GetContainers) GetContainers() []*AgentResponse_GetContainers_Container {
@@ -2110,7 +2110,7 @@ type AgentResponse_GetFrameworks struct {
 
 func (x *AgentResponse_GetFrameworks) Reset() {
 	*x = AgentResponse_GetFrameworks{}
-	mi := &file_agent_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2122,7 @@ func (x *AgentResponse_GetFrameworks) String() string {
 func (*AgentResponse_GetFrameworks) ProtoMessage() {}
 
 func (x *AgentResponse_GetFrameworks) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2135,7 @@ func (x *AgentResponse_GetFrameworks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetFrameworks.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetFrameworks) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 10}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 10}
 }
 
 func (x *AgentResponse_GetFrameworks) GetFrameworks() []*AgentResponse_GetFrameworks_Framework {
@@ -2162,7 +2162,7 @@ type AgentResponse_GetExecutors struct {
 
 func (x *AgentResponse_GetExecutors) Reset() {
 	*x = AgentResponse_GetExecutors{}
-	mi := &file_agent_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2174,7 @@ func (x *AgentResponse_GetExecutors) String() string {
 func (*AgentResponse_GetExecutors) ProtoMessage() {}
 
 func (x *AgentResponse_GetExecutors) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2187,7 @@ func (x *AgentResponse_GetExecutors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetExecutors.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetExecutors) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 11}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 11}
 }
 
 func (x *AgentResponse_GetExecutors) GetExecutors() []*AgentResponse_GetExecutors_Executor {
@@ -2217,7 +2217,7 @@ type AgentResponse_GetTasks struct {
 
 func (x *AgentResponse_GetTasks) Reset() {
 	*x = AgentResponse_GetTasks{}
-	mi := &file_agent_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2229,7 +2229,7 @@ func (x *AgentResponse_GetTasks) String() string {
 func (*AgentResponse_GetTasks) ProtoMessage() {}
 
 func (x *AgentResponse_GetTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2242,7 +2242,7 @@ func (x *AgentResponse_GetTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetTasks.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetTasks) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 12}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 12}
 }
 
 func (x *AgentResponse_GetTasks) GetPendingTasks() []*Task {
@@ -2291,7 +2291,7 @@ type AgentResponse_GetAgent struct {
 
 func (x *AgentResponse_GetAgent) Reset() {
 	*x = AgentResponse_GetAgent{}
-	mi := &file_agent_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2303,7 @@ func (x *AgentResponse_GetAgent) String() string {
 func (*AgentResponse_GetAgent) ProtoMessage() {}
 
 func (x *AgentResponse_GetAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2316,7 @@ func (x *AgentResponse_GetAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetAgent.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetAgent) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 13}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 13}
 }
 
 func (x *AgentResponse_GetAgent) GetAgentInfo() *AgentInfo {
@@ -2343,8 +2343,8 @@ func (x *AgentResponse_GetAgent) GetEstimatedDrainStartTime() *TimeInfo {
 type AgentResponse_WaitNestedContainer struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	ExitStatus    *int32                  `protobuf:"varint,1,opt,name=exit_status,json=exitStatus" json:"exit_status,omitempty"`
-	State         *TaskState              `protobuf:"varint,2,opt,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
-	Reason        *TaskStatus_Reason      `protobuf:"varint,3,opt,name=reason,enum=mesos.v1.TaskStatus_Reason" json:"reason,omitempty"`
+	State         *TaskState              `protobuf:"varint,2,opt,name=state,enum=meros.internal.mesos.v1.TaskState" json:"state,omitempty"`
+	Reason        *TaskStatus_Reason      `protobuf:"varint,3,opt,name=reason,enum=meros.internal.mesos.v1.TaskStatus_Reason" json:"reason,omitempty"`
 	Limitation    *TaskResourceLimitation `protobuf:"bytes,4,opt,name=limitation" json:"limitation,omitempty"`
 	Message       *string                 `protobuf:"bytes,5,opt,name=message" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2353,7 +2353,7 @@ type AgentResponse_WaitNestedContainer struct {
 
 func (x *AgentResponse_WaitNestedContainer) Reset() {
 	*x = AgentResponse_WaitNestedContainer{}
-	mi := &file_agent_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2365,7 @@ func (x *AgentResponse_WaitNestedContainer) String() string {
 func (*AgentResponse_WaitNestedContainer) ProtoMessage() {}
 
 func (x *AgentResponse_WaitNestedContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2378,7 @@ func (x *AgentResponse_WaitNestedContainer) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AgentResponse_WaitNestedContainer.ProtoReflect.Descriptor instead.
 func (*AgentResponse_WaitNestedContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 14}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 14}
 }
 
 func (x *AgentResponse_WaitNestedContainer) GetExitStatus() int32 {
@@ -2419,8 +2419,8 @@ func (x *AgentResponse_WaitNestedContainer) GetMessage() string {
 type AgentResponse_WaitContainer struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	ExitStatus    *int32                  `protobuf:"varint,1,opt,name=exit_status,json=exitStatus" json:"exit_status,omitempty"`
-	State         *TaskState              `protobuf:"varint,2,opt,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
-	Reason        *TaskStatus_Reason      `protobuf:"varint,3,opt,name=reason,enum=mesos.v1.TaskStatus_Reason" json:"reason,omitempty"`
+	State         *TaskState              `protobuf:"varint,2,opt,name=state,enum=meros.internal.mesos.v1.TaskState" json:"state,omitempty"`
+	Reason        *TaskStatus_Reason      `protobuf:"varint,3,opt,name=reason,enum=meros.internal.mesos.v1.TaskStatus_Reason" json:"reason,omitempty"`
 	Limitation    *TaskResourceLimitation `protobuf:"bytes,4,opt,name=limitation" json:"limitation,omitempty"`
 	Message       *string                 `protobuf:"bytes,5,opt,name=message" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2429,7 +2429,7 @@ type AgentResponse_WaitContainer struct {
 
 func (x *AgentResponse_WaitContainer) Reset() {
 	*x = AgentResponse_WaitContainer{}
-	mi := &file_agent_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2441,7 @@ func (x *AgentResponse_WaitContainer) String() string {
 func (*AgentResponse_WaitContainer) ProtoMessage() {}
 
 func (x *AgentResponse_WaitContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2454,7 @@ func (x *AgentResponse_WaitContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_WaitContainer.ProtoReflect.Descriptor instead.
 func (*AgentResponse_WaitContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 15}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 15}
 }
 
 func (x *AgentResponse_WaitContainer) GetExitStatus() int32 {
@@ -2506,7 +2506,7 @@ type AgentResponse_GetContainers_Container struct {
 
 func (x *AgentResponse_GetContainers_Container) Reset() {
 	*x = AgentResponse_GetContainers_Container{}
-	mi := &file_agent_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2518,7 +2518,7 @@ func (x *AgentResponse_GetContainers_Container) String() string {
 func (*AgentResponse_GetContainers_Container) ProtoMessage() {}
 
 func (x *AgentResponse_GetContainers_Container) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +2531,7 @@ func (x *AgentResponse_GetContainers_Container) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AgentResponse_GetContainers_Container.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetContainers_Container) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 9, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 9, 0}
 }
 
 func (x *AgentResponse_GetContainers_Container) GetFrameworkId() *FrameworkID {
@@ -2585,7 +2585,7 @@ type AgentResponse_GetFrameworks_Framework struct {
 
 func (x *AgentResponse_GetFrameworks_Framework) Reset() {
 	*x = AgentResponse_GetFrameworks_Framework{}
-	mi := &file_agent_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2597,7 +2597,7 @@ func (x *AgentResponse_GetFrameworks_Framework) String() string {
 func (*AgentResponse_GetFrameworks_Framework) ProtoMessage() {}
 
 func (x *AgentResponse_GetFrameworks_Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2610,7 +2610,7 @@ func (x *AgentResponse_GetFrameworks_Framework) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AgentResponse_GetFrameworks_Framework.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetFrameworks_Framework) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 10, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 10, 0}
 }
 
 func (x *AgentResponse_GetFrameworks_Framework) GetFrameworkInfo() *FrameworkInfo {
@@ -2629,7 +2629,7 @@ type AgentResponse_GetExecutors_Executor struct {
 
 func (x *AgentResponse_GetExecutors_Executor) Reset() {
 	*x = AgentResponse_GetExecutors_Executor{}
-	mi := &file_agent_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2641,7 @@ func (x *AgentResponse_GetExecutors_Executor) String() string {
 func (*AgentResponse_GetExecutors_Executor) ProtoMessage() {}
 
 func (x *AgentResponse_GetExecutors_Executor) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2654,7 @@ func (x *AgentResponse_GetExecutors_Executor) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use AgentResponse_GetExecutors_Executor.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetExecutors_Executor) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 11, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{1, 11, 0}
 }
 
 func (x *AgentResponse_GetExecutors_Executor) GetExecutorInfo() *ExecutorInfo {
@@ -2666,7 +2666,7 @@ func (x *AgentResponse_GetExecutors_Executor) GetExecutorInfo() *ExecutorInfo {
 
 type ProcessIO_Data struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          *ProcessIO_Data_Type   `protobuf:"varint,1,opt,name=type,enum=mesos.v1.agent.ProcessIO_Data_Type" json:"type,omitempty"`
+	Type          *ProcessIO_Data_Type   `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.agent.ProcessIO_Data_Type" json:"type,omitempty"`
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2674,7 +2674,7 @@ type ProcessIO_Data struct {
 
 func (x *ProcessIO_Data) Reset() {
 	*x = ProcessIO_Data{}
-	mi := &file_agent_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2686,7 @@ func (x *ProcessIO_Data) String() string {
 func (*ProcessIO_Data) ProtoMessage() {}
 
 func (x *ProcessIO_Data) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2699,7 @@ func (x *ProcessIO_Data) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessIO_Data.ProtoReflect.Descriptor instead.
 func (*ProcessIO_Data) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{2, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{2, 0}
 }
 
 func (x *ProcessIO_Data) GetType() ProcessIO_Data_Type {
@@ -2718,7 +2718,7 @@ func (x *ProcessIO_Data) GetData() []byte {
 
 type ProcessIO_Control struct {
 	state         protoimpl.MessageState       `protogen:"open.v1"`
-	Type          *ProcessIO_Control_Type      `protobuf:"varint,1,opt,name=type,enum=mesos.v1.agent.ProcessIO_Control_Type" json:"type,omitempty"`
+	Type          *ProcessIO_Control_Type      `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.agent.ProcessIO_Control_Type" json:"type,omitempty"`
 	TtyInfo       *TTYInfo                     `protobuf:"bytes,2,opt,name=tty_info,json=ttyInfo" json:"tty_info,omitempty"`
 	Heartbeat     *ProcessIO_Control_Heartbeat `protobuf:"bytes,3,opt,name=heartbeat" json:"heartbeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2727,7 +2727,7 @@ type ProcessIO_Control struct {
 
 func (x *ProcessIO_Control) Reset() {
 	*x = ProcessIO_Control{}
-	mi := &file_agent_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +2739,7 @@ func (x *ProcessIO_Control) String() string {
 func (*ProcessIO_Control) ProtoMessage() {}
 
 func (x *ProcessIO_Control) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +2752,7 @@ func (x *ProcessIO_Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessIO_Control.ProtoReflect.Descriptor instead.
 func (*ProcessIO_Control) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{2, 1}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{2, 1}
 }
 
 func (x *ProcessIO_Control) GetType() ProcessIO_Control_Type {
@@ -2785,7 +2785,7 @@ type ProcessIO_Control_Heartbeat struct {
 
 func (x *ProcessIO_Control_Heartbeat) Reset() {
 	*x = ProcessIO_Control_Heartbeat{}
-	mi := &file_agent_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +2797,7 @@ func (x *ProcessIO_Control_Heartbeat) String() string {
 func (*ProcessIO_Control_Heartbeat) ProtoMessage() {}
 
 func (x *ProcessIO_Control_Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +2810,7 @@ func (x *ProcessIO_Control_Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProcessIO_Control_Heartbeat.ProtoReflect.Descriptor instead.
 func (*ProcessIO_Control_Heartbeat) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{2, 1, 0}
+	return file_meros_internal_mesosv1_agent_proto_rawDescGZIP(), []int{2, 1, 0}
 }
 
 func (x *ProcessIO_Control_Heartbeat) GetInterval() *DurationInfo {
@@ -2820,62 +2820,62 @@ func (x *ProcessIO_Control_Heartbeat) GetInterval() *DurationInfo {
 	return nil
 }
 
-var File_agent_proto protoreflect.FileDescriptor
+var File_meros_internal_mesosv1_agent_proto protoreflect.FileDescriptor
 
-const file_agent_proto_rawDesc = "" +
+const file_meros_internal_mesosv1_agent_proto_rawDesc = "" +
 	"\n" +
-	"\vagent.proto\x12\x0emesos.v1.agent\x1a\vmesos.proto\x1a\x0eoperator.proto\"\xd0\x17\n" +
-	"\tAgentCall\x122\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x1e.mesos.v1.agent.AgentCall.TypeR\x04type\x12B\n" +
+	"\"meros/internal/mesosv1/agent.proto\x12\x1dmeros.internal.mesos.v1.agent\x1a\"meros/internal/mesosv1/mesos.proto\x1a%meros/internal/mesosv1/operator.proto\"\xc8\x1a\n" +
+	"\tAgentCall\x12A\n" +
+	"\x04type\x18\x01 \x01(\x0e2-.meros.internal.mesos.v1.agent.AgentCall.TypeR\x04type\x12Q\n" +
 	"\n" +
-	"list_files\x18\x04 \x01(\v2#.mesos.v1.agent.AgentCall.ListFilesR\tlistFiles\x12?\n" +
-	"\tread_file\x18\x05 \x01(\v2\".mesos.v1.agent.AgentCall.ReadFileR\breadFile\x12a\n" +
-	"\x15wait_nested_container\x18\a \x01(\v2-.mesos.v1.agent.AgentCall.WaitNestedContainerR\x13waitNestedContainer\x12a\n" +
-	"\x15kill_nested_container\x18\b \x01(\v2-.mesos.v1.agent.AgentCall.KillNestedContainerR\x13killNestedContainer\x12g\n" +
-	"\x17remove_nested_container\x18\f \x01(\v2/.mesos.v1.agent.AgentCall.RemoveNestedContainerR\x15removeNestedContainer\x12}\n" +
-	"\x1flaunch_nested_container_session\x18\t \x01(\v26.mesos.v1.agent.AgentCall.LaunchNestedContainerSessionR\x1claunchNestedContainerSession\x12d\n" +
+	"list_files\x18\x04 \x01(\v22.meros.internal.mesos.v1.agent.AgentCall.ListFilesR\tlistFiles\x12N\n" +
+	"\tread_file\x18\x05 \x01(\v21.meros.internal.mesos.v1.agent.AgentCall.ReadFileR\breadFile\x12p\n" +
+	"\x15wait_nested_container\x18\a \x01(\v2<.meros.internal.mesos.v1.agent.AgentCall.WaitNestedContainerR\x13waitNestedContainer\x12p\n" +
+	"\x15kill_nested_container\x18\b \x01(\v2<.meros.internal.mesos.v1.agent.AgentCall.KillNestedContainerR\x13killNestedContainer\x12v\n" +
+	"\x17remove_nested_container\x18\f \x01(\v2>.meros.internal.mesos.v1.agent.AgentCall.RemoveNestedContainerR\x15removeNestedContainer\x12\x8c\x01\n" +
+	"\x1flaunch_nested_container_session\x18\t \x01(\v2E.meros.internal.mesos.v1.agent.AgentCall.LaunchNestedContainerSessionR\x1claunchNestedContainerSession\x12s\n" +
 	"\x16attach_container_input\x18\n" +
-	" \x01(\v2..mesos.v1.agent.AgentCall.AttachContainerInputR\x14attachContainerInput\x12g\n" +
-	"\x17attach_container_output\x18\v \x01(\v2/.mesos.v1.agent.AgentCall.AttachContainerOutputR\x15attachContainerOutput\x12N\n" +
-	"\x0ewait_container\x18\x0e \x01(\v2'.mesos.v1.agent.AgentCall.WaitContainerR\rwaitContainer\x12N\n" +
-	"\x0ekill_container\x18\x0f \x01(\v2'.mesos.v1.agent.AgentCall.KillContainerR\rkillContainer\x12T\n" +
-	"\x10remove_container\x18\x10 \x01(\v2).mesos.v1.agent.AgentCall.RemoveContainerR\x0fremoveContainer\x1a\x1f\n" +
+	" \x01(\v2=.meros.internal.mesos.v1.agent.AgentCall.AttachContainerInputR\x14attachContainerInput\x12v\n" +
+	"\x17attach_container_output\x18\v \x01(\v2>.meros.internal.mesos.v1.agent.AgentCall.AttachContainerOutputR\x15attachContainerOutput\x12]\n" +
+	"\x0ewait_container\x18\x0e \x01(\v26.meros.internal.mesos.v1.agent.AgentCall.WaitContainerR\rwaitContainer\x12]\n" +
+	"\x0ekill_container\x18\x0f \x01(\v26.meros.internal.mesos.v1.agent.AgentCall.KillContainerR\rkillContainer\x12c\n" +
+	"\x10remove_container\x18\x10 \x01(\v28.meros.internal.mesos.v1.agent.AgentCall.RemoveContainerR\x0fremoveContainer\x1a\x1f\n" +
 	"\tListFiles\x12\x12\n" +
 	"\x04path\x18\x01 \x02(\tR\x04path\x1aN\n" +
 	"\bReadFile\x12\x12\n" +
 	"\x04path\x18\x01 \x02(\tR\x04path\x12\x16\n" +
 	"\x06offset\x18\x02 \x02(\x04R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\x04R\x06length\x1aO\n" +
-	"\x13WaitNestedContainer\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x1ag\n" +
-	"\x13KillNestedContainer\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12\x16\n" +
-	"\x06signal\x18\x02 \x01(\x05R\x06signal\x1aQ\n" +
-	"\x15RemoveNestedContainer\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x1a\xc0\x01\n" +
-	"\x1cLaunchNestedContainerSession\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12/\n" +
-	"\acommand\x18\x02 \x01(\v2\x15.mesos.v1.CommandInfoR\acommand\x125\n" +
-	"\tcontainer\x18\x03 \x01(\v2\x17.mesos.v1.ContainerInfoR\tcontainer\x1a\x8a\x02\n" +
-	"\x14AttachContainerInput\x12G\n" +
-	"\x04type\x18\x01 \x01(\x0e23.mesos.v1.agent.AgentCall.AttachContainerInput.TypeR\x04type\x128\n" +
-	"\fcontainer_id\x18\x02 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x128\n" +
+	"\x06length\x18\x03 \x01(\x04R\x06length\x1a^\n" +
+	"\x13WaitNestedContainer\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x1av\n" +
+	"\x13KillNestedContainer\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x12\x16\n" +
+	"\x06signal\x18\x02 \x01(\x05R\x06signal\x1a`\n" +
+	"\x15RemoveNestedContainer\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x1a\xed\x01\n" +
+	"\x1cLaunchNestedContainerSession\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x12>\n" +
+	"\acommand\x18\x02 \x01(\v2$.meros.internal.mesos.v1.CommandInfoR\acommand\x12D\n" +
+	"\tcontainer\x18\x03 \x01(\v2&.meros.internal.mesos.v1.ContainerInfoR\tcontainer\x1a\xb7\x02\n" +
+	"\x14AttachContainerInput\x12V\n" +
+	"\x04type\x18\x01 \x01(\x0e2B.meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput.TypeR\x04type\x12G\n" +
+	"\fcontainer_id\x18\x02 \x01(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x12G\n" +
 	"\n" +
-	"process_io\x18\x03 \x01(\v2\x19.mesos.v1.agent.ProcessIOR\tprocessIo\"5\n" +
+	"process_io\x18\x03 \x01(\v2(.meros.internal.mesos.v1.agent.ProcessIOR\tprocessIo\"5\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x10\n" +
 	"\fCONTAINER_ID\x10\x01\x12\x0e\n" +
 	"\n" +
-	"PROCESS_IO\x10\x02\x1aQ\n" +
-	"\x15AttachContainerOutput\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x1aI\n" +
-	"\rWaitContainer\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x1aa\n" +
-	"\rKillContainer\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12\x16\n" +
-	"\x06signal\x18\x02 \x01(\x05R\x06signal\x1aK\n" +
-	"\x0fRemoveContainer\x128\n" +
-	"\fcontainer_id\x18\x01 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\"\xfa\x05\n" +
+	"PROCESS_IO\x10\x02\x1a`\n" +
+	"\x15AttachContainerOutput\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x1aX\n" +
+	"\rWaitContainer\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x1ap\n" +
+	"\rKillContainer\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x12\x16\n" +
+	"\x06signal\x18\x02 \x01(\x05R\x06signal\x1aZ\n" +
+	"\x0fRemoveContainer\x12G\n" +
+	"\fcontainer_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\"\xfa\x05\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -2912,107 +2912,107 @@ const file_agent_proto_rawDesc = "" +
 	"\x1fUPDATE_RESOURCE_PROVIDER_CONFIG\x10\x1c\x12#\n" +
 	"\x1fREMOVE_RESOURCE_PROVIDER_CONFIG\x10\x1d\x12\x1f\n" +
 	"\x1bMARK_RESOURCE_PROVIDER_GONE\x10 \x12\x10\n" +
-	"\fPRUNE_IMAGES\x10\x1e\"\xa9\"\n" +
-	"\rAgentResponse\x126\n" +
-	"\x04type\x18\x01 \x01(\x0e2\".mesos.v1.agent.AgentResponse.TypeR\x04type\x12F\n" +
+	"\fPRUNE_IMAGES\x10\x1e\"\xa6(\n" +
+	"\rAgentResponse\x12E\n" +
+	"\x04type\x18\x01 \x01(\x0e21.meros.internal.mesos.v1.agent.AgentResponse.TypeR\x04type\x12U\n" +
 	"\n" +
-	"get_health\x18\x02 \x01(\v2'.mesos.v1.agent.AgentResponse.GetHealthR\tgetHealth\x12C\n" +
-	"\tget_flags\x18\x03 \x01(\v2&.mesos.v1.agent.AgentResponse.GetFlagsR\bgetFlags\x12I\n" +
-	"\vget_version\x18\x04 \x01(\v2(.mesos.v1.agent.AgentResponse.GetVersionR\n" +
-	"getVersion\x12I\n" +
-	"\vget_metrics\x18\x05 \x01(\v2(.mesos.v1.agent.AgentResponse.GetMetricsR\n" +
-	"getMetrics\x12Y\n" +
-	"\x11get_logging_level\x18\x06 \x01(\v2-.mesos.v1.agent.AgentResponse.GetLoggingLevelR\x0fgetLoggingLevel\x12F\n" +
+	"get_health\x18\x02 \x01(\v26.meros.internal.mesos.v1.agent.AgentResponse.GetHealthR\tgetHealth\x12R\n" +
+	"\tget_flags\x18\x03 \x01(\v25.meros.internal.mesos.v1.agent.AgentResponse.GetFlagsR\bgetFlags\x12X\n" +
+	"\vget_version\x18\x04 \x01(\v27.meros.internal.mesos.v1.agent.AgentResponse.GetVersionR\n" +
+	"getVersion\x12X\n" +
+	"\vget_metrics\x18\x05 \x01(\v27.meros.internal.mesos.v1.agent.AgentResponse.GetMetricsR\n" +
+	"getMetrics\x12h\n" +
+	"\x11get_logging_level\x18\x06 \x01(\v2<.meros.internal.mesos.v1.agent.AgentResponse.GetLoggingLevelR\x0fgetLoggingLevel\x12U\n" +
 	"\n" +
-	"list_files\x18\a \x01(\v2'.mesos.v1.agent.AgentResponse.ListFilesR\tlistFiles\x12C\n" +
-	"\tread_file\x18\b \x01(\v2&.mesos.v1.agent.AgentResponse.ReadFileR\breadFile\x12C\n" +
-	"\tget_state\x18\t \x01(\v2&.mesos.v1.agent.AgentResponse.GetStateR\bgetState\x12R\n" +
+	"list_files\x18\a \x01(\v26.meros.internal.mesos.v1.agent.AgentResponse.ListFilesR\tlistFiles\x12R\n" +
+	"\tread_file\x18\b \x01(\v25.meros.internal.mesos.v1.agent.AgentResponse.ReadFileR\breadFile\x12R\n" +
+	"\tget_state\x18\t \x01(\v25.meros.internal.mesos.v1.agent.AgentResponse.GetStateR\bgetState\x12a\n" +
 	"\x0eget_containers\x18\n" +
-	" \x01(\v2+.mesos.v1.agent.AgentResponse.GetContainersR\rgetContainers\x12R\n" +
-	"\x0eget_frameworks\x18\v \x01(\v2+.mesos.v1.agent.AgentResponse.GetFrameworksR\rgetFrameworks\x12O\n" +
-	"\rget_executors\x18\f \x01(\v2*.mesos.v1.agent.AgentResponse.GetExecutorsR\fgetExecutors\x12R\n" +
-	"\x0eget_operations\x18\x12 \x01(\v2+.mesos.v1.agent.AgentResponse.GetOperationsR\rgetOperations\x12C\n" +
-	"\tget_tasks\x18\r \x01(\v2&.mesos.v1.agent.AgentResponse.GetTasksR\bgetTasks\x12C\n" +
-	"\tget_agent\x18\x0f \x01(\v2&.mesos.v1.agent.AgentResponse.GetAgentR\bgetAgent\x12e\n" +
-	"\x15wait_nested_container\x18\x0e \x01(\v21.mesos.v1.agent.AgentResponse.WaitNestedContainerR\x13waitNestedContainer\x12R\n" +
-	"\x0ewait_container\x18\x10 \x01(\v2+.mesos.v1.agent.AgentResponse.WaitContainerR\rwaitContainer\x1a%\n" +
+	" \x01(\v2:.meros.internal.mesos.v1.agent.AgentResponse.GetContainersR\rgetContainers\x12a\n" +
+	"\x0eget_frameworks\x18\v \x01(\v2:.meros.internal.mesos.v1.agent.AgentResponse.GetFrameworksR\rgetFrameworks\x12^\n" +
+	"\rget_executors\x18\f \x01(\v29.meros.internal.mesos.v1.agent.AgentResponse.GetExecutorsR\fgetExecutors\x12a\n" +
+	"\x0eget_operations\x18\x12 \x01(\v2:.meros.internal.mesos.v1.agent.AgentResponse.GetOperationsR\rgetOperations\x12R\n" +
+	"\tget_tasks\x18\r \x01(\v25.meros.internal.mesos.v1.agent.AgentResponse.GetTasksR\bgetTasks\x12R\n" +
+	"\tget_agent\x18\x0f \x01(\v25.meros.internal.mesos.v1.agent.AgentResponse.GetAgentR\bgetAgent\x12t\n" +
+	"\x15wait_nested_container\x18\x0e \x01(\v2@.meros.internal.mesos.v1.agent.AgentResponse.WaitNestedContainerR\x13waitNestedContainer\x12a\n" +
+	"\x0ewait_container\x18\x10 \x01(\v2:.meros.internal.mesos.v1.agent.AgentResponse.WaitContainerR\rwaitContainer\x1a%\n" +
 	"\tGetHealth\x12\x18\n" +
-	"\ahealthy\x18\x01 \x02(\bR\ahealthy\x1a7\n" +
-	"\bGetFlags\x12+\n" +
-	"\x05flags\x18\x01 \x03(\v2\x15.mesos.v1.master.FlagR\x05flags\x1a'\n" +
+	"\ahealthy\x18\x01 \x02(\bR\ahealthy\x1aF\n" +
+	"\bGetFlags\x12:\n" +
+	"\x05flags\x18\x01 \x03(\v2$.meros.internal.mesos.v1.master.FlagR\x05flags\x1a'\n" +
 	"\x0fGetLoggingLevel\x12\x14\n" +
-	"\x05level\x18\x01 \x02(\rR\x05level\x1aK\n" +
-	"\rGetOperations\x12:\n" +
+	"\x05level\x18\x01 \x02(\rR\x05level\x1aZ\n" +
+	"\rGetOperations\x12I\n" +
 	"\n" +
-	"operations\x18\x01 \x03(\v2\x1a.mesos.v1.master.OperationR\n" +
-	"operations\x1aF\n" +
+	"operations\x18\x01 \x03(\v2).meros.internal.mesos.v1.master.OperationR\n" +
+	"operations\x1aU\n" +
 	"\n" +
-	"GetVersion\x128\n" +
-	"\fversion_info\x18\x01 \x02(\v2\x15.mesos.v1.VersionInfoR\vversionInfo\x1a8\n" +
+	"GetVersion\x12G\n" +
+	"\fversion_info\x18\x01 \x02(\v2$.meros.internal.mesos.v1.VersionInfoR\vversionInfo\x1aG\n" +
 	"\n" +
-	"GetMetrics\x12*\n" +
-	"\ametrics\x18\x01 \x03(\v2\x10.mesos.v1.MetricR\ametrics\x1aE\n" +
-	"\tListFiles\x128\n" +
+	"GetMetrics\x129\n" +
+	"\ametrics\x18\x01 \x03(\v2\x1f.meros.internal.mesos.v1.MetricR\ametrics\x1aT\n" +
+	"\tListFiles\x12G\n" +
 	"\n" +
-	"file_infos\x18\x01 \x03(\v2\x19.mesos.v1.agent.AgentFileR\tfileInfos\x1a2\n" +
+	"file_infos\x18\x01 \x03(\v2(.meros.internal.mesos.v1.agent.AgentFileR\tfileInfos\x1a2\n" +
 	"\bReadFile\x12\x12\n" +
 	"\x04size\x18\x01 \x02(\x04R\x04size\x12\x12\n" +
-	"\x04data\x18\x02 \x02(\fR\x04data\x1a\xf4\x01\n" +
-	"\bGetState\x12C\n" +
-	"\tget_tasks\x18\x01 \x01(\v2&.mesos.v1.agent.AgentResponse.GetTasksR\bgetTasks\x12O\n" +
-	"\rget_executors\x18\x02 \x01(\v2*.mesos.v1.agent.AgentResponse.GetExecutorsR\fgetExecutors\x12R\n" +
-	"\x0eget_frameworks\x18\x03 \x01(\v2+.mesos.v1.agent.AgentResponse.GetFrameworksR\rgetFrameworks\x1a\xdc\x03\n" +
-	"\rGetContainers\x12U\n" +
+	"\x04data\x18\x02 \x02(\fR\x04data\x1a\xa1\x02\n" +
+	"\bGetState\x12R\n" +
+	"\tget_tasks\x18\x01 \x01(\v25.meros.internal.mesos.v1.agent.AgentResponse.GetTasksR\bgetTasks\x12^\n" +
+	"\rget_executors\x18\x02 \x01(\v29.meros.internal.mesos.v1.agent.AgentResponse.GetExecutorsR\fgetExecutors\x12a\n" +
+	"\x0eget_frameworks\x18\x03 \x01(\v2:.meros.internal.mesos.v1.agent.AgentResponse.GetFrameworksR\rgetFrameworks\x1a\xb6\x04\n" +
+	"\rGetContainers\x12d\n" +
 	"\n" +
-	"containers\x18\x01 \x03(\v25.mesos.v1.agent.AgentResponse.GetContainers.ContainerR\n" +
-	"containers\x1a\xf3\x02\n" +
-	"\tContainer\x128\n" +
-	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x125\n" +
-	"\vexecutor_id\x18\x02 \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +
+	"containers\x18\x01 \x03(\v2D.meros.internal.mesos.v1.agent.AgentResponse.GetContainers.ContainerR\n" +
+	"containers\x1a\xbe\x03\n" +
+	"\tContainer\x12G\n" +
+	"\fframework_id\x18\x01 \x01(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12D\n" +
+	"\vexecutor_id\x18\x02 \x01(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12#\n" +
-	"\rexecutor_name\x18\x03 \x01(\tR\fexecutorName\x128\n" +
-	"\fcontainer_id\x18\x04 \x02(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x12D\n" +
-	"\x10container_status\x18\x05 \x01(\v2\x19.mesos.v1.ContainerStatusR\x0fcontainerStatus\x12P\n" +
-	"\x13resource_statistics\x18\x06 \x01(\v2\x1f.mesos.v1.agent.AgentStatisticsR\x12resourceStatistics\x1a\x9d\x02\n" +
-	"\rGetFrameworks\x12U\n" +
+	"\rexecutor_name\x18\x03 \x01(\tR\fexecutorName\x12G\n" +
+	"\fcontainer_id\x18\x04 \x02(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x12S\n" +
+	"\x10container_status\x18\x05 \x01(\v2(.meros.internal.mesos.v1.ContainerStatusR\x0fcontainerStatus\x12_\n" +
+	"\x13resource_statistics\x18\x06 \x01(\v2..meros.internal.mesos.v1.agent.AgentStatisticsR\x12resourceStatistics\x1a\xca\x02\n" +
+	"\rGetFrameworks\x12d\n" +
 	"\n" +
-	"frameworks\x18\x01 \x03(\v25.mesos.v1.agent.AgentResponse.GetFrameworks.FrameworkR\n" +
-	"frameworks\x12h\n" +
-	"\x14completed_frameworks\x18\x02 \x03(\v25.mesos.v1.agent.AgentResponse.GetFrameworks.FrameworkR\x13completedFrameworks\x1aK\n" +
-	"\tFramework\x12>\n" +
-	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x1a\x90\x02\n" +
-	"\fGetExecutors\x12Q\n" +
-	"\texecutors\x18\x01 \x03(\v23.mesos.v1.agent.AgentResponse.GetExecutors.ExecutorR\texecutors\x12d\n" +
-	"\x13completed_executors\x18\x02 \x03(\v23.mesos.v1.agent.AgentResponse.GetExecutors.ExecutorR\x12completedExecutors\x1aG\n" +
-	"\bExecutor\x12;\n" +
-	"\rexecutor_info\x18\x01 \x02(\v2\x16.mesos.v1.ExecutorInfoR\fexecutorInfo\x1a\x9d\x02\n" +
-	"\bGetTasks\x123\n" +
-	"\rpending_tasks\x18\x01 \x03(\v2\x0e.mesos.v1.TaskR\fpendingTasks\x121\n" +
-	"\fqueued_tasks\x18\x02 \x03(\v2\x0e.mesos.v1.TaskR\vqueuedTasks\x125\n" +
-	"\x0elaunched_tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\rlaunchedTasks\x129\n" +
-	"\x10terminated_tasks\x18\x04 \x03(\v2\x0e.mesos.v1.TaskR\x0fterminatedTasks\x127\n" +
-	"\x0fcompleted_tasks\x18\x05 \x03(\v2\x0e.mesos.v1.TaskR\x0ecompletedTasks\x1a\xc9\x01\n" +
-	"\bGetAgent\x122\n" +
+	"frameworks\x18\x01 \x03(\v2D.meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.FrameworkR\n" +
+	"frameworks\x12w\n" +
+	"\x14completed_frameworks\x18\x02 \x03(\v2D.meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.FrameworkR\x13completedFrameworks\x1aZ\n" +
+	"\tFramework\x12M\n" +
+	"\x0eframework_info\x18\x01 \x02(\v2&.meros.internal.mesos.v1.FrameworkInfoR\rframeworkInfo\x1a\xbd\x02\n" +
+	"\fGetExecutors\x12`\n" +
+	"\texecutors\x18\x01 \x03(\v2B.meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.ExecutorR\texecutors\x12s\n" +
+	"\x13completed_executors\x18\x02 \x03(\v2B.meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.ExecutorR\x12completedExecutors\x1aV\n" +
+	"\bExecutor\x12J\n" +
+	"\rexecutor_info\x18\x01 \x02(\v2%.meros.internal.mesos.v1.ExecutorInfoR\fexecutorInfo\x1a\xe8\x02\n" +
+	"\bGetTasks\x12B\n" +
+	"\rpending_tasks\x18\x01 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\fpendingTasks\x12@\n" +
+	"\fqueued_tasks\x18\x02 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\vqueuedTasks\x12D\n" +
+	"\x0elaunched_tasks\x18\x03 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\rlaunchedTasks\x12H\n" +
+	"\x10terminated_tasks\x18\x04 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\x0fterminatedTasks\x12F\n" +
+	"\x0fcompleted_tasks\x18\x05 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\x0ecompletedTasks\x1a\xf6\x01\n" +
+	"\bGetAgent\x12A\n" +
 	"\n" +
-	"agent_info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\tagentInfo\x128\n" +
-	"\fdrain_config\x18\x02 \x01(\v2\x15.mesos.v1.DrainConfigR\vdrainConfig\x12O\n" +
-	"\x1aestimated_drain_start_time\x18\x03 \x01(\v2\x12.mesos.v1.TimeInfoR\x17estimatedDrainStartTime\x1a\xf2\x01\n" +
+	"agent_info\x18\x01 \x01(\v2\".meros.internal.mesos.v1.AgentInfoR\tagentInfo\x12G\n" +
+	"\fdrain_config\x18\x02 \x01(\v2$.meros.internal.mesos.v1.DrainConfigR\vdrainConfig\x12^\n" +
+	"\x1aestimated_drain_start_time\x18\x03 \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x17estimatedDrainStartTime\x1a\x9f\x02\n" +
 	"\x13WaitNestedContainer\x12\x1f\n" +
 	"\vexit_status\x18\x01 \x01(\x05R\n" +
-	"exitStatus\x12)\n" +
-	"\x05state\x18\x02 \x01(\x0e2\x13.mesos.v1.TaskStateR\x05state\x123\n" +
-	"\x06reason\x18\x03 \x01(\x0e2\x1b.mesos.v1.TaskStatus.ReasonR\x06reason\x12@\n" +
+	"exitStatus\x128\n" +
+	"\x05state\x18\x02 \x01(\x0e2\".meros.internal.mesos.v1.TaskStateR\x05state\x12B\n" +
+	"\x06reason\x18\x03 \x01(\x0e2*.meros.internal.mesos.v1.TaskStatus.ReasonR\x06reason\x12O\n" +
 	"\n" +
-	"limitation\x18\x04 \x01(\v2 .mesos.v1.TaskResourceLimitationR\n" +
+	"limitation\x18\x04 \x01(\v2/.meros.internal.mesos.v1.TaskResourceLimitationR\n" +
 	"limitation\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\x1a\xec\x01\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x1a\x99\x02\n" +
 	"\rWaitContainer\x12\x1f\n" +
 	"\vexit_status\x18\x01 \x01(\x05R\n" +
-	"exitStatus\x12)\n" +
-	"\x05state\x18\x02 \x01(\x0e2\x13.mesos.v1.TaskStateR\x05state\x123\n" +
-	"\x06reason\x18\x03 \x01(\x0e2\x1b.mesos.v1.TaskStatus.ReasonR\x06reason\x12@\n" +
+	"exitStatus\x128\n" +
+	"\x05state\x18\x02 \x01(\x0e2\".meros.internal.mesos.v1.TaskStateR\x05state\x12B\n" +
+	"\x06reason\x18\x03 \x01(\x0e2*.meros.internal.mesos.v1.TaskStatus.ReasonR\x06reason\x12O\n" +
 	"\n" +
-	"limitation\x18\x04 \x01(\v2 .mesos.v1.TaskResourceLimitationR\n" +
+	"limitation\x18\x04 \x01(\v2/.meros.internal.mesos.v1.TaskResourceLimitationR\n" +
 	"limitation\x12\x18\n" +
 	"\amessage\x18\x05 \x01(\tR\amessage\"\xd1\x02\n" +
 	"\x04Type\x12\v\n" +
@@ -3036,13 +3036,13 @@ const file_agent_proto_rawDesc = "" +
 	"\tGET_AGENT\x10\x0e\x12\x1a\n" +
 	"\x16GET_RESOURCE_PROVIDERS\x10\x10\x12\x19\n" +
 	"\x15WAIT_NESTED_CONTAINER\x10\r\x12\x12\n" +
-	"\x0eWAIT_CONTAINER\x10\x0f\"\x9e\x05\n" +
-	"\tProcessIO\x122\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x1e.mesos.v1.agent.ProcessIO.TypeR\x04type\x122\n" +
-	"\x04data\x18\x02 \x01(\v2\x1e.mesos.v1.agent.ProcessIO.DataR\x04data\x12;\n" +
-	"\acontrol\x18\x03 \x01(\v2!.mesos.v1.agent.ProcessIO.ControlR\acontrol\x1a\x8b\x01\n" +
-	"\x04Data\x127\n" +
-	"\x04type\x18\x01 \x01(\x0e2#.mesos.v1.agent.ProcessIO.Data.TypeR\x04type\x12\x12\n" +
+	"\x0eWAIT_CONTAINER\x10\x0f\"\x96\x06\n" +
+	"\tProcessIO\x12A\n" +
+	"\x04type\x18\x01 \x01(\x0e2-.meros.internal.mesos.v1.agent.ProcessIO.TypeR\x04type\x12A\n" +
+	"\x04data\x18\x02 \x01(\v2-.meros.internal.mesos.v1.agent.ProcessIO.DataR\x04data\x12J\n" +
+	"\acontrol\x18\x03 \x01(\v20.meros.internal.mesos.v1.agent.ProcessIO.ControlR\acontrol\x1a\x9a\x01\n" +
+	"\x04Data\x12F\n" +
+	"\x04type\x18\x01 \x01(\x0e22.meros.internal.mesos.v1.agent.ProcessIO.Data.TypeR\x04type\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"6\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\t\n" +
@@ -3050,13 +3050,13 @@ const file_agent_proto_rawDesc = "" +
 	"\n" +
 	"\x06STDOUT\x10\x02\x12\n" +
 	"\n" +
-	"\x06STDERR\x10\x03\x1a\xb1\x02\n" +
-	"\aControl\x12:\n" +
-	"\x04type\x18\x01 \x01(\x0e2&.mesos.v1.agent.ProcessIO.Control.TypeR\x04type\x12,\n" +
-	"\btty_info\x18\x02 \x01(\v2\x11.mesos.v1.TTYInfoR\attyInfo\x12I\n" +
-	"\theartbeat\x18\x03 \x01(\v2+.mesos.v1.agent.ProcessIO.Control.HeartbeatR\theartbeat\x1a?\n" +
-	"\tHeartbeat\x122\n" +
-	"\binterval\x18\x01 \x01(\v2\x16.mesos.v1.DurationInfoR\binterval\"0\n" +
+	"\x06STDERR\x10\x03\x1a\xed\x02\n" +
+	"\aControl\x12I\n" +
+	"\x04type\x18\x01 \x01(\x0e25.meros.internal.mesos.v1.agent.ProcessIO.Control.TypeR\x04type\x12;\n" +
+	"\btty_info\x18\x02 \x01(\v2 .meros.internal.mesos.v1.TTYInfoR\attyInfo\x12X\n" +
+	"\theartbeat\x18\x03 \x01(\v2:.meros.internal.mesos.v1.agent.ProcessIO.Control.HeartbeatR\theartbeat\x1aN\n" +
+	"\tHeartbeat\x12A\n" +
+	"\binterval\x18\x01 \x01(\v2%.meros.internal.mesos.v1.DurationInfoR\binterval\"0\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\f\n" +
 	"\bTTY_INFO\x10\x01\x12\r\n" +
@@ -3064,12 +3064,12 @@ const file_agent_proto_rawDesc = "" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04DATA\x10\x01\x12\v\n" +
-	"\aCONTROL\x10\x02\"\xab\x01\n" +
+	"\aCONTROL\x10\x02\"\xba\x01\n" +
 	"\tAgentFile\x12\x12\n" +
 	"\x04path\x18\x01 \x02(\tR\x04path\x12\x14\n" +
 	"\x05nlink\x18\x02 \x01(\x05R\x05nlink\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x04R\x04size\x12(\n" +
-	"\x05mtime\x18\x04 \x01(\v2\x12.mesos.v1.TimeInfoR\x05mtime\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x127\n" +
+	"\x05mtime\x18\x04 \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x05mtime\x12\x12\n" +
 	"\x04mode\x18\x05 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x06 \x01(\tR\x03uid\x12\x10\n" +
 	"\x03gid\x18\a \x01(\tR\x03gid\"\x8f\x03\n" +
@@ -3086,172 +3086,172 @@ const file_agent_proto_rawDesc = "" +
 	"\x0fdisk_used_bytes\x18\x1b \x01(\x04R\rdiskUsedBytesB7Z5github.com/meros-project/meros/internal/proto/mesosv1"
 
 var (
-	file_agent_proto_rawDescOnce sync.Once
-	file_agent_proto_rawDescData []byte
+	file_meros_internal_mesosv1_agent_proto_rawDescOnce sync.Once
+	file_meros_internal_mesosv1_agent_proto_rawDescData []byte
 )
 
-func file_agent_proto_rawDescGZIP() []byte {
-	file_agent_proto_rawDescOnce.Do(func() {
-		file_agent_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_agent_proto_rawDesc), len(file_agent_proto_rawDesc)))
+func file_meros_internal_mesosv1_agent_proto_rawDescGZIP() []byte {
+	file_meros_internal_mesosv1_agent_proto_rawDescOnce.Do(func() {
+		file_meros_internal_mesosv1_agent_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_agent_proto_rawDesc), len(file_meros_internal_mesosv1_agent_proto_rawDesc)))
 	})
-	return file_agent_proto_rawDescData
+	return file_meros_internal_mesosv1_agent_proto_rawDescData
 }
 
-var file_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
-var file_agent_proto_goTypes = []any{
-	(AgentCall_Type)(0),                            // 0: mesos.v1.agent.AgentCall.Type
-	(AgentCall_AttachContainerInput_Type)(0),       // 1: mesos.v1.agent.AgentCall.AttachContainerInput.Type
-	(AgentResponse_Type)(0),                        // 2: mesos.v1.agent.AgentResponse.Type
-	(ProcessIO_Type)(0),                            // 3: mesos.v1.agent.ProcessIO.Type
-	(ProcessIO_Data_Type)(0),                       // 4: mesos.v1.agent.ProcessIO.Data.Type
-	(ProcessIO_Control_Type)(0),                    // 5: mesos.v1.agent.ProcessIO.Control.Type
-	(*AgentCall)(nil),                              // 6: mesos.v1.agent.AgentCall
-	(*AgentResponse)(nil),                          // 7: mesos.v1.agent.AgentResponse
-	(*ProcessIO)(nil),                              // 8: mesos.v1.agent.ProcessIO
-	(*AgentFile)(nil),                              // 9: mesos.v1.agent.AgentFile
-	(*AgentStatistics)(nil),                        // 10: mesos.v1.agent.AgentStatistics
-	(*AgentCall_ListFiles)(nil),                    // 11: mesos.v1.agent.AgentCall.ListFiles
-	(*AgentCall_ReadFile)(nil),                     // 12: mesos.v1.agent.AgentCall.ReadFile
-	(*AgentCall_WaitNestedContainer)(nil),          // 13: mesos.v1.agent.AgentCall.WaitNestedContainer
-	(*AgentCall_KillNestedContainer)(nil),          // 14: mesos.v1.agent.AgentCall.KillNestedContainer
-	(*AgentCall_RemoveNestedContainer)(nil),        // 15: mesos.v1.agent.AgentCall.RemoveNestedContainer
-	(*AgentCall_LaunchNestedContainerSession)(nil), // 16: mesos.v1.agent.AgentCall.LaunchNestedContainerSession
-	(*AgentCall_AttachContainerInput)(nil),         // 17: mesos.v1.agent.AgentCall.AttachContainerInput
-	(*AgentCall_AttachContainerOutput)(nil),        // 18: mesos.v1.agent.AgentCall.AttachContainerOutput
-	(*AgentCall_WaitContainer)(nil),                // 19: mesos.v1.agent.AgentCall.WaitContainer
-	(*AgentCall_KillContainer)(nil),                // 20: mesos.v1.agent.AgentCall.KillContainer
-	(*AgentCall_RemoveContainer)(nil),              // 21: mesos.v1.agent.AgentCall.RemoveContainer
-	(*AgentResponse_GetHealth)(nil),                // 22: mesos.v1.agent.AgentResponse.GetHealth
-	(*AgentResponse_GetFlags)(nil),                 // 23: mesos.v1.agent.AgentResponse.GetFlags
-	(*AgentResponse_GetLoggingLevel)(nil),          // 24: mesos.v1.agent.AgentResponse.GetLoggingLevel
-	(*AgentResponse_GetOperations)(nil),            // 25: mesos.v1.agent.AgentResponse.GetOperations
-	(*AgentResponse_GetVersion)(nil),               // 26: mesos.v1.agent.AgentResponse.GetVersion
-	(*AgentResponse_GetMetrics)(nil),               // 27: mesos.v1.agent.AgentResponse.GetMetrics
-	(*AgentResponse_ListFiles)(nil),                // 28: mesos.v1.agent.AgentResponse.ListFiles
-	(*AgentResponse_ReadFile)(nil),                 // 29: mesos.v1.agent.AgentResponse.ReadFile
-	(*AgentResponse_GetState)(nil),                 // 30: mesos.v1.agent.AgentResponse.GetState
-	(*AgentResponse_GetContainers)(nil),            // 31: mesos.v1.agent.AgentResponse.GetContainers
-	(*AgentResponse_GetFrameworks)(nil),            // 32: mesos.v1.agent.AgentResponse.GetFrameworks
-	(*AgentResponse_GetExecutors)(nil),             // 33: mesos.v1.agent.AgentResponse.GetExecutors
-	(*AgentResponse_GetTasks)(nil),                 // 34: mesos.v1.agent.AgentResponse.GetTasks
-	(*AgentResponse_GetAgent)(nil),                 // 35: mesos.v1.agent.AgentResponse.GetAgent
-	(*AgentResponse_WaitNestedContainer)(nil),      // 36: mesos.v1.agent.AgentResponse.WaitNestedContainer
-	(*AgentResponse_WaitContainer)(nil),            // 37: mesos.v1.agent.AgentResponse.WaitContainer
-	(*AgentResponse_GetContainers_Container)(nil),  // 38: mesos.v1.agent.AgentResponse.GetContainers.Container
-	(*AgentResponse_GetFrameworks_Framework)(nil),  // 39: mesos.v1.agent.AgentResponse.GetFrameworks.Framework
-	(*AgentResponse_GetExecutors_Executor)(nil),    // 40: mesos.v1.agent.AgentResponse.GetExecutors.Executor
-	(*ProcessIO_Data)(nil),                         // 41: mesos.v1.agent.ProcessIO.Data
-	(*ProcessIO_Control)(nil),                      // 42: mesos.v1.agent.ProcessIO.Control
-	(*ProcessIO_Control_Heartbeat)(nil),            // 43: mesos.v1.agent.ProcessIO.Control.Heartbeat
-	(*TimeInfo)(nil),                               // 44: mesos.v1.TimeInfo
-	(*ContainerID)(nil),                            // 45: mesos.v1.ContainerID
-	(*CommandInfo)(nil),                            // 46: mesos.v1.CommandInfo
-	(*ContainerInfo)(nil),                          // 47: mesos.v1.ContainerInfo
-	(*Flag)(nil),                                   // 48: mesos.v1.master.Flag
-	(*Operation)(nil),                              // 49: mesos.v1.master.Operation
-	(*VersionInfo)(nil),                            // 50: mesos.v1.VersionInfo
-	(*Metric)(nil),                                 // 51: mesos.v1.Metric
-	(*Task)(nil),                                   // 52: mesos.v1.Task
-	(*AgentInfo)(nil),                              // 53: mesos.v1.AgentInfo
-	(*DrainConfig)(nil),                            // 54: mesos.v1.DrainConfig
-	(TaskState)(0),                                 // 55: mesos.v1.TaskState
-	(TaskStatus_Reason)(0),                         // 56: mesos.v1.TaskStatus.Reason
-	(*TaskResourceLimitation)(nil),                 // 57: mesos.v1.TaskResourceLimitation
-	(*FrameworkID)(nil),                            // 58: mesos.v1.FrameworkID
-	(*ExecutorID)(nil),                             // 59: mesos.v1.ExecutorID
-	(*ContainerStatus)(nil),                        // 60: mesos.v1.ContainerStatus
-	(*FrameworkInfo)(nil),                          // 61: mesos.v1.FrameworkInfo
-	(*ExecutorInfo)(nil),                           // 62: mesos.v1.ExecutorInfo
-	(*TTYInfo)(nil),                                // 63: mesos.v1.TTYInfo
-	(*DurationInfo)(nil),                           // 64: mesos.v1.DurationInfo
+var file_meros_internal_mesosv1_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_meros_internal_mesosv1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_meros_internal_mesosv1_agent_proto_goTypes = []any{
+	(AgentCall_Type)(0),                            // 0: meros.internal.mesos.v1.agent.AgentCall.Type
+	(AgentCall_AttachContainerInput_Type)(0),       // 1: meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput.Type
+	(AgentResponse_Type)(0),                        // 2: meros.internal.mesos.v1.agent.AgentResponse.Type
+	(ProcessIO_Type)(0),                            // 3: meros.internal.mesos.v1.agent.ProcessIO.Type
+	(ProcessIO_Data_Type)(0),                       // 4: meros.internal.mesos.v1.agent.ProcessIO.Data.Type
+	(ProcessIO_Control_Type)(0),                    // 5: meros.internal.mesos.v1.agent.ProcessIO.Control.Type
+	(*AgentCall)(nil),                              // 6: meros.internal.mesos.v1.agent.AgentCall
+	(*AgentResponse)(nil),                          // 7: meros.internal.mesos.v1.agent.AgentResponse
+	(*ProcessIO)(nil),                              // 8: meros.internal.mesos.v1.agent.ProcessIO
+	(*AgentFile)(nil),                              // 9: meros.internal.mesos.v1.agent.AgentFile
+	(*AgentStatistics)(nil),                        // 10: meros.internal.mesos.v1.agent.AgentStatistics
+	(*AgentCall_ListFiles)(nil),                    // 11: meros.internal.mesos.v1.agent.AgentCall.ListFiles
+	(*AgentCall_ReadFile)(nil),                     // 12: meros.internal.mesos.v1.agent.AgentCall.ReadFile
+	(*AgentCall_WaitNestedContainer)(nil),          // 13: meros.internal.mesos.v1.agent.AgentCall.WaitNestedContainer
+	(*AgentCall_KillNestedContainer)(nil),          // 14: meros.internal.mesos.v1.agent.AgentCall.KillNestedContainer
+	(*AgentCall_RemoveNestedContainer)(nil),        // 15: meros.internal.mesos.v1.agent.AgentCall.RemoveNestedContainer
+	(*AgentCall_LaunchNestedContainerSession)(nil), // 16: meros.internal.mesos.v1.agent.AgentCall.LaunchNestedContainerSession
+	(*AgentCall_AttachContainerInput)(nil),         // 17: meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput
+	(*AgentCall_AttachContainerOutput)(nil),        // 18: meros.internal.mesos.v1.agent.AgentCall.AttachContainerOutput
+	(*AgentCall_WaitContainer)(nil),                // 19: meros.internal.mesos.v1.agent.AgentCall.WaitContainer
+	(*AgentCall_KillContainer)(nil),                // 20: meros.internal.mesos.v1.agent.AgentCall.KillContainer
+	(*AgentCall_RemoveContainer)(nil),              // 21: meros.internal.mesos.v1.agent.AgentCall.RemoveContainer
+	(*AgentResponse_GetHealth)(nil),                // 22: meros.internal.mesos.v1.agent.AgentResponse.GetHealth
+	(*AgentResponse_GetFlags)(nil),                 // 23: meros.internal.mesos.v1.agent.AgentResponse.GetFlags
+	(*AgentResponse_GetLoggingLevel)(nil),          // 24: meros.internal.mesos.v1.agent.AgentResponse.GetLoggingLevel
+	(*AgentResponse_GetOperations)(nil),            // 25: meros.internal.mesos.v1.agent.AgentResponse.GetOperations
+	(*AgentResponse_GetVersion)(nil),               // 26: meros.internal.mesos.v1.agent.AgentResponse.GetVersion
+	(*AgentResponse_GetMetrics)(nil),               // 27: meros.internal.mesos.v1.agent.AgentResponse.GetMetrics
+	(*AgentResponse_ListFiles)(nil),                // 28: meros.internal.mesos.v1.agent.AgentResponse.ListFiles
+	(*AgentResponse_ReadFile)(nil),                 // 29: meros.internal.mesos.v1.agent.AgentResponse.ReadFile
+	(*AgentResponse_GetState)(nil),                 // 30: meros.internal.mesos.v1.agent.AgentResponse.GetState
+	(*AgentResponse_GetContainers)(nil),            // 31: meros.internal.mesos.v1.agent.AgentResponse.GetContainers
+	(*AgentResponse_GetFrameworks)(nil),            // 32: meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks
+	(*AgentResponse_GetExecutors)(nil),             // 33: meros.internal.mesos.v1.agent.AgentResponse.GetExecutors
+	(*AgentResponse_GetTasks)(nil),                 // 34: meros.internal.mesos.v1.agent.AgentResponse.GetTasks
+	(*AgentResponse_GetAgent)(nil),                 // 35: meros.internal.mesos.v1.agent.AgentResponse.GetAgent
+	(*AgentResponse_WaitNestedContainer)(nil),      // 36: meros.internal.mesos.v1.agent.AgentResponse.WaitNestedContainer
+	(*AgentResponse_WaitContainer)(nil),            // 37: meros.internal.mesos.v1.agent.AgentResponse.WaitContainer
+	(*AgentResponse_GetContainers_Container)(nil),  // 38: meros.internal.mesos.v1.agent.AgentResponse.GetContainers.Container
+	(*AgentResponse_GetFrameworks_Framework)(nil),  // 39: meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.Framework
+	(*AgentResponse_GetExecutors_Executor)(nil),    // 40: meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.Executor
+	(*ProcessIO_Data)(nil),                         // 41: meros.internal.mesos.v1.agent.ProcessIO.Data
+	(*ProcessIO_Control)(nil),                      // 42: meros.internal.mesos.v1.agent.ProcessIO.Control
+	(*ProcessIO_Control_Heartbeat)(nil),            // 43: meros.internal.mesos.v1.agent.ProcessIO.Control.Heartbeat
+	(*TimeInfo)(nil),                               // 44: meros.internal.mesos.v1.TimeInfo
+	(*ContainerID)(nil),                            // 45: meros.internal.mesos.v1.ContainerID
+	(*CommandInfo)(nil),                            // 46: meros.internal.mesos.v1.CommandInfo
+	(*ContainerInfo)(nil),                          // 47: meros.internal.mesos.v1.ContainerInfo
+	(*Flag)(nil),                                   // 48: meros.internal.mesos.v1.master.Flag
+	(*Operation)(nil),                              // 49: meros.internal.mesos.v1.master.Operation
+	(*VersionInfo)(nil),                            // 50: meros.internal.mesos.v1.VersionInfo
+	(*Metric)(nil),                                 // 51: meros.internal.mesos.v1.Metric
+	(*Task)(nil),                                   // 52: meros.internal.mesos.v1.Task
+	(*AgentInfo)(nil),                              // 53: meros.internal.mesos.v1.AgentInfo
+	(*DrainConfig)(nil),                            // 54: meros.internal.mesos.v1.DrainConfig
+	(TaskState)(0),                                 // 55: meros.internal.mesos.v1.TaskState
+	(TaskStatus_Reason)(0),                         // 56: meros.internal.mesos.v1.TaskStatus.Reason
+	(*TaskResourceLimitation)(nil),                 // 57: meros.internal.mesos.v1.TaskResourceLimitation
+	(*FrameworkID)(nil),                            // 58: meros.internal.mesos.v1.FrameworkID
+	(*ExecutorID)(nil),                             // 59: meros.internal.mesos.v1.ExecutorID
+	(*ContainerStatus)(nil),                        // 60: meros.internal.mesos.v1.ContainerStatus
+	(*FrameworkInfo)(nil),                          // 61: meros.internal.mesos.v1.FrameworkInfo
+	(*ExecutorInfo)(nil),                           // 62: meros.internal.mesos.v1.ExecutorInfo
+	(*TTYInfo)(nil),                                // 63: meros.internal.mesos.v1.TTYInfo
+	(*DurationInfo)(nil),                           // 64: meros.internal.mesos.v1.DurationInfo
 }
-var file_agent_proto_depIdxs = []int32{
-	0,  // 0: mesos.v1.agent.AgentCall.type:type_name -> mesos.v1.agent.AgentCall.Type
-	11, // 1: mesos.v1.agent.AgentCall.list_files:type_name -> mesos.v1.agent.AgentCall.ListFiles
-	12, // 2: mesos.v1.agent.AgentCall.read_file:type_name -> mesos.v1.agent.AgentCall.ReadFile
-	13, // 3: mesos.v1.agent.AgentCall.wait_nested_container:type_name -> mesos.v1.agent.AgentCall.WaitNestedContainer
-	14, // 4: mesos.v1.agent.AgentCall.kill_nested_container:type_name -> mesos.v1.agent.AgentCall.KillNestedContainer
-	15, // 5: mesos.v1.agent.AgentCall.remove_nested_container:type_name -> mesos.v1.agent.AgentCall.RemoveNestedContainer
-	16, // 6: mesos.v1.agent.AgentCall.launch_nested_container_session:type_name -> mesos.v1.agent.AgentCall.LaunchNestedContainerSession
-	17, // 7: mesos.v1.agent.AgentCall.attach_container_input:type_name -> mesos.v1.agent.AgentCall.AttachContainerInput
-	18, // 8: mesos.v1.agent.AgentCall.attach_container_output:type_name -> mesos.v1.agent.AgentCall.AttachContainerOutput
-	19, // 9: mesos.v1.agent.AgentCall.wait_container:type_name -> mesos.v1.agent.AgentCall.WaitContainer
-	20, // 10: mesos.v1.agent.AgentCall.kill_container:type_name -> mesos.v1.agent.AgentCall.KillContainer
-	21, // 11: mesos.v1.agent.AgentCall.remove_container:type_name -> mesos.v1.agent.AgentCall.RemoveContainer
-	2,  // 12: mesos.v1.agent.AgentResponse.type:type_name -> mesos.v1.agent.AgentResponse.Type
-	22, // 13: mesos.v1.agent.AgentResponse.get_health:type_name -> mesos.v1.agent.AgentResponse.GetHealth
-	23, // 14: mesos.v1.agent.AgentResponse.get_flags:type_name -> mesos.v1.agent.AgentResponse.GetFlags
-	26, // 15: mesos.v1.agent.AgentResponse.get_version:type_name -> mesos.v1.agent.AgentResponse.GetVersion
-	27, // 16: mesos.v1.agent.AgentResponse.get_metrics:type_name -> mesos.v1.agent.AgentResponse.GetMetrics
-	24, // 17: mesos.v1.agent.AgentResponse.get_logging_level:type_name -> mesos.v1.agent.AgentResponse.GetLoggingLevel
-	28, // 18: mesos.v1.agent.AgentResponse.list_files:type_name -> mesos.v1.agent.AgentResponse.ListFiles
-	29, // 19: mesos.v1.agent.AgentResponse.read_file:type_name -> mesos.v1.agent.AgentResponse.ReadFile
-	30, // 20: mesos.v1.agent.AgentResponse.get_state:type_name -> mesos.v1.agent.AgentResponse.GetState
-	31, // 21: mesos.v1.agent.AgentResponse.get_containers:type_name -> mesos.v1.agent.AgentResponse.GetContainers
-	32, // 22: mesos.v1.agent.AgentResponse.get_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks
-	33, // 23: mesos.v1.agent.AgentResponse.get_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors
-	25, // 24: mesos.v1.agent.AgentResponse.get_operations:type_name -> mesos.v1.agent.AgentResponse.GetOperations
-	34, // 25: mesos.v1.agent.AgentResponse.get_tasks:type_name -> mesos.v1.agent.AgentResponse.GetTasks
-	35, // 26: mesos.v1.agent.AgentResponse.get_agent:type_name -> mesos.v1.agent.AgentResponse.GetAgent
-	36, // 27: mesos.v1.agent.AgentResponse.wait_nested_container:type_name -> mesos.v1.agent.AgentResponse.WaitNestedContainer
-	37, // 28: mesos.v1.agent.AgentResponse.wait_container:type_name -> mesos.v1.agent.AgentResponse.WaitContainer
-	3,  // 29: mesos.v1.agent.ProcessIO.type:type_name -> mesos.v1.agent.ProcessIO.Type
-	41, // 30: mesos.v1.agent.ProcessIO.data:type_name -> mesos.v1.agent.ProcessIO.Data
-	42, // 31: mesos.v1.agent.ProcessIO.control:type_name -> mesos.v1.agent.ProcessIO.Control
-	44, // 32: mesos.v1.agent.AgentFile.mtime:type_name -> mesos.v1.TimeInfo
-	45, // 33: mesos.v1.agent.AgentCall.WaitNestedContainer.container_id:type_name -> mesos.v1.ContainerID
-	45, // 34: mesos.v1.agent.AgentCall.KillNestedContainer.container_id:type_name -> mesos.v1.ContainerID
-	45, // 35: mesos.v1.agent.AgentCall.RemoveNestedContainer.container_id:type_name -> mesos.v1.ContainerID
-	45, // 36: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container_id:type_name -> mesos.v1.ContainerID
-	46, // 37: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.command:type_name -> mesos.v1.CommandInfo
-	47, // 38: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container:type_name -> mesos.v1.ContainerInfo
-	1,  // 39: mesos.v1.agent.AgentCall.AttachContainerInput.type:type_name -> mesos.v1.agent.AgentCall.AttachContainerInput.Type
-	45, // 40: mesos.v1.agent.AgentCall.AttachContainerInput.container_id:type_name -> mesos.v1.ContainerID
-	8,  // 41: mesos.v1.agent.AgentCall.AttachContainerInput.process_io:type_name -> mesos.v1.agent.ProcessIO
-	45, // 42: mesos.v1.agent.AgentCall.AttachContainerOutput.container_id:type_name -> mesos.v1.ContainerID
-	45, // 43: mesos.v1.agent.AgentCall.WaitContainer.container_id:type_name -> mesos.v1.ContainerID
-	45, // 44: mesos.v1.agent.AgentCall.KillContainer.container_id:type_name -> mesos.v1.ContainerID
-	45, // 45: mesos.v1.agent.AgentCall.RemoveContainer.container_id:type_name -> mesos.v1.ContainerID
-	48, // 46: mesos.v1.agent.AgentResponse.GetFlags.flags:type_name -> mesos.v1.master.Flag
-	49, // 47: mesos.v1.agent.AgentResponse.GetOperations.operations:type_name -> mesos.v1.master.Operation
-	50, // 48: mesos.v1.agent.AgentResponse.GetVersion.version_info:type_name -> mesos.v1.VersionInfo
-	51, // 49: mesos.v1.agent.AgentResponse.GetMetrics.metrics:type_name -> mesos.v1.Metric
-	9,  // 50: mesos.v1.agent.AgentResponse.ListFiles.file_infos:type_name -> mesos.v1.agent.AgentFile
-	34, // 51: mesos.v1.agent.AgentResponse.GetState.get_tasks:type_name -> mesos.v1.agent.AgentResponse.GetTasks
-	33, // 52: mesos.v1.agent.AgentResponse.GetState.get_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors
-	32, // 53: mesos.v1.agent.AgentResponse.GetState.get_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks
-	38, // 54: mesos.v1.agent.AgentResponse.GetContainers.containers:type_name -> mesos.v1.agent.AgentResponse.GetContainers.Container
-	39, // 55: mesos.v1.agent.AgentResponse.GetFrameworks.frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks.Framework
-	39, // 56: mesos.v1.agent.AgentResponse.GetFrameworks.completed_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks.Framework
-	40, // 57: mesos.v1.agent.AgentResponse.GetExecutors.executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors.Executor
-	40, // 58: mesos.v1.agent.AgentResponse.GetExecutors.completed_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors.Executor
-	52, // 59: mesos.v1.agent.AgentResponse.GetTasks.pending_tasks:type_name -> mesos.v1.Task
-	52, // 60: mesos.v1.agent.AgentResponse.GetTasks.queued_tasks:type_name -> mesos.v1.Task
-	52, // 61: mesos.v1.agent.AgentResponse.GetTasks.launched_tasks:type_name -> mesos.v1.Task
-	52, // 62: mesos.v1.agent.AgentResponse.GetTasks.terminated_tasks:type_name -> mesos.v1.Task
-	52, // 63: mesos.v1.agent.AgentResponse.GetTasks.completed_tasks:type_name -> mesos.v1.Task
-	53, // 64: mesos.v1.agent.AgentResponse.GetAgent.agent_info:type_name -> mesos.v1.AgentInfo
-	54, // 65: mesos.v1.agent.AgentResponse.GetAgent.drain_config:type_name -> mesos.v1.DrainConfig
-	44, // 66: mesos.v1.agent.AgentResponse.GetAgent.estimated_drain_start_time:type_name -> mesos.v1.TimeInfo
-	55, // 67: mesos.v1.agent.AgentResponse.WaitNestedContainer.state:type_name -> mesos.v1.TaskState
-	56, // 68: mesos.v1.agent.AgentResponse.WaitNestedContainer.reason:type_name -> mesos.v1.TaskStatus.Reason
-	57, // 69: mesos.v1.agent.AgentResponse.WaitNestedContainer.limitation:type_name -> mesos.v1.TaskResourceLimitation
-	55, // 70: mesos.v1.agent.AgentResponse.WaitContainer.state:type_name -> mesos.v1.TaskState
-	56, // 71: mesos.v1.agent.AgentResponse.WaitContainer.reason:type_name -> mesos.v1.TaskStatus.Reason
-	57, // 72: mesos.v1.agent.AgentResponse.WaitContainer.limitation:type_name -> mesos.v1.TaskResourceLimitation
-	58, // 73: mesos.v1.agent.AgentResponse.GetContainers.Container.framework_id:type_name -> mesos.v1.FrameworkID
-	59, // 74: mesos.v1.agent.AgentResponse.GetContainers.Container.executor_id:type_name -> mesos.v1.ExecutorID
-	45, // 75: mesos.v1.agent.AgentResponse.GetContainers.Container.container_id:type_name -> mesos.v1.ContainerID
-	60, // 76: mesos.v1.agent.AgentResponse.GetContainers.Container.container_status:type_name -> mesos.v1.ContainerStatus
-	10, // 77: mesos.v1.agent.AgentResponse.GetContainers.Container.resource_statistics:type_name -> mesos.v1.agent.AgentStatistics
-	61, // 78: mesos.v1.agent.AgentResponse.GetFrameworks.Framework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	62, // 79: mesos.v1.agent.AgentResponse.GetExecutors.Executor.executor_info:type_name -> mesos.v1.ExecutorInfo
-	4,  // 80: mesos.v1.agent.ProcessIO.Data.type:type_name -> mesos.v1.agent.ProcessIO.Data.Type
-	5,  // 81: mesos.v1.agent.ProcessIO.Control.type:type_name -> mesos.v1.agent.ProcessIO.Control.Type
-	63, // 82: mesos.v1.agent.ProcessIO.Control.tty_info:type_name -> mesos.v1.TTYInfo
-	43, // 83: mesos.v1.agent.ProcessIO.Control.heartbeat:type_name -> mesos.v1.agent.ProcessIO.Control.Heartbeat
-	64, // 84: mesos.v1.agent.ProcessIO.Control.Heartbeat.interval:type_name -> mesos.v1.DurationInfo
+var file_meros_internal_mesosv1_agent_proto_depIdxs = []int32{
+	0,  // 0: meros.internal.mesos.v1.agent.AgentCall.type:type_name -> meros.internal.mesos.v1.agent.AgentCall.Type
+	11, // 1: meros.internal.mesos.v1.agent.AgentCall.list_files:type_name -> meros.internal.mesos.v1.agent.AgentCall.ListFiles
+	12, // 2: meros.internal.mesos.v1.agent.AgentCall.read_file:type_name -> meros.internal.mesos.v1.agent.AgentCall.ReadFile
+	13, // 3: meros.internal.mesos.v1.agent.AgentCall.wait_nested_container:type_name -> meros.internal.mesos.v1.agent.AgentCall.WaitNestedContainer
+	14, // 4: meros.internal.mesos.v1.agent.AgentCall.kill_nested_container:type_name -> meros.internal.mesos.v1.agent.AgentCall.KillNestedContainer
+	15, // 5: meros.internal.mesos.v1.agent.AgentCall.remove_nested_container:type_name -> meros.internal.mesos.v1.agent.AgentCall.RemoveNestedContainer
+	16, // 6: meros.internal.mesos.v1.agent.AgentCall.launch_nested_container_session:type_name -> meros.internal.mesos.v1.agent.AgentCall.LaunchNestedContainerSession
+	17, // 7: meros.internal.mesos.v1.agent.AgentCall.attach_container_input:type_name -> meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput
+	18, // 8: meros.internal.mesos.v1.agent.AgentCall.attach_container_output:type_name -> meros.internal.mesos.v1.agent.AgentCall.AttachContainerOutput
+	19, // 9: meros.internal.mesos.v1.agent.AgentCall.wait_container:type_name -> meros.internal.mesos.v1.agent.AgentCall.WaitContainer
+	20, // 10: meros.internal.mesos.v1.agent.AgentCall.kill_container:type_name -> meros.internal.mesos.v1.agent.AgentCall.KillContainer
+	21, // 11: meros.internal.mesos.v1.agent.AgentCall.remove_container:type_name -> meros.internal.mesos.v1.agent.AgentCall.RemoveContainer
+	2,  // 12: meros.internal.mesos.v1.agent.AgentResponse.type:type_name -> meros.internal.mesos.v1.agent.AgentResponse.Type
+	22, // 13: meros.internal.mesos.v1.agent.AgentResponse.get_health:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetHealth
+	23, // 14: meros.internal.mesos.v1.agent.AgentResponse.get_flags:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetFlags
+	26, // 15: meros.internal.mesos.v1.agent.AgentResponse.get_version:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetVersion
+	27, // 16: meros.internal.mesos.v1.agent.AgentResponse.get_metrics:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetMetrics
+	24, // 17: meros.internal.mesos.v1.agent.AgentResponse.get_logging_level:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetLoggingLevel
+	28, // 18: meros.internal.mesos.v1.agent.AgentResponse.list_files:type_name -> meros.internal.mesos.v1.agent.AgentResponse.ListFiles
+	29, // 19: meros.internal.mesos.v1.agent.AgentResponse.read_file:type_name -> meros.internal.mesos.v1.agent.AgentResponse.ReadFile
+	30, // 20: meros.internal.mesos.v1.agent.AgentResponse.get_state:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetState
+	31, // 21: meros.internal.mesos.v1.agent.AgentResponse.get_containers:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetContainers
+	32, // 22: meros.internal.mesos.v1.agent.AgentResponse.get_frameworks:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks
+	33, // 23: meros.internal.mesos.v1.agent.AgentResponse.get_executors:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetExecutors
+	25, // 24: meros.internal.mesos.v1.agent.AgentResponse.get_operations:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetOperations
+	34, // 25: meros.internal.mesos.v1.agent.AgentResponse.get_tasks:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetTasks
+	35, // 26: meros.internal.mesos.v1.agent.AgentResponse.get_agent:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetAgent
+	36, // 27: meros.internal.mesos.v1.agent.AgentResponse.wait_nested_container:type_name -> meros.internal.mesos.v1.agent.AgentResponse.WaitNestedContainer
+	37, // 28: meros.internal.mesos.v1.agent.AgentResponse.wait_container:type_name -> meros.internal.mesos.v1.agent.AgentResponse.WaitContainer
+	3,  // 29: meros.internal.mesos.v1.agent.ProcessIO.type:type_name -> meros.internal.mesos.v1.agent.ProcessIO.Type
+	41, // 30: meros.internal.mesos.v1.agent.ProcessIO.data:type_name -> meros.internal.mesos.v1.agent.ProcessIO.Data
+	42, // 31: meros.internal.mesos.v1.agent.ProcessIO.control:type_name -> meros.internal.mesos.v1.agent.ProcessIO.Control
+	44, // 32: meros.internal.mesos.v1.agent.AgentFile.mtime:type_name -> meros.internal.mesos.v1.TimeInfo
+	45, // 33: meros.internal.mesos.v1.agent.AgentCall.WaitNestedContainer.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	45, // 34: meros.internal.mesos.v1.agent.AgentCall.KillNestedContainer.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	45, // 35: meros.internal.mesos.v1.agent.AgentCall.RemoveNestedContainer.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	45, // 36: meros.internal.mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	46, // 37: meros.internal.mesos.v1.agent.AgentCall.LaunchNestedContainerSession.command:type_name -> meros.internal.mesos.v1.CommandInfo
+	47, // 38: meros.internal.mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container:type_name -> meros.internal.mesos.v1.ContainerInfo
+	1,  // 39: meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput.type:type_name -> meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput.Type
+	45, // 40: meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	8,  // 41: meros.internal.mesos.v1.agent.AgentCall.AttachContainerInput.process_io:type_name -> meros.internal.mesos.v1.agent.ProcessIO
+	45, // 42: meros.internal.mesos.v1.agent.AgentCall.AttachContainerOutput.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	45, // 43: meros.internal.mesos.v1.agent.AgentCall.WaitContainer.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	45, // 44: meros.internal.mesos.v1.agent.AgentCall.KillContainer.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	45, // 45: meros.internal.mesos.v1.agent.AgentCall.RemoveContainer.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	48, // 46: meros.internal.mesos.v1.agent.AgentResponse.GetFlags.flags:type_name -> meros.internal.mesos.v1.master.Flag
+	49, // 47: meros.internal.mesos.v1.agent.AgentResponse.GetOperations.operations:type_name -> meros.internal.mesos.v1.master.Operation
+	50, // 48: meros.internal.mesos.v1.agent.AgentResponse.GetVersion.version_info:type_name -> meros.internal.mesos.v1.VersionInfo
+	51, // 49: meros.internal.mesos.v1.agent.AgentResponse.GetMetrics.metrics:type_name -> meros.internal.mesos.v1.Metric
+	9,  // 50: meros.internal.mesos.v1.agent.AgentResponse.ListFiles.file_infos:type_name -> meros.internal.mesos.v1.agent.AgentFile
+	34, // 51: meros.internal.mesos.v1.agent.AgentResponse.GetState.get_tasks:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetTasks
+	33, // 52: meros.internal.mesos.v1.agent.AgentResponse.GetState.get_executors:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetExecutors
+	32, // 53: meros.internal.mesos.v1.agent.AgentResponse.GetState.get_frameworks:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks
+	38, // 54: meros.internal.mesos.v1.agent.AgentResponse.GetContainers.containers:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetContainers.Container
+	39, // 55: meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.frameworks:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.Framework
+	39, // 56: meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.completed_frameworks:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.Framework
+	40, // 57: meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.executors:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.Executor
+	40, // 58: meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.completed_executors:type_name -> meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.Executor
+	52, // 59: meros.internal.mesos.v1.agent.AgentResponse.GetTasks.pending_tasks:type_name -> meros.internal.mesos.v1.Task
+	52, // 60: meros.internal.mesos.v1.agent.AgentResponse.GetTasks.queued_tasks:type_name -> meros.internal.mesos.v1.Task
+	52, // 61: meros.internal.mesos.v1.agent.AgentResponse.GetTasks.launched_tasks:type_name -> meros.internal.mesos.v1.Task
+	52, // 62: meros.internal.mesos.v1.agent.AgentResponse.GetTasks.terminated_tasks:type_name -> meros.internal.mesos.v1.Task
+	52, // 63: meros.internal.mesos.v1.agent.AgentResponse.GetTasks.completed_tasks:type_name -> meros.internal.mesos.v1.Task
+	53, // 64: meros.internal.mesos.v1.agent.AgentResponse.GetAgent.agent_info:type_name -> meros.internal.mesos.v1.AgentInfo
+	54, // 65: meros.internal.mesos.v1.agent.AgentResponse.GetAgent.drain_config:type_name -> meros.internal.mesos.v1.DrainConfig
+	44, // 66: meros.internal.mesos.v1.agent.AgentResponse.GetAgent.estimated_drain_start_time:type_name -> meros.internal.mesos.v1.TimeInfo
+	55, // 67: meros.internal.mesos.v1.agent.AgentResponse.WaitNestedContainer.state:type_name -> meros.internal.mesos.v1.TaskState
+	56, // 68: meros.internal.mesos.v1.agent.AgentResponse.WaitNestedContainer.reason:type_name -> meros.internal.mesos.v1.TaskStatus.Reason
+	57, // 69: meros.internal.mesos.v1.agent.AgentResponse.WaitNestedContainer.limitation:type_name -> meros.internal.mesos.v1.TaskResourceLimitation
+	55, // 70: meros.internal.mesos.v1.agent.AgentResponse.WaitContainer.state:type_name -> meros.internal.mesos.v1.TaskState
+	56, // 71: meros.internal.mesos.v1.agent.AgentResponse.WaitContainer.reason:type_name -> meros.internal.mesos.v1.TaskStatus.Reason
+	57, // 72: meros.internal.mesos.v1.agent.AgentResponse.WaitContainer.limitation:type_name -> meros.internal.mesos.v1.TaskResourceLimitation
+	58, // 73: meros.internal.mesos.v1.agent.AgentResponse.GetContainers.Container.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	59, // 74: meros.internal.mesos.v1.agent.AgentResponse.GetContainers.Container.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	45, // 75: meros.internal.mesos.v1.agent.AgentResponse.GetContainers.Container.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	60, // 76: meros.internal.mesos.v1.agent.AgentResponse.GetContainers.Container.container_status:type_name -> meros.internal.mesos.v1.ContainerStatus
+	10, // 77: meros.internal.mesos.v1.agent.AgentResponse.GetContainers.Container.resource_statistics:type_name -> meros.internal.mesos.v1.agent.AgentStatistics
+	61, // 78: meros.internal.mesos.v1.agent.AgentResponse.GetFrameworks.Framework.framework_info:type_name -> meros.internal.mesos.v1.FrameworkInfo
+	62, // 79: meros.internal.mesos.v1.agent.AgentResponse.GetExecutors.Executor.executor_info:type_name -> meros.internal.mesos.v1.ExecutorInfo
+	4,  // 80: meros.internal.mesos.v1.agent.ProcessIO.Data.type:type_name -> meros.internal.mesos.v1.agent.ProcessIO.Data.Type
+	5,  // 81: meros.internal.mesos.v1.agent.ProcessIO.Control.type:type_name -> meros.internal.mesos.v1.agent.ProcessIO.Control.Type
+	63, // 82: meros.internal.mesos.v1.agent.ProcessIO.Control.tty_info:type_name -> meros.internal.mesos.v1.TTYInfo
+	43, // 83: meros.internal.mesos.v1.agent.ProcessIO.Control.heartbeat:type_name -> meros.internal.mesos.v1.agent.ProcessIO.Control.Heartbeat
+	64, // 84: meros.internal.mesos.v1.agent.ProcessIO.Control.Heartbeat.interval:type_name -> meros.internal.mesos.v1.DurationInfo
 	85, // [85:85] is the sub-list for method output_type
 	85, // [85:85] is the sub-list for method input_type
 	85, // [85:85] is the sub-list for extension type_name
@@ -3259,29 +3259,29 @@ var file_agent_proto_depIdxs = []int32{
 	0,  // [0:85] is the sub-list for field type_name
 }
 
-func init() { file_agent_proto_init() }
-func file_agent_proto_init() {
-	if File_agent_proto != nil {
+func init() { file_meros_internal_mesosv1_agent_proto_init() }
+func file_meros_internal_mesosv1_agent_proto_init() {
+	if File_meros_internal_mesosv1_agent_proto != nil {
 		return
 	}
-	file_mesos_proto_init()
-	file_operator_proto_init()
+	file_meros_internal_mesosv1_mesos_proto_init()
+	file_meros_internal_mesosv1_operator_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_proto_rawDesc), len(file_agent_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_agent_proto_rawDesc), len(file_meros_internal_mesosv1_agent_proto_rawDesc)),
 			NumEnums:      6,
 			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_agent_proto_goTypes,
-		DependencyIndexes: file_agent_proto_depIdxs,
-		EnumInfos:         file_agent_proto_enumTypes,
-		MessageInfos:      file_agent_proto_msgTypes,
+		GoTypes:           file_meros_internal_mesosv1_agent_proto_goTypes,
+		DependencyIndexes: file_meros_internal_mesosv1_agent_proto_depIdxs,
+		EnumInfos:         file_meros_internal_mesosv1_agent_proto_enumTypes,
+		MessageInfos:      file_meros_internal_mesosv1_agent_proto_msgTypes,
 	}.Build()
-	File_agent_proto = out.File
-	file_agent_proto_goTypes = nil
-	file_agent_proto_depIdxs = nil
+	File_meros_internal_mesosv1_agent_proto = out.File
+	file_meros_internal_mesosv1_agent_proto_goTypes = nil
+	file_meros_internal_mesosv1_agent_proto_depIdxs = nil
 }

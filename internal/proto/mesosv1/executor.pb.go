@@ -5,7 +5,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: executor.proto
+// source: meros/internal/mesosv1/executor.proto
 
 package mesosv1
 
@@ -63,11 +63,11 @@ func (x ExecutorCall_Type) String() string {
 }
 
 func (ExecutorCall_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_executor_proto_enumTypes[0].Descriptor()
+	return file_meros_internal_mesosv1_executor_proto_enumTypes[0].Descriptor()
 }
 
 func (ExecutorCall_Type) Type() protoreflect.EnumType {
-	return &file_executor_proto_enumTypes[0]
+	return &file_meros_internal_mesosv1_executor_proto_enumTypes[0]
 }
 
 func (x ExecutorCall_Type) Number() protoreflect.EnumNumber {
@@ -86,7 +86,7 @@ func (x *ExecutorCall_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ExecutorCall_Type.Descriptor instead.
 func (ExecutorCall_Type) EnumDescriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{0, 0}
 }
 
 type ExecutorEvent_Type int32
@@ -143,11 +143,11 @@ func (x ExecutorEvent_Type) String() string {
 }
 
 func (ExecutorEvent_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_executor_proto_enumTypes[1].Descriptor()
+	return file_meros_internal_mesosv1_executor_proto_enumTypes[1].Descriptor()
 }
 
 func (ExecutorEvent_Type) Type() protoreflect.EnumType {
-	return &file_executor_proto_enumTypes[1]
+	return &file_meros_internal_mesosv1_executor_proto_enumTypes[1]
 }
 
 func (x ExecutorEvent_Type) Number() protoreflect.EnumNumber {
@@ -166,14 +166,14 @@ func (x *ExecutorEvent_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ExecutorEvent_Type.Descriptor instead.
 func (ExecutorEvent_Type) EnumDescriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 0}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 0}
 }
 
 type ExecutorCall struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	ExecutorId    *ExecutorID             `protobuf:"bytes,1,req,name=executor_id,json=executorId" json:"executor_id,omitempty"`
 	FrameworkId   *FrameworkID            `protobuf:"bytes,2,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
-	Type          *ExecutorCall_Type      `protobuf:"varint,3,opt,name=type,enum=mesos.v1.executor.ExecutorCall_Type" json:"type,omitempty"`
+	Type          *ExecutorCall_Type      `protobuf:"varint,3,opt,name=type,enum=meros.internal.mesos.v1.executor.ExecutorCall_Type" json:"type,omitempty"`
 	Subscribe     *ExecutorCall_Subscribe `protobuf:"bytes,4,opt,name=subscribe" json:"subscribe,omitempty"`
 	Update        *ExecutorCall_Update    `protobuf:"bytes,5,opt,name=update" json:"update,omitempty"`
 	Message       *ExecutorCall_Message   `protobuf:"bytes,6,opt,name=message" json:"message,omitempty"`
@@ -183,7 +183,7 @@ type ExecutorCall struct {
 
 func (x *ExecutorCall) Reset() {
 	*x = ExecutorCall{}
-	mi := &file_executor_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -195,7 +195,7 @@ func (x *ExecutorCall) String() string {
 func (*ExecutorCall) ProtoMessage() {}
 
 func (x *ExecutorCall) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -208,7 +208,7 @@ func (x *ExecutorCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorCall.ProtoReflect.Descriptor instead.
 func (*ExecutorCall) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{0}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *ExecutorCall) GetExecutorId() *ExecutorID {
@@ -255,7 +255,7 @@ func (x *ExecutorCall) GetMessage() *ExecutorCall_Message {
 
 type ExecutorEvent struct {
 	state         protoimpl.MessageState      `protogen:"open.v1"`
-	Type          *ExecutorEvent_Type         `protobuf:"varint,1,opt,name=type,enum=mesos.v1.executor.ExecutorEvent_Type" json:"type,omitempty"`
+	Type          *ExecutorEvent_Type         `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.executor.ExecutorEvent_Type" json:"type,omitempty"`
 	Subscribed    *ExecutorEvent_Subscribed   `protobuf:"bytes,2,opt,name=subscribed" json:"subscribed,omitempty"`
 	Acknowledged  *ExecutorEvent_Acknowledged `protobuf:"bytes,3,opt,name=acknowledged" json:"acknowledged,omitempty"`
 	Launch        *ExecutorEvent_Launch       `protobuf:"bytes,4,opt,name=launch" json:"launch,omitempty"`
@@ -269,7 +269,7 @@ type ExecutorEvent struct {
 
 func (x *ExecutorEvent) Reset() {
 	*x = ExecutorEvent{}
-	mi := &file_executor_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -281,7 +281,7 @@ func (x *ExecutorEvent) String() string {
 func (*ExecutorEvent) ProtoMessage() {}
 
 func (x *ExecutorEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -294,7 +294,7 @@ func (x *ExecutorEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *ExecutorEvent) GetType() ExecutorEvent_Type {
@@ -363,7 +363,7 @@ type ExecutorCall_Subscribe struct {
 
 func (x *ExecutorCall_Subscribe) Reset() {
 	*x = ExecutorCall_Subscribe{}
-	mi := &file_executor_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -375,7 +375,7 @@ func (x *ExecutorCall_Subscribe) String() string {
 func (*ExecutorCall_Subscribe) ProtoMessage() {}
 
 func (x *ExecutorCall_Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -388,7 +388,7 @@ func (x *ExecutorCall_Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorCall_Subscribe.ProtoReflect.Descriptor instead.
 func (*ExecutorCall_Subscribe) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{0, 0}
 }
 
 func (x *ExecutorCall_Subscribe) GetUnacknowledgedTasks() []*TaskInfo {
@@ -414,7 +414,7 @@ type ExecutorCall_Update struct {
 
 func (x *ExecutorCall_Update) Reset() {
 	*x = ExecutorCall_Update{}
-	mi := &file_executor_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +426,7 @@ func (x *ExecutorCall_Update) String() string {
 func (*ExecutorCall_Update) ProtoMessage() {}
 
 func (x *ExecutorCall_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +439,7 @@ func (x *ExecutorCall_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorCall_Update.ProtoReflect.Descriptor instead.
 func (*ExecutorCall_Update) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{0, 1}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{0, 1}
 }
 
 func (x *ExecutorCall_Update) GetStatus() *TaskStatus {
@@ -458,7 +458,7 @@ type ExecutorCall_Message struct {
 
 func (x *ExecutorCall_Message) Reset() {
 	*x = ExecutorCall_Message{}
-	mi := &file_executor_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +470,7 @@ func (x *ExecutorCall_Message) String() string {
 func (*ExecutorCall_Message) ProtoMessage() {}
 
 func (x *ExecutorCall_Message) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +483,7 @@ func (x *ExecutorCall_Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorCall_Message.ProtoReflect.Descriptor instead.
 func (*ExecutorCall_Message) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{0, 2}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{0, 2}
 }
 
 func (x *ExecutorCall_Message) GetData() []byte {
@@ -505,7 +505,7 @@ type ExecutorEvent_Subscribed struct {
 
 func (x *ExecutorEvent_Subscribed) Reset() {
 	*x = ExecutorEvent_Subscribed{}
-	mi := &file_executor_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +517,7 @@ func (x *ExecutorEvent_Subscribed) String() string {
 func (*ExecutorEvent_Subscribed) ProtoMessage() {}
 
 func (x *ExecutorEvent_Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +530,7 @@ func (x *ExecutorEvent_Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent_Subscribed.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent_Subscribed) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 0}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 0}
 }
 
 func (x *ExecutorEvent_Subscribed) GetExecutorInfo() *ExecutorInfo {
@@ -570,7 +570,7 @@ type ExecutorEvent_Launch struct {
 
 func (x *ExecutorEvent_Launch) Reset() {
 	*x = ExecutorEvent_Launch{}
-	mi := &file_executor_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +582,7 @@ func (x *ExecutorEvent_Launch) String() string {
 func (*ExecutorEvent_Launch) ProtoMessage() {}
 
 func (x *ExecutorEvent_Launch) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +595,7 @@ func (x *ExecutorEvent_Launch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent_Launch.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent_Launch) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 1}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 1}
 }
 
 func (x *ExecutorEvent_Launch) GetTask() *TaskInfo {
@@ -614,7 +614,7 @@ type ExecutorEvent_LaunchGroup struct {
 
 func (x *ExecutorEvent_LaunchGroup) Reset() {
 	*x = ExecutorEvent_LaunchGroup{}
-	mi := &file_executor_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +626,7 @@ func (x *ExecutorEvent_LaunchGroup) String() string {
 func (*ExecutorEvent_LaunchGroup) ProtoMessage() {}
 
 func (x *ExecutorEvent_LaunchGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +639,7 @@ func (x *ExecutorEvent_LaunchGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent_LaunchGroup.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent_LaunchGroup) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 2}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 2}
 }
 
 func (x *ExecutorEvent_LaunchGroup) GetTaskGroup() *TaskGroupInfo {
@@ -659,7 +659,7 @@ type ExecutorEvent_Kill struct {
 
 func (x *ExecutorEvent_Kill) Reset() {
 	*x = ExecutorEvent_Kill{}
-	mi := &file_executor_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +671,7 @@ func (x *ExecutorEvent_Kill) String() string {
 func (*ExecutorEvent_Kill) ProtoMessage() {}
 
 func (x *ExecutorEvent_Kill) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +684,7 @@ func (x *ExecutorEvent_Kill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent_Kill.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent_Kill) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 3}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 3}
 }
 
 func (x *ExecutorEvent_Kill) GetTaskId() *TaskID {
@@ -711,7 +711,7 @@ type ExecutorEvent_Acknowledged struct {
 
 func (x *ExecutorEvent_Acknowledged) Reset() {
 	*x = ExecutorEvent_Acknowledged{}
-	mi := &file_executor_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +723,7 @@ func (x *ExecutorEvent_Acknowledged) String() string {
 func (*ExecutorEvent_Acknowledged) ProtoMessage() {}
 
 func (x *ExecutorEvent_Acknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +736,7 @@ func (x *ExecutorEvent_Acknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent_Acknowledged.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent_Acknowledged) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 4}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 4}
 }
 
 func (x *ExecutorEvent_Acknowledged) GetTaskId() *TaskID {
@@ -762,7 +762,7 @@ type ExecutorEvent_Message struct {
 
 func (x *ExecutorEvent_Message) Reset() {
 	*x = ExecutorEvent_Message{}
-	mi := &file_executor_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +774,7 @@ func (x *ExecutorEvent_Message) String() string {
 func (*ExecutorEvent_Message) ProtoMessage() {}
 
 func (x *ExecutorEvent_Message) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +787,7 @@ func (x *ExecutorEvent_Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent_Message.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent_Message) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 5}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 5}
 }
 
 func (x *ExecutorEvent_Message) GetData() []byte {
@@ -806,7 +806,7 @@ type ExecutorEvent_Error struct {
 
 func (x *ExecutorEvent_Error) Reset() {
 	*x = ExecutorEvent_Error{}
-	mi := &file_executor_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +818,7 @@ func (x *ExecutorEvent_Error) String() string {
 func (*ExecutorEvent_Error) ProtoMessage() {}
 
 func (x *ExecutorEvent_Error) ProtoReflect() protoreflect.Message {
-	mi := &file_executor_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_executor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +831,7 @@ func (x *ExecutorEvent_Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorEvent_Error.ProtoReflect.Descriptor instead.
 func (*ExecutorEvent_Error) Descriptor() ([]byte, []int) {
-	return file_executor_proto_rawDescGZIP(), []int{1, 6}
+	return file_meros_internal_mesosv1_executor_proto_rawDescGZIP(), []int{1, 6}
 }
 
 func (x *ExecutorEvent_Error) GetMessage() string {
@@ -841,24 +841,24 @@ func (x *ExecutorEvent_Error) GetMessage() string {
 	return ""
 }
 
-var File_executor_proto protoreflect.FileDescriptor
+var File_meros_internal_mesosv1_executor_proto protoreflect.FileDescriptor
 
-const file_executor_proto_rawDesc = "" +
+const file_meros_internal_mesosv1_executor_proto_rawDesc = "" +
 	"\n" +
-	"\x0eexecutor.proto\x12\x11mesos.v1.executor\x1a\vmesos.proto\"\xdc\x05\n" +
-	"\fExecutorCall\x125\n" +
-	"\vexecutor_id\x18\x01 \x02(\v2\x14.mesos.v1.ExecutorIDR\n" +
-	"executorId\x128\n" +
-	"\fframework_id\x18\x02 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x128\n" +
-	"\x04type\x18\x03 \x01(\x0e2$.mesos.v1.executor.ExecutorCall.TypeR\x04type\x12G\n" +
-	"\tsubscribe\x18\x04 \x01(\v2).mesos.v1.executor.ExecutorCall.SubscribeR\tsubscribe\x12>\n" +
-	"\x06update\x18\x05 \x01(\v2&.mesos.v1.executor.ExecutorCall.UpdateR\x06update\x12A\n" +
-	"\amessage\x18\x06 \x01(\v2'.mesos.v1.executor.ExecutorCall.MessageR\amessage\x1a\xb1\x01\n" +
-	"\tSubscribe\x12E\n" +
-	"\x14unacknowledged_tasks\x18\x01 \x03(\v2\x12.mesos.v1.TaskInfoR\x13unacknowledgedTasks\x12]\n" +
-	"\x16unacknowledged_updates\x18\x02 \x03(\v2&.mesos.v1.executor.ExecutorCall.UpdateR\x15unacknowledgedUpdates\x1a6\n" +
-	"\x06Update\x12,\n" +
-	"\x06status\x18\x01 \x02(\v2\x14.mesos.v1.TaskStatusR\x06status\x1a\x1d\n" +
+	"%meros/internal/mesosv1/executor.proto\x12 meros.internal.mesos.v1.executor\x1a\"meros/internal/mesosv1/mesos.proto\"\xe3\x06\n" +
+	"\fExecutorCall\x12D\n" +
+	"\vexecutor_id\x18\x01 \x02(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
+	"executorId\x12G\n" +
+	"\fframework_id\x18\x02 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12G\n" +
+	"\x04type\x18\x03 \x01(\x0e23.meros.internal.mesos.v1.executor.ExecutorCall.TypeR\x04type\x12V\n" +
+	"\tsubscribe\x18\x04 \x01(\v28.meros.internal.mesos.v1.executor.ExecutorCall.SubscribeR\tsubscribe\x12M\n" +
+	"\x06update\x18\x05 \x01(\v25.meros.internal.mesos.v1.executor.ExecutorCall.UpdateR\x06update\x12P\n" +
+	"\amessage\x18\x06 \x01(\v26.meros.internal.mesos.v1.executor.ExecutorCall.MessageR\amessage\x1a\xcf\x01\n" +
+	"\tSubscribe\x12T\n" +
+	"\x14unacknowledged_tasks\x18\x01 \x03(\v2!.meros.internal.mesos.v1.TaskInfoR\x13unacknowledgedTasks\x12l\n" +
+	"\x16unacknowledged_updates\x18\x02 \x03(\v25.meros.internal.mesos.v1.executor.ExecutorCall.UpdateR\x15unacknowledgedUpdates\x1aE\n" +
+	"\x06Update\x12;\n" +
+	"\x06status\x18\x01 \x02(\v2#.meros.internal.mesos.v1.TaskStatusR\x06status\x1a\x1d\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04data\x18\x02 \x02(\fR\x04data\"J\n" +
 	"\x04Type\x12\v\n" +
@@ -867,37 +867,36 @@ const file_executor_proto_rawDesc = "" +
 	"\n" +
 	"\x06UPDATE\x10\x02\x12\v\n" +
 	"\aMESSAGE\x10\x03\x12\r\n" +
-	"\tHEARTBEAT\x10\x04\"\xbc\n" +
+	"\tHEARTBEAT\x10\x04\"\xbc\f\n" +
+	"\rExecutorEvent\x12H\n" +
+	"\x04type\x18\x01 \x01(\x0e24.meros.internal.mesos.v1.executor.ExecutorEvent.TypeR\x04type\x12Z\n" +
 	"\n" +
-	"\rExecutorEvent\x129\n" +
-	"\x04type\x18\x01 \x01(\x0e2%.mesos.v1.executor.ExecutorEvent.TypeR\x04type\x12K\n" +
+	"subscribed\x18\x02 \x01(\v2:.meros.internal.mesos.v1.executor.ExecutorEvent.SubscribedR\n" +
+	"subscribed\x12`\n" +
+	"\facknowledged\x18\x03 \x01(\v2<.meros.internal.mesos.v1.executor.ExecutorEvent.AcknowledgedR\facknowledged\x12N\n" +
+	"\x06launch\x18\x04 \x01(\v26.meros.internal.mesos.v1.executor.ExecutorEvent.LaunchR\x06launch\x12^\n" +
+	"\flaunch_group\x18\b \x01(\v2;.meros.internal.mesos.v1.executor.ExecutorEvent.LaunchGroupR\vlaunchGroup\x12H\n" +
+	"\x04kill\x18\x05 \x01(\v24.meros.internal.mesos.v1.executor.ExecutorEvent.KillR\x04kill\x12Q\n" +
+	"\amessage\x18\x06 \x01(\v27.meros.internal.mesos.v1.executor.ExecutorEvent.MessageR\amessage\x12K\n" +
+	"\x05error\x18\a \x01(\v25.meros.internal.mesos.v1.executor.ExecutorEvent.ErrorR\x05error\x1a\xb3\x02\n" +
 	"\n" +
-	"subscribed\x18\x02 \x01(\v2+.mesos.v1.executor.ExecutorEvent.SubscribedR\n" +
-	"subscribed\x12Q\n" +
-	"\facknowledged\x18\x03 \x01(\v2-.mesos.v1.executor.ExecutorEvent.AcknowledgedR\facknowledged\x12?\n" +
-	"\x06launch\x18\x04 \x01(\v2'.mesos.v1.executor.ExecutorEvent.LaunchR\x06launch\x12O\n" +
-	"\flaunch_group\x18\b \x01(\v2,.mesos.v1.executor.ExecutorEvent.LaunchGroupR\vlaunchGroup\x129\n" +
-	"\x04kill\x18\x05 \x01(\v2%.mesos.v1.executor.ExecutorEvent.KillR\x04kill\x12B\n" +
-	"\amessage\x18\x06 \x01(\v2(.mesos.v1.executor.ExecutorEvent.MessageR\amessage\x12<\n" +
-	"\x05error\x18\a \x01(\v2&.mesos.v1.executor.ExecutorEvent.ErrorR\x05error\x1a\xf7\x01\n" +
+	"Subscribed\x12J\n" +
+	"\rexecutor_info\x18\x01 \x02(\v2%.meros.internal.mesos.v1.ExecutorInfoR\fexecutorInfo\x12M\n" +
+	"\x0eframework_info\x18\x02 \x02(\v2&.meros.internal.mesos.v1.FrameworkInfoR\rframeworkInfo\x12A\n" +
 	"\n" +
-	"Subscribed\x12;\n" +
-	"\rexecutor_info\x18\x01 \x02(\v2\x16.mesos.v1.ExecutorInfoR\fexecutorInfo\x12>\n" +
-	"\x0eframework_info\x18\x02 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x122\n" +
+	"agent_info\x18\x03 \x02(\v2\".meros.internal.mesos.v1.AgentInfoR\tagentInfo\x12G\n" +
+	"\fcontainer_id\x18\x04 \x01(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\x1a?\n" +
+	"\x06Launch\x125\n" +
+	"\x04task\x18\x01 \x02(\v2!.meros.internal.mesos.v1.TaskInfoR\x04task\x1aT\n" +
+	"\vLaunchGroup\x12E\n" +
 	"\n" +
-	"agent_info\x18\x03 \x02(\v2\x13.mesos.v1.AgentInfoR\tagentInfo\x128\n" +
-	"\fcontainer_id\x18\x04 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\x1a0\n" +
-	"\x06Launch\x12&\n" +
-	"\x04task\x18\x01 \x02(\v2\x12.mesos.v1.TaskInfoR\x04task\x1aE\n" +
-	"\vLaunchGroup\x126\n" +
-	"\n" +
-	"task_group\x18\x01 \x02(\v2\x17.mesos.v1.TaskGroupInfoR\ttaskGroup\x1ah\n" +
-	"\x04Kill\x12)\n" +
-	"\atask_id\x18\x01 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x125\n" +
-	"\vkill_policy\x18\x02 \x01(\v2\x14.mesos.v1.KillPolicyR\n" +
-	"killPolicy\x1aM\n" +
-	"\fAcknowledged\x12)\n" +
-	"\atask_id\x18\x01 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12\x12\n" +
+	"task_group\x18\x01 \x02(\v2&.meros.internal.mesos.v1.TaskGroupInfoR\ttaskGroup\x1a\x86\x01\n" +
+	"\x04Kill\x128\n" +
+	"\atask_id\x18\x01 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x12D\n" +
+	"\vkill_policy\x18\x02 \x01(\v2#.meros.internal.mesos.v1.KillPolicyR\n" +
+	"killPolicy\x1a\\\n" +
+	"\fAcknowledged\x128\n" +
+	"\atask_id\x18\x01 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x12\x12\n" +
 	"\x04uuid\x18\x02 \x02(\fR\x04uuid\x1a\x1d\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04data\x18\x01 \x02(\fR\x04data\x1a!\n" +
@@ -918,73 +917,73 @@ const file_executor_proto_rawDesc = "" +
 	"\tHEARTBEAT\x10\tB7Z5github.com/meros-project/meros/internal/proto/mesosv1"
 
 var (
-	file_executor_proto_rawDescOnce sync.Once
-	file_executor_proto_rawDescData []byte
+	file_meros_internal_mesosv1_executor_proto_rawDescOnce sync.Once
+	file_meros_internal_mesosv1_executor_proto_rawDescData []byte
 )
 
-func file_executor_proto_rawDescGZIP() []byte {
-	file_executor_proto_rawDescOnce.Do(func() {
-		file_executor_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_executor_proto_rawDesc), len(file_executor_proto_rawDesc)))
+func file_meros_internal_mesosv1_executor_proto_rawDescGZIP() []byte {
+	file_meros_internal_mesosv1_executor_proto_rawDescOnce.Do(func() {
+		file_meros_internal_mesosv1_executor_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_executor_proto_rawDesc), len(file_meros_internal_mesosv1_executor_proto_rawDesc)))
 	})
-	return file_executor_proto_rawDescData
+	return file_meros_internal_mesosv1_executor_proto_rawDescData
 }
 
-var file_executor_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
-var file_executor_proto_goTypes = []any{
-	(ExecutorCall_Type)(0),             // 0: mesos.v1.executor.ExecutorCall.Type
-	(ExecutorEvent_Type)(0),            // 1: mesos.v1.executor.ExecutorEvent.Type
-	(*ExecutorCall)(nil),               // 2: mesos.v1.executor.ExecutorCall
-	(*ExecutorEvent)(nil),              // 3: mesos.v1.executor.ExecutorEvent
-	(*ExecutorCall_Subscribe)(nil),     // 4: mesos.v1.executor.ExecutorCall.Subscribe
-	(*ExecutorCall_Update)(nil),        // 5: mesos.v1.executor.ExecutorCall.Update
-	(*ExecutorCall_Message)(nil),       // 6: mesos.v1.executor.ExecutorCall.Message
-	(*ExecutorEvent_Subscribed)(nil),   // 7: mesos.v1.executor.ExecutorEvent.Subscribed
-	(*ExecutorEvent_Launch)(nil),       // 8: mesos.v1.executor.ExecutorEvent.Launch
-	(*ExecutorEvent_LaunchGroup)(nil),  // 9: mesos.v1.executor.ExecutorEvent.LaunchGroup
-	(*ExecutorEvent_Kill)(nil),         // 10: mesos.v1.executor.ExecutorEvent.Kill
-	(*ExecutorEvent_Acknowledged)(nil), // 11: mesos.v1.executor.ExecutorEvent.Acknowledged
-	(*ExecutorEvent_Message)(nil),      // 12: mesos.v1.executor.ExecutorEvent.Message
-	(*ExecutorEvent_Error)(nil),        // 13: mesos.v1.executor.ExecutorEvent.Error
-	(*ExecutorID)(nil),                 // 14: mesos.v1.ExecutorID
-	(*FrameworkID)(nil),                // 15: mesos.v1.FrameworkID
-	(*TaskInfo)(nil),                   // 16: mesos.v1.TaskInfo
-	(*TaskStatus)(nil),                 // 17: mesos.v1.TaskStatus
-	(*ExecutorInfo)(nil),               // 18: mesos.v1.ExecutorInfo
-	(*FrameworkInfo)(nil),              // 19: mesos.v1.FrameworkInfo
-	(*AgentInfo)(nil),                  // 20: mesos.v1.AgentInfo
-	(*ContainerID)(nil),                // 21: mesos.v1.ContainerID
-	(*TaskGroupInfo)(nil),              // 22: mesos.v1.TaskGroupInfo
-	(*TaskID)(nil),                     // 23: mesos.v1.TaskID
-	(*KillPolicy)(nil),                 // 24: mesos.v1.KillPolicy
+var file_meros_internal_mesosv1_executor_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_meros_internal_mesosv1_executor_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_meros_internal_mesosv1_executor_proto_goTypes = []any{
+	(ExecutorCall_Type)(0),             // 0: meros.internal.mesos.v1.executor.ExecutorCall.Type
+	(ExecutorEvent_Type)(0),            // 1: meros.internal.mesos.v1.executor.ExecutorEvent.Type
+	(*ExecutorCall)(nil),               // 2: meros.internal.mesos.v1.executor.ExecutorCall
+	(*ExecutorEvent)(nil),              // 3: meros.internal.mesos.v1.executor.ExecutorEvent
+	(*ExecutorCall_Subscribe)(nil),     // 4: meros.internal.mesos.v1.executor.ExecutorCall.Subscribe
+	(*ExecutorCall_Update)(nil),        // 5: meros.internal.mesos.v1.executor.ExecutorCall.Update
+	(*ExecutorCall_Message)(nil),       // 6: meros.internal.mesos.v1.executor.ExecutorCall.Message
+	(*ExecutorEvent_Subscribed)(nil),   // 7: meros.internal.mesos.v1.executor.ExecutorEvent.Subscribed
+	(*ExecutorEvent_Launch)(nil),       // 8: meros.internal.mesos.v1.executor.ExecutorEvent.Launch
+	(*ExecutorEvent_LaunchGroup)(nil),  // 9: meros.internal.mesos.v1.executor.ExecutorEvent.LaunchGroup
+	(*ExecutorEvent_Kill)(nil),         // 10: meros.internal.mesos.v1.executor.ExecutorEvent.Kill
+	(*ExecutorEvent_Acknowledged)(nil), // 11: meros.internal.mesos.v1.executor.ExecutorEvent.Acknowledged
+	(*ExecutorEvent_Message)(nil),      // 12: meros.internal.mesos.v1.executor.ExecutorEvent.Message
+	(*ExecutorEvent_Error)(nil),        // 13: meros.internal.mesos.v1.executor.ExecutorEvent.Error
+	(*ExecutorID)(nil),                 // 14: meros.internal.mesos.v1.ExecutorID
+	(*FrameworkID)(nil),                // 15: meros.internal.mesos.v1.FrameworkID
+	(*TaskInfo)(nil),                   // 16: meros.internal.mesos.v1.TaskInfo
+	(*TaskStatus)(nil),                 // 17: meros.internal.mesos.v1.TaskStatus
+	(*ExecutorInfo)(nil),               // 18: meros.internal.mesos.v1.ExecutorInfo
+	(*FrameworkInfo)(nil),              // 19: meros.internal.mesos.v1.FrameworkInfo
+	(*AgentInfo)(nil),                  // 20: meros.internal.mesos.v1.AgentInfo
+	(*ContainerID)(nil),                // 21: meros.internal.mesos.v1.ContainerID
+	(*TaskGroupInfo)(nil),              // 22: meros.internal.mesos.v1.TaskGroupInfo
+	(*TaskID)(nil),                     // 23: meros.internal.mesos.v1.TaskID
+	(*KillPolicy)(nil),                 // 24: meros.internal.mesos.v1.KillPolicy
 }
-var file_executor_proto_depIdxs = []int32{
-	14, // 0: mesos.v1.executor.ExecutorCall.executor_id:type_name -> mesos.v1.ExecutorID
-	15, // 1: mesos.v1.executor.ExecutorCall.framework_id:type_name -> mesos.v1.FrameworkID
-	0,  // 2: mesos.v1.executor.ExecutorCall.type:type_name -> mesos.v1.executor.ExecutorCall.Type
-	4,  // 3: mesos.v1.executor.ExecutorCall.subscribe:type_name -> mesos.v1.executor.ExecutorCall.Subscribe
-	5,  // 4: mesos.v1.executor.ExecutorCall.update:type_name -> mesos.v1.executor.ExecutorCall.Update
-	6,  // 5: mesos.v1.executor.ExecutorCall.message:type_name -> mesos.v1.executor.ExecutorCall.Message
-	1,  // 6: mesos.v1.executor.ExecutorEvent.type:type_name -> mesos.v1.executor.ExecutorEvent.Type
-	7,  // 7: mesos.v1.executor.ExecutorEvent.subscribed:type_name -> mesos.v1.executor.ExecutorEvent.Subscribed
-	11, // 8: mesos.v1.executor.ExecutorEvent.acknowledged:type_name -> mesos.v1.executor.ExecutorEvent.Acknowledged
-	8,  // 9: mesos.v1.executor.ExecutorEvent.launch:type_name -> mesos.v1.executor.ExecutorEvent.Launch
-	9,  // 10: mesos.v1.executor.ExecutorEvent.launch_group:type_name -> mesos.v1.executor.ExecutorEvent.LaunchGroup
-	10, // 11: mesos.v1.executor.ExecutorEvent.kill:type_name -> mesos.v1.executor.ExecutorEvent.Kill
-	12, // 12: mesos.v1.executor.ExecutorEvent.message:type_name -> mesos.v1.executor.ExecutorEvent.Message
-	13, // 13: mesos.v1.executor.ExecutorEvent.error:type_name -> mesos.v1.executor.ExecutorEvent.Error
-	16, // 14: mesos.v1.executor.ExecutorCall.Subscribe.unacknowledged_tasks:type_name -> mesos.v1.TaskInfo
-	5,  // 15: mesos.v1.executor.ExecutorCall.Subscribe.unacknowledged_updates:type_name -> mesos.v1.executor.ExecutorCall.Update
-	17, // 16: mesos.v1.executor.ExecutorCall.Update.status:type_name -> mesos.v1.TaskStatus
-	18, // 17: mesos.v1.executor.ExecutorEvent.Subscribed.executor_info:type_name -> mesos.v1.ExecutorInfo
-	19, // 18: mesos.v1.executor.ExecutorEvent.Subscribed.framework_info:type_name -> mesos.v1.FrameworkInfo
-	20, // 19: mesos.v1.executor.ExecutorEvent.Subscribed.agent_info:type_name -> mesos.v1.AgentInfo
-	21, // 20: mesos.v1.executor.ExecutorEvent.Subscribed.container_id:type_name -> mesos.v1.ContainerID
-	16, // 21: mesos.v1.executor.ExecutorEvent.Launch.task:type_name -> mesos.v1.TaskInfo
-	22, // 22: mesos.v1.executor.ExecutorEvent.LaunchGroup.task_group:type_name -> mesos.v1.TaskGroupInfo
-	23, // 23: mesos.v1.executor.ExecutorEvent.Kill.task_id:type_name -> mesos.v1.TaskID
-	24, // 24: mesos.v1.executor.ExecutorEvent.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
-	23, // 25: mesos.v1.executor.ExecutorEvent.Acknowledged.task_id:type_name -> mesos.v1.TaskID
+var file_meros_internal_mesosv1_executor_proto_depIdxs = []int32{
+	14, // 0: meros.internal.mesos.v1.executor.ExecutorCall.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	15, // 1: meros.internal.mesos.v1.executor.ExecutorCall.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	0,  // 2: meros.internal.mesos.v1.executor.ExecutorCall.type:type_name -> meros.internal.mesos.v1.executor.ExecutorCall.Type
+	4,  // 3: meros.internal.mesos.v1.executor.ExecutorCall.subscribe:type_name -> meros.internal.mesos.v1.executor.ExecutorCall.Subscribe
+	5,  // 4: meros.internal.mesos.v1.executor.ExecutorCall.update:type_name -> meros.internal.mesos.v1.executor.ExecutorCall.Update
+	6,  // 5: meros.internal.mesos.v1.executor.ExecutorCall.message:type_name -> meros.internal.mesos.v1.executor.ExecutorCall.Message
+	1,  // 6: meros.internal.mesos.v1.executor.ExecutorEvent.type:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.Type
+	7,  // 7: meros.internal.mesos.v1.executor.ExecutorEvent.subscribed:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.Subscribed
+	11, // 8: meros.internal.mesos.v1.executor.ExecutorEvent.acknowledged:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.Acknowledged
+	8,  // 9: meros.internal.mesos.v1.executor.ExecutorEvent.launch:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.Launch
+	9,  // 10: meros.internal.mesos.v1.executor.ExecutorEvent.launch_group:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.LaunchGroup
+	10, // 11: meros.internal.mesos.v1.executor.ExecutorEvent.kill:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.Kill
+	12, // 12: meros.internal.mesos.v1.executor.ExecutorEvent.message:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.Message
+	13, // 13: meros.internal.mesos.v1.executor.ExecutorEvent.error:type_name -> meros.internal.mesos.v1.executor.ExecutorEvent.Error
+	16, // 14: meros.internal.mesos.v1.executor.ExecutorCall.Subscribe.unacknowledged_tasks:type_name -> meros.internal.mesos.v1.TaskInfo
+	5,  // 15: meros.internal.mesos.v1.executor.ExecutorCall.Subscribe.unacknowledged_updates:type_name -> meros.internal.mesos.v1.executor.ExecutorCall.Update
+	17, // 16: meros.internal.mesos.v1.executor.ExecutorCall.Update.status:type_name -> meros.internal.mesos.v1.TaskStatus
+	18, // 17: meros.internal.mesos.v1.executor.ExecutorEvent.Subscribed.executor_info:type_name -> meros.internal.mesos.v1.ExecutorInfo
+	19, // 18: meros.internal.mesos.v1.executor.ExecutorEvent.Subscribed.framework_info:type_name -> meros.internal.mesos.v1.FrameworkInfo
+	20, // 19: meros.internal.mesos.v1.executor.ExecutorEvent.Subscribed.agent_info:type_name -> meros.internal.mesos.v1.AgentInfo
+	21, // 20: meros.internal.mesos.v1.executor.ExecutorEvent.Subscribed.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	16, // 21: meros.internal.mesos.v1.executor.ExecutorEvent.Launch.task:type_name -> meros.internal.mesos.v1.TaskInfo
+	22, // 22: meros.internal.mesos.v1.executor.ExecutorEvent.LaunchGroup.task_group:type_name -> meros.internal.mesos.v1.TaskGroupInfo
+	23, // 23: meros.internal.mesos.v1.executor.ExecutorEvent.Kill.task_id:type_name -> meros.internal.mesos.v1.TaskID
+	24, // 24: meros.internal.mesos.v1.executor.ExecutorEvent.Kill.kill_policy:type_name -> meros.internal.mesos.v1.KillPolicy
+	23, // 25: meros.internal.mesos.v1.executor.ExecutorEvent.Acknowledged.task_id:type_name -> meros.internal.mesos.v1.TaskID
 	26, // [26:26] is the sub-list for method output_type
 	26, // [26:26] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
@@ -992,28 +991,28 @@ var file_executor_proto_depIdxs = []int32{
 	0,  // [0:26] is the sub-list for field type_name
 }
 
-func init() { file_executor_proto_init() }
-func file_executor_proto_init() {
-	if File_executor_proto != nil {
+func init() { file_meros_internal_mesosv1_executor_proto_init() }
+func file_meros_internal_mesosv1_executor_proto_init() {
+	if File_meros_internal_mesosv1_executor_proto != nil {
 		return
 	}
-	file_mesos_proto_init()
+	file_meros_internal_mesosv1_mesos_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_executor_proto_rawDesc), len(file_executor_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_executor_proto_rawDesc), len(file_meros_internal_mesosv1_executor_proto_rawDesc)),
 			NumEnums:      2,
 			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_executor_proto_goTypes,
-		DependencyIndexes: file_executor_proto_depIdxs,
-		EnumInfos:         file_executor_proto_enumTypes,
-		MessageInfos:      file_executor_proto_msgTypes,
+		GoTypes:           file_meros_internal_mesosv1_executor_proto_goTypes,
+		DependencyIndexes: file_meros_internal_mesosv1_executor_proto_depIdxs,
+		EnumInfos:         file_meros_internal_mesosv1_executor_proto_enumTypes,
+		MessageInfos:      file_meros_internal_mesosv1_executor_proto_msgTypes,
 	}.Build()
-	File_executor_proto = out.File
-	file_executor_proto_goTypes = nil
-	file_executor_proto_depIdxs = nil
+	File_meros_internal_mesosv1_executor_proto = out.File
+	file_meros_internal_mesosv1_executor_proto_goTypes = nil
+	file_meros_internal_mesosv1_executor_proto_depIdxs = nil
 }

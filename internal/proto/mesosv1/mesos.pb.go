@@ -4,7 +4,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: mesos.proto
+// source: meros/internal/mesosv1/mesos.proto
 
 package mesosv1
 
@@ -89,11 +89,11 @@ func (x TaskState) String() string {
 }
 
 func (TaskState) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[0].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[0].Descriptor()
 }
 
 func (TaskState) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[0]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[0]
 }
 
 func (x TaskState) Number() protoreflect.EnumNumber {
@@ -112,7 +112,7 @@ func (x *TaskState) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use TaskState.Descriptor instead.
 func (TaskState) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{0}
 }
 
 type OperationState int32
@@ -169,11 +169,11 @@ func (x OperationState) String() string {
 }
 
 func (OperationState) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[1].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[1].Descriptor()
 }
 
 func (OperationState) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[1]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[1]
 }
 
 func (x OperationState) Number() protoreflect.EnumNumber {
@@ -192,7 +192,7 @@ func (x *OperationState) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use OperationState.Descriptor instead.
 func (OperationState) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{1}
 }
 
 type DrainState int32
@@ -228,11 +228,11 @@ func (x DrainState) String() string {
 }
 
 func (DrainState) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[2].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[2].Descriptor()
 }
 
 func (DrainState) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[2]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[2]
 }
 
 func (x DrainState) Number() protoreflect.EnumNumber {
@@ -251,7 +251,7 @@ func (x *DrainState) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use DrainState.Descriptor instead.
 func (DrainState) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{2}
 }
 
 type FrameworkInfo_Capability_Type int32
@@ -305,11 +305,11 @@ func (x FrameworkInfo_Capability_Type) String() string {
 }
 
 func (FrameworkInfo_Capability_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[3].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[3].Descriptor()
 }
 
 func (FrameworkInfo_Capability_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[3]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[3]
 }
 
 func (x FrameworkInfo_Capability_Type) Number() protoreflect.EnumNumber {
@@ -328,7 +328,7 @@ func (x *FrameworkInfo_Capability_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use FrameworkInfo_Capability_Type.Descriptor instead.
 func (FrameworkInfo_Capability_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{13, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{13, 0, 0}
 }
 
 type CheckInfo_Type int32
@@ -367,11 +367,11 @@ func (x CheckInfo_Type) String() string {
 }
 
 func (CheckInfo_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[4].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[4].Descriptor()
 }
 
 func (CheckInfo_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[4]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[4]
 }
 
 func (x CheckInfo_Type) Number() protoreflect.EnumNumber {
@@ -390,7 +390,7 @@ func (x *CheckInfo_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CheckInfo_Type.Descriptor instead.
 func (CheckInfo_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{14, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type HealthCheck_Type int32
@@ -429,11 +429,11 @@ func (x HealthCheck_Type) String() string {
 }
 
 func (HealthCheck_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[5].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[5].Descriptor()
 }
 
 func (HealthCheck_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[5]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[5]
 }
 
 func (x HealthCheck_Type) Number() protoreflect.EnumNumber {
@@ -452,7 +452,7 @@ func (x *HealthCheck_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use HealthCheck_Type.Descriptor instead.
 func (HealthCheck_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{15, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type ExecutorInfo_Type int32
@@ -488,11 +488,11 @@ func (x ExecutorInfo_Type) String() string {
 }
 
 func (ExecutorInfo_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[6].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[6].Descriptor()
 }
 
 func (ExecutorInfo_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[6]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[6]
 }
 
 func (x ExecutorInfo_Type) Number() protoreflect.EnumNumber {
@@ -511,7 +511,7 @@ func (x *ExecutorInfo_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ExecutorInfo_Type.Descriptor instead.
 func (ExecutorInfo_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{18, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type MasterInfo_Capability_Type int32
@@ -550,11 +550,11 @@ func (x MasterInfo_Capability_Type) String() string {
 }
 
 func (MasterInfo_Capability_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[7].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[7].Descriptor()
 }
 
 func (MasterInfo_Capability_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[7]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[7]
 }
 
 func (x MasterInfo_Capability_Type) Number() protoreflect.EnumNumber {
@@ -573,7 +573,7 @@ func (x *MasterInfo_Capability_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use MasterInfo_Capability_Type.Descriptor instead.
 func (MasterInfo_Capability_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{20, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{20, 0, 0}
 }
 
 type AgentInfo_Capability_Type int32
@@ -627,11 +627,11 @@ func (x AgentInfo_Capability_Type) String() string {
 }
 
 func (AgentInfo_Capability_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[8].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[8].Descriptor()
 }
 
 func (AgentInfo_Capability_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[8]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[8]
 }
 
 func (x AgentInfo_Capability_Type) Number() protoreflect.EnumNumber {
@@ -650,7 +650,7 @@ func (x *AgentInfo_Capability_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use AgentInfo_Capability_Type.Descriptor instead.
 func (AgentInfo_Capability_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{21, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{21, 0, 0}
 }
 
 type Value_Type int32
@@ -689,11 +689,11 @@ func (x Value_Type) String() string {
 }
 
 func (Value_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[9].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[9].Descriptor()
 }
 
 func (Value_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[9]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[9]
 }
 
 func (x Value_Type) Number() protoreflect.EnumNumber {
@@ -712,7 +712,7 @@ func (x *Value_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{22, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type Resource_ReservationInfo_Type int32
@@ -748,11 +748,11 @@ func (x Resource_ReservationInfo_Type) String() string {
 }
 
 func (Resource_ReservationInfo_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[10].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[10].Descriptor()
 }
 
 func (Resource_ReservationInfo_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[10]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[10]
 }
 
 func (x Resource_ReservationInfo_Type) Number() protoreflect.EnumNumber {
@@ -771,7 +771,7 @@ func (x *Resource_ReservationInfo_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Resource_ReservationInfo_Type.Descriptor instead.
 func (Resource_ReservationInfo_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 1, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 1, 0}
 }
 
 type Resource_DiskInfo_Source_Type int32
@@ -813,11 +813,11 @@ func (x Resource_DiskInfo_Source_Type) String() string {
 }
 
 func (Resource_DiskInfo_Source_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[11].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[11].Descriptor()
 }
 
 func (Resource_DiskInfo_Source_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[11]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[11]
 }
 
 func (x Resource_DiskInfo_Source_Type) Number() protoreflect.EnumNumber {
@@ -836,7 +836,7 @@ func (x *Resource_DiskInfo_Source_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Resource_DiskInfo_Source_Type.Descriptor instead.
 func (Resource_DiskInfo_Source_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 2, 1, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 2, 1, 0}
 }
 
 type Offer_Operation_Type int32
@@ -896,11 +896,11 @@ func (x Offer_Operation_Type) String() string {
 }
 
 func (Offer_Operation_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[12].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[12].Descriptor()
 }
 
 func (Offer_Operation_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[12]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[12]
 }
 
 func (x Offer_Operation_Type) Number() protoreflect.EnumNumber {
@@ -919,7 +919,7 @@ func (x *Offer_Operation_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Offer_Operation_Type.Descriptor instead.
 func (Offer_Operation_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 0}
 }
 
 type TaskStatus_Source int32
@@ -955,11 +955,11 @@ func (x TaskStatus_Source) String() string {
 }
 
 func (TaskStatus_Source) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[13].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[13].Descriptor()
 }
 
 func (TaskStatus_Source) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[13]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[13]
 }
 
 func (x TaskStatus_Source) Number() protoreflect.EnumNumber {
@@ -978,7 +978,7 @@ func (x *TaskStatus_Source) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use TaskStatus_Source.Descriptor instead.
 func (TaskStatus_Source) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{36, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{36, 0}
 }
 
 type TaskStatus_Reason int32
@@ -1110,11 +1110,11 @@ func (x TaskStatus_Reason) String() string {
 }
 
 func (TaskStatus_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[14].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[14].Descriptor()
 }
 
 func (TaskStatus_Reason) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[14]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[14]
 }
 
 func (x TaskStatus_Reason) Number() protoreflect.EnumNumber {
@@ -1133,7 +1133,7 @@ func (x *TaskStatus_Reason) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use TaskStatus_Reason.Descriptor instead.
 func (TaskStatus_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{36, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{36, 1}
 }
 
 type Environment_Variable_Type int32
@@ -1169,11 +1169,11 @@ func (x Environment_Variable_Type) String() string {
 }
 
 func (Environment_Variable_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[15].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[15].Descriptor()
 }
 
 func (Environment_Variable_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[15]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[15]
 }
 
 func (x Environment_Variable_Type) Number() protoreflect.EnumNumber {
@@ -1192,7 +1192,7 @@ func (x *Environment_Variable_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Environment_Variable_Type.Descriptor instead.
 func (Environment_Variable_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{38, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{38, 0, 0}
 }
 
 type Secret_Type int32
@@ -1228,11 +1228,11 @@ func (x Secret_Type) String() string {
 }
 
 func (Secret_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[16].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[16].Descriptor()
 }
 
 func (Secret_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[16]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[16]
 }
 
 func (x Secret_Type) Number() protoreflect.EnumNumber {
@@ -1251,7 +1251,7 @@ func (x *Secret_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Secret_Type.Descriptor instead.
 func (Secret_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{42, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{42, 0}
 }
 
 type Image_Type int32
@@ -1284,11 +1284,11 @@ func (x Image_Type) String() string {
 }
 
 func (Image_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[17].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[17].Descriptor()
 }
 
 func (Image_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[17]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[17]
 }
 
 func (x Image_Type) Number() protoreflect.EnumNumber {
@@ -1307,7 +1307,7 @@ func (x *Image_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Image_Type.Descriptor instead.
 func (Image_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{43, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{43, 0}
 }
 
 type MountPropagation_Mode int32
@@ -1343,11 +1343,11 @@ func (x MountPropagation_Mode) String() string {
 }
 
 func (MountPropagation_Mode) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[18].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[18].Descriptor()
 }
 
 func (MountPropagation_Mode) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[18]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[18]
 }
 
 func (x MountPropagation_Mode) Number() protoreflect.EnumNumber {
@@ -1366,7 +1366,7 @@ func (x *MountPropagation_Mode) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use MountPropagation_Mode.Descriptor instead.
 func (MountPropagation_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{44, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{44, 0}
 }
 
 type Volume_Mode int32
@@ -1399,11 +1399,11 @@ func (x Volume_Mode) String() string {
 }
 
 func (Volume_Mode) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[19].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[19].Descriptor()
 }
 
 func (Volume_Mode) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[19]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[19]
 }
 
 func (x Volume_Mode) Number() protoreflect.EnumNumber {
@@ -1422,7 +1422,7 @@ func (x *Volume_Mode) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Volume_Mode.Descriptor instead.
 func (Volume_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0}
 }
 
 type Volume_Source_Type int32
@@ -1467,11 +1467,11 @@ func (x Volume_Source_Type) String() string {
 }
 
 func (Volume_Source_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[20].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[20].Descriptor()
 }
 
 func (Volume_Source_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[20]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[20]
 }
 
 func (x Volume_Source_Type) Number() protoreflect.EnumNumber {
@@ -1490,7 +1490,7 @@ func (x *Volume_Source_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Volume_Source_Type.Descriptor instead.
 func (Volume_Source_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 0}
 }
 
 type Volume_Source_SandboxPath_Type int32
@@ -1526,11 +1526,11 @@ func (x Volume_Source_SandboxPath_Type) String() string {
 }
 
 func (Volume_Source_SandboxPath_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[21].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[21].Descriptor()
 }
 
 func (Volume_Source_SandboxPath_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[21]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[21]
 }
 
 func (x Volume_Source_SandboxPath_Type) Number() protoreflect.EnumNumber {
@@ -1549,7 +1549,7 @@ func (x *Volume_Source_SandboxPath_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Volume_Source_SandboxPath_Type.Descriptor instead.
 func (Volume_Source_SandboxPath_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 2, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 2, 0}
 }
 
 type Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode int32
@@ -1594,11 +1594,11 @@ func (x Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode) String() strin
 }
 
 func (Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[22].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[22].Descriptor()
 }
 
 func (Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[22]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[22]
 }
 
 func (x Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode) Number() protoreflect.EnumNumber {
@@ -1617,7 +1617,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode) UnmarshalJSON
 
 // Deprecated: Use Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode.Descriptor instead.
 func (Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 2, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 2, 0}
 }
 
 type NetworkInfo_Protocol int32
@@ -1650,11 +1650,11 @@ func (x NetworkInfo_Protocol) String() string {
 }
 
 func (NetworkInfo_Protocol) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[23].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[23].Descriptor()
 }
 
 func (NetworkInfo_Protocol) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[23]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[23]
 }
 
 func (x NetworkInfo_Protocol) Number() protoreflect.EnumNumber {
@@ -1673,7 +1673,7 @@ func (x *NetworkInfo_Protocol) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use NetworkInfo_Protocol.Descriptor instead.
 func (NetworkInfo_Protocol) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{46, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{46, 0}
 }
 
 type CapabilityInfo_Capability int32
@@ -1826,11 +1826,11 @@ func (x CapabilityInfo_Capability) String() string {
 }
 
 func (CapabilityInfo_Capability) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[24].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[24].Descriptor()
 }
 
 func (CapabilityInfo_Capability) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[24]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[24]
 }
 
 func (x CapabilityInfo_Capability) Number() protoreflect.EnumNumber {
@@ -1849,7 +1849,7 @@ func (x *CapabilityInfo_Capability) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use CapabilityInfo_Capability.Descriptor instead.
 func (CapabilityInfo_Capability) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{47, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{47, 0}
 }
 
 type LinuxInfo_IpcMode int32
@@ -1885,11 +1885,11 @@ func (x LinuxInfo_IpcMode) String() string {
 }
 
 func (LinuxInfo_IpcMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[25].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[25].Descriptor()
 }
 
 func (LinuxInfo_IpcMode) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[25]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[25]
 }
 
 func (x LinuxInfo_IpcMode) Number() protoreflect.EnumNumber {
@@ -1908,7 +1908,7 @@ func (x *LinuxInfo_IpcMode) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use LinuxInfo_IpcMode.Descriptor instead.
 func (LinuxInfo_IpcMode) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{49, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{49, 0}
 }
 
 type RLimitInfo_RLimit_Type int32
@@ -1986,11 +1986,11 @@ func (x RLimitInfo_RLimit_Type) String() string {
 }
 
 func (RLimitInfo_RLimit_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[26].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[26].Descriptor()
 }
 
 func (RLimitInfo_RLimit_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[26]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[26]
 }
 
 func (x RLimitInfo_RLimit_Type) Number() protoreflect.EnumNumber {
@@ -2009,7 +2009,7 @@ func (x *RLimitInfo_RLimit_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use RLimitInfo_RLimit_Type.Descriptor instead.
 func (RLimitInfo_RLimit_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{50, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{50, 0, 0}
 }
 
 type ContainerInfo_Type int32
@@ -2042,11 +2042,11 @@ func (x ContainerInfo_Type) String() string {
 }
 
 func (ContainerInfo_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[27].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[27].Descriptor()
 }
 
 func (ContainerInfo_Type) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[27]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[27]
 }
 
 func (x ContainerInfo_Type) Number() protoreflect.EnumNumber {
@@ -2065,7 +2065,7 @@ func (x *ContainerInfo_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ContainerInfo_Type.Descriptor instead.
 func (ContainerInfo_Type) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{52, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{52, 0}
 }
 
 type ContainerInfo_DockerInfo_Network int32
@@ -2104,11 +2104,11 @@ func (x ContainerInfo_DockerInfo_Network) String() string {
 }
 
 func (ContainerInfo_DockerInfo_Network) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[28].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[28].Descriptor()
 }
 
 func (ContainerInfo_DockerInfo_Network) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[28]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[28]
 }
 
 func (x ContainerInfo_DockerInfo_Network) Number() protoreflect.EnumNumber {
@@ -2127,7 +2127,7 @@ func (x *ContainerInfo_DockerInfo_Network) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use ContainerInfo_DockerInfo_Network.Descriptor instead.
 func (ContainerInfo_DockerInfo_Network) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{52, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{52, 0, 0}
 }
 
 type DiscoveryInfo_Visibility int32
@@ -2163,11 +2163,11 @@ func (x DiscoveryInfo_Visibility) String() string {
 }
 
 func (DiscoveryInfo_Visibility) Descriptor() protoreflect.EnumDescriptor {
-	return file_mesos_proto_enumTypes[29].Descriptor()
+	return file_meros_internal_mesosv1_mesos_proto_enumTypes[29].Descriptor()
 }
 
 func (DiscoveryInfo_Visibility) Type() protoreflect.EnumType {
-	return &file_mesos_proto_enumTypes[29]
+	return &file_meros_internal_mesosv1_mesos_proto_enumTypes[29]
 }
 
 func (x DiscoveryInfo_Visibility) Number() protoreflect.EnumNumber {
@@ -2186,7 +2186,7 @@ func (x *DiscoveryInfo_Visibility) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use DiscoveryInfo_Visibility.Descriptor instead.
 func (DiscoveryInfo_Visibility) EnumDescriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{59, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{59, 0}
 }
 
 type FrameworkID struct {
@@ -2198,7 +2198,7 @@ type FrameworkID struct {
 
 func (x *FrameworkID) Reset() {
 	*x = FrameworkID{}
-	mi := &file_mesos_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2210,7 @@ func (x *FrameworkID) String() string {
 func (*FrameworkID) ProtoMessage() {}
 
 func (x *FrameworkID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2223,7 @@ func (x *FrameworkID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkID.ProtoReflect.Descriptor instead.
 func (*FrameworkID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *FrameworkID) GetValue() string {
@@ -2242,7 +2242,7 @@ type OfferID struct {
 
 func (x *OfferID) Reset() {
 	*x = OfferID{}
-	mi := &file_mesos_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2254,7 @@ func (x *OfferID) String() string {
 func (*OfferID) ProtoMessage() {}
 
 func (x *OfferID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2267,7 @@ func (x *OfferID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferID.ProtoReflect.Descriptor instead.
 func (*OfferID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *OfferID) GetValue() string {
@@ -2286,7 +2286,7 @@ type AgentID struct {
 
 func (x *AgentID) Reset() {
 	*x = AgentID{}
-	mi := &file_mesos_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2298,7 @@ func (x *AgentID) String() string {
 func (*AgentID) ProtoMessage() {}
 
 func (x *AgentID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2311,7 @@ func (x *AgentID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentID.ProtoReflect.Descriptor instead.
 func (*AgentID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AgentID) GetValue() string {
@@ -2330,7 +2330,7 @@ type TaskID struct {
 
 func (x *TaskID) Reset() {
 	*x = TaskID{}
-	mi := &file_mesos_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2342,7 @@ func (x *TaskID) String() string {
 func (*TaskID) ProtoMessage() {}
 
 func (x *TaskID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2355,7 @@ func (x *TaskID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskID.ProtoReflect.Descriptor instead.
 func (*TaskID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{3}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TaskID) GetValue() string {
@@ -2374,7 +2374,7 @@ type ExecutorID struct {
 
 func (x *ExecutorID) Reset() {
 	*x = ExecutorID{}
-	mi := &file_mesos_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2386,7 @@ func (x *ExecutorID) String() string {
 func (*ExecutorID) ProtoMessage() {}
 
 func (x *ExecutorID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2399,7 @@ func (x *ExecutorID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorID.ProtoReflect.Descriptor instead.
 func (*ExecutorID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{4}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ExecutorID) GetValue() string {
@@ -2419,7 +2419,7 @@ type ContainerID struct {
 
 func (x *ContainerID) Reset() {
 	*x = ContainerID{}
-	mi := &file_mesos_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2431,7 @@ func (x *ContainerID) String() string {
 func (*ContainerID) ProtoMessage() {}
 
 func (x *ContainerID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2444,7 @@ func (x *ContainerID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerID.ProtoReflect.Descriptor instead.
 func (*ContainerID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{5}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ContainerID) GetValue() string {
@@ -2470,7 +2470,7 @@ type ResourceProviderID struct {
 
 func (x *ResourceProviderID) Reset() {
 	*x = ResourceProviderID{}
-	mi := &file_mesos_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2482,7 @@ func (x *ResourceProviderID) String() string {
 func (*ResourceProviderID) ProtoMessage() {}
 
 func (x *ResourceProviderID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2495,7 @@ func (x *ResourceProviderID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceProviderID.ProtoReflect.Descriptor instead.
 func (*ResourceProviderID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{6}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ResourceProviderID) GetValue() string {
@@ -2514,7 +2514,7 @@ type OperationID struct {
 
 func (x *OperationID) Reset() {
 	*x = OperationID{}
-	mi := &file_mesos_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2526,7 +2526,7 @@ func (x *OperationID) String() string {
 func (*OperationID) ProtoMessage() {}
 
 func (x *OperationID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2539,7 +2539,7 @@ func (x *OperationID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationID.ProtoReflect.Descriptor instead.
 func (*OperationID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{7}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OperationID) GetValue() string {
@@ -2558,7 +2558,7 @@ type TimeInfo struct {
 
 func (x *TimeInfo) Reset() {
 	*x = TimeInfo{}
-	mi := &file_mesos_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2570,7 +2570,7 @@ func (x *TimeInfo) String() string {
 func (*TimeInfo) ProtoMessage() {}
 
 func (x *TimeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2583,7 +2583,7 @@ func (x *TimeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeInfo.ProtoReflect.Descriptor instead.
 func (*TimeInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{8}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TimeInfo) GetNanoseconds() int64 {
@@ -2602,7 +2602,7 @@ type DurationInfo struct {
 
 func (x *DurationInfo) Reset() {
 	*x = DurationInfo{}
-	mi := &file_mesos_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2614,7 @@ func (x *DurationInfo) String() string {
 func (*DurationInfo) ProtoMessage() {}
 
 func (x *DurationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2627,7 @@ func (x *DurationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurationInfo.ProtoReflect.Descriptor instead.
 func (*DurationInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{9}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DurationInfo) GetNanoseconds() int64 {
@@ -2648,7 +2648,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_mesos_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2660,7 +2660,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2673,7 +2673,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{10}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Address) GetHostname() string {
@@ -2710,7 +2710,7 @@ type URL struct {
 
 func (x *URL) Reset() {
 	*x = URL{}
-	mi := &file_mesos_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +2722,7 @@ func (x *URL) String() string {
 func (*URL) ProtoMessage() {}
 
 func (x *URL) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +2735,7 @@ func (x *URL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use URL.ProtoReflect.Descriptor instead.
 func (*URL) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{11}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *URL) GetScheme() string {
@@ -2783,7 +2783,7 @@ type Unavailability struct {
 
 func (x *Unavailability) Reset() {
 	*x = Unavailability{}
-	mi := &file_mesos_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +2795,7 @@ func (x *Unavailability) String() string {
 func (*Unavailability) ProtoMessage() {}
 
 func (x *Unavailability) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +2808,7 @@ func (x *Unavailability) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unavailability.ProtoReflect.Descriptor instead.
 func (*Unavailability) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{12}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Unavailability) GetStart() *TimeInfo {
@@ -2832,7 +2832,7 @@ type FrameworkInfo struct {
 	Id              *FrameworkID           `protobuf:"bytes,3,opt,name=id" json:"id,omitempty"`
 	FailoverTimeout *float64               `protobuf:"fixed64,4,opt,name=failover_timeout,json=failoverTimeout,def=0" json:"failover_timeout,omitempty"`
 	Checkpoint      *bool                  `protobuf:"varint,5,opt,name=checkpoint,def=0" json:"checkpoint,omitempty"`
-	// Deprecated: Marked as deprecated in mesos.proto.
+	// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 	Role          *string                     `protobuf:"bytes,6,opt,name=role,def=*" json:"role,omitempty"`
 	Hostname      *string                     `protobuf:"bytes,7,opt,name=hostname" json:"hostname,omitempty"`
 	Principal     *string                     `protobuf:"bytes,8,opt,name=principal" json:"principal,omitempty"`
@@ -2854,7 +2854,7 @@ const (
 
 func (x *FrameworkInfo) Reset() {
 	*x = FrameworkInfo{}
-	mi := &file_mesos_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2866,7 @@ func (x *FrameworkInfo) String() string {
 func (*FrameworkInfo) ProtoMessage() {}
 
 func (x *FrameworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2879,7 @@ func (x *FrameworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkInfo.ProtoReflect.Descriptor instead.
 func (*FrameworkInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{13}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FrameworkInfo) GetUser() string {
@@ -2917,7 +2917,7 @@ func (x *FrameworkInfo) GetCheckpoint() bool {
 	return Default_FrameworkInfo_Checkpoint
 }
 
-// Deprecated: Marked as deprecated in mesos.proto.
+// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 func (x *FrameworkInfo) GetRole() string {
 	if x != nil && x.Role != nil {
 		return *x.Role
@@ -2976,7 +2976,7 @@ func (x *FrameworkInfo) GetOfferFilters() map[string]*OfferFilters {
 
 type CheckInfo struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Type            *CheckInfo_Type        `protobuf:"varint,1,opt,name=type,enum=mesos.v1.CheckInfo_Type" json:"type,omitempty"`
+	Type            *CheckInfo_Type        `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.CheckInfo_Type" json:"type,omitempty"`
 	Command         *CheckInfo_Command     `protobuf:"bytes,2,opt,name=command" json:"command,omitempty"`
 	Http            *CheckInfo_Http        `protobuf:"bytes,3,opt,name=http" json:"http,omitempty"`
 	DelaySeconds    *float64               `protobuf:"fixed64,4,opt,name=delay_seconds,json=delaySeconds,def=15" json:"delay_seconds,omitempty"`
@@ -2996,7 +2996,7 @@ const (
 
 func (x *CheckInfo) Reset() {
 	*x = CheckInfo{}
-	mi := &file_mesos_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3008,7 @@ func (x *CheckInfo) String() string {
 func (*CheckInfo) ProtoMessage() {}
 
 func (x *CheckInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3021,7 @@ func (x *CheckInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckInfo.ProtoReflect.Descriptor instead.
 func (*CheckInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{14}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckInfo) GetType() CheckInfo_Type {
@@ -3082,7 +3082,7 @@ type HealthCheck struct {
 	ConsecutiveFailures *uint32                    `protobuf:"varint,5,opt,name=consecutive_failures,json=consecutiveFailures,def=3" json:"consecutive_failures,omitempty"`
 	GracePeriodSeconds  *float64                   `protobuf:"fixed64,6,opt,name=grace_period_seconds,json=gracePeriodSeconds,def=10" json:"grace_period_seconds,omitempty"`
 	Command             *CommandInfo               `protobuf:"bytes,7,opt,name=command" json:"command,omitempty"`
-	Type                *HealthCheck_Type          `protobuf:"varint,8,opt,name=type,enum=mesos.v1.HealthCheck_Type" json:"type,omitempty"`
+	Type                *HealthCheck_Type          `protobuf:"varint,8,opt,name=type,enum=meros.internal.mesos.v1.HealthCheck_Type" json:"type,omitempty"`
 	Tcp                 *HealthCheck_TCPCheckInfo  `protobuf:"bytes,9,opt,name=tcp" json:"tcp,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -3099,7 +3099,7 @@ const (
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_mesos_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3111,7 +3111,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3124,7 +3124,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{15}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *HealthCheck) GetHttp() *HealthCheck_HTTPCheckInfo {
@@ -3199,7 +3199,7 @@ type KillPolicy struct {
 
 func (x *KillPolicy) Reset() {
 	*x = KillPolicy{}
-	mi := &file_mesos_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3211,7 +3211,7 @@ func (x *KillPolicy) String() string {
 func (*KillPolicy) ProtoMessage() {}
 
 func (x *KillPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3224,7 +3224,7 @@ func (x *KillPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillPolicy.ProtoReflect.Descriptor instead.
 func (*KillPolicy) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{16}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *KillPolicy) GetGracePeriod() *DurationInfo {
@@ -3253,7 +3253,7 @@ const (
 
 func (x *CommandInfo) Reset() {
 	*x = CommandInfo{}
-	mi := &file_mesos_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3265,7 @@ func (x *CommandInfo) String() string {
 func (*CommandInfo) ProtoMessage() {}
 
 func (x *CommandInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3278,7 @@ func (x *CommandInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandInfo.ProtoReflect.Descriptor instead.
 func (*CommandInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{17}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CommandInfo) GetUris() []*CommandInfo_URI {
@@ -3331,20 +3331,20 @@ type ExecutorInfo struct {
 	Command     *CommandInfo           `protobuf:"bytes,7,opt,name=command" json:"command,omitempty"`
 	FrameworkId *FrameworkID           `protobuf:"bytes,8,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	Name        *string                `protobuf:"bytes,9,opt,name=name" json:"name,omitempty"`
-	// Deprecated: Marked as deprecated in mesos.proto.
+	// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 	Source              *string            `protobuf:"bytes,10,opt,name=source" json:"source,omitempty"`
 	Container           *ContainerInfo     `protobuf:"bytes,11,opt,name=container" json:"container,omitempty"`
 	Discovery           *DiscoveryInfo     `protobuf:"bytes,12,opt,name=discovery" json:"discovery,omitempty"`
 	ShutdownGracePeriod *DurationInfo      `protobuf:"bytes,13,opt,name=shutdown_grace_period,json=shutdownGracePeriod" json:"shutdown_grace_period,omitempty"`
 	Labels              *Labels            `protobuf:"bytes,14,opt,name=labels" json:"labels,omitempty"`
-	Type                *ExecutorInfo_Type `protobuf:"varint,15,opt,name=type,enum=mesos.v1.ExecutorInfo_Type" json:"type,omitempty"`
+	Type                *ExecutorInfo_Type `protobuf:"varint,15,opt,name=type,enum=meros.internal.mesos.v1.ExecutorInfo_Type" json:"type,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ExecutorInfo) Reset() {
 	*x = ExecutorInfo{}
-	mi := &file_mesos_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3356,7 @@ func (x *ExecutorInfo) String() string {
 func (*ExecutorInfo) ProtoMessage() {}
 
 func (x *ExecutorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3369,7 @@ func (x *ExecutorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorInfo.ProtoReflect.Descriptor instead.
 func (*ExecutorInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{18}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExecutorInfo) GetExecutorId() *ExecutorID {
@@ -3414,7 +3414,7 @@ func (x *ExecutorInfo) GetName() string {
 	return ""
 }
 
-// Deprecated: Marked as deprecated in mesos.proto.
+// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 func (x *ExecutorInfo) GetSource() string {
 	if x != nil && x.Source != nil {
 		return *x.Source
@@ -3466,7 +3466,7 @@ type DomainInfo struct {
 
 func (x *DomainInfo) Reset() {
 	*x = DomainInfo{}
-	mi := &file_mesos_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3478,7 +3478,7 @@ func (x *DomainInfo) String() string {
 func (*DomainInfo) ProtoMessage() {}
 
 func (x *DomainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3491,7 +3491,7 @@ func (x *DomainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainInfo.ProtoReflect.Descriptor instead.
 func (*DomainInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{19}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DomainInfo) GetFaultDomain() *DomainInfo_FaultDomain {
@@ -3523,7 +3523,7 @@ const (
 
 func (x *MasterInfo) Reset() {
 	*x = MasterInfo{}
-	mi := &file_mesos_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3535,7 +3535,7 @@ func (x *MasterInfo) String() string {
 func (*MasterInfo) ProtoMessage() {}
 
 func (x *MasterInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3548,7 +3548,7 @@ func (x *MasterInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterInfo.ProtoReflect.Descriptor instead.
 func (*MasterInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{20}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *MasterInfo) GetId() string {
@@ -3634,7 +3634,7 @@ const (
 
 func (x *AgentInfo) Reset() {
 	*x = AgentInfo{}
-	mi := &file_mesos_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3646,7 @@ func (x *AgentInfo) String() string {
 func (*AgentInfo) ProtoMessage() {}
 
 func (x *AgentInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3659,7 @@ func (x *AgentInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentInfo.ProtoReflect.Descriptor instead.
 func (*AgentInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{21}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AgentInfo) GetHostname() string {
@@ -3713,7 +3713,7 @@ func (x *AgentInfo) GetDomain() *DomainInfo {
 
 type Value struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          *Value_Type            `protobuf:"varint,1,req,name=type,enum=mesos.v1.Value_Type" json:"type,omitempty"`
+	Type          *Value_Type            `protobuf:"varint,1,req,name=type,enum=meros.internal.mesos.v1.Value_Type" json:"type,omitempty"`
 	Scalar        *Value_Scalar          `protobuf:"bytes,2,opt,name=scalar" json:"scalar,omitempty"`
 	Ranges        *Value_Ranges          `protobuf:"bytes,3,opt,name=ranges" json:"ranges,omitempty"`
 	Set           *Value_Set             `protobuf:"bytes,4,opt,name=set" json:"set,omitempty"`
@@ -3724,7 +3724,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_mesos_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +3736,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +3749,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{22}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Value) GetType() Value_Type {
@@ -3790,7 +3790,7 @@ func (x *Value) GetText() *Value_Text {
 type Attribute struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          *string                `protobuf:"bytes,1,req,name=name" json:"name,omitempty"`
-	Type          *Value_Type            `protobuf:"varint,2,req,name=type,enum=mesos.v1.Value_Type" json:"type,omitempty"`
+	Type          *Value_Type            `protobuf:"varint,2,req,name=type,enum=meros.internal.mesos.v1.Value_Type" json:"type,omitempty"`
 	Scalar        *Value_Scalar          `protobuf:"bytes,3,opt,name=scalar" json:"scalar,omitempty"`
 	Ranges        *Value_Ranges          `protobuf:"bytes,4,opt,name=ranges" json:"ranges,omitempty"`
 	Text          *Value_Text            `protobuf:"bytes,5,opt,name=text" json:"text,omitempty"`
@@ -3801,7 +3801,7 @@ type Attribute struct {
 
 func (x *Attribute) Reset() {
 	*x = Attribute{}
-	mi := &file_mesos_proto_msgTypes[23]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +3813,7 @@ func (x *Attribute) String() string {
 func (*Attribute) ProtoMessage() {}
 
 func (x *Attribute) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[23]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +3826,7 @@ func (x *Attribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attribute.ProtoReflect.Descriptor instead.
 func (*Attribute) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{23}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Attribute) GetName() string {
@@ -3874,11 +3874,11 @@ func (x *Attribute) GetSet() *Value_Set {
 type Resource struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   *string                `protobuf:"bytes,1,req,name=name" json:"name,omitempty"`
-	Type   *Value_Type            `protobuf:"varint,2,req,name=type,enum=mesos.v1.Value_Type" json:"type,omitempty"`
+	Type   *Value_Type            `protobuf:"varint,2,req,name=type,enum=meros.internal.mesos.v1.Value_Type" json:"type,omitempty"`
 	Scalar *Value_Scalar          `protobuf:"bytes,3,opt,name=scalar" json:"scalar,omitempty"`
 	Ranges *Value_Ranges          `protobuf:"bytes,4,opt,name=ranges" json:"ranges,omitempty"`
 	Set    *Value_Set             `protobuf:"bytes,5,opt,name=set" json:"set,omitempty"`
-	// Deprecated: Marked as deprecated in mesos.proto.
+	// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 	Role           *string                     `protobuf:"bytes,6,opt,name=role,def=*" json:"role,omitempty"`
 	Disk           *Resource_DiskInfo          `protobuf:"bytes,7,opt,name=disk" json:"disk,omitempty"`
 	Reservation    *Resource_ReservationInfo   `protobuf:"bytes,8,opt,name=reservation" json:"reservation,omitempty"`
@@ -3898,7 +3898,7 @@ const (
 
 func (x *Resource) Reset() {
 	*x = Resource{}
-	mi := &file_mesos_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +3910,7 @@ func (x *Resource) String() string {
 func (*Resource) ProtoMessage() {}
 
 func (x *Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +3923,7 @@ func (x *Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource.ProtoReflect.Descriptor instead.
 func (*Resource) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Resource) GetName() string {
@@ -3961,7 +3961,7 @@ func (x *Resource) GetSet() *Value_Set {
 	return nil
 }
 
-// Deprecated: Marked as deprecated in mesos.proto.
+// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 func (x *Resource) GetRole() string {
 	if x != nil && x.Role != nil {
 		return *x.Role
@@ -4027,7 +4027,7 @@ type OfferFilters struct {
 
 func (x *OfferFilters) Reset() {
 	*x = OfferFilters{}
-	mi := &file_mesos_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4039,7 +4039,7 @@ func (x *OfferFilters) String() string {
 func (*OfferFilters) ProtoMessage() {}
 
 func (x *OfferFilters) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4052,7 +4052,7 @@ func (x *OfferFilters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferFilters.ProtoReflect.Descriptor instead.
 func (*OfferFilters) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{25}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OfferFilters) GetMinAllocatableResources() *OfferFilters_MinAllocatableResources {
@@ -4072,7 +4072,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_mesos_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4084,7 +4084,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4097,7 +4097,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{26}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Request) GetAgentId() *AgentID {
@@ -4133,7 +4133,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_mesos_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4145,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4158,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Offer) GetId() *OfferID {
@@ -4252,7 +4252,7 @@ type InverseOffer struct {
 
 func (x *InverseOffer) Reset() {
 	*x = InverseOffer{}
-	mi := &file_mesos_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4264,7 @@ func (x *InverseOffer) String() string {
 func (*InverseOffer) ProtoMessage() {}
 
 func (x *InverseOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4277,7 @@ func (x *InverseOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InverseOffer.ProtoReflect.Descriptor instead.
 func (*InverseOffer) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{28}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InverseOffer) GetId() *OfferID {
@@ -4345,7 +4345,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_mesos_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4357,7 +4357,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4370,7 +4370,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{29}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TaskInfo) GetName() string {
@@ -4487,7 +4487,7 @@ type TaskGroupInfo struct {
 
 func (x *TaskGroupInfo) Reset() {
 	*x = TaskGroupInfo{}
-	mi := &file_mesos_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +4499,7 @@ func (x *TaskGroupInfo) String() string {
 func (*TaskGroupInfo) ProtoMessage() {}
 
 func (x *TaskGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +4512,7 @@ func (x *TaskGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskGroupInfo.ProtoReflect.Descriptor instead.
 func (*TaskGroupInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{30}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TaskGroupInfo) GetTasks() []*TaskInfo {
@@ -4529,10 +4529,10 @@ type Task struct {
 	FrameworkId       *FrameworkID           `protobuf:"bytes,3,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	ExecutorId        *ExecutorID            `protobuf:"bytes,4,opt,name=executor_id,json=executorId" json:"executor_id,omitempty"`
 	AgentId           *AgentID               `protobuf:"bytes,5,req,name=agent_id,json=agentId" json:"agent_id,omitempty"`
-	State             *TaskState             `protobuf:"varint,6,req,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
+	State             *TaskState             `protobuf:"varint,6,req,name=state,enum=meros.internal.mesos.v1.TaskState" json:"state,omitempty"`
 	Resources         []*Resource            `protobuf:"bytes,7,rep,name=resources" json:"resources,omitempty"`
 	Statuses          []*TaskStatus          `protobuf:"bytes,8,rep,name=statuses" json:"statuses,omitempty"`
-	StatusUpdateState *TaskState             `protobuf:"varint,9,opt,name=status_update_state,json=statusUpdateState,enum=mesos.v1.TaskState" json:"status_update_state,omitempty"`
+	StatusUpdateState *TaskState             `protobuf:"varint,9,opt,name=status_update_state,json=statusUpdateState,enum=meros.internal.mesos.v1.TaskState" json:"status_update_state,omitempty"`
 	StatusUpdateUuid  []byte                 `protobuf:"bytes,10,opt,name=status_update_uuid,json=statusUpdateUuid" json:"status_update_uuid,omitempty"`
 	Labels            *Labels                `protobuf:"bytes,11,opt,name=labels" json:"labels,omitempty"`
 	Discovery         *DiscoveryInfo         `protobuf:"bytes,12,opt,name=discovery" json:"discovery,omitempty"`
@@ -4542,7 +4542,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_mesos_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4554,7 +4554,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4567,7 +4567,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{31}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Task) GetName() string {
@@ -4663,7 +4663,7 @@ type TaskResourceLimitation struct {
 
 func (x *TaskResourceLimitation) Reset() {
 	*x = TaskResourceLimitation{}
-	mi := &file_mesos_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4675,7 @@ func (x *TaskResourceLimitation) String() string {
 func (*TaskResourceLimitation) ProtoMessage() {}
 
 func (x *TaskResourceLimitation) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4688,7 @@ func (x *TaskResourceLimitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResourceLimitation.ProtoReflect.Descriptor instead.
 func (*TaskResourceLimitation) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{32}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TaskResourceLimitation) GetResources() []*Resource {
@@ -4707,7 +4707,7 @@ type UUID struct {
 
 func (x *UUID) Reset() {
 	*x = UUID{}
-	mi := &file_mesos_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4719,7 +4719,7 @@ func (x *UUID) String() string {
 func (*UUID) ProtoMessage() {}
 
 func (x *UUID) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4732,7 +4732,7 @@ func (x *UUID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UUID.ProtoReflect.Descriptor instead.
 func (*UUID) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{33}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UUID) GetValue() []byte {
@@ -4745,7 +4745,7 @@ func (x *UUID) GetValue() []byte {
 type OperationStatus struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	OperationId        *OperationID           `protobuf:"bytes,1,opt,name=operation_id,json=operationId" json:"operation_id,omitempty"`
-	State              *OperationState        `protobuf:"varint,2,req,name=state,enum=mesos.v1.OperationState" json:"state,omitempty"`
+	State              *OperationState        `protobuf:"varint,2,req,name=state,enum=meros.internal.mesos.v1.OperationState" json:"state,omitempty"`
 	Message            *string                `protobuf:"bytes,3,opt,name=message" json:"message,omitempty"`
 	ConvertedResources []*Resource            `protobuf:"bytes,4,rep,name=converted_resources,json=convertedResources" json:"converted_resources,omitempty"`
 	Uuid               *UUID                  `protobuf:"bytes,5,opt,name=uuid" json:"uuid,omitempty"`
@@ -4757,7 +4757,7 @@ type OperationStatus struct {
 
 func (x *OperationStatus) Reset() {
 	*x = OperationStatus{}
-	mi := &file_mesos_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4769,7 +4769,7 @@ func (x *OperationStatus) String() string {
 func (*OperationStatus) ProtoMessage() {}
 
 func (x *OperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4782,7 +4782,7 @@ func (x *OperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationStatus.ProtoReflect.Descriptor instead.
 func (*OperationStatus) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{34}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OperationStatus) GetOperationId() *OperationID {
@@ -4836,7 +4836,7 @@ func (x *OperationStatus) GetResourceProviderId() *ResourceProviderID {
 
 type CheckStatusInfo struct {
 	state         protoimpl.MessageState   `protogen:"open.v1"`
-	Type          *CheckInfo_Type          `protobuf:"varint,1,opt,name=type,enum=mesos.v1.CheckInfo_Type" json:"type,omitempty"`
+	Type          *CheckInfo_Type          `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.CheckInfo_Type" json:"type,omitempty"`
 	Command       *CheckStatusInfo_Command `protobuf:"bytes,2,opt,name=command" json:"command,omitempty"`
 	Http          *CheckStatusInfo_Http    `protobuf:"bytes,3,opt,name=http" json:"http,omitempty"`
 	Tcp           *CheckStatusInfo_Tcp     `protobuf:"bytes,4,opt,name=tcp" json:"tcp,omitempty"`
@@ -4846,7 +4846,7 @@ type CheckStatusInfo struct {
 
 func (x *CheckStatusInfo) Reset() {
 	*x = CheckStatusInfo{}
-	mi := &file_mesos_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4858,7 +4858,7 @@ func (x *CheckStatusInfo) String() string {
 func (*CheckStatusInfo) ProtoMessage() {}
 
 func (x *CheckStatusInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4871,7 +4871,7 @@ func (x *CheckStatusInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStatusInfo.ProtoReflect.Descriptor instead.
 func (*CheckStatusInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{35}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckStatusInfo) GetType() CheckInfo_Type {
@@ -4905,15 +4905,15 @@ func (x *CheckStatusInfo) GetTcp() *CheckStatusInfo_Tcp {
 type TaskStatus struct {
 	state           protoimpl.MessageState  `protogen:"open.v1"`
 	TaskId          *TaskID                 `protobuf:"bytes,1,req,name=task_id,json=taskId" json:"task_id,omitempty"`
-	State           *TaskState              `protobuf:"varint,2,req,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
+	State           *TaskState              `protobuf:"varint,2,req,name=state,enum=meros.internal.mesos.v1.TaskState" json:"state,omitempty"`
 	Data            []byte                  `protobuf:"bytes,3,opt,name=data" json:"data,omitempty"`
 	Message         *string                 `protobuf:"bytes,4,opt,name=message" json:"message,omitempty"`
 	AgentId         *AgentID                `protobuf:"bytes,5,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	Timestamp       *float64                `protobuf:"fixed64,6,opt,name=timestamp" json:"timestamp,omitempty"`
 	ExecutorId      *ExecutorID             `protobuf:"bytes,7,opt,name=executor_id,json=executorId" json:"executor_id,omitempty"`
 	Healthy         *bool                   `protobuf:"varint,8,opt,name=healthy" json:"healthy,omitempty"`
-	Source          *TaskStatus_Source      `protobuf:"varint,9,opt,name=source,enum=mesos.v1.TaskStatus_Source" json:"source,omitempty"`
-	Reason          *TaskStatus_Reason      `protobuf:"varint,10,opt,name=reason,enum=mesos.v1.TaskStatus_Reason" json:"reason,omitempty"`
+	Source          *TaskStatus_Source      `protobuf:"varint,9,opt,name=source,enum=meros.internal.mesos.v1.TaskStatus_Source" json:"source,omitempty"`
+	Reason          *TaskStatus_Reason      `protobuf:"varint,10,opt,name=reason,enum=meros.internal.mesos.v1.TaskStatus_Reason" json:"reason,omitempty"`
 	Uuid            []byte                  `protobuf:"bytes,11,opt,name=uuid" json:"uuid,omitempty"`
 	Labels          *Labels                 `protobuf:"bytes,12,opt,name=labels" json:"labels,omitempty"`
 	ContainerStatus *ContainerStatus        `protobuf:"bytes,13,opt,name=container_status,json=containerStatus" json:"container_status,omitempty"`
@@ -4926,7 +4926,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_mesos_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4938,7 +4938,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4951,7 +4951,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{36}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TaskStatus) GetTaskId() *TaskID {
@@ -5080,7 +5080,7 @@ const (
 
 func (x *Filters) Reset() {
 	*x = Filters{}
-	mi := &file_mesos_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5092,7 +5092,7 @@ func (x *Filters) String() string {
 func (*Filters) ProtoMessage() {}
 
 func (x *Filters) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5105,7 +5105,7 @@ func (x *Filters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Filters.ProtoReflect.Descriptor instead.
 func (*Filters) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{37}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Filters) GetRefuseSeconds() float64 {
@@ -5124,7 +5124,7 @@ type Environment struct {
 
 func (x *Environment) Reset() {
 	*x = Environment{}
-	mi := &file_mesos_proto_msgTypes[38]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5136,7 @@ func (x *Environment) String() string {
 func (*Environment) ProtoMessage() {}
 
 func (x *Environment) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[38]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5149,7 @@ func (x *Environment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Environment.ProtoReflect.Descriptor instead.
 func (*Environment) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{38}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Environment) GetVariables() []*Environment_Variable {
@@ -5169,7 +5169,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_mesos_proto_msgTypes[39]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5181,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[39]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5194,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{39}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Parameter) GetKey() string {
@@ -5220,7 +5220,7 @@ type Parameters struct {
 
 func (x *Parameters) Reset() {
 	*x = Parameters{}
-	mi := &file_mesos_proto_msgTypes[40]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5232,7 +5232,7 @@ func (x *Parameters) String() string {
 func (*Parameters) ProtoMessage() {}
 
 func (x *Parameters) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[40]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5245,7 +5245,7 @@ func (x *Parameters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameters.ProtoReflect.Descriptor instead.
 func (*Parameters) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{40}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Parameters) GetParameter() []*Parameter {
@@ -5265,7 +5265,7 @@ type Credential struct {
 
 func (x *Credential) Reset() {
 	*x = Credential{}
-	mi := &file_mesos_proto_msgTypes[41]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5277,7 +5277,7 @@ func (x *Credential) String() string {
 func (*Credential) ProtoMessage() {}
 
 func (x *Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[41]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5290,7 +5290,7 @@ func (x *Credential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credential.ProtoReflect.Descriptor instead.
 func (*Credential) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{41}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Credential) GetPrincipal() string {
@@ -5309,7 +5309,7 @@ func (x *Credential) GetSecret() string {
 
 type Secret struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          *Secret_Type           `protobuf:"varint,1,opt,name=type,enum=mesos.v1.Secret_Type" json:"type,omitempty"`
+	Type          *Secret_Type           `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.Secret_Type" json:"type,omitempty"`
 	Reference     *Secret_Reference      `protobuf:"bytes,2,opt,name=reference" json:"reference,omitempty"`
 	Value         *Secret_Value          `protobuf:"bytes,3,opt,name=value" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5318,7 +5318,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_mesos_proto_msgTypes[42]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5330,7 +5330,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[42]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5343,7 +5343,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{42}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Secret) GetType() Secret_Type {
@@ -5369,7 +5369,7 @@ func (x *Secret) GetValue() *Secret_Value {
 
 type Image struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          *Image_Type            `protobuf:"varint,1,req,name=type,enum=mesos.v1.Image_Type" json:"type,omitempty"`
+	Type          *Image_Type            `protobuf:"varint,1,req,name=type,enum=meros.internal.mesos.v1.Image_Type" json:"type,omitempty"`
 	Appc          *Image_Appc            `protobuf:"bytes,2,opt,name=appc" json:"appc,omitempty"`
 	Docker        *Image_Docker          `protobuf:"bytes,3,opt,name=docker" json:"docker,omitempty"`
 	Cached        *bool                  `protobuf:"varint,4,opt,name=cached,def=1" json:"cached,omitempty"`
@@ -5384,7 +5384,7 @@ const (
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_mesos_proto_msgTypes[43]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5396,7 +5396,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[43]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5409,7 +5409,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{43}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Image) GetType() Image_Type {
@@ -5442,14 +5442,14 @@ func (x *Image) GetCached() bool {
 
 type MountPropagation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mode          *MountPropagation_Mode `protobuf:"varint,1,opt,name=mode,enum=mesos.v1.MountPropagation_Mode" json:"mode,omitempty"`
+	Mode          *MountPropagation_Mode `protobuf:"varint,1,opt,name=mode,enum=meros.internal.mesos.v1.MountPropagation_Mode" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MountPropagation) Reset() {
 	*x = MountPropagation{}
-	mi := &file_mesos_proto_msgTypes[44]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5461,7 +5461,7 @@ func (x *MountPropagation) String() string {
 func (*MountPropagation) ProtoMessage() {}
 
 func (x *MountPropagation) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[44]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5474,7 +5474,7 @@ func (x *MountPropagation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountPropagation.ProtoReflect.Descriptor instead.
 func (*MountPropagation) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{44}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MountPropagation) GetMode() MountPropagation_Mode {
@@ -5488,7 +5488,7 @@ type Volume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ContainerPath *string                `protobuf:"bytes,1,req,name=container_path,json=containerPath" json:"container_path,omitempty"`
 	HostPath      *string                `protobuf:"bytes,2,opt,name=host_path,json=hostPath" json:"host_path,omitempty"`
-	Mode          *Volume_Mode           `protobuf:"varint,3,req,name=mode,enum=mesos.v1.Volume_Mode" json:"mode,omitempty"`
+	Mode          *Volume_Mode           `protobuf:"varint,3,req,name=mode,enum=meros.internal.mesos.v1.Volume_Mode" json:"mode,omitempty"`
 	Image         *Image                 `protobuf:"bytes,4,opt,name=image" json:"image,omitempty"`
 	Source        *Volume_Source         `protobuf:"bytes,5,opt,name=source" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5497,7 +5497,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_mesos_proto_msgTypes[45]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5509,7 +5509,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[45]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5522,7 +5522,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Volume) GetContainerPath() string {
@@ -5573,7 +5573,7 @@ type NetworkInfo struct {
 
 func (x *NetworkInfo) Reset() {
 	*x = NetworkInfo{}
-	mi := &file_mesos_proto_msgTypes[46]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5585,7 @@ func (x *NetworkInfo) String() string {
 func (*NetworkInfo) ProtoMessage() {}
 
 func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[46]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5598,7 @@ func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo.ProtoReflect.Descriptor instead.
 func (*NetworkInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{46}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NetworkInfo) GetGroups() []string {
@@ -5638,14 +5638,14 @@ func (x *NetworkInfo) GetPortMappings() []*NetworkInfo_PortMapping {
 
 type CapabilityInfo struct {
 	state         protoimpl.MessageState      `protogen:"open.v1"`
-	Capabilities  []CapabilityInfo_Capability `protobuf:"varint,1,rep,name=capabilities,enum=mesos.v1.CapabilityInfo_Capability" json:"capabilities,omitempty"`
+	Capabilities  []CapabilityInfo_Capability `protobuf:"varint,1,rep,name=capabilities,enum=meros.internal.mesos.v1.CapabilityInfo_Capability" json:"capabilities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CapabilityInfo) Reset() {
 	*x = CapabilityInfo{}
-	mi := &file_mesos_proto_msgTypes[47]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5657,7 @@ func (x *CapabilityInfo) String() string {
 func (*CapabilityInfo) ProtoMessage() {}
 
 func (x *CapabilityInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[47]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5670,7 @@ func (x *CapabilityInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapabilityInfo.ProtoReflect.Descriptor instead.
 func (*CapabilityInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{47}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CapabilityInfo) GetCapabilities() []CapabilityInfo_Capability {
@@ -5690,7 +5690,7 @@ type SeccompInfo struct {
 
 func (x *SeccompInfo) Reset() {
 	*x = SeccompInfo{}
-	mi := &file_mesos_proto_msgTypes[48]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5702,7 +5702,7 @@ func (x *SeccompInfo) String() string {
 func (*SeccompInfo) ProtoMessage() {}
 
 func (x *SeccompInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[48]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5715,7 +5715,7 @@ func (x *SeccompInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeccompInfo.ProtoReflect.Descriptor instead.
 func (*SeccompInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{48}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SeccompInfo) GetProfileName() string {
@@ -5734,13 +5734,13 @@ func (x *SeccompInfo) GetUnconfined() bool {
 
 type LinuxInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Deprecated: Marked as deprecated in mesos.proto.
+	// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 	CapabilityInfo        *CapabilityInfo    `protobuf:"bytes,1,opt,name=capability_info,json=capabilityInfo" json:"capability_info,omitempty"`
 	BoundingCapabilities  *CapabilityInfo    `protobuf:"bytes,2,opt,name=bounding_capabilities,json=boundingCapabilities" json:"bounding_capabilities,omitempty"`
 	EffectiveCapabilities *CapabilityInfo    `protobuf:"bytes,3,opt,name=effective_capabilities,json=effectiveCapabilities" json:"effective_capabilities,omitempty"`
 	SharePidNamespace     *bool              `protobuf:"varint,4,opt,name=share_pid_namespace,json=sharePidNamespace" json:"share_pid_namespace,omitempty"`
 	Seccomp               *SeccompInfo       `protobuf:"bytes,5,opt,name=seccomp" json:"seccomp,omitempty"`
-	IpcMode               *LinuxInfo_IpcMode `protobuf:"varint,6,opt,name=ipc_mode,json=ipcMode,enum=mesos.v1.LinuxInfo_IpcMode" json:"ipc_mode,omitempty"`
+	IpcMode               *LinuxInfo_IpcMode `protobuf:"varint,6,opt,name=ipc_mode,json=ipcMode,enum=meros.internal.mesos.v1.LinuxInfo_IpcMode" json:"ipc_mode,omitempty"`
 	ShmSize               *uint32            `protobuf:"varint,7,opt,name=shm_size,json=shmSize" json:"shm_size,omitempty"`
 	ShareCgroups          *bool              `protobuf:"varint,8,opt,name=share_cgroups,json=shareCgroups,def=1" json:"share_cgroups,omitempty"`
 	unknownFields         protoimpl.UnknownFields
@@ -5754,7 +5754,7 @@ const (
 
 func (x *LinuxInfo) Reset() {
 	*x = LinuxInfo{}
-	mi := &file_mesos_proto_msgTypes[49]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5766,7 +5766,7 @@ func (x *LinuxInfo) String() string {
 func (*LinuxInfo) ProtoMessage() {}
 
 func (x *LinuxInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[49]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5779,10 +5779,10 @@ func (x *LinuxInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinuxInfo.ProtoReflect.Descriptor instead.
 func (*LinuxInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{49}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{49}
 }
 
-// Deprecated: Marked as deprecated in mesos.proto.
+// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 func (x *LinuxInfo) GetCapabilityInfo() *CapabilityInfo {
 	if x != nil {
 		return x.CapabilityInfo
@@ -5848,7 +5848,7 @@ type RLimitInfo struct {
 
 func (x *RLimitInfo) Reset() {
 	*x = RLimitInfo{}
-	mi := &file_mesos_proto_msgTypes[50]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5860,7 +5860,7 @@ func (x *RLimitInfo) String() string {
 func (*RLimitInfo) ProtoMessage() {}
 
 func (x *RLimitInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[50]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5873,7 +5873,7 @@ func (x *RLimitInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RLimitInfo.ProtoReflect.Descriptor instead.
 func (*RLimitInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{50}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RLimitInfo) GetRlimits() []*RLimitInfo_RLimit {
@@ -5892,7 +5892,7 @@ type TTYInfo struct {
 
 func (x *TTYInfo) Reset() {
 	*x = TTYInfo{}
-	mi := &file_mesos_proto_msgTypes[51]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5904,7 +5904,7 @@ func (x *TTYInfo) String() string {
 func (*TTYInfo) ProtoMessage() {}
 
 func (x *TTYInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[51]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5917,7 +5917,7 @@ func (x *TTYInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TTYInfo.ProtoReflect.Descriptor instead.
 func (*TTYInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{51}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TTYInfo) GetWindowSize() *TTYInfo_WindowSize {
@@ -5929,7 +5929,7 @@ func (x *TTYInfo) GetWindowSize() *TTYInfo_WindowSize {
 
 type ContainerInfo struct {
 	state         protoimpl.MessageState    `protogen:"open.v1"`
-	Type          *ContainerInfo_Type       `protobuf:"varint,1,req,name=type,enum=mesos.v1.ContainerInfo_Type" json:"type,omitempty"`
+	Type          *ContainerInfo_Type       `protobuf:"varint,1,req,name=type,enum=meros.internal.mesos.v1.ContainerInfo_Type" json:"type,omitempty"`
 	Volumes       []*Volume                 `protobuf:"bytes,2,rep,name=volumes" json:"volumes,omitempty"`
 	Docker        *ContainerInfo_DockerInfo `protobuf:"bytes,3,opt,name=docker" json:"docker,omitempty"`
 	Hostname      *string                   `protobuf:"bytes,4,opt,name=hostname" json:"hostname,omitempty"`
@@ -5944,7 +5944,7 @@ type ContainerInfo struct {
 
 func (x *ContainerInfo) Reset() {
 	*x = ContainerInfo{}
-	mi := &file_mesos_proto_msgTypes[52]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5956,7 +5956,7 @@ func (x *ContainerInfo) String() string {
 func (*ContainerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[52]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5969,7 +5969,7 @@ func (x *ContainerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{52}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ContainerInfo) GetType() ContainerInfo_Type {
@@ -6047,7 +6047,7 @@ type ContainerStatus struct {
 
 func (x *ContainerStatus) Reset() {
 	*x = ContainerStatus{}
-	mi := &file_mesos_proto_msgTypes[53]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6059,7 +6059,7 @@ func (x *ContainerStatus) String() string {
 func (*ContainerStatus) ProtoMessage() {}
 
 func (x *ContainerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[53]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6072,7 +6072,7 @@ func (x *ContainerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerStatus.ProtoReflect.Descriptor instead.
 func (*ContainerStatus) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{53}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ContainerStatus) GetNetworkInfos() []*NetworkInfo {
@@ -6112,7 +6112,7 @@ type CgroupInfo struct {
 
 func (x *CgroupInfo) Reset() {
 	*x = CgroupInfo{}
-	mi := &file_mesos_proto_msgTypes[54]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6124,7 +6124,7 @@ func (x *CgroupInfo) String() string {
 func (*CgroupInfo) ProtoMessage() {}
 
 func (x *CgroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[54]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6137,7 +6137,7 @@ func (x *CgroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CgroupInfo.ProtoReflect.Descriptor instead.
 func (*CgroupInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{54}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CgroupInfo) GetNetCls() *CgroupInfo_NetCls {
@@ -6156,7 +6156,7 @@ type Labels struct {
 
 func (x *Labels) Reset() {
 	*x = Labels{}
-	mi := &file_mesos_proto_msgTypes[55]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6168,7 +6168,7 @@ func (x *Labels) String() string {
 func (*Labels) ProtoMessage() {}
 
 func (x *Labels) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[55]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6181,7 +6181,7 @@ func (x *Labels) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Labels.ProtoReflect.Descriptor instead.
 func (*Labels) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{55}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Labels) GetLabels() []*Label {
@@ -6201,7 +6201,7 @@ type Label struct {
 
 func (x *Label) Reset() {
 	*x = Label{}
-	mi := &file_mesos_proto_msgTypes[56]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6213,7 +6213,7 @@ func (x *Label) String() string {
 func (*Label) ProtoMessage() {}
 
 func (x *Label) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[56]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6226,7 +6226,7 @@ func (x *Label) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Label.ProtoReflect.Descriptor instead.
 func (*Label) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{56}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Label) GetKey() string {
@@ -6248,7 +6248,7 @@ type Port struct {
 	Number        *uint32                   `protobuf:"varint,1,req,name=number" json:"number,omitempty"`
 	Name          *string                   `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
 	Protocol      *string                   `protobuf:"bytes,3,opt,name=protocol" json:"protocol,omitempty"`
-	Visibility    *DiscoveryInfo_Visibility `protobuf:"varint,4,opt,name=visibility,enum=mesos.v1.DiscoveryInfo_Visibility" json:"visibility,omitempty"`
+	Visibility    *DiscoveryInfo_Visibility `protobuf:"varint,4,opt,name=visibility,enum=meros.internal.mesos.v1.DiscoveryInfo_Visibility" json:"visibility,omitempty"`
 	Labels        *Labels                   `protobuf:"bytes,5,opt,name=labels" json:"labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6256,7 +6256,7 @@ type Port struct {
 
 func (x *Port) Reset() {
 	*x = Port{}
-	mi := &file_mesos_proto_msgTypes[57]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6268,7 +6268,7 @@ func (x *Port) String() string {
 func (*Port) ProtoMessage() {}
 
 func (x *Port) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[57]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6281,7 +6281,7 @@ func (x *Port) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Port.ProtoReflect.Descriptor instead.
 func (*Port) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{57}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Port) GetNumber() uint32 {
@@ -6328,7 +6328,7 @@ type Ports struct {
 
 func (x *Ports) Reset() {
 	*x = Ports{}
-	mi := &file_mesos_proto_msgTypes[58]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6340,7 +6340,7 @@ func (x *Ports) String() string {
 func (*Ports) ProtoMessage() {}
 
 func (x *Ports) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[58]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6353,7 +6353,7 @@ func (x *Ports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ports.ProtoReflect.Descriptor instead.
 func (*Ports) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{58}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Ports) GetPorts() []*Port {
@@ -6365,7 +6365,7 @@ func (x *Ports) GetPorts() []*Port {
 
 type DiscoveryInfo struct {
 	state         protoimpl.MessageState    `protogen:"open.v1"`
-	Visibility    *DiscoveryInfo_Visibility `protobuf:"varint,1,req,name=visibility,enum=mesos.v1.DiscoveryInfo_Visibility" json:"visibility,omitempty"`
+	Visibility    *DiscoveryInfo_Visibility `protobuf:"varint,1,req,name=visibility,enum=meros.internal.mesos.v1.DiscoveryInfo_Visibility" json:"visibility,omitempty"`
 	Name          *string                   `protobuf:"bytes,2,opt,name=name" json:"name,omitempty"`
 	Environment   *string                   `protobuf:"bytes,3,opt,name=environment" json:"environment,omitempty"`
 	Location      *string                   `protobuf:"bytes,4,opt,name=location" json:"location,omitempty"`
@@ -6378,7 +6378,7 @@ type DiscoveryInfo struct {
 
 func (x *DiscoveryInfo) Reset() {
 	*x = DiscoveryInfo{}
-	mi := &file_mesos_proto_msgTypes[59]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6390,7 +6390,7 @@ func (x *DiscoveryInfo) String() string {
 func (*DiscoveryInfo) ProtoMessage() {}
 
 func (x *DiscoveryInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[59]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6403,7 +6403,7 @@ func (x *DiscoveryInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveryInfo.ProtoReflect.Descriptor instead.
 func (*DiscoveryInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{59}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DiscoveryInfo) GetVisibility() DiscoveryInfo_Visibility {
@@ -6465,7 +6465,7 @@ type WeightInfo struct {
 
 func (x *WeightInfo) Reset() {
 	*x = WeightInfo{}
-	mi := &file_mesos_proto_msgTypes[60]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6477,7 +6477,7 @@ func (x *WeightInfo) String() string {
 func (*WeightInfo) ProtoMessage() {}
 
 func (x *WeightInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[60]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6490,7 +6490,7 @@ func (x *WeightInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WeightInfo.ProtoReflect.Descriptor instead.
 func (*WeightInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{60}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WeightInfo) GetWeight() float64 {
@@ -6520,7 +6520,7 @@ type VersionInfo struct {
 
 func (x *VersionInfo) Reset() {
 	*x = VersionInfo{}
-	mi := &file_mesos_proto_msgTypes[61]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6532,7 +6532,7 @@ func (x *VersionInfo) String() string {
 func (*VersionInfo) ProtoMessage() {}
 
 func (x *VersionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[61]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6545,7 +6545,7 @@ func (x *VersionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionInfo.ProtoReflect.Descriptor instead.
 func (*VersionInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{61}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *VersionInfo) GetVersion() string {
@@ -6595,7 +6595,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_mesos_proto_msgTypes[62]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6607,7 +6607,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[62]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6620,7 +6620,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{62}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Role) GetName() string {
@@ -6661,7 +6661,7 @@ type Metric struct {
 
 func (x *Metric) Reset() {
 	*x = Metric{}
-	mi := &file_mesos_proto_msgTypes[63]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6673,7 +6673,7 @@ func (x *Metric) String() string {
 func (*Metric) ProtoMessage() {}
 
 func (x *Metric) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[63]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6686,7 +6686,7 @@ func (x *Metric) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metric.ProtoReflect.Descriptor instead.
 func (*Metric) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{63}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Metric) GetName() string {
@@ -6718,7 +6718,7 @@ const (
 
 func (x *DrainConfig) Reset() {
 	*x = DrainConfig{}
-	mi := &file_mesos_proto_msgTypes[64]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6730,7 +6730,7 @@ func (x *DrainConfig) String() string {
 func (*DrainConfig) ProtoMessage() {}
 
 func (x *DrainConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[64]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6743,7 +6743,7 @@ func (x *DrainConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainConfig.ProtoReflect.Descriptor instead.
 func (*DrainConfig) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{64}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DrainConfig) GetMaxGracePeriod() *DurationInfo {
@@ -6762,7 +6762,7 @@ func (x *DrainConfig) GetMarkGone() bool {
 
 type DrainInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         *DrainState            `protobuf:"varint,1,req,name=state,enum=mesos.v1.DrainState" json:"state,omitempty"`
+	State         *DrainState            `protobuf:"varint,1,req,name=state,enum=meros.internal.mesos.v1.DrainState" json:"state,omitempty"`
 	Config        *DrainConfig           `protobuf:"bytes,2,req,name=config" json:"config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6770,7 +6770,7 @@ type DrainInfo struct {
 
 func (x *DrainInfo) Reset() {
 	*x = DrainInfo{}
-	mi := &file_mesos_proto_msgTypes[65]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +6782,7 @@ func (x *DrainInfo) String() string {
 func (*DrainInfo) ProtoMessage() {}
 
 func (x *DrainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[65]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6795,7 +6795,7 @@ func (x *DrainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainInfo.ProtoReflect.Descriptor instead.
 func (*DrainInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{65}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DrainInfo) GetState() DrainState {
@@ -6814,14 +6814,14 @@ func (x *DrainInfo) GetConfig() *DrainConfig {
 
 type FrameworkInfo_Capability struct {
 	state         protoimpl.MessageState         `protogen:"open.v1"`
-	Type          *FrameworkInfo_Capability_Type `protobuf:"varint,1,opt,name=type,enum=mesos.v1.FrameworkInfo_Capability_Type" json:"type,omitempty"`
+	Type          *FrameworkInfo_Capability_Type `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.FrameworkInfo_Capability_Type" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FrameworkInfo_Capability) Reset() {
 	*x = FrameworkInfo_Capability{}
-	mi := &file_mesos_proto_msgTypes[66]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +6833,7 @@ func (x *FrameworkInfo_Capability) String() string {
 func (*FrameworkInfo_Capability) ProtoMessage() {}
 
 func (x *FrameworkInfo_Capability) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[66]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +6846,7 @@ func (x *FrameworkInfo_Capability) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkInfo_Capability.ProtoReflect.Descriptor instead.
 func (*FrameworkInfo_Capability) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{13, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{13, 0}
 }
 
 func (x *FrameworkInfo_Capability) GetType() FrameworkInfo_Capability_Type {
@@ -6865,7 +6865,7 @@ type CheckInfo_Command struct {
 
 func (x *CheckInfo_Command) Reset() {
 	*x = CheckInfo_Command{}
-	mi := &file_mesos_proto_msgTypes[68]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6877,7 +6877,7 @@ func (x *CheckInfo_Command) String() string {
 func (*CheckInfo_Command) ProtoMessage() {}
 
 func (x *CheckInfo_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[68]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6890,7 +6890,7 @@ func (x *CheckInfo_Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckInfo_Command.ProtoReflect.Descriptor instead.
 func (*CheckInfo_Command) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{14, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *CheckInfo_Command) GetCommand() *CommandInfo {
@@ -6910,7 +6910,7 @@ type CheckInfo_Http struct {
 
 func (x *CheckInfo_Http) Reset() {
 	*x = CheckInfo_Http{}
-	mi := &file_mesos_proto_msgTypes[69]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6922,7 +6922,7 @@ func (x *CheckInfo_Http) String() string {
 func (*CheckInfo_Http) ProtoMessage() {}
 
 func (x *CheckInfo_Http) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[69]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6935,7 +6935,7 @@ func (x *CheckInfo_Http) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckInfo_Http.ProtoReflect.Descriptor instead.
 func (*CheckInfo_Http) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{14, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{14, 1}
 }
 
 func (x *CheckInfo_Http) GetPort() uint32 {
@@ -6961,7 +6961,7 @@ type CheckInfo_Tcp struct {
 
 func (x *CheckInfo_Tcp) Reset() {
 	*x = CheckInfo_Tcp{}
-	mi := &file_mesos_proto_msgTypes[70]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6973,7 +6973,7 @@ func (x *CheckInfo_Tcp) String() string {
 func (*CheckInfo_Tcp) ProtoMessage() {}
 
 func (x *CheckInfo_Tcp) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[70]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6986,7 +6986,7 @@ func (x *CheckInfo_Tcp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckInfo_Tcp.ProtoReflect.Descriptor instead.
 func (*CheckInfo_Tcp) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{14, 2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{14, 2}
 }
 
 func (x *CheckInfo_Tcp) GetPort() uint32 {
@@ -7002,7 +7002,7 @@ type HealthCheck_HTTPCheckInfo struct {
 	Path          *string                `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
 	Scheme        *string                `protobuf:"bytes,3,opt,name=scheme" json:"scheme,omitempty"`
 	Statuses      []uint32               `protobuf:"varint,4,rep,name=statuses" json:"statuses,omitempty"`
-	Protocol      *NetworkInfo_Protocol  `protobuf:"varint,5,opt,name=protocol,enum=mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
+	Protocol      *NetworkInfo_Protocol  `protobuf:"varint,5,opt,name=protocol,enum=meros.internal.mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7014,7 +7014,7 @@ const (
 
 func (x *HealthCheck_HTTPCheckInfo) Reset() {
 	*x = HealthCheck_HTTPCheckInfo{}
-	mi := &file_mesos_proto_msgTypes[71]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7026,7 +7026,7 @@ func (x *HealthCheck_HTTPCheckInfo) String() string {
 func (*HealthCheck_HTTPCheckInfo) ProtoMessage() {}
 
 func (x *HealthCheck_HTTPCheckInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[71]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7039,7 +7039,7 @@ func (x *HealthCheck_HTTPCheckInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck_HTTPCheckInfo.ProtoReflect.Descriptor instead.
 func (*HealthCheck_HTTPCheckInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{15, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *HealthCheck_HTTPCheckInfo) GetPort() uint32 {
@@ -7080,7 +7080,7 @@ func (x *HealthCheck_HTTPCheckInfo) GetProtocol() NetworkInfo_Protocol {
 type HealthCheck_TCPCheckInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Port          *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
-	Protocol      *NetworkInfo_Protocol  `protobuf:"varint,2,opt,name=protocol,enum=mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
+	Protocol      *NetworkInfo_Protocol  `protobuf:"varint,2,opt,name=protocol,enum=meros.internal.mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7092,7 +7092,7 @@ const (
 
 func (x *HealthCheck_TCPCheckInfo) Reset() {
 	*x = HealthCheck_TCPCheckInfo{}
-	mi := &file_mesos_proto_msgTypes[72]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7104,7 +7104,7 @@ func (x *HealthCheck_TCPCheckInfo) String() string {
 func (*HealthCheck_TCPCheckInfo) ProtoMessage() {}
 
 func (x *HealthCheck_TCPCheckInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[72]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7117,7 +7117,7 @@ func (x *HealthCheck_TCPCheckInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck_TCPCheckInfo.ProtoReflect.Descriptor instead.
 func (*HealthCheck_TCPCheckInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{15, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{15, 1}
 }
 
 func (x *HealthCheck_TCPCheckInfo) GetPort() uint32 {
@@ -7152,7 +7152,7 @@ const (
 
 func (x *CommandInfo_URI) Reset() {
 	*x = CommandInfo_URI{}
-	mi := &file_mesos_proto_msgTypes[73]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7164,7 +7164,7 @@ func (x *CommandInfo_URI) String() string {
 func (*CommandInfo_URI) ProtoMessage() {}
 
 func (x *CommandInfo_URI) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[73]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7177,7 +7177,7 @@ func (x *CommandInfo_URI) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandInfo_URI.ProtoReflect.Descriptor instead.
 func (*CommandInfo_URI) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{17, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *CommandInfo_URI) GetValue() string {
@@ -7225,7 +7225,7 @@ type DomainInfo_FaultDomain struct {
 
 func (x *DomainInfo_FaultDomain) Reset() {
 	*x = DomainInfo_FaultDomain{}
-	mi := &file_mesos_proto_msgTypes[74]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7237,7 +7237,7 @@ func (x *DomainInfo_FaultDomain) String() string {
 func (*DomainInfo_FaultDomain) ProtoMessage() {}
 
 func (x *DomainInfo_FaultDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[74]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7250,7 +7250,7 @@ func (x *DomainInfo_FaultDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainInfo_FaultDomain.ProtoReflect.Descriptor instead.
 func (*DomainInfo_FaultDomain) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{19, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *DomainInfo_FaultDomain) GetRegion() *DomainInfo_FaultDomain_RegionInfo {
@@ -7276,7 +7276,7 @@ type DomainInfo_FaultDomain_RegionInfo struct {
 
 func (x *DomainInfo_FaultDomain_RegionInfo) Reset() {
 	*x = DomainInfo_FaultDomain_RegionInfo{}
-	mi := &file_mesos_proto_msgTypes[75]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7288,7 +7288,7 @@ func (x *DomainInfo_FaultDomain_RegionInfo) String() string {
 func (*DomainInfo_FaultDomain_RegionInfo) ProtoMessage() {}
 
 func (x *DomainInfo_FaultDomain_RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[75]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7301,7 +7301,7 @@ func (x *DomainInfo_FaultDomain_RegionInfo) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use DomainInfo_FaultDomain_RegionInfo.ProtoReflect.Descriptor instead.
 func (*DomainInfo_FaultDomain_RegionInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{19, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{19, 0, 0}
 }
 
 func (x *DomainInfo_FaultDomain_RegionInfo) GetName() string {
@@ -7320,7 +7320,7 @@ type DomainInfo_FaultDomain_ZoneInfo struct {
 
 func (x *DomainInfo_FaultDomain_ZoneInfo) Reset() {
 	*x = DomainInfo_FaultDomain_ZoneInfo{}
-	mi := &file_mesos_proto_msgTypes[76]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7332,7 +7332,7 @@ func (x *DomainInfo_FaultDomain_ZoneInfo) String() string {
 func (*DomainInfo_FaultDomain_ZoneInfo) ProtoMessage() {}
 
 func (x *DomainInfo_FaultDomain_ZoneInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[76]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7345,7 +7345,7 @@ func (x *DomainInfo_FaultDomain_ZoneInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainInfo_FaultDomain_ZoneInfo.ProtoReflect.Descriptor instead.
 func (*DomainInfo_FaultDomain_ZoneInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{19, 0, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{19, 0, 1}
 }
 
 func (x *DomainInfo_FaultDomain_ZoneInfo) GetName() string {
@@ -7357,14 +7357,14 @@ func (x *DomainInfo_FaultDomain_ZoneInfo) GetName() string {
 
 type MasterInfo_Capability struct {
 	state         protoimpl.MessageState      `protogen:"open.v1"`
-	Type          *MasterInfo_Capability_Type `protobuf:"varint,1,opt,name=type,enum=mesos.v1.MasterInfo_Capability_Type" json:"type,omitempty"`
+	Type          *MasterInfo_Capability_Type `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.MasterInfo_Capability_Type" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MasterInfo_Capability) Reset() {
 	*x = MasterInfo_Capability{}
-	mi := &file_mesos_proto_msgTypes[77]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +7376,7 @@ func (x *MasterInfo_Capability) String() string {
 func (*MasterInfo_Capability) ProtoMessage() {}
 
 func (x *MasterInfo_Capability) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[77]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +7389,7 @@ func (x *MasterInfo_Capability) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterInfo_Capability.ProtoReflect.Descriptor instead.
 func (*MasterInfo_Capability) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{20, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *MasterInfo_Capability) GetType() MasterInfo_Capability_Type {
@@ -7401,14 +7401,14 @@ func (x *MasterInfo_Capability) GetType() MasterInfo_Capability_Type {
 
 type AgentInfo_Capability struct {
 	state         protoimpl.MessageState     `protogen:"open.v1"`
-	Type          *AgentInfo_Capability_Type `protobuf:"varint,1,opt,name=type,enum=mesos.v1.AgentInfo_Capability_Type" json:"type,omitempty"`
+	Type          *AgentInfo_Capability_Type `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.AgentInfo_Capability_Type" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AgentInfo_Capability) Reset() {
 	*x = AgentInfo_Capability{}
-	mi := &file_mesos_proto_msgTypes[78]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7420,7 +7420,7 @@ func (x *AgentInfo_Capability) String() string {
 func (*AgentInfo_Capability) ProtoMessage() {}
 
 func (x *AgentInfo_Capability) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[78]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7433,7 +7433,7 @@ func (x *AgentInfo_Capability) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentInfo_Capability.ProtoReflect.Descriptor instead.
 func (*AgentInfo_Capability) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{21, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *AgentInfo_Capability) GetType() AgentInfo_Capability_Type {
@@ -7452,7 +7452,7 @@ type Value_Scalar struct {
 
 func (x *Value_Scalar) Reset() {
 	*x = Value_Scalar{}
-	mi := &file_mesos_proto_msgTypes[79]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7464,7 +7464,7 @@ func (x *Value_Scalar) String() string {
 func (*Value_Scalar) ProtoMessage() {}
 
 func (x *Value_Scalar) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[79]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7477,7 +7477,7 @@ func (x *Value_Scalar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value_Scalar.ProtoReflect.Descriptor instead.
 func (*Value_Scalar) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{22, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *Value_Scalar) GetValue() float64 {
@@ -7497,7 +7497,7 @@ type Value_Range struct {
 
 func (x *Value_Range) Reset() {
 	*x = Value_Range{}
-	mi := &file_mesos_proto_msgTypes[80]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7509,7 +7509,7 @@ func (x *Value_Range) String() string {
 func (*Value_Range) ProtoMessage() {}
 
 func (x *Value_Range) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[80]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7522,7 +7522,7 @@ func (x *Value_Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value_Range.ProtoReflect.Descriptor instead.
 func (*Value_Range) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{22, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{22, 1}
 }
 
 func (x *Value_Range) GetBegin() uint64 {
@@ -7548,7 +7548,7 @@ type Value_Ranges struct {
 
 func (x *Value_Ranges) Reset() {
 	*x = Value_Ranges{}
-	mi := &file_mesos_proto_msgTypes[81]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7560,7 +7560,7 @@ func (x *Value_Ranges) String() string {
 func (*Value_Ranges) ProtoMessage() {}
 
 func (x *Value_Ranges) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[81]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7573,7 +7573,7 @@ func (x *Value_Ranges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value_Ranges.ProtoReflect.Descriptor instead.
 func (*Value_Ranges) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{22, 2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{22, 2}
 }
 
 func (x *Value_Ranges) GetRange() []*Value_Range {
@@ -7592,7 +7592,7 @@ type Value_Set struct {
 
 func (x *Value_Set) Reset() {
 	*x = Value_Set{}
-	mi := &file_mesos_proto_msgTypes[82]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7604,7 +7604,7 @@ func (x *Value_Set) String() string {
 func (*Value_Set) ProtoMessage() {}
 
 func (x *Value_Set) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[82]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7617,7 +7617,7 @@ func (x *Value_Set) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value_Set.ProtoReflect.Descriptor instead.
 func (*Value_Set) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{22, 3}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{22, 3}
 }
 
 func (x *Value_Set) GetItem() []string {
@@ -7636,7 +7636,7 @@ type Value_Text struct {
 
 func (x *Value_Text) Reset() {
 	*x = Value_Text{}
-	mi := &file_mesos_proto_msgTypes[83]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7648,7 +7648,7 @@ func (x *Value_Text) String() string {
 func (*Value_Text) ProtoMessage() {}
 
 func (x *Value_Text) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[83]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7661,7 +7661,7 @@ func (x *Value_Text) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value_Text.ProtoReflect.Descriptor instead.
 func (*Value_Text) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{22, 4}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{22, 4}
 }
 
 func (x *Value_Text) GetValue() string {
@@ -7680,7 +7680,7 @@ type Resource_AllocationInfo struct {
 
 func (x *Resource_AllocationInfo) Reset() {
 	*x = Resource_AllocationInfo{}
-	mi := &file_mesos_proto_msgTypes[84]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7692,7 +7692,7 @@ func (x *Resource_AllocationInfo) String() string {
 func (*Resource_AllocationInfo) ProtoMessage() {}
 
 func (x *Resource_AllocationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[84]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7705,7 +7705,7 @@ func (x *Resource_AllocationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_AllocationInfo.ProtoReflect.Descriptor instead.
 func (*Resource_AllocationInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 0}
 }
 
 func (x *Resource_AllocationInfo) GetRole() string {
@@ -7720,14 +7720,14 @@ type Resource_ReservationInfo struct {
 	Principal     *string                        `protobuf:"bytes,1,opt,name=principal" json:"principal,omitempty"`
 	Labels        *Labels                        `protobuf:"bytes,2,opt,name=labels" json:"labels,omitempty"`
 	Role          *string                        `protobuf:"bytes,3,opt,name=role" json:"role,omitempty"`
-	Type          *Resource_ReservationInfo_Type `protobuf:"varint,4,opt,name=type,enum=mesos.v1.Resource_ReservationInfo_Type" json:"type,omitempty"`
+	Type          *Resource_ReservationInfo_Type `protobuf:"varint,4,opt,name=type,enum=meros.internal.mesos.v1.Resource_ReservationInfo_Type" json:"type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Resource_ReservationInfo) Reset() {
 	*x = Resource_ReservationInfo{}
-	mi := &file_mesos_proto_msgTypes[85]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7739,7 +7739,7 @@ func (x *Resource_ReservationInfo) String() string {
 func (*Resource_ReservationInfo) ProtoMessage() {}
 
 func (x *Resource_ReservationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[85]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7752,7 +7752,7 @@ func (x *Resource_ReservationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_ReservationInfo.ProtoReflect.Descriptor instead.
 func (*Resource_ReservationInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 1}
 }
 
 func (x *Resource_ReservationInfo) GetPrincipal() string {
@@ -7794,7 +7794,7 @@ type Resource_DiskInfo struct {
 
 func (x *Resource_DiskInfo) Reset() {
 	*x = Resource_DiskInfo{}
-	mi := &file_mesos_proto_msgTypes[86]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7806,7 +7806,7 @@ func (x *Resource_DiskInfo) String() string {
 func (*Resource_DiskInfo) ProtoMessage() {}
 
 func (x *Resource_DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[86]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7819,7 +7819,7 @@ func (x *Resource_DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_DiskInfo.ProtoReflect.Descriptor instead.
 func (*Resource_DiskInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 2}
 }
 
 func (x *Resource_DiskInfo) GetPersistence() *Resource_DiskInfo_Persistence {
@@ -7851,7 +7851,7 @@ type Resource_RevocableInfo struct {
 
 func (x *Resource_RevocableInfo) Reset() {
 	*x = Resource_RevocableInfo{}
-	mi := &file_mesos_proto_msgTypes[87]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7863,7 +7863,7 @@ func (x *Resource_RevocableInfo) String() string {
 func (*Resource_RevocableInfo) ProtoMessage() {}
 
 func (x *Resource_RevocableInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[87]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7876,7 +7876,7 @@ func (x *Resource_RevocableInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_RevocableInfo.ProtoReflect.Descriptor instead.
 func (*Resource_RevocableInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 3}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 3}
 }
 
 type Resource_SharedInfo struct {
@@ -7887,7 +7887,7 @@ type Resource_SharedInfo struct {
 
 func (x *Resource_SharedInfo) Reset() {
 	*x = Resource_SharedInfo{}
-	mi := &file_mesos_proto_msgTypes[88]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7899,7 +7899,7 @@ func (x *Resource_SharedInfo) String() string {
 func (*Resource_SharedInfo) ProtoMessage() {}
 
 func (x *Resource_SharedInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[88]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7912,7 +7912,7 @@ func (x *Resource_SharedInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_SharedInfo.ProtoReflect.Descriptor instead.
 func (*Resource_SharedInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 4}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 4}
 }
 
 type Resource_DiskInfo_Persistence struct {
@@ -7925,7 +7925,7 @@ type Resource_DiskInfo_Persistence struct {
 
 func (x *Resource_DiskInfo_Persistence) Reset() {
 	*x = Resource_DiskInfo_Persistence{}
-	mi := &file_mesos_proto_msgTypes[89]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7937,7 +7937,7 @@ func (x *Resource_DiskInfo_Persistence) String() string {
 func (*Resource_DiskInfo_Persistence) ProtoMessage() {}
 
 func (x *Resource_DiskInfo_Persistence) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[89]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7950,7 +7950,7 @@ func (x *Resource_DiskInfo_Persistence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_DiskInfo_Persistence.ProtoReflect.Descriptor instead.
 func (*Resource_DiskInfo_Persistence) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 2, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 2, 0}
 }
 
 func (x *Resource_DiskInfo_Persistence) GetId() string {
@@ -7969,7 +7969,7 @@ func (x *Resource_DiskInfo_Persistence) GetPrincipal() string {
 
 type Resource_DiskInfo_Source struct {
 	state         protoimpl.MessageState          `protogen:"open.v1"`
-	Type          *Resource_DiskInfo_Source_Type  `protobuf:"varint,1,req,name=type,enum=mesos.v1.Resource_DiskInfo_Source_Type" json:"type,omitempty"`
+	Type          *Resource_DiskInfo_Source_Type  `protobuf:"varint,1,req,name=type,enum=meros.internal.mesos.v1.Resource_DiskInfo_Source_Type" json:"type,omitempty"`
 	Path          *Resource_DiskInfo_Source_Path  `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
 	Mount         *Resource_DiskInfo_Source_Mount `protobuf:"bytes,3,opt,name=mount" json:"mount,omitempty"`
 	Id            *string                         `protobuf:"bytes,4,opt,name=id" json:"id,omitempty"`
@@ -7982,7 +7982,7 @@ type Resource_DiskInfo_Source struct {
 
 func (x *Resource_DiskInfo_Source) Reset() {
 	*x = Resource_DiskInfo_Source{}
-	mi := &file_mesos_proto_msgTypes[90]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7994,7 +7994,7 @@ func (x *Resource_DiskInfo_Source) String() string {
 func (*Resource_DiskInfo_Source) ProtoMessage() {}
 
 func (x *Resource_DiskInfo_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[90]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8007,7 +8007,7 @@ func (x *Resource_DiskInfo_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_DiskInfo_Source.ProtoReflect.Descriptor instead.
 func (*Resource_DiskInfo_Source) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 2, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 2, 1}
 }
 
 func (x *Resource_DiskInfo_Source) GetType() Resource_DiskInfo_Source_Type {
@@ -8068,7 +8068,7 @@ type Resource_DiskInfo_Source_Path struct {
 
 func (x *Resource_DiskInfo_Source_Path) Reset() {
 	*x = Resource_DiskInfo_Source_Path{}
-	mi := &file_mesos_proto_msgTypes[91]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8080,7 +8080,7 @@ func (x *Resource_DiskInfo_Source_Path) String() string {
 func (*Resource_DiskInfo_Source_Path) ProtoMessage() {}
 
 func (x *Resource_DiskInfo_Source_Path) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[91]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8093,7 +8093,7 @@ func (x *Resource_DiskInfo_Source_Path) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_DiskInfo_Source_Path.ProtoReflect.Descriptor instead.
 func (*Resource_DiskInfo_Source_Path) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 2, 1, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 2, 1, 0}
 }
 
 func (x *Resource_DiskInfo_Source_Path) GetRoot() string {
@@ -8112,7 +8112,7 @@ type Resource_DiskInfo_Source_Mount struct {
 
 func (x *Resource_DiskInfo_Source_Mount) Reset() {
 	*x = Resource_DiskInfo_Source_Mount{}
-	mi := &file_mesos_proto_msgTypes[92]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8124,7 +8124,7 @@ func (x *Resource_DiskInfo_Source_Mount) String() string {
 func (*Resource_DiskInfo_Source_Mount) ProtoMessage() {}
 
 func (x *Resource_DiskInfo_Source_Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[92]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8137,7 +8137,7 @@ func (x *Resource_DiskInfo_Source_Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource_DiskInfo_Source_Mount.ProtoReflect.Descriptor instead.
 func (*Resource_DiskInfo_Source_Mount) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{24, 2, 1, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{24, 2, 1, 1}
 }
 
 func (x *Resource_DiskInfo_Source_Mount) GetRoot() string {
@@ -8156,7 +8156,7 @@ type OfferFilters_ResourceQuantities struct {
 
 func (x *OfferFilters_ResourceQuantities) Reset() {
 	*x = OfferFilters_ResourceQuantities{}
-	mi := &file_mesos_proto_msgTypes[93]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8168,7 +8168,7 @@ func (x *OfferFilters_ResourceQuantities) String() string {
 func (*OfferFilters_ResourceQuantities) ProtoMessage() {}
 
 func (x *OfferFilters_ResourceQuantities) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[93]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8181,7 +8181,7 @@ func (x *OfferFilters_ResourceQuantities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferFilters_ResourceQuantities.ProtoReflect.Descriptor instead.
 func (*OfferFilters_ResourceQuantities) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{25, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{25, 0}
 }
 
 func (x *OfferFilters_ResourceQuantities) GetQuantities() map[string]*Value_Scalar {
@@ -8200,7 +8200,7 @@ type OfferFilters_MinAllocatableResources struct {
 
 func (x *OfferFilters_MinAllocatableResources) Reset() {
 	*x = OfferFilters_MinAllocatableResources{}
-	mi := &file_mesos_proto_msgTypes[94]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8212,7 +8212,7 @@ func (x *OfferFilters_MinAllocatableResources) String() string {
 func (*OfferFilters_MinAllocatableResources) ProtoMessage() {}
 
 func (x *OfferFilters_MinAllocatableResources) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[94]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8225,7 +8225,7 @@ func (x *OfferFilters_MinAllocatableResources) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use OfferFilters_MinAllocatableResources.ProtoReflect.Descriptor instead.
 func (*OfferFilters_MinAllocatableResources) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{25, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{25, 1}
 }
 
 func (x *OfferFilters_MinAllocatableResources) GetQuantities() []*OfferFilters_ResourceQuantities {
@@ -8237,7 +8237,7 @@ func (x *OfferFilters_MinAllocatableResources) GetQuantities() []*OfferFilters_R
 
 type Offer_Operation struct {
 	state         protoimpl.MessageState        `protogen:"open.v1"`
-	Type          *Offer_Operation_Type         `protobuf:"varint,1,opt,name=type,enum=mesos.v1.Offer_Operation_Type" json:"type,omitempty"`
+	Type          *Offer_Operation_Type         `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.Offer_Operation_Type" json:"type,omitempty"`
 	Launch        *Offer_Operation_Launch       `protobuf:"bytes,2,opt,name=launch" json:"launch,omitempty"`
 	Reserve       *Offer_Operation_Reserve      `protobuf:"bytes,3,opt,name=reserve" json:"reserve,omitempty"`
 	Unreserve     *Offer_Operation_Unreserve    `protobuf:"bytes,4,opt,name=unreserve" json:"unreserve,omitempty"`
@@ -8255,7 +8255,7 @@ type Offer_Operation struct {
 
 func (x *Offer_Operation) Reset() {
 	*x = Offer_Operation{}
-	mi := &file_mesos_proto_msgTypes[96]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8267,7 +8267,7 @@ func (x *Offer_Operation) String() string {
 func (*Offer_Operation) ProtoMessage() {}
 
 func (x *Offer_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[96]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8280,7 +8280,7 @@ func (x *Offer_Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation.ProtoReflect.Descriptor instead.
 func (*Offer_Operation) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *Offer_Operation) GetType() Offer_Operation_Type {
@@ -8376,7 +8376,7 @@ type Offer_Operation_Launch struct {
 
 func (x *Offer_Operation_Launch) Reset() {
 	*x = Offer_Operation_Launch{}
-	mi := &file_mesos_proto_msgTypes[97]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8388,7 +8388,7 @@ func (x *Offer_Operation_Launch) String() string {
 func (*Offer_Operation_Launch) ProtoMessage() {}
 
 func (x *Offer_Operation_Launch) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[97]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8401,7 +8401,7 @@ func (x *Offer_Operation_Launch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_Launch.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_Launch) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 0}
 }
 
 func (x *Offer_Operation_Launch) GetTaskInfos() []*TaskInfo {
@@ -8421,7 +8421,7 @@ type Offer_Operation_LaunchGroup struct {
 
 func (x *Offer_Operation_LaunchGroup) Reset() {
 	*x = Offer_Operation_LaunchGroup{}
-	mi := &file_mesos_proto_msgTypes[98]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8433,7 +8433,7 @@ func (x *Offer_Operation_LaunchGroup) String() string {
 func (*Offer_Operation_LaunchGroup) ProtoMessage() {}
 
 func (x *Offer_Operation_LaunchGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[98]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8446,7 +8446,7 @@ func (x *Offer_Operation_LaunchGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_LaunchGroup.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_LaunchGroup) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 1}
 }
 
 func (x *Offer_Operation_LaunchGroup) GetExecutor() *ExecutorInfo {
@@ -8473,7 +8473,7 @@ type Offer_Operation_Reserve struct {
 
 func (x *Offer_Operation_Reserve) Reset() {
 	*x = Offer_Operation_Reserve{}
-	mi := &file_mesos_proto_msgTypes[99]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8485,7 +8485,7 @@ func (x *Offer_Operation_Reserve) String() string {
 func (*Offer_Operation_Reserve) ProtoMessage() {}
 
 func (x *Offer_Operation_Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[99]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8498,7 +8498,7 @@ func (x *Offer_Operation_Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_Reserve.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_Reserve) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 2}
 }
 
 func (x *Offer_Operation_Reserve) GetResources() []*Resource {
@@ -8524,7 +8524,7 @@ type Offer_Operation_Unreserve struct {
 
 func (x *Offer_Operation_Unreserve) Reset() {
 	*x = Offer_Operation_Unreserve{}
-	mi := &file_mesos_proto_msgTypes[100]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8536,7 +8536,7 @@ func (x *Offer_Operation_Unreserve) String() string {
 func (*Offer_Operation_Unreserve) ProtoMessage() {}
 
 func (x *Offer_Operation_Unreserve) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[100]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8549,7 +8549,7 @@ func (x *Offer_Operation_Unreserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_Unreserve.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_Unreserve) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 3}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 3}
 }
 
 func (x *Offer_Operation_Unreserve) GetResources() []*Resource {
@@ -8568,7 +8568,7 @@ type Offer_Operation_Create struct {
 
 func (x *Offer_Operation_Create) Reset() {
 	*x = Offer_Operation_Create{}
-	mi := &file_mesos_proto_msgTypes[101]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8580,7 +8580,7 @@ func (x *Offer_Operation_Create) String() string {
 func (*Offer_Operation_Create) ProtoMessage() {}
 
 func (x *Offer_Operation_Create) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[101]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8593,7 +8593,7 @@ func (x *Offer_Operation_Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_Create.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_Create) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 4}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 4}
 }
 
 func (x *Offer_Operation_Create) GetVolumes() []*Resource {
@@ -8612,7 +8612,7 @@ type Offer_Operation_Destroy struct {
 
 func (x *Offer_Operation_Destroy) Reset() {
 	*x = Offer_Operation_Destroy{}
-	mi := &file_mesos_proto_msgTypes[102]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8624,7 +8624,7 @@ func (x *Offer_Operation_Destroy) String() string {
 func (*Offer_Operation_Destroy) ProtoMessage() {}
 
 func (x *Offer_Operation_Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[102]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8637,7 +8637,7 @@ func (x *Offer_Operation_Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_Destroy.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_Destroy) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 5}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 5}
 }
 
 func (x *Offer_Operation_Destroy) GetVolumes() []*Resource {
@@ -8657,7 +8657,7 @@ type Offer_Operation_GrowVolume struct {
 
 func (x *Offer_Operation_GrowVolume) Reset() {
 	*x = Offer_Operation_GrowVolume{}
-	mi := &file_mesos_proto_msgTypes[103]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8669,7 +8669,7 @@ func (x *Offer_Operation_GrowVolume) String() string {
 func (*Offer_Operation_GrowVolume) ProtoMessage() {}
 
 func (x *Offer_Operation_GrowVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[103]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8682,7 +8682,7 @@ func (x *Offer_Operation_GrowVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_GrowVolume.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_GrowVolume) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 6}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 6}
 }
 
 func (x *Offer_Operation_GrowVolume) GetVolume() *Resource {
@@ -8709,7 +8709,7 @@ type Offer_Operation_ShrinkVolume struct {
 
 func (x *Offer_Operation_ShrinkVolume) Reset() {
 	*x = Offer_Operation_ShrinkVolume{}
-	mi := &file_mesos_proto_msgTypes[104]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8721,7 +8721,7 @@ func (x *Offer_Operation_ShrinkVolume) String() string {
 func (*Offer_Operation_ShrinkVolume) ProtoMessage() {}
 
 func (x *Offer_Operation_ShrinkVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[104]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8734,7 +8734,7 @@ func (x *Offer_Operation_ShrinkVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_ShrinkVolume.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_ShrinkVolume) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 7}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 7}
 }
 
 func (x *Offer_Operation_ShrinkVolume) GetVolume() *Resource {
@@ -8754,7 +8754,7 @@ func (x *Offer_Operation_ShrinkVolume) GetSubtract() *Value_Scalar {
 type Offer_Operation_CreateDisk struct {
 	state         protoimpl.MessageState         `protogen:"open.v1"`
 	Source        *Resource                      `protobuf:"bytes,1,req,name=source" json:"source,omitempty"`
-	TargetType    *Resource_DiskInfo_Source_Type `protobuf:"varint,2,req,name=target_type,json=targetType,enum=mesos.v1.Resource_DiskInfo_Source_Type" json:"target_type,omitempty"`
+	TargetType    *Resource_DiskInfo_Source_Type `protobuf:"varint,2,req,name=target_type,json=targetType,enum=meros.internal.mesos.v1.Resource_DiskInfo_Source_Type" json:"target_type,omitempty"`
 	TargetProfile *string                        `protobuf:"bytes,3,opt,name=target_profile,json=targetProfile" json:"target_profile,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8762,7 +8762,7 @@ type Offer_Operation_CreateDisk struct {
 
 func (x *Offer_Operation_CreateDisk) Reset() {
 	*x = Offer_Operation_CreateDisk{}
-	mi := &file_mesos_proto_msgTypes[105]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8774,7 +8774,7 @@ func (x *Offer_Operation_CreateDisk) String() string {
 func (*Offer_Operation_CreateDisk) ProtoMessage() {}
 
 func (x *Offer_Operation_CreateDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[105]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8787,7 +8787,7 @@ func (x *Offer_Operation_CreateDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_CreateDisk.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_CreateDisk) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 8}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 8}
 }
 
 func (x *Offer_Operation_CreateDisk) GetSource() *Resource {
@@ -8820,7 +8820,7 @@ type Offer_Operation_DestroyDisk struct {
 
 func (x *Offer_Operation_DestroyDisk) Reset() {
 	*x = Offer_Operation_DestroyDisk{}
-	mi := &file_mesos_proto_msgTypes[106]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8832,7 +8832,7 @@ func (x *Offer_Operation_DestroyDisk) String() string {
 func (*Offer_Operation_DestroyDisk) ProtoMessage() {}
 
 func (x *Offer_Operation_DestroyDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[106]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8845,7 +8845,7 @@ func (x *Offer_Operation_DestroyDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer_Operation_DestroyDisk.ProtoReflect.Descriptor instead.
 func (*Offer_Operation_DestroyDisk) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{27, 0, 9}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{27, 0, 9}
 }
 
 func (x *Offer_Operation_DestroyDisk) GetSource() *Resource {
@@ -8864,7 +8864,7 @@ type CheckStatusInfo_Command struct {
 
 func (x *CheckStatusInfo_Command) Reset() {
 	*x = CheckStatusInfo_Command{}
-	mi := &file_mesos_proto_msgTypes[108]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8876,7 +8876,7 @@ func (x *CheckStatusInfo_Command) String() string {
 func (*CheckStatusInfo_Command) ProtoMessage() {}
 
 func (x *CheckStatusInfo_Command) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[108]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8889,7 +8889,7 @@ func (x *CheckStatusInfo_Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStatusInfo_Command.ProtoReflect.Descriptor instead.
 func (*CheckStatusInfo_Command) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{35, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{35, 0}
 }
 
 func (x *CheckStatusInfo_Command) GetExitCode() int32 {
@@ -8908,7 +8908,7 @@ type CheckStatusInfo_Http struct {
 
 func (x *CheckStatusInfo_Http) Reset() {
 	*x = CheckStatusInfo_Http{}
-	mi := &file_mesos_proto_msgTypes[109]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8920,7 +8920,7 @@ func (x *CheckStatusInfo_Http) String() string {
 func (*CheckStatusInfo_Http) ProtoMessage() {}
 
 func (x *CheckStatusInfo_Http) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[109]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8933,7 +8933,7 @@ func (x *CheckStatusInfo_Http) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStatusInfo_Http.ProtoReflect.Descriptor instead.
 func (*CheckStatusInfo_Http) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{35, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{35, 1}
 }
 
 func (x *CheckStatusInfo_Http) GetStatusCode() uint32 {
@@ -8952,7 +8952,7 @@ type CheckStatusInfo_Tcp struct {
 
 func (x *CheckStatusInfo_Tcp) Reset() {
 	*x = CheckStatusInfo_Tcp{}
-	mi := &file_mesos_proto_msgTypes[110]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8964,7 +8964,7 @@ func (x *CheckStatusInfo_Tcp) String() string {
 func (*CheckStatusInfo_Tcp) ProtoMessage() {}
 
 func (x *CheckStatusInfo_Tcp) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[110]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8977,7 +8977,7 @@ func (x *CheckStatusInfo_Tcp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStatusInfo_Tcp.ProtoReflect.Descriptor instead.
 func (*CheckStatusInfo_Tcp) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{35, 2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{35, 2}
 }
 
 func (x *CheckStatusInfo_Tcp) GetSucceeded() bool {
@@ -8991,7 +8991,7 @@ type Environment_Variable struct {
 	state         protoimpl.MessageState     `protogen:"open.v1"`
 	Name          *string                    `protobuf:"bytes,1,req,name=name" json:"name,omitempty"`
 	Value         *string                    `protobuf:"bytes,2,opt,name=value" json:"value,omitempty"`
-	Type          *Environment_Variable_Type `protobuf:"varint,3,opt,name=type,enum=mesos.v1.Environment_Variable_Type,def=1" json:"type,omitempty"`
+	Type          *Environment_Variable_Type `protobuf:"varint,3,opt,name=type,enum=meros.internal.mesos.v1.Environment_Variable_Type,def=1" json:"type,omitempty"`
 	Secret        *Secret                    `protobuf:"bytes,4,opt,name=secret" json:"secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9004,7 +9004,7 @@ const (
 
 func (x *Environment_Variable) Reset() {
 	*x = Environment_Variable{}
-	mi := &file_mesos_proto_msgTypes[111]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9016,7 +9016,7 @@ func (x *Environment_Variable) String() string {
 func (*Environment_Variable) ProtoMessage() {}
 
 func (x *Environment_Variable) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[111]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9029,7 +9029,7 @@ func (x *Environment_Variable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Environment_Variable.ProtoReflect.Descriptor instead.
 func (*Environment_Variable) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{38, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{38, 0}
 }
 
 func (x *Environment_Variable) GetName() string {
@@ -9070,7 +9070,7 @@ type Secret_Reference struct {
 
 func (x *Secret_Reference) Reset() {
 	*x = Secret_Reference{}
-	mi := &file_mesos_proto_msgTypes[112]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9082,7 +9082,7 @@ func (x *Secret_Reference) String() string {
 func (*Secret_Reference) ProtoMessage() {}
 
 func (x *Secret_Reference) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[112]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9095,7 +9095,7 @@ func (x *Secret_Reference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret_Reference.ProtoReflect.Descriptor instead.
 func (*Secret_Reference) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{42, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{42, 0}
 }
 
 func (x *Secret_Reference) GetName() string {
@@ -9121,7 +9121,7 @@ type Secret_Value struct {
 
 func (x *Secret_Value) Reset() {
 	*x = Secret_Value{}
-	mi := &file_mesos_proto_msgTypes[113]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9133,7 +9133,7 @@ func (x *Secret_Value) String() string {
 func (*Secret_Value) ProtoMessage() {}
 
 func (x *Secret_Value) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[113]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9146,7 +9146,7 @@ func (x *Secret_Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret_Value.ProtoReflect.Descriptor instead.
 func (*Secret_Value) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{42, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{42, 1}
 }
 
 func (x *Secret_Value) GetData() []byte {
@@ -9167,7 +9167,7 @@ type Image_Appc struct {
 
 func (x *Image_Appc) Reset() {
 	*x = Image_Appc{}
-	mi := &file_mesos_proto_msgTypes[114]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9179,7 +9179,7 @@ func (x *Image_Appc) String() string {
 func (*Image_Appc) ProtoMessage() {}
 
 func (x *Image_Appc) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[114]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9192,7 +9192,7 @@ func (x *Image_Appc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image_Appc.ProtoReflect.Descriptor instead.
 func (*Image_Appc) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{43, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{43, 0}
 }
 
 func (x *Image_Appc) GetName() string {
@@ -9219,7 +9219,7 @@ func (x *Image_Appc) GetLabels() *Labels {
 type Image_Docker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  *string                `protobuf:"bytes,1,req,name=name" json:"name,omitempty"`
-	// Deprecated: Marked as deprecated in mesos.proto.
+	// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 	Credential    *Credential `protobuf:"bytes,2,opt,name=credential" json:"credential,omitempty"`
 	Config        *Secret     `protobuf:"bytes,3,opt,name=config" json:"config,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -9228,7 +9228,7 @@ type Image_Docker struct {
 
 func (x *Image_Docker) Reset() {
 	*x = Image_Docker{}
-	mi := &file_mesos_proto_msgTypes[115]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9240,7 +9240,7 @@ func (x *Image_Docker) String() string {
 func (*Image_Docker) ProtoMessage() {}
 
 func (x *Image_Docker) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[115]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9253,7 +9253,7 @@ func (x *Image_Docker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image_Docker.ProtoReflect.Descriptor instead.
 func (*Image_Docker) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{43, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{43, 1}
 }
 
 func (x *Image_Docker) GetName() string {
@@ -9263,7 +9263,7 @@ func (x *Image_Docker) GetName() string {
 	return ""
 }
 
-// Deprecated: Marked as deprecated in mesos.proto.
+// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 func (x *Image_Docker) GetCredential() *Credential {
 	if x != nil {
 		return x.Credential
@@ -9280,7 +9280,7 @@ func (x *Image_Docker) GetConfig() *Secret {
 
 type Volume_Source struct {
 	state         protoimpl.MessageState      `protogen:"open.v1"`
-	Type          *Volume_Source_Type         `protobuf:"varint,1,opt,name=type,enum=mesos.v1.Volume_Source_Type" json:"type,omitempty"`
+	Type          *Volume_Source_Type         `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.Volume_Source_Type" json:"type,omitempty"`
 	DockerVolume  *Volume_Source_DockerVolume `protobuf:"bytes,2,opt,name=docker_volume,json=dockerVolume" json:"docker_volume,omitempty"`
 	SandboxPath   *Volume_Source_SandboxPath  `protobuf:"bytes,3,opt,name=sandbox_path,json=sandboxPath" json:"sandbox_path,omitempty"`
 	Secret        *Secret                     `protobuf:"bytes,4,opt,name=secret" json:"secret,omitempty"`
@@ -9292,7 +9292,7 @@ type Volume_Source struct {
 
 func (x *Volume_Source) Reset() {
 	*x = Volume_Source{}
-	mi := &file_mesos_proto_msgTypes[116]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9304,7 +9304,7 @@ func (x *Volume_Source) String() string {
 func (*Volume_Source) ProtoMessage() {}
 
 func (x *Volume_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[116]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9317,7 +9317,7 @@ func (x *Volume_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume_Source.ProtoReflect.Descriptor instead.
 func (*Volume_Source) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0}
 }
 
 func (x *Volume_Source) GetType() Volume_Source_Type {
@@ -9373,7 +9373,7 @@ type Volume_Source_DockerVolume struct {
 
 func (x *Volume_Source_DockerVolume) Reset() {
 	*x = Volume_Source_DockerVolume{}
-	mi := &file_mesos_proto_msgTypes[117]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9385,7 +9385,7 @@ func (x *Volume_Source_DockerVolume) String() string {
 func (*Volume_Source_DockerVolume) ProtoMessage() {}
 
 func (x *Volume_Source_DockerVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[117]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9398,7 +9398,7 @@ func (x *Volume_Source_DockerVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume_Source_DockerVolume.ProtoReflect.Descriptor instead.
 func (*Volume_Source_DockerVolume) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 0}
 }
 
 func (x *Volume_Source_DockerVolume) GetDriver() string {
@@ -9432,7 +9432,7 @@ type Volume_Source_HostPath struct {
 
 func (x *Volume_Source_HostPath) Reset() {
 	*x = Volume_Source_HostPath{}
-	mi := &file_mesos_proto_msgTypes[118]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9444,7 +9444,7 @@ func (x *Volume_Source_HostPath) String() string {
 func (*Volume_Source_HostPath) ProtoMessage() {}
 
 func (x *Volume_Source_HostPath) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[118]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9457,7 +9457,7 @@ func (x *Volume_Source_HostPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume_Source_HostPath.ProtoReflect.Descriptor instead.
 func (*Volume_Source_HostPath) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 1}
 }
 
 func (x *Volume_Source_HostPath) GetPath() string {
@@ -9476,7 +9476,7 @@ func (x *Volume_Source_HostPath) GetMountPropagation() *MountPropagation {
 
 type Volume_Source_SandboxPath struct {
 	state         protoimpl.MessageState          `protogen:"open.v1"`
-	Type          *Volume_Source_SandboxPath_Type `protobuf:"varint,1,opt,name=type,enum=mesos.v1.Volume_Source_SandboxPath_Type" json:"type,omitempty"`
+	Type          *Volume_Source_SandboxPath_Type `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.Volume_Source_SandboxPath_Type" json:"type,omitempty"`
 	Path          *string                         `protobuf:"bytes,2,req,name=path" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9484,7 +9484,7 @@ type Volume_Source_SandboxPath struct {
 
 func (x *Volume_Source_SandboxPath) Reset() {
 	*x = Volume_Source_SandboxPath{}
-	mi := &file_mesos_proto_msgTypes[119]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9496,7 +9496,7 @@ func (x *Volume_Source_SandboxPath) String() string {
 func (*Volume_Source_SandboxPath) ProtoMessage() {}
 
 func (x *Volume_Source_SandboxPath) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[119]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9509,7 +9509,7 @@ func (x *Volume_Source_SandboxPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume_Source_SandboxPath.ProtoReflect.Descriptor instead.
 func (*Volume_Source_SandboxPath) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 2}
 }
 
 func (x *Volume_Source_SandboxPath) GetType() Volume_Source_SandboxPath_Type {
@@ -9536,7 +9536,7 @@ type Volume_Source_CSIVolume struct {
 
 func (x *Volume_Source_CSIVolume) Reset() {
 	*x = Volume_Source_CSIVolume{}
-	mi := &file_mesos_proto_msgTypes[120]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9548,7 +9548,7 @@ func (x *Volume_Source_CSIVolume) String() string {
 func (*Volume_Source_CSIVolume) ProtoMessage() {}
 
 func (x *Volume_Source_CSIVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[120]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9561,7 +9561,7 @@ func (x *Volume_Source_CSIVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume_Source_CSIVolume.ProtoReflect.Descriptor instead.
 func (*Volume_Source_CSIVolume) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 3}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 3}
 }
 
 func (x *Volume_Source_CSIVolume) GetPluginName() string {
@@ -9592,7 +9592,7 @@ type Volume_Source_CSIVolume_VolumeCapability struct {
 
 func (x *Volume_Source_CSIVolume_VolumeCapability) Reset() {
 	*x = Volume_Source_CSIVolume_VolumeCapability{}
-	mi := &file_mesos_proto_msgTypes[121]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9604,7 +9604,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability) String() string {
 func (*Volume_Source_CSIVolume_VolumeCapability) ProtoMessage() {}
 
 func (x *Volume_Source_CSIVolume_VolumeCapability) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[121]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9617,7 +9617,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability) ProtoReflect() protoreflect.M
 
 // Deprecated: Use Volume_Source_CSIVolume_VolumeCapability.ProtoReflect.Descriptor instead.
 func (*Volume_Source_CSIVolume_VolumeCapability) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0}
 }
 
 func (x *Volume_Source_CSIVolume_VolumeCapability) GetAccessType() isVolume_Source_CSIVolume_VolumeCapability_AccessType {
@@ -9683,7 +9683,7 @@ type Volume_Source_CSIVolume_StaticProvisioning struct {
 
 func (x *Volume_Source_CSIVolume_StaticProvisioning) Reset() {
 	*x = Volume_Source_CSIVolume_StaticProvisioning{}
-	mi := &file_mesos_proto_msgTypes[122]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9695,7 +9695,7 @@ func (x *Volume_Source_CSIVolume_StaticProvisioning) String() string {
 func (*Volume_Source_CSIVolume_StaticProvisioning) ProtoMessage() {}
 
 func (x *Volume_Source_CSIVolume_StaticProvisioning) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[122]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9708,7 +9708,7 @@ func (x *Volume_Source_CSIVolume_StaticProvisioning) ProtoReflect() protoreflect
 
 // Deprecated: Use Volume_Source_CSIVolume_StaticProvisioning.ProtoReflect.Descriptor instead.
 func (*Volume_Source_CSIVolume_StaticProvisioning) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 1}
 }
 
 func (x *Volume_Source_CSIVolume_StaticProvisioning) GetVolumeId() string {
@@ -9754,7 +9754,7 @@ type Volume_Source_CSIVolume_VolumeCapability_BlockVolume struct {
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_BlockVolume) Reset() {
 	*x = Volume_Source_CSIVolume_VolumeCapability_BlockVolume{}
-	mi := &file_mesos_proto_msgTypes[123]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9766,7 +9766,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_BlockVolume) String() string {
 func (*Volume_Source_CSIVolume_VolumeCapability_BlockVolume) ProtoMessage() {}
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_BlockVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[123]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9779,7 +9779,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_BlockVolume) ProtoReflect() pr
 
 // Deprecated: Use Volume_Source_CSIVolume_VolumeCapability_BlockVolume.ProtoReflect.Descriptor instead.
 func (*Volume_Source_CSIVolume_VolumeCapability_BlockVolume) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 0}
 }
 
 type Volume_Source_CSIVolume_VolumeCapability_MountVolume struct {
@@ -9792,7 +9792,7 @@ type Volume_Source_CSIVolume_VolumeCapability_MountVolume struct {
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_MountVolume) Reset() {
 	*x = Volume_Source_CSIVolume_VolumeCapability_MountVolume{}
-	mi := &file_mesos_proto_msgTypes[124]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9804,7 +9804,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_MountVolume) String() string {
 func (*Volume_Source_CSIVolume_VolumeCapability_MountVolume) ProtoMessage() {}
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_MountVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[124]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9817,7 +9817,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_MountVolume) ProtoReflect() pr
 
 // Deprecated: Use Volume_Source_CSIVolume_VolumeCapability_MountVolume.ProtoReflect.Descriptor instead.
 func (*Volume_Source_CSIVolume_VolumeCapability_MountVolume) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 1}
 }
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_MountVolume) GetFsType() string {
@@ -9836,14 +9836,14 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_MountVolume) GetMountFlags() [
 
 type Volume_Source_CSIVolume_VolumeCapability_AccessMode struct {
 	state         protoimpl.MessageState                                    `protogen:"open.v1"`
-	Mode          *Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode `protobuf:"varint,1,req,name=mode,enum=mesos.v1.Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode" json:"mode,omitempty"`
+	Mode          *Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode `protobuf:"varint,1,req,name=mode,enum=meros.internal.mesos.v1.Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_AccessMode) Reset() {
 	*x = Volume_Source_CSIVolume_VolumeCapability_AccessMode{}
-	mi := &file_mesos_proto_msgTypes[125]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9855,7 +9855,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_AccessMode) String() string {
 func (*Volume_Source_CSIVolume_VolumeCapability_AccessMode) ProtoMessage() {}
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_AccessMode) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[125]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9868,7 +9868,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_AccessMode) ProtoReflect() pro
 
 // Deprecated: Use Volume_Source_CSIVolume_VolumeCapability_AccessMode.ProtoReflect.Descriptor instead.
 func (*Volume_Source_CSIVolume_VolumeCapability_AccessMode) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 2}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{45, 0, 3, 0, 2}
 }
 
 func (x *Volume_Source_CSIVolume_VolumeCapability_AccessMode) GetMode() Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode {
@@ -9880,7 +9880,7 @@ func (x *Volume_Source_CSIVolume_VolumeCapability_AccessMode) GetMode() Volume_S
 
 type NetworkInfo_IPAddress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Protocol      *NetworkInfo_Protocol  `protobuf:"varint,1,opt,name=protocol,enum=mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
+	Protocol      *NetworkInfo_Protocol  `protobuf:"varint,1,opt,name=protocol,enum=meros.internal.mesos.v1.NetworkInfo_Protocol,def=1" json:"protocol,omitempty"`
 	IpAddress     *string                `protobuf:"bytes,2,opt,name=ip_address,json=ipAddress" json:"ip_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9893,7 +9893,7 @@ const (
 
 func (x *NetworkInfo_IPAddress) Reset() {
 	*x = NetworkInfo_IPAddress{}
-	mi := &file_mesos_proto_msgTypes[129]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9905,7 +9905,7 @@ func (x *NetworkInfo_IPAddress) String() string {
 func (*NetworkInfo_IPAddress) ProtoMessage() {}
 
 func (x *NetworkInfo_IPAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[129]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9918,7 +9918,7 @@ func (x *NetworkInfo_IPAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo_IPAddress.ProtoReflect.Descriptor instead.
 func (*NetworkInfo_IPAddress) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{46, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{46, 0}
 }
 
 func (x *NetworkInfo_IPAddress) GetProtocol() NetworkInfo_Protocol {
@@ -9946,7 +9946,7 @@ type NetworkInfo_PortMapping struct {
 
 func (x *NetworkInfo_PortMapping) Reset() {
 	*x = NetworkInfo_PortMapping{}
-	mi := &file_mesos_proto_msgTypes[130]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9958,7 +9958,7 @@ func (x *NetworkInfo_PortMapping) String() string {
 func (*NetworkInfo_PortMapping) ProtoMessage() {}
 
 func (x *NetworkInfo_PortMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[130]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9971,7 +9971,7 @@ func (x *NetworkInfo_PortMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo_PortMapping.ProtoReflect.Descriptor instead.
 func (*NetworkInfo_PortMapping) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{46, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{46, 1}
 }
 
 func (x *NetworkInfo_PortMapping) GetHostPort() uint32 {
@@ -9997,7 +9997,7 @@ func (x *NetworkInfo_PortMapping) GetProtocol() string {
 
 type RLimitInfo_RLimit struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Type          *RLimitInfo_RLimit_Type `protobuf:"varint,1,opt,name=type,enum=mesos.v1.RLimitInfo_RLimit_Type" json:"type,omitempty"`
+	Type          *RLimitInfo_RLimit_Type `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.RLimitInfo_RLimit_Type" json:"type,omitempty"`
 	Hard          *uint64                 `protobuf:"varint,2,opt,name=hard" json:"hard,omitempty"`
 	Soft          *uint64                 `protobuf:"varint,3,opt,name=soft" json:"soft,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -10006,7 +10006,7 @@ type RLimitInfo_RLimit struct {
 
 func (x *RLimitInfo_RLimit) Reset() {
 	*x = RLimitInfo_RLimit{}
-	mi := &file_mesos_proto_msgTypes[131]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10018,7 +10018,7 @@ func (x *RLimitInfo_RLimit) String() string {
 func (*RLimitInfo_RLimit) ProtoMessage() {}
 
 func (x *RLimitInfo_RLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[131]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10031,7 +10031,7 @@ func (x *RLimitInfo_RLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RLimitInfo_RLimit.ProtoReflect.Descriptor instead.
 func (*RLimitInfo_RLimit) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{50, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{50, 0}
 }
 
 func (x *RLimitInfo_RLimit) GetType() RLimitInfo_RLimit_Type {
@@ -10065,7 +10065,7 @@ type TTYInfo_WindowSize struct {
 
 func (x *TTYInfo_WindowSize) Reset() {
 	*x = TTYInfo_WindowSize{}
-	mi := &file_mesos_proto_msgTypes[132]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10077,7 +10077,7 @@ func (x *TTYInfo_WindowSize) String() string {
 func (*TTYInfo_WindowSize) ProtoMessage() {}
 
 func (x *TTYInfo_WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[132]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10090,7 +10090,7 @@ func (x *TTYInfo_WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TTYInfo_WindowSize.ProtoReflect.Descriptor instead.
 func (*TTYInfo_WindowSize) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{51, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{51, 0}
 }
 
 func (x *TTYInfo_WindowSize) GetRows() uint32 {
@@ -10110,12 +10110,12 @@ func (x *TTYInfo_WindowSize) GetColumns() uint32 {
 type ContainerInfo_DockerInfo struct {
 	state          protoimpl.MessageState                  `protogen:"open.v1"`
 	Image          *string                                 `protobuf:"bytes,1,req,name=image" json:"image,omitempty"`
-	Network        *ContainerInfo_DockerInfo_Network       `protobuf:"varint,2,opt,name=network,enum=mesos.v1.ContainerInfo_DockerInfo_Network,def=1" json:"network,omitempty"`
+	Network        *ContainerInfo_DockerInfo_Network       `protobuf:"varint,2,opt,name=network,enum=meros.internal.mesos.v1.ContainerInfo_DockerInfo_Network,def=1" json:"network,omitempty"`
 	PortMappings   []*ContainerInfo_DockerInfo_PortMapping `protobuf:"bytes,3,rep,name=port_mappings,json=portMappings" json:"port_mappings,omitempty"`
 	Privileged     *bool                                   `protobuf:"varint,4,opt,name=privileged,def=0" json:"privileged,omitempty"`
 	Parameters     []*Parameter                            `protobuf:"bytes,5,rep,name=parameters" json:"parameters,omitempty"`
 	ForcePullImage *bool                                   `protobuf:"varint,6,opt,name=force_pull_image,json=forcePullImage" json:"force_pull_image,omitempty"`
-	// Deprecated: Marked as deprecated in mesos.proto.
+	// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 	VolumeDriver  *string `protobuf:"bytes,7,opt,name=volume_driver,json=volumeDriver" json:"volume_driver,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10129,7 +10129,7 @@ const (
 
 func (x *ContainerInfo_DockerInfo) Reset() {
 	*x = ContainerInfo_DockerInfo{}
-	mi := &file_mesos_proto_msgTypes[133]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10141,7 +10141,7 @@ func (x *ContainerInfo_DockerInfo) String() string {
 func (*ContainerInfo_DockerInfo) ProtoMessage() {}
 
 func (x *ContainerInfo_DockerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[133]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10154,7 +10154,7 @@ func (x *ContainerInfo_DockerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo_DockerInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo_DockerInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{52, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{52, 0}
 }
 
 func (x *ContainerInfo_DockerInfo) GetImage() string {
@@ -10199,7 +10199,7 @@ func (x *ContainerInfo_DockerInfo) GetForcePullImage() bool {
 	return false
 }
 
-// Deprecated: Marked as deprecated in mesos.proto.
+// Deprecated: Marked as deprecated in meros/internal/mesosv1/mesos.proto.
 func (x *ContainerInfo_DockerInfo) GetVolumeDriver() string {
 	if x != nil && x.VolumeDriver != nil {
 		return *x.VolumeDriver
@@ -10216,7 +10216,7 @@ type ContainerInfo_MesosInfo struct {
 
 func (x *ContainerInfo_MesosInfo) Reset() {
 	*x = ContainerInfo_MesosInfo{}
-	mi := &file_mesos_proto_msgTypes[134]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10228,7 +10228,7 @@ func (x *ContainerInfo_MesosInfo) String() string {
 func (*ContainerInfo_MesosInfo) ProtoMessage() {}
 
 func (x *ContainerInfo_MesosInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[134]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10241,7 +10241,7 @@ func (x *ContainerInfo_MesosInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerInfo_MesosInfo.ProtoReflect.Descriptor instead.
 func (*ContainerInfo_MesosInfo) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{52, 1}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{52, 1}
 }
 
 func (x *ContainerInfo_MesosInfo) GetImage() *Image {
@@ -10262,7 +10262,7 @@ type ContainerInfo_DockerInfo_PortMapping struct {
 
 func (x *ContainerInfo_DockerInfo_PortMapping) Reset() {
 	*x = ContainerInfo_DockerInfo_PortMapping{}
-	mi := &file_mesos_proto_msgTypes[135]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10274,7 +10274,7 @@ func (x *ContainerInfo_DockerInfo_PortMapping) String() string {
 func (*ContainerInfo_DockerInfo_PortMapping) ProtoMessage() {}
 
 func (x *ContainerInfo_DockerInfo_PortMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[135]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10287,7 +10287,7 @@ func (x *ContainerInfo_DockerInfo_PortMapping) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use ContainerInfo_DockerInfo_PortMapping.ProtoReflect.Descriptor instead.
 func (*ContainerInfo_DockerInfo_PortMapping) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{52, 0, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{52, 0, 0}
 }
 
 func (x *ContainerInfo_DockerInfo_PortMapping) GetHostPort() uint32 {
@@ -10320,7 +10320,7 @@ type CgroupInfo_NetCls struct {
 
 func (x *CgroupInfo_NetCls) Reset() {
 	*x = CgroupInfo_NetCls{}
-	mi := &file_mesos_proto_msgTypes[136]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10332,7 +10332,7 @@ func (x *CgroupInfo_NetCls) String() string {
 func (*CgroupInfo_NetCls) ProtoMessage() {}
 
 func (x *CgroupInfo_NetCls) ProtoReflect() protoreflect.Message {
-	mi := &file_mesos_proto_msgTypes[136]
+	mi := &file_meros_internal_mesosv1_mesos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10345,7 +10345,7 @@ func (x *CgroupInfo_NetCls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CgroupInfo_NetCls.ProtoReflect.Descriptor instead.
 func (*CgroupInfo_NetCls) Descriptor() ([]byte, []int) {
-	return file_mesos_proto_rawDescGZIP(), []int{54, 0}
+	return file_meros_internal_mesosv1_mesos_proto_rawDescGZIP(), []int{54, 0}
 }
 
 func (x *CgroupInfo_NetCls) GetClassid() uint32 {
@@ -10355,11 +10355,11 @@ func (x *CgroupInfo_NetCls) GetClassid() uint32 {
 	return 0
 }
 
-var File_mesos_proto protoreflect.FileDescriptor
+var File_meros_internal_mesosv1_mesos_proto protoreflect.FileDescriptor
 
-const file_mesos_proto_rawDesc = "" +
+const file_meros_internal_mesosv1_mesos_proto_rawDesc = "" +
 	"\n" +
-	"\vmesos.proto\x12\bmesos.v1\"#\n" +
+	"\"meros/internal/mesosv1/mesos.proto\x12\x17meros.internal.mesos.v1\"#\n" +
 	"\vFrameworkID\x12\x14\n" +
 	"\x05value\x18\x01 \x02(\tR\x05value\"\x1f\n" +
 	"\aOfferID\x12\x14\n" +
@@ -10370,10 +10370,10 @@ const file_mesos_proto_rawDesc = "" +
 	"\x05value\x18\x01 \x02(\tR\x05value\"\"\n" +
 	"\n" +
 	"ExecutorID\x12\x14\n" +
-	"\x05value\x18\x01 \x02(\tR\x05value\"R\n" +
+	"\x05value\x18\x01 \x02(\tR\x05value\"a\n" +
 	"\vContainerID\x12\x14\n" +
-	"\x05value\x18\x01 \x02(\tR\x05value\x12-\n" +
-	"\x06parent\x18\x02 \x01(\v2\x15.mesos.v1.ContainerIDR\x06parent\"*\n" +
+	"\x05value\x18\x01 \x02(\tR\x05value\x12<\n" +
+	"\x06parent\x18\x02 \x01(\v2$.meros.internal.mesos.v1.ContainerIDR\x06parent\"*\n" +
 	"\x12ResourceProviderID\x12\x14\n" +
 	"\x05value\x18\x01 \x02(\tR\x05value\"#\n" +
 	"\vOperationID\x12\x14\n" +
@@ -10385,20 +10385,20 @@ const file_mesos_proto_rawDesc = "" +
 	"\aAddress\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
 	"\x02ip\x18\x02 \x01(\tR\x02ip\x12\x12\n" +
-	"\x04port\x18\x03 \x02(\x05R\x04port\"\xa5\x01\n" +
+	"\x04port\x18\x03 \x02(\x05R\x04port\"\xc3\x01\n" +
 	"\x03URL\x12\x16\n" +
-	"\x06scheme\x18\x01 \x02(\tR\x06scheme\x12+\n" +
-	"\aaddress\x18\x02 \x02(\v2\x11.mesos.v1.AddressR\aaddress\x12\x12\n" +
-	"\x04path\x18\x03 \x01(\tR\x04path\x12)\n" +
-	"\x05query\x18\x04 \x03(\v2\x13.mesos.v1.ParameterR\x05query\x12\x1a\n" +
-	"\bfragment\x18\x05 \x01(\tR\bfragment\"n\n" +
-	"\x0eUnavailability\x12(\n" +
-	"\x05start\x18\x01 \x02(\v2\x12.mesos.v1.TimeInfoR\x05start\x122\n" +
-	"\bduration\x18\x02 \x01(\v2\x16.mesos.v1.DurationInfoR\bduration\"\xe5\x06\n" +
+	"\x06scheme\x18\x01 \x02(\tR\x06scheme\x12:\n" +
+	"\aaddress\x18\x02 \x02(\v2 .meros.internal.mesos.v1.AddressR\aaddress\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x128\n" +
+	"\x05query\x18\x04 \x03(\v2\".meros.internal.mesos.v1.ParameterR\x05query\x12\x1a\n" +
+	"\bfragment\x18\x05 \x01(\tR\bfragment\"\x8c\x01\n" +
+	"\x0eUnavailability\x127\n" +
+	"\x05start\x18\x01 \x02(\v2!.meros.internal.mesos.v1.TimeInfoR\x05start\x12A\n" +
+	"\bduration\x18\x02 \x01(\v2%.meros.internal.mesos.v1.DurationInfoR\bduration\"\xbf\a\n" +
 	"\rFrameworkInfo\x12\x12\n" +
 	"\x04user\x18\x01 \x02(\tR\x04user\x12\x12\n" +
-	"\x04name\x18\x02 \x02(\tR\x04name\x12%\n" +
-	"\x02id\x18\x03 \x01(\v2\x15.mesos.v1.FrameworkIDR\x02id\x12,\n" +
+	"\x04name\x18\x02 \x02(\tR\x04name\x124\n" +
+	"\x02id\x18\x03 \x01(\v2$.meros.internal.mesos.v1.FrameworkIDR\x02id\x12,\n" +
 	"\x10failover_timeout\x18\x04 \x01(\x01:\x010R\x0ffailoverTimeout\x12%\n" +
 	"\n" +
 	"checkpoint\x18\x05 \x01(\b:\x05falseR\n" +
@@ -10406,15 +10406,15 @@ const file_mesos_proto_rawDesc = "" +
 	"\x04role\x18\x06 \x01(\t:\x01*B\x02\x18\x01R\x04role\x12\x1a\n" +
 	"\bhostname\x18\a \x01(\tR\bhostname\x12\x1c\n" +
 	"\tprincipal\x18\b \x01(\tR\tprincipal\x12\x1b\n" +
-	"\twebui_url\x18\t \x01(\tR\bwebuiUrl\x12F\n" +
+	"\twebui_url\x18\t \x01(\tR\bwebuiUrl\x12U\n" +
 	"\fcapabilities\x18\n" +
-	" \x03(\v2\".mesos.v1.FrameworkInfo.CapabilityR\fcapabilities\x12(\n" +
-	"\x06labels\x18\v \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x12\x14\n" +
-	"\x05roles\x18\f \x03(\tR\x05roles\x12N\n" +
-	"\roffer_filters\x18\r \x03(\v2).mesos.v1.FrameworkInfo.OfferFiltersEntryR\fofferFilters\x1a\x8c\x02\n" +
+	" \x03(\v21.meros.internal.mesos.v1.FrameworkInfo.CapabilityR\fcapabilities\x127\n" +
+	"\x06labels\x18\v \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x12\x14\n" +
+	"\x05roles\x18\f \x03(\tR\x05roles\x12]\n" +
+	"\roffer_filters\x18\r \x03(\v28.meros.internal.mesos.v1.FrameworkInfo.OfferFiltersEntryR\fofferFilters\x1a\x9b\x02\n" +
 	"\n" +
-	"Capability\x12;\n" +
-	"\x04type\x18\x01 \x01(\x0e2'.mesos.v1.FrameworkInfo.Capability.TypeR\x04type\"\xc0\x01\n" +
+	"Capability\x12J\n" +
+	"\x04type\x18\x01 \x01(\x0e26.meros.internal.mesos.v1.FrameworkInfo.Capability.TypeR\x04type\"\xc0\x01\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x17\n" +
 	"\x13REVOCABLE_RESOURCES\x10\x01\x12\x16\n" +
@@ -10425,20 +10425,20 @@ const file_mesos_proto_rawDesc = "" +
 	"\n" +
 	"MULTI_ROLE\x10\x06\x12\x1a\n" +
 	"\x16RESERVATION_REFINEMENT\x10\a\x12\x10\n" +
-	"\fREGION_AWARE\x10\b\x1aW\n" +
+	"\fREGION_AWARE\x10\b\x1af\n" +
 	"\x11OfferFiltersEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.OfferFiltersR\x05value:\x028\x01\"\x8a\x04\n" +
-	"\tCheckInfo\x12,\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x18.mesos.v1.CheckInfo.TypeR\x04type\x125\n" +
-	"\acommand\x18\x02 \x01(\v2\x1b.mesos.v1.CheckInfo.CommandR\acommand\x12,\n" +
-	"\x04http\x18\x03 \x01(\v2\x18.mesos.v1.CheckInfo.HttpR\x04http\x12'\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
+	"\x05value\x18\x02 \x01(\v2%.meros.internal.mesos.v1.OfferFiltersR\x05value:\x028\x01\"\xd5\x04\n" +
+	"\tCheckInfo\x12;\n" +
+	"\x04type\x18\x01 \x01(\x0e2'.meros.internal.mesos.v1.CheckInfo.TypeR\x04type\x12D\n" +
+	"\acommand\x18\x02 \x01(\v2*.meros.internal.mesos.v1.CheckInfo.CommandR\acommand\x12;\n" +
+	"\x04http\x18\x03 \x01(\v2'.meros.internal.mesos.v1.CheckInfo.HttpR\x04http\x12'\n" +
 	"\rdelay_seconds\x18\x04 \x01(\x01:\x0215R\fdelaySeconds\x12-\n" +
 	"\x10interval_seconds\x18\x05 \x01(\x01:\x0210R\x0fintervalSeconds\x12+\n" +
-	"\x0ftimeout_seconds\x18\x06 \x01(\x01:\x0220R\x0etimeoutSeconds\x12)\n" +
-	"\x03tcp\x18\a \x01(\v2\x17.mesos.v1.CheckInfo.TcpR\x03tcp\x1a:\n" +
-	"\aCommand\x12/\n" +
-	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1a.\n" +
+	"\x0ftimeout_seconds\x18\x06 \x01(\x01:\x0220R\x0etimeoutSeconds\x128\n" +
+	"\x03tcp\x18\a \x01(\v2&.meros.internal.mesos.v1.CheckInfo.TcpR\x03tcp\x1aI\n" +
+	"\aCommand\x12>\n" +
+	"\acommand\x18\x01 \x02(\v2$.meros.internal.mesos.v1.CommandInfoR\acommand\x1a.\n" +
 	"\x04Http\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x1a\x19\n" +
@@ -10448,37 +10448,37 @@ const file_mesos_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aCOMMAND\x10\x01\x12\b\n" +
 	"\x04HTTP\x10\x02\x12\a\n" +
-	"\x03TCP\x10\x03\"\x99\x06\n" +
-	"\vHealthCheck\x127\n" +
-	"\x04http\x18\x01 \x01(\v2#.mesos.v1.HealthCheck.HTTPCheckInfoR\x04http\x12'\n" +
+	"\x03TCP\x10\x03\"\xf3\x06\n" +
+	"\vHealthCheck\x12F\n" +
+	"\x04http\x18\x01 \x01(\v22.meros.internal.mesos.v1.HealthCheck.HTTPCheckInfoR\x04http\x12'\n" +
 	"\rdelay_seconds\x18\x02 \x01(\x01:\x0215R\fdelaySeconds\x12-\n" +
 	"\x10interval_seconds\x18\x03 \x01(\x01:\x0210R\x0fintervalSeconds\x12+\n" +
 	"\x0ftimeout_seconds\x18\x04 \x01(\x01:\x0220R\x0etimeoutSeconds\x124\n" +
 	"\x14consecutive_failures\x18\x05 \x01(\r:\x013R\x13consecutiveFailures\x124\n" +
-	"\x14grace_period_seconds\x18\x06 \x01(\x01:\x0210R\x12gracePeriodSeconds\x12/\n" +
-	"\acommand\x18\a \x01(\v2\x15.mesos.v1.CommandInfoR\acommand\x12.\n" +
-	"\x04type\x18\b \x01(\x0e2\x1a.mesos.v1.HealthCheck.TypeR\x04type\x124\n" +
-	"\x03tcp\x18\t \x01(\v2\".mesos.v1.HealthCheck.TCPCheckInfoR\x03tcp\x1a\xad\x01\n" +
+	"\x14grace_period_seconds\x18\x06 \x01(\x01:\x0210R\x12gracePeriodSeconds\x12>\n" +
+	"\acommand\x18\a \x01(\v2$.meros.internal.mesos.v1.CommandInfoR\acommand\x12=\n" +
+	"\x04type\x18\b \x01(\x0e2).meros.internal.mesos.v1.HealthCheck.TypeR\x04type\x12C\n" +
+	"\x03tcp\x18\t \x01(\v21.meros.internal.mesos.v1.HealthCheck.TCPCheckInfoR\x03tcp\x1a\xbc\x01\n" +
 	"\rHTTPCheckInfo\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
 	"\x06scheme\x18\x03 \x01(\tR\x06scheme\x12\x1a\n" +
-	"\bstatuses\x18\x04 \x03(\rR\bstatuses\x12@\n" +
-	"\bprotocol\x18\x05 \x01(\x0e2\x1e.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x1ad\n" +
+	"\bstatuses\x18\x04 \x03(\rR\bstatuses\x12O\n" +
+	"\bprotocol\x18\x05 \x01(\x0e2-.meros.internal.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x1as\n" +
 	"\fTCPCheckInfo\x12\x12\n" +
-	"\x04port\x18\x01 \x02(\rR\x04port\x12@\n" +
-	"\bprotocol\x18\x02 \x01(\x0e2\x1e.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\"3\n" +
+	"\x04port\x18\x01 \x02(\rR\x04port\x12O\n" +
+	"\bprotocol\x18\x02 \x01(\x0e2-.meros.internal.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\"3\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aCOMMAND\x10\x01\x12\b\n" +
 	"\x04HTTP\x10\x02\x12\a\n" +
-	"\x03TCP\x10\x03\"G\n" +
+	"\x03TCP\x10\x03\"V\n" +
 	"\n" +
-	"KillPolicy\x129\n" +
-	"\fgrace_period\x18\x01 \x01(\v2\x16.mesos.v1.DurationInfoR\vgracePeriod\"\xee\x02\n" +
-	"\vCommandInfo\x12-\n" +
-	"\x04uris\x18\x01 \x03(\v2\x19.mesos.v1.CommandInfo.URIR\x04uris\x127\n" +
-	"\venvironment\x18\x02 \x01(\v2\x15.mesos.v1.EnvironmentR\venvironment\x12\x14\n" +
+	"KillPolicy\x12H\n" +
+	"\fgrace_period\x18\x01 \x01(\v2%.meros.internal.mesos.v1.DurationInfoR\vgracePeriod\"\x8c\x03\n" +
+	"\vCommandInfo\x12<\n" +
+	"\x04uris\x18\x01 \x03(\v2(.meros.internal.mesos.v1.CommandInfo.URIR\x04uris\x12F\n" +
+	"\venvironment\x18\x02 \x01(\v2$.meros.internal.mesos.v1.EnvironmentR\venvironment\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\tR\x05value\x12\x12\n" +
 	"\x04user\x18\x05 \x01(\tR\x04user\x12\x1a\n" +
 	"\x05shell\x18\x06 \x01(\b:\x04trueR\x05shell\x12\x1c\n" +
@@ -10491,38 +10491,38 @@ const file_mesos_proto_rawDesc = "" +
 	"\aextract\x18\x03 \x01(\b:\x04trueR\aextract\x12\x14\n" +
 	"\x05cache\x18\x04 \x01(\bR\x05cache\x12\x1f\n" +
 	"\voutput_file\x18\x05 \x01(\tR\n" +
-	"outputFile\"\xe9\x04\n" +
-	"\fExecutorInfo\x125\n" +
-	"\vexecutor_id\x18\x01 \x02(\v2\x14.mesos.v1.ExecutorIDR\n" +
+	"outputFile\"\xf0\x05\n" +
+	"\fExecutorInfo\x12D\n" +
+	"\vexecutor_id\x18\x01 \x02(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\x120\n" +
-	"\tresources\x18\x05 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x12/\n" +
-	"\acommand\x18\a \x01(\v2\x15.mesos.v1.CommandInfoR\acommand\x128\n" +
-	"\fframework_id\x18\b \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x12\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\x12?\n" +
+	"\tresources\x18\x05 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x12>\n" +
+	"\acommand\x18\a \x01(\v2$.meros.internal.mesos.v1.CommandInfoR\acommand\x12G\n" +
+	"\fframework_id\x18\b \x01(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12\x12\n" +
 	"\x04name\x18\t \x01(\tR\x04name\x12\x1a\n" +
 	"\x06source\x18\n" +
-	" \x01(\tB\x02\x18\x01R\x06source\x125\n" +
-	"\tcontainer\x18\v \x01(\v2\x17.mesos.v1.ContainerInfoR\tcontainer\x125\n" +
-	"\tdiscovery\x18\f \x01(\v2\x17.mesos.v1.DiscoveryInfoR\tdiscovery\x12J\n" +
-	"\x15shutdown_grace_period\x18\r \x01(\v2\x16.mesos.v1.DurationInfoR\x13shutdownGracePeriod\x12(\n" +
-	"\x06labels\x18\x0e \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x12/\n" +
-	"\x04type\x18\x0f \x01(\x0e2\x1b.mesos.v1.ExecutorInfo.TypeR\x04type\",\n" +
+	" \x01(\tB\x02\x18\x01R\x06source\x12D\n" +
+	"\tcontainer\x18\v \x01(\v2&.meros.internal.mesos.v1.ContainerInfoR\tcontainer\x12D\n" +
+	"\tdiscovery\x18\f \x01(\v2&.meros.internal.mesos.v1.DiscoveryInfoR\tdiscovery\x12Y\n" +
+	"\x15shutdown_grace_period\x18\r \x01(\v2%.meros.internal.mesos.v1.DurationInfoR\x13shutdownGracePeriod\x127\n" +
+	"\x06labels\x18\x0e \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x12>\n" +
+	"\x04type\x18\x0f \x01(\x0e2*.meros.internal.mesos.v1.ExecutorInfo.TypeR\x04type\",\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aDEFAULT\x10\x01\x12\n" +
 	"\n" +
-	"\x06CUSTOM\x10\x02\"\xa7\x02\n" +
+	"\x06CUSTOM\x10\x02\"\xd4\x02\n" +
 	"\n" +
-	"DomainInfo\x12C\n" +
-	"\ffault_domain\x18\x01 \x01(\v2 .mesos.v1.DomainInfo.FaultDomainR\vfaultDomain\x1a\xd3\x01\n" +
-	"\vFaultDomain\x12C\n" +
-	"\x06region\x18\x01 \x02(\v2+.mesos.v1.DomainInfo.FaultDomain.RegionInfoR\x06region\x12=\n" +
-	"\x04zone\x18\x02 \x02(\v2).mesos.v1.DomainInfo.FaultDomain.ZoneInfoR\x04zone\x1a \n" +
+	"DomainInfo\x12R\n" +
+	"\ffault_domain\x18\x01 \x01(\v2/.meros.internal.mesos.v1.DomainInfo.FaultDomainR\vfaultDomain\x1a\xf1\x01\n" +
+	"\vFaultDomain\x12R\n" +
+	"\x06region\x18\x01 \x02(\v2:.meros.internal.mesos.v1.DomainInfo.FaultDomain.RegionInfoR\x06region\x12L\n" +
+	"\x04zone\x18\x02 \x02(\v28.meros.internal.mesos.v1.DomainInfo.FaultDomain.ZoneInfoR\x04zone\x1a \n" +
 	"\n" +
 	"RegionInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x1a\x1e\n" +
 	"\bZoneInfo\x12\x12\n" +
-	"\x04name\x18\x01 \x02(\tR\x04name\"\xc0\x03\n" +
+	"\x04name\x18\x01 \x02(\tR\x04name\"\xfc\x03\n" +
 	"\n" +
 	"MasterInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x02(\tR\x02id\x12\x0e\n" +
@@ -10530,34 +10530,34 @@ const file_mesos_proto_rawDesc = "" +
 	"\x04port\x18\x03 \x02(\r:\x045050R\x04port\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\tR\x03pid\x12\x1a\n" +
 	"\bhostname\x18\x05 \x01(\tR\bhostname\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\tR\aversion\x12+\n" +
-	"\aaddress\x18\a \x01(\v2\x11.mesos.v1.AddressR\aaddress\x12,\n" +
-	"\x06domain\x18\b \x01(\v2\x14.mesos.v1.DomainInfoR\x06domain\x12C\n" +
-	"\fcapabilities\x18\t \x03(\v2\x1f.mesos.v1.MasterInfo.CapabilityR\fcapabilities\x1a\x8f\x01\n" +
+	"\aversion\x18\x06 \x01(\tR\aversion\x12:\n" +
+	"\aaddress\x18\a \x01(\v2 .meros.internal.mesos.v1.AddressR\aaddress\x12;\n" +
+	"\x06domain\x18\b \x01(\v2#.meros.internal.mesos.v1.DomainInfoR\x06domain\x12R\n" +
+	"\fcapabilities\x18\t \x03(\v2..meros.internal.mesos.v1.MasterInfo.CapabilityR\fcapabilities\x1a\x9e\x01\n" +
 	"\n" +
-	"Capability\x128\n" +
-	"\x04type\x18\x01 \x01(\x0e2$.mesos.v1.MasterInfo.Capability.TypeR\x04type\"G\n" +
+	"Capability\x12G\n" +
+	"\x04type\x18\x01 \x01(\x0e23.meros.internal.mesos.v1.MasterInfo.Capability.TypeR\x04type\"G\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x10\n" +
 	"\fAGENT_UPDATE\x10\x01\x12\x12\n" +
 	"\x0eAGENT_DRAINING\x10\x02\x12\f\n" +
-	"\bQUOTA_V2\x10\x03\"\xb0\x04\n" +
+	"\bQUOTA_V2\x10\x03\"\xfb\x04\n" +
 	"\tAgentInfo\x12\x1a\n" +
-	"\bhostname\x18\x01 \x02(\tR\bhostname\x120\n" +
-	"\tresources\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x123\n" +
+	"\bhostname\x18\x01 \x02(\tR\bhostname\x12?\n" +
+	"\tresources\x18\x03 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x12B\n" +
 	"\n" +
-	"attributes\x18\x05 \x03(\v2\x13.mesos.v1.AttributeR\n" +
-	"attributes\x12!\n" +
-	"\x02id\x18\x06 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x12\x1e\n" +
+	"attributes\x18\x05 \x03(\v2\".meros.internal.mesos.v1.AttributeR\n" +
+	"attributes\x120\n" +
+	"\x02id\x18\x06 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\x02id\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\a \x01(\bR\n" +
 	"checkpoint\x12\x18\n" +
-	"\x04port\x18\b \x01(\x05:\x045051R\x04port\x12,\n" +
+	"\x04port\x18\b \x01(\x05:\x045051R\x04port\x12;\n" +
 	"\x06domain\x18\n" +
-	" \x01(\v2\x14.mesos.v1.DomainInfoR\x06domain\x1a\x94\x02\n" +
+	" \x01(\v2#.meros.internal.mesos.v1.DomainInfoR\x06domain\x1a\xa3\x02\n" +
 	"\n" +
-	"Capability\x127\n" +
-	"\x04type\x18\x01 \x01(\x0e2#.mesos.v1.AgentInfo.Capability.TypeR\x04type\"\xcc\x01\n" +
+	"Capability\x12F\n" +
+	"\x04type\x18\x01 \x01(\x0e22.meros.internal.mesos.v1.AgentInfo.Capability.TypeR\x04type\"\xcc\x01\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -10568,20 +10568,20 @@ const file_mesos_proto_rawDesc = "" +
 	"\rRESIZE_VOLUME\x10\x05\x12\x1c\n" +
 	"\x18AGENT_OPERATION_FEEDBACK\x10\x06\x12\x12\n" +
 	"\x0eAGENT_DRAINING\x10\a\x12\x18\n" +
-	"\x14TASK_RESOURCE_LIMITS\x10\b\"\xd6\x03\n" +
-	"\x05Value\x12(\n" +
-	"\x04type\x18\x01 \x02(\x0e2\x14.mesos.v1.Value.TypeR\x04type\x12.\n" +
-	"\x06scalar\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x06scalar\x12.\n" +
-	"\x06ranges\x18\x03 \x01(\v2\x16.mesos.v1.Value.RangesR\x06ranges\x12%\n" +
-	"\x03set\x18\x04 \x01(\v2\x13.mesos.v1.Value.SetR\x03set\x12(\n" +
-	"\x04text\x18\x05 \x01(\v2\x14.mesos.v1.Value.TextR\x04text\x1a\x1e\n" +
+	"\x14TASK_RESOURCE_LIMITS\x10\b\"\xb0\x04\n" +
+	"\x05Value\x127\n" +
+	"\x04type\x18\x01 \x02(\x0e2#.meros.internal.mesos.v1.Value.TypeR\x04type\x12=\n" +
+	"\x06scalar\x18\x02 \x01(\v2%.meros.internal.mesos.v1.Value.ScalarR\x06scalar\x12=\n" +
+	"\x06ranges\x18\x03 \x01(\v2%.meros.internal.mesos.v1.Value.RangesR\x06ranges\x124\n" +
+	"\x03set\x18\x04 \x01(\v2\".meros.internal.mesos.v1.Value.SetR\x03set\x127\n" +
+	"\x04text\x18\x05 \x01(\v2#.meros.internal.mesos.v1.Value.TextR\x04text\x1a\x1e\n" +
 	"\x06Scalar\x12\x14\n" +
 	"\x05value\x18\x01 \x02(\x01R\x05value\x1a/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05begin\x18\x01 \x02(\x04R\x05begin\x12\x10\n" +
-	"\x03end\x18\x02 \x02(\x04R\x03end\x1a5\n" +
-	"\x06Ranges\x12+\n" +
-	"\x05range\x18\x01 \x03(\v2\x15.mesos.v1.Value.RangeR\x05range\x1a\x19\n" +
+	"\x03end\x18\x02 \x02(\x04R\x03end\x1aD\n" +
+	"\x06Ranges\x12:\n" +
+	"\x05range\x18\x01 \x03(\v2$.meros.internal.mesos.v1.Value.RangeR\x05range\x1a\x19\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04item\x18\x01 \x03(\tR\x04item\x1a\x1c\n" +
 	"\x04Text\x12\x14\n" +
@@ -10592,55 +10592,55 @@ const file_mesos_proto_rawDesc = "" +
 	"\n" +
 	"\x06RANGES\x10\x01\x12\a\n" +
 	"\x03SET\x10\x02\x12\b\n" +
-	"\x04TEXT\x10\x03\"\xfa\x01\n" +
+	"\x04TEXT\x10\x03\"\xc5\x02\n" +
 	"\tAttribute\x12\x12\n" +
-	"\x04name\x18\x01 \x02(\tR\x04name\x12(\n" +
-	"\x04type\x18\x02 \x02(\x0e2\x14.mesos.v1.Value.TypeR\x04type\x12.\n" +
-	"\x06scalar\x18\x03 \x01(\v2\x16.mesos.v1.Value.ScalarR\x06scalar\x12.\n" +
-	"\x06ranges\x18\x04 \x01(\v2\x16.mesos.v1.Value.RangesR\x06ranges\x12(\n" +
-	"\x04text\x18\x05 \x01(\v2\x14.mesos.v1.Value.TextR\x04text\x12%\n" +
-	"\x03set\x18\x06 \x01(\v2\x13.mesos.v1.Value.SetR\x03set\"\xf2\f\n" +
+	"\x04name\x18\x01 \x02(\tR\x04name\x127\n" +
+	"\x04type\x18\x02 \x02(\x0e2#.meros.internal.mesos.v1.Value.TypeR\x04type\x12=\n" +
+	"\x06scalar\x18\x03 \x01(\v2%.meros.internal.mesos.v1.Value.ScalarR\x06scalar\x12=\n" +
+	"\x06ranges\x18\x04 \x01(\v2%.meros.internal.mesos.v1.Value.RangesR\x06ranges\x127\n" +
+	"\x04text\x18\x05 \x01(\v2#.meros.internal.mesos.v1.Value.TextR\x04text\x124\n" +
+	"\x03set\x18\x06 \x01(\v2\".meros.internal.mesos.v1.Value.SetR\x03set\"\x9e\x0f\n" +
 	"\bResource\x12\x12\n" +
-	"\x04name\x18\x01 \x02(\tR\x04name\x12(\n" +
-	"\x04type\x18\x02 \x02(\x0e2\x14.mesos.v1.Value.TypeR\x04type\x12.\n" +
-	"\x06scalar\x18\x03 \x01(\v2\x16.mesos.v1.Value.ScalarR\x06scalar\x12.\n" +
-	"\x06ranges\x18\x04 \x01(\v2\x16.mesos.v1.Value.RangesR\x06ranges\x12%\n" +
-	"\x03set\x18\x05 \x01(\v2\x13.mesos.v1.Value.SetR\x03set\x12\x19\n" +
-	"\x04role\x18\x06 \x01(\t:\x01*B\x02\x18\x01R\x04role\x12/\n" +
-	"\x04disk\x18\a \x01(\v2\x1b.mesos.v1.Resource.DiskInfoR\x04disk\x12D\n" +
-	"\vreservation\x18\b \x01(\v2\".mesos.v1.Resource.ReservationInfoR\vreservation\x12>\n" +
-	"\trevocable\x18\t \x01(\v2 .mesos.v1.Resource.RevocableInfoR\trevocable\x125\n" +
+	"\x04name\x18\x01 \x02(\tR\x04name\x127\n" +
+	"\x04type\x18\x02 \x02(\x0e2#.meros.internal.mesos.v1.Value.TypeR\x04type\x12=\n" +
+	"\x06scalar\x18\x03 \x01(\v2%.meros.internal.mesos.v1.Value.ScalarR\x06scalar\x12=\n" +
+	"\x06ranges\x18\x04 \x01(\v2%.meros.internal.mesos.v1.Value.RangesR\x06ranges\x124\n" +
+	"\x03set\x18\x05 \x01(\v2\".meros.internal.mesos.v1.Value.SetR\x03set\x12\x19\n" +
+	"\x04role\x18\x06 \x01(\t:\x01*B\x02\x18\x01R\x04role\x12>\n" +
+	"\x04disk\x18\a \x01(\v2*.meros.internal.mesos.v1.Resource.DiskInfoR\x04disk\x12S\n" +
+	"\vreservation\x18\b \x01(\v21.meros.internal.mesos.v1.Resource.ReservationInfoR\vreservation\x12M\n" +
+	"\trevocable\x18\t \x01(\v2/.meros.internal.mesos.v1.Resource.RevocableInfoR\trevocable\x12D\n" +
 	"\x06shared\x18\n" +
-	" \x01(\v2\x1d.mesos.v1.Resource.SharedInfoR\x06shared\x12J\n" +
-	"\x0fallocation_info\x18\v \x01(\v2!.mesos.v1.Resource.AllocationInfoR\x0eallocationInfo\x12=\n" +
-	"\vprovider_id\x18\f \x01(\v2\x1c.mesos.v1.ResourceProviderIDR\n" +
-	"providerId\x12F\n" +
-	"\freservations\x18\r \x03(\v2\".mesos.v1.Resource.ReservationInfoR\freservations\x1a$\n" +
+	" \x01(\v2,.meros.internal.mesos.v1.Resource.SharedInfoR\x06shared\x12Y\n" +
+	"\x0fallocation_info\x18\v \x01(\v20.meros.internal.mesos.v1.Resource.AllocationInfoR\x0eallocationInfo\x12L\n" +
+	"\vprovider_id\x18\f \x01(\v2+.meros.internal.mesos.v1.ResourceProviderIDR\n" +
+	"providerId\x12U\n" +
+	"\freservations\x18\r \x03(\v21.meros.internal.mesos.v1.Resource.ReservationInfoR\freservations\x1a$\n" +
 	"\x0eAllocationInfo\x12\x12\n" +
-	"\x04role\x18\x01 \x01(\tR\x04role\x1a\xd8\x01\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x1a\xf6\x01\n" +
 	"\x0fReservationInfo\x12\x1c\n" +
-	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12(\n" +
-	"\x06labels\x18\x02 \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x12\x12\n" +
-	"\x04role\x18\x03 \x01(\tR\x04role\x12;\n" +
-	"\x04type\x18\x04 \x01(\x0e2'.mesos.v1.Resource.ReservationInfo.TypeR\x04type\",\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x127\n" +
+	"\x06labels\x18\x02 \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x12\x12\n" +
+	"\x04role\x18\x03 \x01(\tR\x04role\x12J\n" +
+	"\x04type\x18\x04 \x01(\x0e26.meros.internal.mesos.v1.Resource.ReservationInfo.TypeR\x04type\",\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\n" +
 	"\n" +
 	"\x06STATIC\x10\x01\x12\v\n" +
-	"\aDYNAMIC\x10\x02\x1a\xa4\x05\n" +
-	"\bDiskInfo\x12I\n" +
-	"\vpersistence\x18\x01 \x01(\v2'.mesos.v1.Resource.DiskInfo.PersistenceR\vpersistence\x12(\n" +
-	"\x06volume\x18\x02 \x01(\v2\x10.mesos.v1.VolumeR\x06volume\x12:\n" +
-	"\x06source\x18\x03 \x01(\v2\".mesos.v1.Resource.DiskInfo.SourceR\x06source\x1a;\n" +
+	"\aDYNAMIC\x10\x02\x1a\x8d\x06\n" +
+	"\bDiskInfo\x12X\n" +
+	"\vpersistence\x18\x01 \x01(\v26.meros.internal.mesos.v1.Resource.DiskInfo.PersistenceR\vpersistence\x127\n" +
+	"\x06volume\x18\x02 \x01(\v2\x1f.meros.internal.mesos.v1.VolumeR\x06volume\x12I\n" +
+	"\x06source\x18\x03 \x01(\v21.meros.internal.mesos.v1.Resource.DiskInfo.SourceR\x06source\x1a;\n" +
 	"\vPersistence\x12\x0e\n" +
 	"\x02id\x18\x01 \x02(\tR\x02id\x12\x1c\n" +
-	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x1a\xa9\x03\n" +
-	"\x06Source\x12;\n" +
-	"\x04type\x18\x01 \x02(\x0e2'.mesos.v1.Resource.DiskInfo.Source.TypeR\x04type\x12;\n" +
-	"\x04path\x18\x02 \x01(\v2'.mesos.v1.Resource.DiskInfo.Source.PathR\x04path\x12>\n" +
-	"\x05mount\x18\x03 \x01(\v2(.mesos.v1.Resource.DiskInfo.Source.MountR\x05mount\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\x12,\n" +
-	"\bmetadata\x18\x05 \x01(\v2\x10.mesos.v1.LabelsR\bmetadata\x12\x18\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x1a\xe5\x03\n" +
+	"\x06Source\x12J\n" +
+	"\x04type\x18\x01 \x02(\x0e26.meros.internal.mesos.v1.Resource.DiskInfo.Source.TypeR\x04type\x12J\n" +
+	"\x04path\x18\x02 \x01(\v26.meros.internal.mesos.v1.Resource.DiskInfo.Source.PathR\x04path\x12M\n" +
+	"\x05mount\x18\x03 \x01(\v27.meros.internal.mesos.v1.Resource.DiskInfo.Source.MountR\x05mount\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\x12;\n" +
+	"\bmetadata\x18\x05 \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\bmetadata\x12\x18\n" +
 	"\aprofile\x18\x06 \x01(\tR\aprofile\x12\x16\n" +
 	"\x06vendor\x18\a \x01(\tR\x06vendor\x1a\x1a\n" +
 	"\x04Path\x12\x12\n" +
@@ -10655,84 +10655,84 @@ const file_mesos_proto_rawDesc = "" +
 	"\x03RAW\x10\x04\x1a\x0f\n" +
 	"\rRevocableInfo\x1a\f\n" +
 	"\n" +
-	"SharedInfo\"\xa9\x03\n" +
-	"\fOfferFilters\x12j\n" +
-	"\x19min_allocatable_resources\x18\x01 \x01(\v2..mesos.v1.OfferFilters.MinAllocatableResourcesR\x17minAllocatableResources\x1a\xc6\x01\n" +
-	"\x12ResourceQuantities\x12Y\n" +
+	"SharedInfo\"\xe5\x03\n" +
+	"\fOfferFilters\x12y\n" +
+	"\x19min_allocatable_resources\x18\x01 \x01(\v2=.meros.internal.mesos.v1.OfferFilters.MinAllocatableResourcesR\x17minAllocatableResources\x1a\xe4\x01\n" +
+	"\x12ResourceQuantities\x12h\n" +
 	"\n" +
-	"quantities\x18\x01 \x03(\v29.mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntryR\n" +
-	"quantities\x1aU\n" +
+	"quantities\x18\x01 \x03(\v2H.meros.internal.mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntryR\n" +
+	"quantities\x1ad\n" +
 	"\x0fQuantitiesEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x05value:\x028\x01\x1ad\n" +
-	"\x17MinAllocatableResources\x12I\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
+	"\x05value\x18\x02 \x01(\v2%.meros.internal.mesos.v1.Value.ScalarR\x05value:\x028\x01\x1as\n" +
+	"\x17MinAllocatableResources\x12X\n" +
 	"\n" +
-	"quantities\x18\x01 \x03(\v2).mesos.v1.OfferFilters.ResourceQuantitiesR\n" +
-	"quantities\"i\n" +
-	"\aRequest\x12,\n" +
-	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x120\n" +
-	"\tresources\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\tresources\"\xf6\x12\n" +
-	"\x05Offer\x12!\n" +
-	"\x02id\x18\x01 \x02(\v2\x11.mesos.v1.OfferIDR\x02id\x128\n" +
-	"\fframework_id\x18\x02 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12,\n" +
-	"\bagent_id\x18\x03 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12\x1a\n" +
-	"\bhostname\x18\x04 \x02(\tR\bhostname\x120\n" +
-	"\tresources\x18\x05 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x127\n" +
-	"\fexecutor_ids\x18\x06 \x03(\v2\x14.mesos.v1.ExecutorIDR\vexecutorIds\x123\n" +
+	"quantities\x18\x01 \x03(\v28.meros.internal.mesos.v1.OfferFilters.ResourceQuantitiesR\n" +
+	"quantities\"\x87\x01\n" +
+	"\aRequest\x12;\n" +
+	"\bagent_id\x18\x01 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12?\n" +
+	"\tresources\x18\x02 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\"\xa5\x17\n" +
+	"\x05Offer\x120\n" +
+	"\x02id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.OfferIDR\x02id\x12G\n" +
+	"\fframework_id\x18\x02 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12;\n" +
+	"\bagent_id\x18\x03 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12\x1a\n" +
+	"\bhostname\x18\x04 \x02(\tR\bhostname\x12?\n" +
+	"\tresources\x18\x05 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x12F\n" +
+	"\fexecutor_ids\x18\x06 \x03(\v2#.meros.internal.mesos.v1.ExecutorIDR\vexecutorIds\x12B\n" +
 	"\n" +
-	"attributes\x18\a \x03(\v2\x13.mesos.v1.AttributeR\n" +
-	"attributes\x12\x1f\n" +
-	"\x03url\x18\b \x01(\v2\r.mesos.v1.URLR\x03url\x12@\n" +
-	"\x0eunavailability\x18\t \x01(\v2\x18.mesos.v1.UnavailabilityR\x0eunavailability\x12J\n" +
+	"attributes\x18\a \x03(\v2\".meros.internal.mesos.v1.AttributeR\n" +
+	"attributes\x12.\n" +
+	"\x03url\x18\b \x01(\v2\x1c.meros.internal.mesos.v1.URLR\x03url\x12O\n" +
+	"\x0eunavailability\x18\t \x01(\v2'.meros.internal.mesos.v1.UnavailabilityR\x0eunavailability\x12Y\n" +
 	"\x0fallocation_info\x18\n" +
-	" \x01(\v2!.mesos.v1.Resource.AllocationInfoR\x0eallocationInfo\x12,\n" +
-	"\x06domain\x18\v \x01(\v2\x14.mesos.v1.DomainInfoR\x06domain\x1a\xc8\x0e\n" +
-	"\tOperation\x122\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x1e.mesos.v1.Offer.Operation.TypeR\x04type\x128\n" +
-	"\x06launch\x18\x02 \x01(\v2 .mesos.v1.Offer.Operation.LaunchR\x06launch\x12;\n" +
-	"\areserve\x18\x03 \x01(\v2!.mesos.v1.Offer.Operation.ReserveR\areserve\x12A\n" +
-	"\tunreserve\x18\x04 \x01(\v2#.mesos.v1.Offer.Operation.UnreserveR\tunreserve\x128\n" +
-	"\x06create\x18\x05 \x01(\v2 .mesos.v1.Offer.Operation.CreateR\x06create\x12;\n" +
-	"\adestroy\x18\x06 \x01(\v2!.mesos.v1.Offer.Operation.DestroyR\adestroy\x12H\n" +
-	"\flaunch_group\x18\a \x01(\v2%.mesos.v1.Offer.Operation.LaunchGroupR\vlaunchGroup\x12%\n" +
-	"\x02id\x18\f \x01(\v2\x15.mesos.v1.OperationIDR\x02id\x12E\n" +
-	"\vgrow_volume\x18\r \x01(\v2$.mesos.v1.Offer.Operation.GrowVolumeR\n" +
-	"growVolume\x12K\n" +
-	"\rshrink_volume\x18\x0e \x01(\v2&.mesos.v1.Offer.Operation.ShrinkVolumeR\fshrinkVolume\x12E\n" +
-	"\vcreate_disk\x18\x0f \x01(\v2$.mesos.v1.Offer.Operation.CreateDiskR\n" +
-	"createDisk\x12H\n" +
-	"\fdestroy_disk\x18\x10 \x01(\v2%.mesos.v1.Offer.Operation.DestroyDiskR\vdestroyDisk\x1a;\n" +
-	"\x06Launch\x121\n" +
+	" \x01(\v20.meros.internal.mesos.v1.Resource.AllocationInfoR\x0eallocationInfo\x12;\n" +
+	"\x06domain\x18\v \x01(\v2#.meros.internal.mesos.v1.DomainInfoR\x06domain\x1a\xe1\x11\n" +
+	"\tOperation\x12A\n" +
+	"\x04type\x18\x01 \x01(\x0e2-.meros.internal.mesos.v1.Offer.Operation.TypeR\x04type\x12G\n" +
+	"\x06launch\x18\x02 \x01(\v2/.meros.internal.mesos.v1.Offer.Operation.LaunchR\x06launch\x12J\n" +
+	"\areserve\x18\x03 \x01(\v20.meros.internal.mesos.v1.Offer.Operation.ReserveR\areserve\x12P\n" +
+	"\tunreserve\x18\x04 \x01(\v22.meros.internal.mesos.v1.Offer.Operation.UnreserveR\tunreserve\x12G\n" +
+	"\x06create\x18\x05 \x01(\v2/.meros.internal.mesos.v1.Offer.Operation.CreateR\x06create\x12J\n" +
+	"\adestroy\x18\x06 \x01(\v20.meros.internal.mesos.v1.Offer.Operation.DestroyR\adestroy\x12W\n" +
+	"\flaunch_group\x18\a \x01(\v24.meros.internal.mesos.v1.Offer.Operation.LaunchGroupR\vlaunchGroup\x124\n" +
+	"\x02id\x18\f \x01(\v2$.meros.internal.mesos.v1.OperationIDR\x02id\x12T\n" +
+	"\vgrow_volume\x18\r \x01(\v23.meros.internal.mesos.v1.Offer.Operation.GrowVolumeR\n" +
+	"growVolume\x12Z\n" +
+	"\rshrink_volume\x18\x0e \x01(\v25.meros.internal.mesos.v1.Offer.Operation.ShrinkVolumeR\fshrinkVolume\x12T\n" +
+	"\vcreate_disk\x18\x0f \x01(\v23.meros.internal.mesos.v1.Offer.Operation.CreateDiskR\n" +
+	"createDisk\x12W\n" +
+	"\fdestroy_disk\x18\x10 \x01(\v24.meros.internal.mesos.v1.Offer.Operation.DestroyDiskR\vdestroyDisk\x1aJ\n" +
+	"\x06Launch\x12@\n" +
 	"\n" +
-	"task_infos\x18\x01 \x03(\v2\x12.mesos.v1.TaskInfoR\ttaskInfos\x1ay\n" +
-	"\vLaunchGroup\x122\n" +
-	"\bexecutor\x18\x01 \x02(\v2\x16.mesos.v1.ExecutorInfoR\bexecutor\x126\n" +
+	"task_infos\x18\x01 \x03(\v2!.meros.internal.mesos.v1.TaskInfoR\ttaskInfos\x1a\x97\x01\n" +
+	"\vLaunchGroup\x12A\n" +
+	"\bexecutor\x18\x01 \x02(\v2%.meros.internal.mesos.v1.ExecutorInfoR\bexecutor\x12E\n" +
 	"\n" +
-	"task_group\x18\x02 \x02(\v2\x17.mesos.v1.TaskGroupInfoR\ttaskGroup\x1ag\n" +
-	"\aReserve\x120\n" +
-	"\tresources\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x12*\n" +
-	"\x06source\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\x06source\x1a=\n" +
-	"\tUnreserve\x120\n" +
-	"\tresources\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x1a6\n" +
-	"\x06Create\x12,\n" +
-	"\avolumes\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\avolumes\x1a7\n" +
-	"\aDestroy\x12,\n" +
-	"\avolumes\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\avolumes\x1ah\n" +
+	"task_group\x18\x02 \x02(\v2&.meros.internal.mesos.v1.TaskGroupInfoR\ttaskGroup\x1a\x85\x01\n" +
+	"\aReserve\x12?\n" +
+	"\tresources\x18\x01 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x129\n" +
+	"\x06source\x18\x02 \x03(\v2!.meros.internal.mesos.v1.ResourceR\x06source\x1aL\n" +
+	"\tUnreserve\x12?\n" +
+	"\tresources\x18\x01 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x1aE\n" +
+	"\x06Create\x12;\n" +
+	"\avolumes\x18\x01 \x03(\v2!.meros.internal.mesos.v1.ResourceR\avolumes\x1aF\n" +
+	"\aDestroy\x12;\n" +
+	"\avolumes\x18\x01 \x03(\v2!.meros.internal.mesos.v1.ResourceR\avolumes\x1a\x86\x01\n" +
 	"\n" +
-	"GrowVolume\x12*\n" +
-	"\x06volume\x18\x01 \x02(\v2\x12.mesos.v1.ResourceR\x06volume\x12.\n" +
-	"\baddition\x18\x02 \x02(\v2\x12.mesos.v1.ResourceR\baddition\x1an\n" +
-	"\fShrinkVolume\x12*\n" +
-	"\x06volume\x18\x01 \x02(\v2\x12.mesos.v1.ResourceR\x06volume\x122\n" +
-	"\bsubtract\x18\x02 \x02(\v2\x16.mesos.v1.Value.ScalarR\bsubtract\x1a\xa9\x01\n" +
+	"GrowVolume\x129\n" +
+	"\x06volume\x18\x01 \x02(\v2!.meros.internal.mesos.v1.ResourceR\x06volume\x12=\n" +
+	"\baddition\x18\x02 \x02(\v2!.meros.internal.mesos.v1.ResourceR\baddition\x1a\x8c\x01\n" +
+	"\fShrinkVolume\x129\n" +
+	"\x06volume\x18\x01 \x02(\v2!.meros.internal.mesos.v1.ResourceR\x06volume\x12A\n" +
+	"\bsubtract\x18\x02 \x02(\v2%.meros.internal.mesos.v1.Value.ScalarR\bsubtract\x1a\xc7\x01\n" +
 	"\n" +
-	"CreateDisk\x12*\n" +
-	"\x06source\x18\x01 \x02(\v2\x12.mesos.v1.ResourceR\x06source\x12H\n" +
-	"\vtarget_type\x18\x02 \x02(\x0e2'.mesos.v1.Resource.DiskInfo.Source.TypeR\n" +
+	"CreateDisk\x129\n" +
+	"\x06source\x18\x01 \x02(\v2!.meros.internal.mesos.v1.ResourceR\x06source\x12W\n" +
+	"\vtarget_type\x18\x02 \x02(\x0e26.meros.internal.mesos.v1.Resource.DiskInfo.Source.TypeR\n" +
 	"targetType\x12%\n" +
-	"\x0etarget_profile\x18\x03 \x01(\tR\rtargetProfile\x1a9\n" +
-	"\vDestroyDisk\x12*\n" +
-	"\x06source\x18\x01 \x02(\v2\x12.mesos.v1.ResourceR\x06source\"\xad\x01\n" +
+	"\x0etarget_profile\x18\x03 \x01(\tR\rtargetProfile\x1aH\n" +
+	"\vDestroyDisk\x129\n" +
+	"\x06source\x18\x01 \x02(\v2!.meros.internal.mesos.v1.ResourceR\x06source\"\xad\x01\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\n" +
 	"\n" +
@@ -10746,97 +10746,97 @@ const file_mesos_proto_rawDesc = "" +
 	"\vGROW_VOLUME\x10\v\x12\x11\n" +
 	"\rSHRINK_VOLUME\x10\f\x12\x0f\n" +
 	"\vCREATE_DISK\x10\r\x12\x10\n" +
-	"\fDESTROY_DISK\x10\x0e\"\xae\x02\n" +
-	"\fInverseOffer\x12!\n" +
-	"\x02id\x18\x01 \x02(\v2\x11.mesos.v1.OfferIDR\x02id\x12\x1f\n" +
-	"\x03url\x18\x02 \x01(\v2\r.mesos.v1.URLR\x03url\x128\n" +
-	"\fframework_id\x18\x03 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12,\n" +
-	"\bagent_id\x18\x04 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12@\n" +
-	"\x0eunavailability\x18\x05 \x02(\v2\x18.mesos.v1.UnavailabilityR\x0eunavailability\x120\n" +
-	"\tresources\x18\x06 \x03(\v2\x12.mesos.v1.ResourceR\tresources\"\xa9\x06\n" +
+	"\fDESTROY_DISK\x10\x0e\"\x88\x03\n" +
+	"\fInverseOffer\x120\n" +
+	"\x02id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.OfferIDR\x02id\x12.\n" +
+	"\x03url\x18\x02 \x01(\v2\x1c.meros.internal.mesos.v1.URLR\x03url\x12G\n" +
+	"\fframework_id\x18\x03 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12;\n" +
+	"\bagent_id\x18\x04 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12O\n" +
+	"\x0eunavailability\x18\x05 \x02(\v2'.meros.internal.mesos.v1.UnavailabilityR\x0eunavailability\x12?\n" +
+	"\tresources\x18\x06 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\"\xfb\a\n" +
 	"\bTaskInfo\x12\x12\n" +
-	"\x04name\x18\x01 \x02(\tR\x04name\x12)\n" +
-	"\atask_id\x18\x02 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12,\n" +
-	"\bagent_id\x18\x03 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x120\n" +
-	"\tresources\x18\x04 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x122\n" +
-	"\bexecutor\x18\x05 \x01(\v2\x16.mesos.v1.ExecutorInfoR\bexecutor\x12\x12\n" +
-	"\x04data\x18\x06 \x01(\fR\x04data\x12/\n" +
-	"\acommand\x18\a \x01(\v2\x15.mesos.v1.CommandInfoR\acommand\x128\n" +
-	"\fhealth_check\x18\b \x01(\v2\x15.mesos.v1.HealthCheckR\vhealthCheck\x125\n" +
-	"\tcontainer\x18\t \x01(\v2\x17.mesos.v1.ContainerInfoR\tcontainer\x12(\n" +
+	"\x04name\x18\x01 \x02(\tR\x04name\x128\n" +
+	"\atask_id\x18\x02 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x12;\n" +
+	"\bagent_id\x18\x03 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12?\n" +
+	"\tresources\x18\x04 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x12A\n" +
+	"\bexecutor\x18\x05 \x01(\v2%.meros.internal.mesos.v1.ExecutorInfoR\bexecutor\x12\x12\n" +
+	"\x04data\x18\x06 \x01(\fR\x04data\x12>\n" +
+	"\acommand\x18\a \x01(\v2$.meros.internal.mesos.v1.CommandInfoR\acommand\x12G\n" +
+	"\fhealth_check\x18\b \x01(\v2$.meros.internal.mesos.v1.HealthCheckR\vhealthCheck\x12D\n" +
+	"\tcontainer\x18\t \x01(\v2&.meros.internal.mesos.v1.ContainerInfoR\tcontainer\x127\n" +
 	"\x06labels\x18\n" +
-	" \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x125\n" +
-	"\tdiscovery\x18\v \x01(\v2\x17.mesos.v1.DiscoveryInfoR\tdiscovery\x125\n" +
-	"\vkill_policy\x18\f \x01(\v2\x14.mesos.v1.KillPolicyR\n" +
-	"killPolicy\x12)\n" +
-	"\x05check\x18\r \x01(\v2\x13.mesos.v1.CheckInfoR\x05check\x12F\n" +
-	"\x13max_completion_time\x18\x0e \x01(\v2\x16.mesos.v1.DurationInfoR\x11maxCompletionTime\x126\n" +
-	"\x06limits\x18\x0f \x03(\v2\x1e.mesos.v1.TaskInfo.LimitsEntryR\x06limits\x1aQ\n" +
+	" \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x12D\n" +
+	"\tdiscovery\x18\v \x01(\v2&.meros.internal.mesos.v1.DiscoveryInfoR\tdiscovery\x12D\n" +
+	"\vkill_policy\x18\f \x01(\v2#.meros.internal.mesos.v1.KillPolicyR\n" +
+	"killPolicy\x128\n" +
+	"\x05check\x18\r \x01(\v2\".meros.internal.mesos.v1.CheckInfoR\x05check\x12U\n" +
+	"\x13max_completion_time\x18\x0e \x01(\v2%.meros.internal.mesos.v1.DurationInfoR\x11maxCompletionTime\x12E\n" +
+	"\x06limits\x18\x0f \x03(\v2-.meros.internal.mesos.v1.TaskInfo.LimitsEntryR\x06limits\x1a`\n" +
 	"\vLimitsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x05value:\x028\x01\"9\n" +
-	"\rTaskGroupInfo\x12(\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x12.mesos.v1.TaskInfoR\x05tasks\"\xc7\x04\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
+	"\x05value\x18\x02 \x01(\v2%.meros.internal.mesos.v1.Value.ScalarR\x05value:\x028\x01\"H\n" +
+	"\rTaskGroupInfo\x127\n" +
+	"\x05tasks\x18\x01 \x03(\v2!.meros.internal.mesos.v1.TaskInfoR\x05tasks\"\xdd\x05\n" +
 	"\x04Task\x12\x12\n" +
-	"\x04name\x18\x01 \x02(\tR\x04name\x12)\n" +
-	"\atask_id\x18\x02 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x128\n" +
-	"\fframework_id\x18\x03 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x125\n" +
-	"\vexecutor_id\x18\x04 \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +
-	"executorId\x12,\n" +
-	"\bagent_id\x18\x05 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12)\n" +
-	"\x05state\x18\x06 \x02(\x0e2\x13.mesos.v1.TaskStateR\x05state\x120\n" +
-	"\tresources\x18\a \x03(\v2\x12.mesos.v1.ResourceR\tresources\x120\n" +
-	"\bstatuses\x18\b \x03(\v2\x14.mesos.v1.TaskStatusR\bstatuses\x12C\n" +
-	"\x13status_update_state\x18\t \x01(\x0e2\x13.mesos.v1.TaskStateR\x11statusUpdateState\x12,\n" +
+	"\x04name\x18\x01 \x02(\tR\x04name\x128\n" +
+	"\atask_id\x18\x02 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x12G\n" +
+	"\fframework_id\x18\x03 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12D\n" +
+	"\vexecutor_id\x18\x04 \x01(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
+	"executorId\x12;\n" +
+	"\bagent_id\x18\x05 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x128\n" +
+	"\x05state\x18\x06 \x02(\x0e2\".meros.internal.mesos.v1.TaskStateR\x05state\x12?\n" +
+	"\tresources\x18\a \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x12?\n" +
+	"\bstatuses\x18\b \x03(\v2#.meros.internal.mesos.v1.TaskStatusR\bstatuses\x12R\n" +
+	"\x13status_update_state\x18\t \x01(\x0e2\".meros.internal.mesos.v1.TaskStateR\x11statusUpdateState\x12,\n" +
 	"\x12status_update_uuid\x18\n" +
-	" \x01(\fR\x10statusUpdateUuid\x12(\n" +
-	"\x06labels\x18\v \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x125\n" +
-	"\tdiscovery\x18\f \x01(\v2\x17.mesos.v1.DiscoveryInfoR\tdiscovery\"J\n" +
-	"\x16TaskResourceLimitation\x120\n" +
-	"\tresources\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\tresources\"\x1c\n" +
+	" \x01(\fR\x10statusUpdateUuid\x127\n" +
+	"\x06labels\x18\v \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x12D\n" +
+	"\tdiscovery\x18\f \x01(\v2&.meros.internal.mesos.v1.DiscoveryInfoR\tdiscovery\"Y\n" +
+	"\x16TaskResourceLimitation\x12?\n" +
+	"\tresources\x18\x01 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\"\x1c\n" +
 	"\x04UUID\x12\x14\n" +
-	"\x05value\x18\x01 \x02(\fR\x05value\"\xfc\x02\n" +
-	"\x0fOperationStatus\x128\n" +
-	"\foperation_id\x18\x01 \x01(\v2\x15.mesos.v1.OperationIDR\voperationId\x12.\n" +
-	"\x05state\x18\x02 \x02(\x0e2\x18.mesos.v1.OperationStateR\x05state\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\x12C\n" +
-	"\x13converted_resources\x18\x04 \x03(\v2\x12.mesos.v1.ResourceR\x12convertedResources\x12\"\n" +
-	"\x04uuid\x18\x05 \x01(\v2\x0e.mesos.v1.UUIDR\x04uuid\x12,\n" +
-	"\bagent_id\x18\x06 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12N\n" +
-	"\x14resource_provider_id\x18\a \x01(\v2\x1c.mesos.v1.ResourceProviderIDR\x12resourceProviderId\"\xd7\x02\n" +
-	"\x0fCheckStatusInfo\x12,\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x18.mesos.v1.CheckInfo.TypeR\x04type\x12;\n" +
-	"\acommand\x18\x02 \x01(\v2!.mesos.v1.CheckStatusInfo.CommandR\acommand\x122\n" +
-	"\x04http\x18\x03 \x01(\v2\x1e.mesos.v1.CheckStatusInfo.HttpR\x04http\x12/\n" +
-	"\x03tcp\x18\x04 \x01(\v2\x1d.mesos.v1.CheckStatusInfo.TcpR\x03tcp\x1a&\n" +
+	"\x05value\x18\x01 \x02(\fR\x05value\"\xd6\x03\n" +
+	"\x0fOperationStatus\x12G\n" +
+	"\foperation_id\x18\x01 \x01(\v2$.meros.internal.mesos.v1.OperationIDR\voperationId\x12=\n" +
+	"\x05state\x18\x02 \x02(\x0e2'.meros.internal.mesos.v1.OperationStateR\x05state\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12R\n" +
+	"\x13converted_resources\x18\x04 \x03(\v2!.meros.internal.mesos.v1.ResourceR\x12convertedResources\x121\n" +
+	"\x04uuid\x18\x05 \x01(\v2\x1d.meros.internal.mesos.v1.UUIDR\x04uuid\x12;\n" +
+	"\bagent_id\x18\x06 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12]\n" +
+	"\x14resource_provider_id\x18\a \x01(\v2+.meros.internal.mesos.v1.ResourceProviderIDR\x12resourceProviderId\"\x93\x03\n" +
+	"\x0fCheckStatusInfo\x12;\n" +
+	"\x04type\x18\x01 \x01(\x0e2'.meros.internal.mesos.v1.CheckInfo.TypeR\x04type\x12J\n" +
+	"\acommand\x18\x02 \x01(\v20.meros.internal.mesos.v1.CheckStatusInfo.CommandR\acommand\x12A\n" +
+	"\x04http\x18\x03 \x01(\v2-.meros.internal.mesos.v1.CheckStatusInfo.HttpR\x04http\x12>\n" +
+	"\x03tcp\x18\x04 \x01(\v2,.meros.internal.mesos.v1.CheckStatusInfo.TcpR\x03tcp\x1a&\n" +
 	"\aCommand\x12\x1b\n" +
 	"\texit_code\x18\x01 \x01(\x05R\bexitCode\x1a'\n" +
 	"\x04Http\x12\x1f\n" +
 	"\vstatus_code\x18\x01 \x01(\rR\n" +
 	"statusCode\x1a#\n" +
 	"\x03Tcp\x12\x1c\n" +
-	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xa8\x0f\n" +
+	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xcd\x10\n" +
 	"\n" +
-	"TaskStatus\x12)\n" +
-	"\atask_id\x18\x01 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12)\n" +
-	"\x05state\x18\x02 \x02(\x0e2\x13.mesos.v1.TaskStateR\x05state\x12\x12\n" +
+	"TaskStatus\x128\n" +
+	"\atask_id\x18\x01 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x128\n" +
+	"\x05state\x18\x02 \x02(\x0e2\".meros.internal.mesos.v1.TaskStateR\x05state\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\tR\amessage\x12,\n" +
-	"\bagent_id\x18\x05 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12\x1c\n" +
-	"\ttimestamp\x18\x06 \x01(\x01R\ttimestamp\x125\n" +
-	"\vexecutor_id\x18\a \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12;\n" +
+	"\bagent_id\x18\x05 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12\x1c\n" +
+	"\ttimestamp\x18\x06 \x01(\x01R\ttimestamp\x12D\n" +
+	"\vexecutor_id\x18\a \x01(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x18\n" +
-	"\ahealthy\x18\b \x01(\bR\ahealthy\x123\n" +
-	"\x06source\x18\t \x01(\x0e2\x1b.mesos.v1.TaskStatus.SourceR\x06source\x123\n" +
+	"\ahealthy\x18\b \x01(\bR\ahealthy\x12B\n" +
+	"\x06source\x18\t \x01(\x0e2*.meros.internal.mesos.v1.TaskStatus.SourceR\x06source\x12B\n" +
 	"\x06reason\x18\n" +
-	" \x01(\x0e2\x1b.mesos.v1.TaskStatus.ReasonR\x06reason\x12\x12\n" +
-	"\x04uuid\x18\v \x01(\fR\x04uuid\x12(\n" +
-	"\x06labels\x18\f \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x12D\n" +
-	"\x10container_status\x18\r \x01(\v2\x19.mesos.v1.ContainerStatusR\x0fcontainerStatus\x12=\n" +
-	"\x10unreachable_time\x18\x0e \x01(\v2\x12.mesos.v1.TimeInfoR\x0funreachableTime\x12<\n" +
-	"\fcheck_status\x18\x0f \x01(\v2\x19.mesos.v1.CheckStatusInfoR\vcheckStatus\x12@\n" +
+	" \x01(\x0e2*.meros.internal.mesos.v1.TaskStatus.ReasonR\x06reason\x12\x12\n" +
+	"\x04uuid\x18\v \x01(\fR\x04uuid\x127\n" +
+	"\x06labels\x18\f \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x12S\n" +
+	"\x10container_status\x18\r \x01(\v2(.meros.internal.mesos.v1.ContainerStatusR\x0fcontainerStatus\x12L\n" +
+	"\x10unreachable_time\x18\x0e \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x0funreachableTime\x12K\n" +
+	"\fcheck_status\x18\x0f \x01(\v2(.meros.internal.mesos.v1.CheckStatusInfoR\vcheckStatus\x12O\n" +
 	"\n" +
-	"limitation\x18\x10 \x01(\v2 .mesos.v1.TaskResourceLimitationR\n" +
+	"limitation\x18\x10 \x01(\v2/.meros.internal.mesos.v1.TaskResourceLimitationR\n" +
 	"limitation\"B\n" +
 	"\x06Source\x12\x11\n" +
 	"\rSOURCE_MASTER\x10\x00\x12\x10\n" +
@@ -10880,14 +10880,14 @@ const file_mesos_proto_rawDesc = "" +
 	"\x18REASON_TASK_UNAUTHORIZED\x10\x0f\x12\x17\n" +
 	"\x13REASON_TASK_UNKNOWN\x10\x10\"3\n" +
 	"\aFilters\x12(\n" +
-	"\x0erefuse_seconds\x18\x01 \x01(\x01:\x015R\rrefuseSeconds\"\x98\x02\n" +
-	"\vEnvironment\x12<\n" +
-	"\tvariables\x18\x01 \x03(\v2\x1e.mesos.v1.Environment.VariableR\tvariables\x1a\xca\x01\n" +
+	"\x0erefuse_seconds\x18\x01 \x01(\x01:\x015R\rrefuseSeconds\"\xc5\x02\n" +
+	"\vEnvironment\x12K\n" +
+	"\tvariables\x18\x01 \x03(\v2-.meros.internal.mesos.v1.Environment.VariableR\tvariables\x1a\xe8\x01\n" +
 	"\bVariable\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\x12>\n" +
-	"\x04type\x18\x03 \x01(\x0e2#.mesos.v1.Environment.Variable.Type:\x05VALUER\x04type\x12(\n" +
-	"\x06secret\x18\x04 \x01(\v2\x10.mesos.v1.SecretR\x06secret\"*\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x12M\n" +
+	"\x04type\x18\x03 \x01(\x0e22.meros.internal.mesos.v1.Environment.Variable.Type:\x05VALUER\x04type\x127\n" +
+	"\x06secret\x18\x04 \x01(\v2\x1f.meros.internal.mesos.v1.SecretR\x06secret\"*\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\t\n" +
 	"\x05VALUE\x10\x01\x12\n" +
@@ -10895,18 +10895,18 @@ const file_mesos_proto_rawDesc = "" +
 	"\x06SECRET\x10\x02\"3\n" +
 	"\tParameter\x12\x10\n" +
 	"\x03key\x18\x01 \x02(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x02(\tR\x05value\"?\n" +
+	"\x05value\x18\x02 \x02(\tR\x05value\"N\n" +
 	"\n" +
-	"Parameters\x121\n" +
-	"\tparameter\x18\x01 \x03(\v2\x13.mesos.v1.ParameterR\tparameter\"B\n" +
+	"Parameters\x12@\n" +
+	"\tparameter\x18\x01 \x03(\v2\".meros.internal.mesos.v1.ParameterR\tparameter\"B\n" +
 	"\n" +
 	"Credential\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x02(\tR\tprincipal\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\tR\x06secret\"\x9a\x02\n" +
-	"\x06Secret\x12)\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x15.mesos.v1.Secret.TypeR\x04type\x128\n" +
-	"\treference\x18\x02 \x01(\v2\x1a.mesos.v1.Secret.ReferenceR\treference\x12,\n" +
-	"\x05value\x18\x03 \x01(\v2\x16.mesos.v1.Secret.ValueR\x05value\x1a1\n" +
+	"\x06secret\x18\x02 \x01(\tR\x06secret\"\xc7\x02\n" +
+	"\x06Secret\x128\n" +
+	"\x04type\x18\x01 \x01(\x0e2$.meros.internal.mesos.v1.Secret.TypeR\x04type\x12G\n" +
+	"\treference\x18\x02 \x01(\v2).meros.internal.mesos.v1.Secret.ReferenceR\treference\x12;\n" +
+	"\x05value\x18\x03 \x01(\v2%.meros.internal.mesos.v1.Secret.ValueR\x05value\x1a1\n" +
 	"\tReference\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x1a\x1b\n" +
@@ -10915,78 +10915,78 @@ const file_mesos_proto_rawDesc = "" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tREFERENCE\x10\x01\x12\t\n" +
-	"\x05VALUE\x10\x02\"\xa0\x03\n" +
-	"\x05Image\x12(\n" +
-	"\x04type\x18\x01 \x02(\x0e2\x14.mesos.v1.Image.TypeR\x04type\x12(\n" +
-	"\x04appc\x18\x02 \x01(\v2\x14.mesos.v1.Image.AppcR\x04appc\x12.\n" +
-	"\x06docker\x18\x03 \x01(\v2\x16.mesos.v1.Image.DockerR\x06docker\x12\x1c\n" +
-	"\x06cached\x18\x04 \x01(\b:\x04trueR\x06cached\x1aT\n" +
+	"\x05VALUE\x10\x02\"\xfa\x03\n" +
+	"\x05Image\x127\n" +
+	"\x04type\x18\x01 \x02(\x0e2#.meros.internal.mesos.v1.Image.TypeR\x04type\x127\n" +
+	"\x04appc\x18\x02 \x01(\v2#.meros.internal.mesos.v1.Image.AppcR\x04appc\x12=\n" +
+	"\x06docker\x18\x03 \x01(\v2%.meros.internal.mesos.v1.Image.DockerR\x06docker\x12\x1c\n" +
+	"\x06cached\x18\x04 \x01(\b:\x04trueR\x06cached\x1ac\n" +
 	"\x04Appc\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12(\n" +
-	"\x06labels\x18\x03 \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x1a\x80\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x127\n" +
+	"\x06labels\x18\x03 \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x1a\x9e\x01\n" +
 	"\x06Docker\x12\x12\n" +
-	"\x04name\x18\x01 \x02(\tR\x04name\x128\n" +
+	"\x04name\x18\x01 \x02(\tR\x04name\x12G\n" +
 	"\n" +
-	"credential\x18\x02 \x01(\v2\x14.mesos.v1.CredentialB\x02\x18\x01R\n" +
-	"credential\x12(\n" +
-	"\x06config\x18\x03 \x01(\v2\x10.mesos.v1.SecretR\x06config\"\x1c\n" +
+	"credential\x18\x02 \x01(\v2#.meros.internal.mesos.v1.CredentialB\x02\x18\x01R\n" +
+	"credential\x127\n" +
+	"\x06config\x18\x03 \x01(\v2\x1f.meros.internal.mesos.v1.SecretR\x06config\"\x1c\n" +
 	"\x04Type\x12\b\n" +
 	"\x04APPC\x10\x01\x12\n" +
 	"\n" +
-	"\x06DOCKER\x10\x02\"\x86\x01\n" +
-	"\x10MountPropagation\x123\n" +
-	"\x04mode\x18\x01 \x01(\x0e2\x1f.mesos.v1.MountPropagation.ModeR\x04mode\"=\n" +
+	"\x06DOCKER\x10\x02\"\x95\x01\n" +
+	"\x10MountPropagation\x12B\n" +
+	"\x04mode\x18\x01 \x01(\x0e2..meros.internal.mesos.v1.MountPropagation.ModeR\x04mode\"=\n" +
 	"\x04Mode\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x15\n" +
 	"\x11HOST_TO_CONTAINER\x10\x01\x12\x11\n" +
-	"\rBIDIRECTIONAL\x10\x02\"\xd2\x14\n" +
+	"\rBIDIRECTIONAL\x10\x02\"\xae\x17\n" +
 	"\x06Volume\x12%\n" +
 	"\x0econtainer_path\x18\x01 \x02(\tR\rcontainerPath\x12\x1b\n" +
-	"\thost_path\x18\x02 \x01(\tR\bhostPath\x12)\n" +
-	"\x04mode\x18\x03 \x02(\x0e2\x15.mesos.v1.Volume.ModeR\x04mode\x12%\n" +
-	"\x05image\x18\x04 \x01(\v2\x0f.mesos.v1.ImageR\x05image\x12/\n" +
-	"\x06source\x18\x05 \x01(\v2\x17.mesos.v1.Volume.SourceR\x06source\x1a\xe8\x12\n" +
-	"\x06Source\x120\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x1c.mesos.v1.Volume.Source.TypeR\x04type\x12I\n" +
-	"\rdocker_volume\x18\x02 \x01(\v2$.mesos.v1.Volume.Source.DockerVolumeR\fdockerVolume\x12F\n" +
-	"\fsandbox_path\x18\x03 \x01(\v2#.mesos.v1.Volume.Source.SandboxPathR\vsandboxPath\x12(\n" +
-	"\x06secret\x18\x04 \x01(\v2\x10.mesos.v1.SecretR\x06secret\x12=\n" +
-	"\thost_path\x18\x05 \x01(\v2 .mesos.v1.Volume.Source.HostPathR\bhostPath\x12@\n" +
+	"\thost_path\x18\x02 \x01(\tR\bhostPath\x128\n" +
+	"\x04mode\x18\x03 \x02(\x0e2$.meros.internal.mesos.v1.Volume.ModeR\x04mode\x124\n" +
+	"\x05image\x18\x04 \x01(\v2\x1e.meros.internal.mesos.v1.ImageR\x05image\x12>\n" +
+	"\x06source\x18\x05 \x01(\v2&.meros.internal.mesos.v1.Volume.SourceR\x06source\x1a\x97\x15\n" +
+	"\x06Source\x12?\n" +
+	"\x04type\x18\x01 \x01(\x0e2+.meros.internal.mesos.v1.Volume.Source.TypeR\x04type\x12X\n" +
+	"\rdocker_volume\x18\x02 \x01(\v23.meros.internal.mesos.v1.Volume.Source.DockerVolumeR\fdockerVolume\x12U\n" +
+	"\fsandbox_path\x18\x03 \x01(\v22.meros.internal.mesos.v1.Volume.Source.SandboxPathR\vsandboxPath\x127\n" +
+	"\x06secret\x18\x04 \x01(\v2\x1f.meros.internal.mesos.v1.SecretR\x06secret\x12L\n" +
+	"\thost_path\x18\x05 \x01(\v2/.meros.internal.mesos.v1.Volume.Source.HostPathR\bhostPath\x12O\n" +
 	"\n" +
-	"csi_volume\x18\x06 \x01(\v2!.mesos.v1.Volume.Source.CSIVolumeR\tcsiVolume\x1aw\n" +
+	"csi_volume\x18\x06 \x01(\v20.meros.internal.mesos.v1.Volume.Source.CSIVolumeR\tcsiVolume\x1a\x86\x01\n" +
 	"\fDockerVolume\x12\x16\n" +
 	"\x06driver\x18\x01 \x01(\tR\x06driver\x12\x12\n" +
-	"\x04name\x18\x02 \x02(\tR\x04name\x12;\n" +
-	"\x0edriver_options\x18\x03 \x01(\v2\x14.mesos.v1.ParametersR\rdriverOptions\x1ag\n" +
+	"\x04name\x18\x02 \x02(\tR\x04name\x12J\n" +
+	"\x0edriver_options\x18\x03 \x01(\v2#.meros.internal.mesos.v1.ParametersR\rdriverOptions\x1av\n" +
 	"\bHostPath\x12\x12\n" +
-	"\x04path\x18\x01 \x02(\tR\x04path\x12G\n" +
-	"\x11mount_propagation\x18\x02 \x01(\v2\x1a.mesos.v1.MountPropagationR\x10mountPropagation\x1a\x8a\x01\n" +
-	"\vSandboxPath\x12<\n" +
-	"\x04type\x18\x01 \x01(\x0e2(.mesos.v1.Volume.Source.SandboxPath.TypeR\x04type\x12\x12\n" +
+	"\x04path\x18\x01 \x02(\tR\x04path\x12V\n" +
+	"\x11mount_propagation\x18\x02 \x01(\v2).meros.internal.mesos.v1.MountPropagationR\x10mountPropagation\x1a\x99\x01\n" +
+	"\vSandboxPath\x12K\n" +
+	"\x04type\x18\x01 \x01(\x0e27.meros.internal.mesos.v1.Volume.Source.SandboxPath.TypeR\x04type\x12\x12\n" +
 	"\x04path\x18\x02 \x02(\tR\x04path\")\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04SELF\x10\x01\x12\n" +
 	"\n" +
-	"\x06PARENT\x10\x02\x1a\x99\f\n" +
+	"\x06PARENT\x10\x02\x1a\xc0\r\n" +
 	"\tCSIVolume\x12\x1f\n" +
 	"\vplugin_name\x18\x01 \x02(\tR\n" +
-	"pluginName\x12e\n" +
-	"\x13static_provisioning\x18\x02 \x01(\v24.mesos.v1.Volume.Source.CSIVolume.StaticProvisioningR\x12staticProvisioning\x1a\x92\x05\n" +
-	"\x10VolumeCapability\x12V\n" +
-	"\x05block\x18\x01 \x01(\v2>.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolumeH\x00R\x05block\x12V\n" +
-	"\x05mount\x18\x02 \x01(\v2>.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolumeH\x00R\x05mount\x12^\n" +
-	"\vaccess_mode\x18\x03 \x02(\v2=.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessModeR\n" +
+	"pluginName\x12t\n" +
+	"\x13static_provisioning\x18\x02 \x01(\v2C.meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioningR\x12staticProvisioning\x1a\xce\x05\n" +
+	"\x10VolumeCapability\x12e\n" +
+	"\x05block\x18\x01 \x01(\v2M.meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolumeH\x00R\x05block\x12e\n" +
+	"\x05mount\x18\x02 \x01(\v2M.meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolumeH\x00R\x05mount\x12m\n" +
+	"\vaccess_mode\x18\x03 \x02(\v2L.meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessModeR\n" +
 	"accessMode\x1a\r\n" +
 	"\vBlockVolume\x1aG\n" +
 	"\vMountVolume\x12\x17\n" +
 	"\afs_type\x18\x01 \x01(\tR\x06fsType\x12\x1f\n" +
 	"\vmount_flags\x18\x02 \x03(\tR\n" +
-	"mountFlags\x1a\x86\x02\n" +
+	"mountFlags\x1a\x95\x02\n" +
 	"\n" +
-	"AccessMode\x12V\n" +
-	"\x04mode\x18\x01 \x02(\x0e2B.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.ModeR\x04mode\"\x9f\x01\n" +
+	"AccessMode\x12e\n" +
+	"\x04mode\x18\x01 \x02(\x0e2Q.meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.ModeR\x04mode\"\x9f\x01\n" +
 	"\x04Mode\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x16\n" +
 	"\x12SINGLE_NODE_WRITER\x10\x01\x12\x1b\n" +
@@ -10994,19 +10994,19 @@ const file_mesos_proto_rawDesc = "" +
 	"\x16MULTI_NODE_READER_ONLY\x10\x03\x12\x1c\n" +
 	"\x18MULTI_NODE_SINGLE_WRITER\x10\x04\x12\x1b\n" +
 	"\x17MULTI_NODE_MULTI_WRITER\x10\x05B\r\n" +
-	"\vaccess_type\x1a\xee\x05\n" +
+	"\vaccess_type\x1a\xca\x06\n" +
 	"\x12StaticProvisioning\x12\x1b\n" +
-	"\tvolume_id\x18\x01 \x02(\tR\bvolumeId\x12_\n" +
-	"\x11volume_capability\x18\x02 \x02(\v22.mesos.v1.Volume.Source.CSIVolume.VolumeCapabilityR\x10volumeCapability\x12x\n" +
-	"\x12node_stage_secrets\x18\x03 \x03(\v2J.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntryR\x10nodeStageSecrets\x12~\n" +
-	"\x14node_publish_secrets\x18\x04 \x03(\v2L.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntryR\x12nodePublishSecrets\x12n\n" +
-	"\x0evolume_context\x18\x05 \x03(\v2G.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntryR\rvolumeContext\x1aU\n" +
+	"\tvolume_id\x18\x01 \x02(\tR\bvolumeId\x12n\n" +
+	"\x11volume_capability\x18\x02 \x02(\v2A.meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapabilityR\x10volumeCapability\x12\x87\x01\n" +
+	"\x12node_stage_secrets\x18\x03 \x03(\v2Y.meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntryR\x10nodeStageSecrets\x12\x8d\x01\n" +
+	"\x14node_publish_secrets\x18\x04 \x03(\v2[.meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntryR\x12nodePublishSecrets\x12}\n" +
+	"\x0evolume_context\x18\x05 \x03(\v2V.meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntryR\rvolumeContext\x1ad\n" +
 	"\x15NodeStageSecretsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12&\n" +
-	"\x05value\x18\x02 \x01(\v2\x10.mesos.v1.SecretR\x05value:\x028\x01\x1aW\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x125\n" +
+	"\x05value\x18\x02 \x01(\v2\x1f.meros.internal.mesos.v1.SecretR\x05value:\x028\x01\x1af\n" +
 	"\x17NodePublishSecretsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12&\n" +
-	"\x05value\x18\x02 \x01(\v2\x10.mesos.v1.SecretR\x05value:\x028\x01\x1a@\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x125\n" +
+	"\x05value\x18\x02 \x01(\v2\x1f.meros.internal.mesos.v1.SecretR\x05value:\x028\x01\x1a@\n" +
 	"\x12VolumeContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
@@ -11021,15 +11021,15 @@ const file_mesos_proto_rawDesc = "" +
 	"CSI_VOLUME\x10\x05\"\x16\n" +
 	"\x04Mode\x12\x06\n" +
 	"\x02RW\x10\x01\x12\x06\n" +
-	"\x02RO\x10\x02\"\xec\x03\n" +
+	"\x02RO\x10\x02\"\xa8\x04\n" +
 	"\vNetworkInfo\x12\x16\n" +
-	"\x06groups\x18\x03 \x03(\tR\x06groups\x12(\n" +
-	"\x06labels\x18\x04 \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x12B\n" +
-	"\fip_addresses\x18\x05 \x03(\v2\x1f.mesos.v1.NetworkInfo.IPAddressR\vipAddresses\x12\x12\n" +
-	"\x04name\x18\x06 \x01(\tR\x04name\x12F\n" +
-	"\rport_mappings\x18\a \x03(\v2!.mesos.v1.NetworkInfo.PortMappingR\fportMappings\x1al\n" +
-	"\tIPAddress\x12@\n" +
-	"\bprotocol\x18\x01 \x01(\x0e2\x1e.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x12\x1d\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\x127\n" +
+	"\x06labels\x18\x04 \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\x12Q\n" +
+	"\fip_addresses\x18\x05 \x03(\v2..meros.internal.mesos.v1.NetworkInfo.IPAddressR\vipAddresses\x12\x12\n" +
+	"\x04name\x18\x06 \x01(\tR\x04name\x12U\n" +
+	"\rport_mappings\x18\a \x03(\v20.meros.internal.mesos.v1.NetworkInfo.PortMappingR\fportMappings\x1a{\n" +
+	"\tIPAddress\x12O\n" +
+	"\bprotocol\x18\x01 \x01(\x0e2-.meros.internal.mesos.v1.NetworkInfo.Protocol:\x04IPv4R\bprotocol\x12\x1d\n" +
 	"\n" +
 	"ip_address\x18\x02 \x01(\tR\tipAddress\x1am\n" +
 	"\vPortMapping\x12\x1b\n" +
@@ -11038,9 +11038,9 @@ const file_mesos_proto_rawDesc = "" +
 	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\x1e\n" +
 	"\bProtocol\x12\b\n" +
 	"\x04IPv4\x10\x01\x12\b\n" +
-	"\x04IPv6\x10\x02\"\x90\x06\n" +
-	"\x0eCapabilityInfo\x12G\n" +
-	"\fcapabilities\x18\x01 \x03(\x0e2#.mesos.v1.CapabilityInfo.CapabilityR\fcapabilities\"\xb4\x05\n" +
+	"\x04IPv6\x10\x02\"\x9f\x06\n" +
+	"\x0eCapabilityInfo\x12V\n" +
+	"\fcapabilities\x18\x01 \x03(\x0e22.meros.internal.mesos.v1.CapabilityInfo.CapabilityR\fcapabilities\"\xb4\x05\n" +
 	"\n" +
 	"Capability\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\n" +
@@ -11097,25 +11097,25 @@ const file_mesos_proto_rawDesc = "" +
 	"\fprofile_name\x18\x01 \x01(\tR\vprofileName\x12\x1e\n" +
 	"\n" +
 	"unconfined\x18\x02 \x01(\bR\n" +
-	"unconfined\"\x88\x04\n" +
-	"\tLinuxInfo\x12E\n" +
-	"\x0fcapability_info\x18\x01 \x01(\v2\x18.mesos.v1.CapabilityInfoB\x02\x18\x01R\x0ecapabilityInfo\x12M\n" +
-	"\x15bounding_capabilities\x18\x02 \x01(\v2\x18.mesos.v1.CapabilityInfoR\x14boundingCapabilities\x12O\n" +
-	"\x16effective_capabilities\x18\x03 \x01(\v2\x18.mesos.v1.CapabilityInfoR\x15effectiveCapabilities\x12.\n" +
-	"\x13share_pid_namespace\x18\x04 \x01(\bR\x11sharePidNamespace\x12/\n" +
-	"\aseccomp\x18\x05 \x01(\v2\x15.mesos.v1.SeccompInfoR\aseccomp\x126\n" +
-	"\bipc_mode\x18\x06 \x01(\x0e2\x1b.mesos.v1.LinuxInfo.IpcModeR\aipcMode\x12\x19\n" +
+	"unconfined\"\xd3\x04\n" +
+	"\tLinuxInfo\x12T\n" +
+	"\x0fcapability_info\x18\x01 \x01(\v2'.meros.internal.mesos.v1.CapabilityInfoB\x02\x18\x01R\x0ecapabilityInfo\x12\\\n" +
+	"\x15bounding_capabilities\x18\x02 \x01(\v2'.meros.internal.mesos.v1.CapabilityInfoR\x14boundingCapabilities\x12^\n" +
+	"\x16effective_capabilities\x18\x03 \x01(\v2'.meros.internal.mesos.v1.CapabilityInfoR\x15effectiveCapabilities\x12.\n" +
+	"\x13share_pid_namespace\x18\x04 \x01(\bR\x11sharePidNamespace\x12>\n" +
+	"\aseccomp\x18\x05 \x01(\v2$.meros.internal.mesos.v1.SeccompInfoR\aseccomp\x12E\n" +
+	"\bipc_mode\x18\x06 \x01(\x0e2*.meros.internal.mesos.v1.LinuxInfo.IpcModeR\aipcMode\x12\x19\n" +
 	"\bshm_size\x18\a \x01(\rR\ashmSize\x12)\n" +
 	"\rshare_cgroups\x18\b \x01(\b:\x04trueR\fshareCgroups\"5\n" +
 	"\aIpcMode\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aPRIVATE\x10\x01\x12\x10\n" +
-	"\fSHARE_PARENT\x10\x02\"\xc5\x03\n" +
+	"\fSHARE_PARENT\x10\x02\"\xe3\x03\n" +
 	"\n" +
-	"RLimitInfo\x125\n" +
-	"\arlimits\x18\x01 \x03(\v2\x1b.mesos.v1.RLimitInfo.RLimitR\arlimits\x1a\xff\x02\n" +
-	"\x06RLimit\x124\n" +
-	"\x04type\x18\x01 \x01(\x0e2 .mesos.v1.RLimitInfo.RLimit.TypeR\x04type\x12\x12\n" +
+	"RLimitInfo\x12D\n" +
+	"\arlimits\x18\x01 \x03(\v2*.meros.internal.mesos.v1.RLimitInfo.RLimitR\arlimits\x1a\x8e\x03\n" +
+	"\x06RLimit\x12C\n" +
+	"\x04type\x18\x01 \x01(\x0e2/.meros.internal.mesos.v1.RLimitInfo.RLimit.TypeR\x04type\x12\x12\n" +
 	"\x04hard\x18\x02 \x01(\x04R\x04hard\x12\x12\n" +
 	"\x04soft\x18\x03 \x01(\x04R\x04soft\"\x96\x02\n" +
 	"\x04Type\x12\v\n" +
@@ -11140,37 +11140,37 @@ const file_mesos_proto_rawDesc = "" +
 	"\vRLMT_RTTIME\x10\x0e\x12\x13\n" +
 	"\x0fRLMT_SIGPENDING\x10\x0f\x12\x0e\n" +
 	"\n" +
-	"RLMT_STACK\x10\x10\"\x84\x01\n" +
-	"\aTTYInfo\x12=\n" +
-	"\vwindow_size\x18\x01 \x01(\v2\x1c.mesos.v1.TTYInfo.WindowSizeR\n" +
+	"RLMT_STACK\x10\x10\"\x93\x01\n" +
+	"\aTTYInfo\x12L\n" +
+	"\vwindow_size\x18\x01 \x01(\v2+.meros.internal.mesos.v1.TTYInfo.WindowSizeR\n" +
 	"windowSize\x1a:\n" +
 	"\n" +
 	"WindowSize\x12\x12\n" +
 	"\x04rows\x18\x01 \x02(\rR\x04rows\x12\x18\n" +
-	"\acolumns\x18\x02 \x02(\rR\acolumns\"\xbf\b\n" +
-	"\rContainerInfo\x120\n" +
-	"\x04type\x18\x01 \x02(\x0e2\x1c.mesos.v1.ContainerInfo.TypeR\x04type\x12*\n" +
-	"\avolumes\x18\x02 \x03(\v2\x10.mesos.v1.VolumeR\avolumes\x12:\n" +
-	"\x06docker\x18\x03 \x01(\v2\".mesos.v1.ContainerInfo.DockerInfoR\x06docker\x12\x1a\n" +
-	"\bhostname\x18\x04 \x01(\tR\bhostname\x127\n" +
-	"\x05mesos\x18\x05 \x01(\v2!.mesos.v1.ContainerInfo.MesosInfoR\x05mesos\x12:\n" +
-	"\rnetwork_infos\x18\a \x03(\v2\x15.mesos.v1.NetworkInfoR\fnetworkInfos\x122\n" +
+	"\acolumns\x18\x02 \x02(\rR\acolumns\"\xf3\t\n" +
+	"\rContainerInfo\x12?\n" +
+	"\x04type\x18\x01 \x02(\x0e2+.meros.internal.mesos.v1.ContainerInfo.TypeR\x04type\x129\n" +
+	"\avolumes\x18\x02 \x03(\v2\x1f.meros.internal.mesos.v1.VolumeR\avolumes\x12I\n" +
+	"\x06docker\x18\x03 \x01(\v21.meros.internal.mesos.v1.ContainerInfo.DockerInfoR\x06docker\x12\x1a\n" +
+	"\bhostname\x18\x04 \x01(\tR\bhostname\x12F\n" +
+	"\x05mesos\x18\x05 \x01(\v20.meros.internal.mesos.v1.ContainerInfo.MesosInfoR\x05mesos\x12I\n" +
+	"\rnetwork_infos\x18\a \x03(\v2$.meros.internal.mesos.v1.NetworkInfoR\fnetworkInfos\x12A\n" +
 	"\n" +
-	"linux_info\x18\b \x01(\v2\x13.mesos.v1.LinuxInfoR\tlinuxInfo\x125\n" +
-	"\vrlimit_info\x18\t \x01(\v2\x14.mesos.v1.RLimitInfoR\n" +
-	"rlimitInfo\x12,\n" +
+	"linux_info\x18\b \x01(\v2\".meros.internal.mesos.v1.LinuxInfoR\tlinuxInfo\x12D\n" +
+	"\vrlimit_info\x18\t \x01(\v2#.meros.internal.mesos.v1.RLimitInfoR\n" +
+	"rlimitInfo\x12;\n" +
 	"\btty_info\x18\n" +
-	" \x01(\v2\x11.mesos.v1.TTYInfoR\attyInfo\x1a\x96\x04\n" +
+	" \x01(\v2 .meros.internal.mesos.v1.TTYInfoR\attyInfo\x1a\xc3\x04\n" +
 	"\n" +
 	"DockerInfo\x12\x14\n" +
-	"\x05image\x18\x01 \x02(\tR\x05image\x12J\n" +
-	"\anetwork\x18\x02 \x01(\x0e2*.mesos.v1.ContainerInfo.DockerInfo.Network:\x04HOSTR\anetwork\x12S\n" +
-	"\rport_mappings\x18\x03 \x03(\v2..mesos.v1.ContainerInfo.DockerInfo.PortMappingR\fportMappings\x12%\n" +
+	"\x05image\x18\x01 \x02(\tR\x05image\x12Y\n" +
+	"\anetwork\x18\x02 \x01(\x0e29.meros.internal.mesos.v1.ContainerInfo.DockerInfo.Network:\x04HOSTR\anetwork\x12b\n" +
+	"\rport_mappings\x18\x03 \x03(\v2=.meros.internal.mesos.v1.ContainerInfo.DockerInfo.PortMappingR\fportMappings\x12%\n" +
 	"\n" +
 	"privileged\x18\x04 \x01(\b:\x05falseR\n" +
-	"privileged\x123\n" +
+	"privileged\x12B\n" +
 	"\n" +
-	"parameters\x18\x05 \x03(\v2\x13.mesos.v1.ParameterR\n" +
+	"parameters\x18\x05 \x03(\v2\".meros.internal.mesos.v1.ParameterR\n" +
 	"parameters\x12(\n" +
 	"\x10force_pull_image\x18\x06 \x01(\bR\x0eforcePullImage\x12'\n" +
 	"\rvolume_driver\x18\a \x01(\tB\x02\x18\x01R\fvolumeDriver\x1am\n" +
@@ -11183,49 +11183,49 @@ const file_mesos_proto_rawDesc = "" +
 	"\n" +
 	"\x06BRIDGE\x10\x02\x12\b\n" +
 	"\x04NONE\x10\x03\x12\b\n" +
-	"\x04USER\x10\x04\x1a2\n" +
-	"\tMesosInfo\x12%\n" +
-	"\x05image\x18\x01 \x01(\v2\x0f.mesos.v1.ImageR\x05image\"\x1d\n" +
+	"\x04USER\x10\x04\x1aA\n" +
+	"\tMesosInfo\x124\n" +
+	"\x05image\x18\x01 \x01(\v2\x1e.meros.internal.mesos.v1.ImageR\x05image\"\x1d\n" +
 	"\x04Type\x12\n" +
 	"\n" +
 	"\x06DOCKER\x10\x01\x12\t\n" +
-	"\x05MESOS\x10\x02\"\xe1\x01\n" +
-	"\x0fContainerStatus\x12:\n" +
-	"\rnetwork_infos\x18\x01 \x03(\v2\x15.mesos.v1.NetworkInfoR\fnetworkInfos\x125\n" +
-	"\vcgroup_info\x18\x02 \x01(\v2\x14.mesos.v1.CgroupInfoR\n" +
+	"\x05MESOS\x10\x02\"\x8e\x02\n" +
+	"\x0fContainerStatus\x12I\n" +
+	"\rnetwork_infos\x18\x01 \x03(\v2$.meros.internal.mesos.v1.NetworkInfoR\fnetworkInfos\x12D\n" +
+	"\vcgroup_info\x18\x02 \x01(\v2#.meros.internal.mesos.v1.CgroupInfoR\n" +
 	"cgroupInfo\x12!\n" +
-	"\fexecutor_pid\x18\x03 \x01(\rR\vexecutorPid\x128\n" +
-	"\fcontainer_id\x18\x04 \x01(\v2\x15.mesos.v1.ContainerIDR\vcontainerId\"f\n" +
+	"\fexecutor_pid\x18\x03 \x01(\rR\vexecutorPid\x12G\n" +
+	"\fcontainer_id\x18\x04 \x01(\v2$.meros.internal.mesos.v1.ContainerIDR\vcontainerId\"u\n" +
 	"\n" +
-	"CgroupInfo\x124\n" +
-	"\anet_cls\x18\x01 \x01(\v2\x1b.mesos.v1.CgroupInfo.NetClsR\x06netCls\x1a\"\n" +
+	"CgroupInfo\x12C\n" +
+	"\anet_cls\x18\x01 \x01(\v2*.meros.internal.mesos.v1.CgroupInfo.NetClsR\x06netCls\x1a\"\n" +
 	"\x06NetCls\x12\x18\n" +
-	"\aclassid\x18\x01 \x01(\rR\aclassid\"1\n" +
-	"\x06Labels\x12'\n" +
-	"\x06labels\x18\x01 \x03(\v2\x0f.mesos.v1.LabelR\x06labels\"/\n" +
+	"\aclassid\x18\x01 \x01(\rR\aclassid\"@\n" +
+	"\x06Labels\x126\n" +
+	"\x06labels\x18\x01 \x03(\v2\x1e.meros.internal.mesos.v1.LabelR\x06labels\"/\n" +
 	"\x05Label\x12\x10\n" +
 	"\x03key\x18\x01 \x02(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xbc\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xda\x01\n" +
 	"\x04Port\x12\x16\n" +
 	"\x06number\x18\x01 \x02(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12B\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12Q\n" +
 	"\n" +
-	"visibility\x18\x04 \x01(\x0e2\".mesos.v1.DiscoveryInfo.VisibilityR\n" +
-	"visibility\x12(\n" +
-	"\x06labels\x18\x05 \x01(\v2\x10.mesos.v1.LabelsR\x06labels\"-\n" +
-	"\x05Ports\x12$\n" +
-	"\x05ports\x18\x01 \x03(\v2\x0e.mesos.v1.PortR\x05ports\"\xc8\x02\n" +
-	"\rDiscoveryInfo\x12B\n" +
+	"visibility\x18\x04 \x01(\x0e21.meros.internal.mesos.v1.DiscoveryInfo.VisibilityR\n" +
+	"visibility\x127\n" +
+	"\x06labels\x18\x05 \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\"<\n" +
+	"\x05Ports\x123\n" +
+	"\x05ports\x18\x01 \x03(\v2\x1d.meros.internal.mesos.v1.PortR\x05ports\"\xf5\x02\n" +
+	"\rDiscoveryInfo\x12Q\n" +
 	"\n" +
-	"visibility\x18\x01 \x02(\x0e2\".mesos.v1.DiscoveryInfo.VisibilityR\n" +
+	"visibility\x18\x01 \x02(\x0e21.meros.internal.mesos.v1.DiscoveryInfo.VisibilityR\n" +
 	"visibility\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
 	"\venvironment\x18\x03 \x01(\tR\venvironment\x12\x1a\n" +
 	"\blocation\x18\x04 \x01(\tR\blocation\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\tR\aversion\x12%\n" +
-	"\x05ports\x18\x06 \x01(\v2\x0f.mesos.v1.PortsR\x05ports\x12(\n" +
-	"\x06labels\x18\a \x01(\v2\x10.mesos.v1.LabelsR\x06labels\"6\n" +
+	"\aversion\x18\x05 \x01(\tR\aversion\x124\n" +
+	"\x05ports\x18\x06 \x01(\v2\x1e.meros.internal.mesos.v1.PortsR\x05ports\x127\n" +
+	"\x06labels\x18\a \x01(\v2\x1f.meros.internal.mesos.v1.LabelsR\x06labels\"6\n" +
 	"\n" +
 	"Visibility\x12\r\n" +
 	"\tFRAMEWORK\x10\x00\x12\v\n" +
@@ -11243,23 +11243,23 @@ const file_mesos_proto_rawDesc = "" +
 	"build_time\x18\x03 \x01(\x01R\tbuildTime\x12\x1d\n" +
 	"\n" +
 	"build_user\x18\x04 \x01(\tR\tbuildUser\x12\x17\n" +
-	"\agit_sha\x18\x05 \x01(\tR\x06gitSha\"\x9b\x01\n" +
+	"\agit_sha\x18\x05 \x01(\tR\x06gitSha\"\xb9\x01\n" +
 	"\x04Role\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x16\n" +
-	"\x06weight\x18\x02 \x02(\x01R\x06weight\x125\n" +
+	"\x06weight\x18\x02 \x02(\x01R\x06weight\x12D\n" +
 	"\n" +
-	"frameworks\x18\x03 \x03(\v2\x15.mesos.v1.FrameworkIDR\n" +
-	"frameworks\x120\n" +
-	"\tresources\x18\x04 \x03(\v2\x12.mesos.v1.ResourceR\tresources\"2\n" +
+	"frameworks\x18\x03 \x03(\v2$.meros.internal.mesos.v1.FrameworkIDR\n" +
+	"frameworks\x12?\n" +
+	"\tresources\x18\x04 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\"2\n" +
 	"\x06Metric\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value\"s\n" +
-	"\vDrainConfig\x12@\n" +
-	"\x10max_grace_period\x18\x01 \x01(\v2\x16.mesos.v1.DurationInfoR\x0emaxGracePeriod\x12\"\n" +
-	"\tmark_gone\x18\x02 \x01(\b:\x05falseR\bmarkGone\"f\n" +
-	"\tDrainInfo\x12*\n" +
-	"\x05state\x18\x01 \x02(\x0e2\x14.mesos.v1.DrainStateR\x05state\x12-\n" +
-	"\x06config\x18\x02 \x02(\v2\x15.mesos.v1.DrainConfigR\x06config*\x8c\x02\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"\x82\x01\n" +
+	"\vDrainConfig\x12O\n" +
+	"\x10max_grace_period\x18\x01 \x01(\v2%.meros.internal.mesos.v1.DurationInfoR\x0emaxGracePeriod\x12\"\n" +
+	"\tmark_gone\x18\x02 \x01(\b:\x05falseR\bmarkGone\"\x84\x01\n" +
+	"\tDrainInfo\x129\n" +
+	"\x05state\x18\x01 \x02(\x0e2#.meros.internal.mesos.v1.DrainStateR\x05state\x12<\n" +
+	"\x06config\x18\x02 \x02(\v2$.meros.internal.mesos.v1.DrainConfigR\x06config*\x8c\x02\n" +
 	"\tTaskState\x12\x10\n" +
 	"\fTASK_STAGING\x10\x06\x12\x11\n" +
 	"\rTASK_STARTING\x10\x00\x12\x10\n" +
@@ -11295,440 +11295,440 @@ const file_mesos_proto_rawDesc = "" +
 	"\aDRAINED\x10\x02B7Z5github.com/meros-project/meros/internal/proto/mesosv1"
 
 var (
-	file_mesos_proto_rawDescOnce sync.Once
-	file_mesos_proto_rawDescData []byte
+	file_meros_internal_mesosv1_mesos_proto_rawDescOnce sync.Once
+	file_meros_internal_mesosv1_mesos_proto_rawDescData []byte
 )
 
-func file_mesos_proto_rawDescGZIP() []byte {
-	file_mesos_proto_rawDescOnce.Do(func() {
-		file_mesos_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_mesos_proto_rawDesc), len(file_mesos_proto_rawDesc)))
+func file_meros_internal_mesosv1_mesos_proto_rawDescGZIP() []byte {
+	file_meros_internal_mesosv1_mesos_proto_rawDescOnce.Do(func() {
+		file_meros_internal_mesosv1_mesos_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_mesos_proto_rawDesc), len(file_meros_internal_mesosv1_mesos_proto_rawDesc)))
 	})
-	return file_mesos_proto_rawDescData
+	return file_meros_internal_mesosv1_mesos_proto_rawDescData
 }
 
-var file_mesos_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
-var file_mesos_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
-var file_mesos_proto_goTypes = []any{
-	(TaskState)(0),                      // 0: mesos.v1.TaskState
-	(OperationState)(0),                 // 1: mesos.v1.OperationState
-	(DrainState)(0),                     // 2: mesos.v1.DrainState
-	(FrameworkInfo_Capability_Type)(0),  // 3: mesos.v1.FrameworkInfo.Capability.Type
-	(CheckInfo_Type)(0),                 // 4: mesos.v1.CheckInfo.Type
-	(HealthCheck_Type)(0),               // 5: mesos.v1.HealthCheck.Type
-	(ExecutorInfo_Type)(0),              // 6: mesos.v1.ExecutorInfo.Type
-	(MasterInfo_Capability_Type)(0),     // 7: mesos.v1.MasterInfo.Capability.Type
-	(AgentInfo_Capability_Type)(0),      // 8: mesos.v1.AgentInfo.Capability.Type
-	(Value_Type)(0),                     // 9: mesos.v1.Value.Type
-	(Resource_ReservationInfo_Type)(0),  // 10: mesos.v1.Resource.ReservationInfo.Type
-	(Resource_DiskInfo_Source_Type)(0),  // 11: mesos.v1.Resource.DiskInfo.Source.Type
-	(Offer_Operation_Type)(0),           // 12: mesos.v1.Offer.Operation.Type
-	(TaskStatus_Source)(0),              // 13: mesos.v1.TaskStatus.Source
-	(TaskStatus_Reason)(0),              // 14: mesos.v1.TaskStatus.Reason
-	(Environment_Variable_Type)(0),      // 15: mesos.v1.Environment.Variable.Type
-	(Secret_Type)(0),                    // 16: mesos.v1.Secret.Type
-	(Image_Type)(0),                     // 17: mesos.v1.Image.Type
-	(MountPropagation_Mode)(0),          // 18: mesos.v1.MountPropagation.Mode
-	(Volume_Mode)(0),                    // 19: mesos.v1.Volume.Mode
-	(Volume_Source_Type)(0),             // 20: mesos.v1.Volume.Source.Type
-	(Volume_Source_SandboxPath_Type)(0), // 21: mesos.v1.Volume.Source.SandboxPath.Type
-	(Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode)(0), // 22: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.Mode
-	(NetworkInfo_Protocol)(0),                                     // 23: mesos.v1.NetworkInfo.Protocol
-	(CapabilityInfo_Capability)(0),                                // 24: mesos.v1.CapabilityInfo.Capability
-	(LinuxInfo_IpcMode)(0),                                        // 25: mesos.v1.LinuxInfo.IpcMode
-	(RLimitInfo_RLimit_Type)(0),                                   // 26: mesos.v1.RLimitInfo.RLimit.Type
-	(ContainerInfo_Type)(0),                                       // 27: mesos.v1.ContainerInfo.Type
-	(ContainerInfo_DockerInfo_Network)(0),                         // 28: mesos.v1.ContainerInfo.DockerInfo.Network
-	(DiscoveryInfo_Visibility)(0),                                 // 29: mesos.v1.DiscoveryInfo.Visibility
-	(*FrameworkID)(nil),                                           // 30: mesos.v1.FrameworkID
-	(*OfferID)(nil),                                               // 31: mesos.v1.OfferID
-	(*AgentID)(nil),                                               // 32: mesos.v1.AgentID
-	(*TaskID)(nil),                                                // 33: mesos.v1.TaskID
-	(*ExecutorID)(nil),                                            // 34: mesos.v1.ExecutorID
-	(*ContainerID)(nil),                                           // 35: mesos.v1.ContainerID
-	(*ResourceProviderID)(nil),                                    // 36: mesos.v1.ResourceProviderID
-	(*OperationID)(nil),                                           // 37: mesos.v1.OperationID
-	(*TimeInfo)(nil),                                              // 38: mesos.v1.TimeInfo
-	(*DurationInfo)(nil),                                          // 39: mesos.v1.DurationInfo
-	(*Address)(nil),                                               // 40: mesos.v1.Address
-	(*URL)(nil),                                                   // 41: mesos.v1.URL
-	(*Unavailability)(nil),                                        // 42: mesos.v1.Unavailability
-	(*FrameworkInfo)(nil),                                         // 43: mesos.v1.FrameworkInfo
-	(*CheckInfo)(nil),                                             // 44: mesos.v1.CheckInfo
-	(*HealthCheck)(nil),                                           // 45: mesos.v1.HealthCheck
-	(*KillPolicy)(nil),                                            // 46: mesos.v1.KillPolicy
-	(*CommandInfo)(nil),                                           // 47: mesos.v1.CommandInfo
-	(*ExecutorInfo)(nil),                                          // 48: mesos.v1.ExecutorInfo
-	(*DomainInfo)(nil),                                            // 49: mesos.v1.DomainInfo
-	(*MasterInfo)(nil),                                            // 50: mesos.v1.MasterInfo
-	(*AgentInfo)(nil),                                             // 51: mesos.v1.AgentInfo
-	(*Value)(nil),                                                 // 52: mesos.v1.Value
-	(*Attribute)(nil),                                             // 53: mesos.v1.Attribute
-	(*Resource)(nil),                                              // 54: mesos.v1.Resource
-	(*OfferFilters)(nil),                                          // 55: mesos.v1.OfferFilters
-	(*Request)(nil),                                               // 56: mesos.v1.Request
-	(*Offer)(nil),                                                 // 57: mesos.v1.Offer
-	(*InverseOffer)(nil),                                          // 58: mesos.v1.InverseOffer
-	(*TaskInfo)(nil),                                              // 59: mesos.v1.TaskInfo
-	(*TaskGroupInfo)(nil),                                         // 60: mesos.v1.TaskGroupInfo
-	(*Task)(nil),                                                  // 61: mesos.v1.Task
-	(*TaskResourceLimitation)(nil),                                // 62: mesos.v1.TaskResourceLimitation
-	(*UUID)(nil),                                                  // 63: mesos.v1.UUID
-	(*OperationStatus)(nil),                                       // 64: mesos.v1.OperationStatus
-	(*CheckStatusInfo)(nil),                                       // 65: mesos.v1.CheckStatusInfo
-	(*TaskStatus)(nil),                                            // 66: mesos.v1.TaskStatus
-	(*Filters)(nil),                                               // 67: mesos.v1.Filters
-	(*Environment)(nil),                                           // 68: mesos.v1.Environment
-	(*Parameter)(nil),                                             // 69: mesos.v1.Parameter
-	(*Parameters)(nil),                                            // 70: mesos.v1.Parameters
-	(*Credential)(nil),                                            // 71: mesos.v1.Credential
-	(*Secret)(nil),                                                // 72: mesos.v1.Secret
-	(*Image)(nil),                                                 // 73: mesos.v1.Image
-	(*MountPropagation)(nil),                                      // 74: mesos.v1.MountPropagation
-	(*Volume)(nil),                                                // 75: mesos.v1.Volume
-	(*NetworkInfo)(nil),                                           // 76: mesos.v1.NetworkInfo
-	(*CapabilityInfo)(nil),                                        // 77: mesos.v1.CapabilityInfo
-	(*SeccompInfo)(nil),                                           // 78: mesos.v1.SeccompInfo
-	(*LinuxInfo)(nil),                                             // 79: mesos.v1.LinuxInfo
-	(*RLimitInfo)(nil),                                            // 80: mesos.v1.RLimitInfo
-	(*TTYInfo)(nil),                                               // 81: mesos.v1.TTYInfo
-	(*ContainerInfo)(nil),                                         // 82: mesos.v1.ContainerInfo
-	(*ContainerStatus)(nil),                                       // 83: mesos.v1.ContainerStatus
-	(*CgroupInfo)(nil),                                            // 84: mesos.v1.CgroupInfo
-	(*Labels)(nil),                                                // 85: mesos.v1.Labels
-	(*Label)(nil),                                                 // 86: mesos.v1.Label
-	(*Port)(nil),                                                  // 87: mesos.v1.Port
-	(*Ports)(nil),                                                 // 88: mesos.v1.Ports
-	(*DiscoveryInfo)(nil),                                         // 89: mesos.v1.DiscoveryInfo
-	(*WeightInfo)(nil),                                            // 90: mesos.v1.WeightInfo
-	(*VersionInfo)(nil),                                           // 91: mesos.v1.VersionInfo
-	(*Role)(nil),                                                  // 92: mesos.v1.Role
-	(*Metric)(nil),                                                // 93: mesos.v1.Metric
-	(*DrainConfig)(nil),                                           // 94: mesos.v1.DrainConfig
-	(*DrainInfo)(nil),                                             // 95: mesos.v1.DrainInfo
-	(*FrameworkInfo_Capability)(nil),                              // 96: mesos.v1.FrameworkInfo.Capability
-	nil,                                                           // 97: mesos.v1.FrameworkInfo.OfferFiltersEntry
-	(*CheckInfo_Command)(nil),                                     // 98: mesos.v1.CheckInfo.Command
-	(*CheckInfo_Http)(nil),                                        // 99: mesos.v1.CheckInfo.Http
-	(*CheckInfo_Tcp)(nil),                                         // 100: mesos.v1.CheckInfo.Tcp
-	(*HealthCheck_HTTPCheckInfo)(nil),                             // 101: mesos.v1.HealthCheck.HTTPCheckInfo
-	(*HealthCheck_TCPCheckInfo)(nil),                              // 102: mesos.v1.HealthCheck.TCPCheckInfo
-	(*CommandInfo_URI)(nil),                                       // 103: mesos.v1.CommandInfo.URI
-	(*DomainInfo_FaultDomain)(nil),                                // 104: mesos.v1.DomainInfo.FaultDomain
-	(*DomainInfo_FaultDomain_RegionInfo)(nil),                     // 105: mesos.v1.DomainInfo.FaultDomain.RegionInfo
-	(*DomainInfo_FaultDomain_ZoneInfo)(nil),                       // 106: mesos.v1.DomainInfo.FaultDomain.ZoneInfo
-	(*MasterInfo_Capability)(nil),                                 // 107: mesos.v1.MasterInfo.Capability
-	(*AgentInfo_Capability)(nil),                                  // 108: mesos.v1.AgentInfo.Capability
-	(*Value_Scalar)(nil),                                          // 109: mesos.v1.Value.Scalar
-	(*Value_Range)(nil),                                           // 110: mesos.v1.Value.Range
-	(*Value_Ranges)(nil),                                          // 111: mesos.v1.Value.Ranges
-	(*Value_Set)(nil),                                             // 112: mesos.v1.Value.Set
-	(*Value_Text)(nil),                                            // 113: mesos.v1.Value.Text
-	(*Resource_AllocationInfo)(nil),                               // 114: mesos.v1.Resource.AllocationInfo
-	(*Resource_ReservationInfo)(nil),                              // 115: mesos.v1.Resource.ReservationInfo
-	(*Resource_DiskInfo)(nil),                                     // 116: mesos.v1.Resource.DiskInfo
-	(*Resource_RevocableInfo)(nil),                                // 117: mesos.v1.Resource.RevocableInfo
-	(*Resource_SharedInfo)(nil),                                   // 118: mesos.v1.Resource.SharedInfo
-	(*Resource_DiskInfo_Persistence)(nil),                         // 119: mesos.v1.Resource.DiskInfo.Persistence
-	(*Resource_DiskInfo_Source)(nil),                              // 120: mesos.v1.Resource.DiskInfo.Source
-	(*Resource_DiskInfo_Source_Path)(nil),                         // 121: mesos.v1.Resource.DiskInfo.Source.Path
-	(*Resource_DiskInfo_Source_Mount)(nil),                        // 122: mesos.v1.Resource.DiskInfo.Source.Mount
-	(*OfferFilters_ResourceQuantities)(nil),                       // 123: mesos.v1.OfferFilters.ResourceQuantities
-	(*OfferFilters_MinAllocatableResources)(nil),                  // 124: mesos.v1.OfferFilters.MinAllocatableResources
-	nil,                                                          // 125: mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry
-	(*Offer_Operation)(nil),                                      // 126: mesos.v1.Offer.Operation
-	(*Offer_Operation_Launch)(nil),                               // 127: mesos.v1.Offer.Operation.Launch
-	(*Offer_Operation_LaunchGroup)(nil),                          // 128: mesos.v1.Offer.Operation.LaunchGroup
-	(*Offer_Operation_Reserve)(nil),                              // 129: mesos.v1.Offer.Operation.Reserve
-	(*Offer_Operation_Unreserve)(nil),                            // 130: mesos.v1.Offer.Operation.Unreserve
-	(*Offer_Operation_Create)(nil),                               // 131: mesos.v1.Offer.Operation.Create
-	(*Offer_Operation_Destroy)(nil),                              // 132: mesos.v1.Offer.Operation.Destroy
-	(*Offer_Operation_GrowVolume)(nil),                           // 133: mesos.v1.Offer.Operation.GrowVolume
-	(*Offer_Operation_ShrinkVolume)(nil),                         // 134: mesos.v1.Offer.Operation.ShrinkVolume
-	(*Offer_Operation_CreateDisk)(nil),                           // 135: mesos.v1.Offer.Operation.CreateDisk
-	(*Offer_Operation_DestroyDisk)(nil),                          // 136: mesos.v1.Offer.Operation.DestroyDisk
-	nil,                                                          // 137: mesos.v1.TaskInfo.LimitsEntry
-	(*CheckStatusInfo_Command)(nil),                              // 138: mesos.v1.CheckStatusInfo.Command
-	(*CheckStatusInfo_Http)(nil),                                 // 139: mesos.v1.CheckStatusInfo.Http
-	(*CheckStatusInfo_Tcp)(nil),                                  // 140: mesos.v1.CheckStatusInfo.Tcp
-	(*Environment_Variable)(nil),                                 // 141: mesos.v1.Environment.Variable
-	(*Secret_Reference)(nil),                                     // 142: mesos.v1.Secret.Reference
-	(*Secret_Value)(nil),                                         // 143: mesos.v1.Secret.Value
-	(*Image_Appc)(nil),                                           // 144: mesos.v1.Image.Appc
-	(*Image_Docker)(nil),                                         // 145: mesos.v1.Image.Docker
-	(*Volume_Source)(nil),                                        // 146: mesos.v1.Volume.Source
-	(*Volume_Source_DockerVolume)(nil),                           // 147: mesos.v1.Volume.Source.DockerVolume
-	(*Volume_Source_HostPath)(nil),                               // 148: mesos.v1.Volume.Source.HostPath
-	(*Volume_Source_SandboxPath)(nil),                            // 149: mesos.v1.Volume.Source.SandboxPath
-	(*Volume_Source_CSIVolume)(nil),                              // 150: mesos.v1.Volume.Source.CSIVolume
-	(*Volume_Source_CSIVolume_VolumeCapability)(nil),             // 151: mesos.v1.Volume.Source.CSIVolume.VolumeCapability
-	(*Volume_Source_CSIVolume_StaticProvisioning)(nil),           // 152: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning
-	(*Volume_Source_CSIVolume_VolumeCapability_BlockVolume)(nil), // 153: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolume
-	(*Volume_Source_CSIVolume_VolumeCapability_MountVolume)(nil), // 154: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolume
-	(*Volume_Source_CSIVolume_VolumeCapability_AccessMode)(nil),  // 155: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode
-	nil,                              // 156: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry
-	nil,                              // 157: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry
-	nil,                              // 158: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntry
-	(*NetworkInfo_IPAddress)(nil),    // 159: mesos.v1.NetworkInfo.IPAddress
-	(*NetworkInfo_PortMapping)(nil),  // 160: mesos.v1.NetworkInfo.PortMapping
-	(*RLimitInfo_RLimit)(nil),        // 161: mesos.v1.RLimitInfo.RLimit
-	(*TTYInfo_WindowSize)(nil),       // 162: mesos.v1.TTYInfo.WindowSize
-	(*ContainerInfo_DockerInfo)(nil), // 163: mesos.v1.ContainerInfo.DockerInfo
-	(*ContainerInfo_MesosInfo)(nil),  // 164: mesos.v1.ContainerInfo.MesosInfo
-	(*ContainerInfo_DockerInfo_PortMapping)(nil), // 165: mesos.v1.ContainerInfo.DockerInfo.PortMapping
-	(*CgroupInfo_NetCls)(nil),                    // 166: mesos.v1.CgroupInfo.NetCls
+var file_meros_internal_mesosv1_mesos_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
+var file_meros_internal_mesosv1_mesos_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
+var file_meros_internal_mesosv1_mesos_proto_goTypes = []any{
+	(TaskState)(0),                      // 0: meros.internal.mesos.v1.TaskState
+	(OperationState)(0),                 // 1: meros.internal.mesos.v1.OperationState
+	(DrainState)(0),                     // 2: meros.internal.mesos.v1.DrainState
+	(FrameworkInfo_Capability_Type)(0),  // 3: meros.internal.mesos.v1.FrameworkInfo.Capability.Type
+	(CheckInfo_Type)(0),                 // 4: meros.internal.mesos.v1.CheckInfo.Type
+	(HealthCheck_Type)(0),               // 5: meros.internal.mesos.v1.HealthCheck.Type
+	(ExecutorInfo_Type)(0),              // 6: meros.internal.mesos.v1.ExecutorInfo.Type
+	(MasterInfo_Capability_Type)(0),     // 7: meros.internal.mesos.v1.MasterInfo.Capability.Type
+	(AgentInfo_Capability_Type)(0),      // 8: meros.internal.mesos.v1.AgentInfo.Capability.Type
+	(Value_Type)(0),                     // 9: meros.internal.mesos.v1.Value.Type
+	(Resource_ReservationInfo_Type)(0),  // 10: meros.internal.mesos.v1.Resource.ReservationInfo.Type
+	(Resource_DiskInfo_Source_Type)(0),  // 11: meros.internal.mesos.v1.Resource.DiskInfo.Source.Type
+	(Offer_Operation_Type)(0),           // 12: meros.internal.mesos.v1.Offer.Operation.Type
+	(TaskStatus_Source)(0),              // 13: meros.internal.mesos.v1.TaskStatus.Source
+	(TaskStatus_Reason)(0),              // 14: meros.internal.mesos.v1.TaskStatus.Reason
+	(Environment_Variable_Type)(0),      // 15: meros.internal.mesos.v1.Environment.Variable.Type
+	(Secret_Type)(0),                    // 16: meros.internal.mesos.v1.Secret.Type
+	(Image_Type)(0),                     // 17: meros.internal.mesos.v1.Image.Type
+	(MountPropagation_Mode)(0),          // 18: meros.internal.mesos.v1.MountPropagation.Mode
+	(Volume_Mode)(0),                    // 19: meros.internal.mesos.v1.Volume.Mode
+	(Volume_Source_Type)(0),             // 20: meros.internal.mesos.v1.Volume.Source.Type
+	(Volume_Source_SandboxPath_Type)(0), // 21: meros.internal.mesos.v1.Volume.Source.SandboxPath.Type
+	(Volume_Source_CSIVolume_VolumeCapability_AccessMode_Mode)(0), // 22: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.Mode
+	(NetworkInfo_Protocol)(0),                                     // 23: meros.internal.mesos.v1.NetworkInfo.Protocol
+	(CapabilityInfo_Capability)(0),                                // 24: meros.internal.mesos.v1.CapabilityInfo.Capability
+	(LinuxInfo_IpcMode)(0),                                        // 25: meros.internal.mesos.v1.LinuxInfo.IpcMode
+	(RLimitInfo_RLimit_Type)(0),                                   // 26: meros.internal.mesos.v1.RLimitInfo.RLimit.Type
+	(ContainerInfo_Type)(0),                                       // 27: meros.internal.mesos.v1.ContainerInfo.Type
+	(ContainerInfo_DockerInfo_Network)(0),                         // 28: meros.internal.mesos.v1.ContainerInfo.DockerInfo.Network
+	(DiscoveryInfo_Visibility)(0),                                 // 29: meros.internal.mesos.v1.DiscoveryInfo.Visibility
+	(*FrameworkID)(nil),                                           // 30: meros.internal.mesos.v1.FrameworkID
+	(*OfferID)(nil),                                               // 31: meros.internal.mesos.v1.OfferID
+	(*AgentID)(nil),                                               // 32: meros.internal.mesos.v1.AgentID
+	(*TaskID)(nil),                                                // 33: meros.internal.mesos.v1.TaskID
+	(*ExecutorID)(nil),                                            // 34: meros.internal.mesos.v1.ExecutorID
+	(*ContainerID)(nil),                                           // 35: meros.internal.mesos.v1.ContainerID
+	(*ResourceProviderID)(nil),                                    // 36: meros.internal.mesos.v1.ResourceProviderID
+	(*OperationID)(nil),                                           // 37: meros.internal.mesos.v1.OperationID
+	(*TimeInfo)(nil),                                              // 38: meros.internal.mesos.v1.TimeInfo
+	(*DurationInfo)(nil),                                          // 39: meros.internal.mesos.v1.DurationInfo
+	(*Address)(nil),                                               // 40: meros.internal.mesos.v1.Address
+	(*URL)(nil),                                                   // 41: meros.internal.mesos.v1.URL
+	(*Unavailability)(nil),                                        // 42: meros.internal.mesos.v1.Unavailability
+	(*FrameworkInfo)(nil),                                         // 43: meros.internal.mesos.v1.FrameworkInfo
+	(*CheckInfo)(nil),                                             // 44: meros.internal.mesos.v1.CheckInfo
+	(*HealthCheck)(nil),                                           // 45: meros.internal.mesos.v1.HealthCheck
+	(*KillPolicy)(nil),                                            // 46: meros.internal.mesos.v1.KillPolicy
+	(*CommandInfo)(nil),                                           // 47: meros.internal.mesos.v1.CommandInfo
+	(*ExecutorInfo)(nil),                                          // 48: meros.internal.mesos.v1.ExecutorInfo
+	(*DomainInfo)(nil),                                            // 49: meros.internal.mesos.v1.DomainInfo
+	(*MasterInfo)(nil),                                            // 50: meros.internal.mesos.v1.MasterInfo
+	(*AgentInfo)(nil),                                             // 51: meros.internal.mesos.v1.AgentInfo
+	(*Value)(nil),                                                 // 52: meros.internal.mesos.v1.Value
+	(*Attribute)(nil),                                             // 53: meros.internal.mesos.v1.Attribute
+	(*Resource)(nil),                                              // 54: meros.internal.mesos.v1.Resource
+	(*OfferFilters)(nil),                                          // 55: meros.internal.mesos.v1.OfferFilters
+	(*Request)(nil),                                               // 56: meros.internal.mesos.v1.Request
+	(*Offer)(nil),                                                 // 57: meros.internal.mesos.v1.Offer
+	(*InverseOffer)(nil),                                          // 58: meros.internal.mesos.v1.InverseOffer
+	(*TaskInfo)(nil),                                              // 59: meros.internal.mesos.v1.TaskInfo
+	(*TaskGroupInfo)(nil),                                         // 60: meros.internal.mesos.v1.TaskGroupInfo
+	(*Task)(nil),                                                  // 61: meros.internal.mesos.v1.Task
+	(*TaskResourceLimitation)(nil),                                // 62: meros.internal.mesos.v1.TaskResourceLimitation
+	(*UUID)(nil),                                                  // 63: meros.internal.mesos.v1.UUID
+	(*OperationStatus)(nil),                                       // 64: meros.internal.mesos.v1.OperationStatus
+	(*CheckStatusInfo)(nil),                                       // 65: meros.internal.mesos.v1.CheckStatusInfo
+	(*TaskStatus)(nil),                                            // 66: meros.internal.mesos.v1.TaskStatus
+	(*Filters)(nil),                                               // 67: meros.internal.mesos.v1.Filters
+	(*Environment)(nil),                                           // 68: meros.internal.mesos.v1.Environment
+	(*Parameter)(nil),                                             // 69: meros.internal.mesos.v1.Parameter
+	(*Parameters)(nil),                                            // 70: meros.internal.mesos.v1.Parameters
+	(*Credential)(nil),                                            // 71: meros.internal.mesos.v1.Credential
+	(*Secret)(nil),                                                // 72: meros.internal.mesos.v1.Secret
+	(*Image)(nil),                                                 // 73: meros.internal.mesos.v1.Image
+	(*MountPropagation)(nil),                                      // 74: meros.internal.mesos.v1.MountPropagation
+	(*Volume)(nil),                                                // 75: meros.internal.mesos.v1.Volume
+	(*NetworkInfo)(nil),                                           // 76: meros.internal.mesos.v1.NetworkInfo
+	(*CapabilityInfo)(nil),                                        // 77: meros.internal.mesos.v1.CapabilityInfo
+	(*SeccompInfo)(nil),                                           // 78: meros.internal.mesos.v1.SeccompInfo
+	(*LinuxInfo)(nil),                                             // 79: meros.internal.mesos.v1.LinuxInfo
+	(*RLimitInfo)(nil),                                            // 80: meros.internal.mesos.v1.RLimitInfo
+	(*TTYInfo)(nil),                                               // 81: meros.internal.mesos.v1.TTYInfo
+	(*ContainerInfo)(nil),                                         // 82: meros.internal.mesos.v1.ContainerInfo
+	(*ContainerStatus)(nil),                                       // 83: meros.internal.mesos.v1.ContainerStatus
+	(*CgroupInfo)(nil),                                            // 84: meros.internal.mesos.v1.CgroupInfo
+	(*Labels)(nil),                                                // 85: meros.internal.mesos.v1.Labels
+	(*Label)(nil),                                                 // 86: meros.internal.mesos.v1.Label
+	(*Port)(nil),                                                  // 87: meros.internal.mesos.v1.Port
+	(*Ports)(nil),                                                 // 88: meros.internal.mesos.v1.Ports
+	(*DiscoveryInfo)(nil),                                         // 89: meros.internal.mesos.v1.DiscoveryInfo
+	(*WeightInfo)(nil),                                            // 90: meros.internal.mesos.v1.WeightInfo
+	(*VersionInfo)(nil),                                           // 91: meros.internal.mesos.v1.VersionInfo
+	(*Role)(nil),                                                  // 92: meros.internal.mesos.v1.Role
+	(*Metric)(nil),                                                // 93: meros.internal.mesos.v1.Metric
+	(*DrainConfig)(nil),                                           // 94: meros.internal.mesos.v1.DrainConfig
+	(*DrainInfo)(nil),                                             // 95: meros.internal.mesos.v1.DrainInfo
+	(*FrameworkInfo_Capability)(nil),                              // 96: meros.internal.mesos.v1.FrameworkInfo.Capability
+	nil,                                                           // 97: meros.internal.mesos.v1.FrameworkInfo.OfferFiltersEntry
+	(*CheckInfo_Command)(nil),                                     // 98: meros.internal.mesos.v1.CheckInfo.Command
+	(*CheckInfo_Http)(nil),                                        // 99: meros.internal.mesos.v1.CheckInfo.Http
+	(*CheckInfo_Tcp)(nil),                                         // 100: meros.internal.mesos.v1.CheckInfo.Tcp
+	(*HealthCheck_HTTPCheckInfo)(nil),                             // 101: meros.internal.mesos.v1.HealthCheck.HTTPCheckInfo
+	(*HealthCheck_TCPCheckInfo)(nil),                              // 102: meros.internal.mesos.v1.HealthCheck.TCPCheckInfo
+	(*CommandInfo_URI)(nil),                                       // 103: meros.internal.mesos.v1.CommandInfo.URI
+	(*DomainInfo_FaultDomain)(nil),                                // 104: meros.internal.mesos.v1.DomainInfo.FaultDomain
+	(*DomainInfo_FaultDomain_RegionInfo)(nil),                     // 105: meros.internal.mesos.v1.DomainInfo.FaultDomain.RegionInfo
+	(*DomainInfo_FaultDomain_ZoneInfo)(nil),                       // 106: meros.internal.mesos.v1.DomainInfo.FaultDomain.ZoneInfo
+	(*MasterInfo_Capability)(nil),                                 // 107: meros.internal.mesos.v1.MasterInfo.Capability
+	(*AgentInfo_Capability)(nil),                                  // 108: meros.internal.mesos.v1.AgentInfo.Capability
+	(*Value_Scalar)(nil),                                          // 109: meros.internal.mesos.v1.Value.Scalar
+	(*Value_Range)(nil),                                           // 110: meros.internal.mesos.v1.Value.Range
+	(*Value_Ranges)(nil),                                          // 111: meros.internal.mesos.v1.Value.Ranges
+	(*Value_Set)(nil),                                             // 112: meros.internal.mesos.v1.Value.Set
+	(*Value_Text)(nil),                                            // 113: meros.internal.mesos.v1.Value.Text
+	(*Resource_AllocationInfo)(nil),                               // 114: meros.internal.mesos.v1.Resource.AllocationInfo
+	(*Resource_ReservationInfo)(nil),                              // 115: meros.internal.mesos.v1.Resource.ReservationInfo
+	(*Resource_DiskInfo)(nil),                                     // 116: meros.internal.mesos.v1.Resource.DiskInfo
+	(*Resource_RevocableInfo)(nil),                                // 117: meros.internal.mesos.v1.Resource.RevocableInfo
+	(*Resource_SharedInfo)(nil),                                   // 118: meros.internal.mesos.v1.Resource.SharedInfo
+	(*Resource_DiskInfo_Persistence)(nil),                         // 119: meros.internal.mesos.v1.Resource.DiskInfo.Persistence
+	(*Resource_DiskInfo_Source)(nil),                              // 120: meros.internal.mesos.v1.Resource.DiskInfo.Source
+	(*Resource_DiskInfo_Source_Path)(nil),                         // 121: meros.internal.mesos.v1.Resource.DiskInfo.Source.Path
+	(*Resource_DiskInfo_Source_Mount)(nil),                        // 122: meros.internal.mesos.v1.Resource.DiskInfo.Source.Mount
+	(*OfferFilters_ResourceQuantities)(nil),                       // 123: meros.internal.mesos.v1.OfferFilters.ResourceQuantities
+	(*OfferFilters_MinAllocatableResources)(nil),                  // 124: meros.internal.mesos.v1.OfferFilters.MinAllocatableResources
+	nil,                                                          // 125: meros.internal.mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry
+	(*Offer_Operation)(nil),                                      // 126: meros.internal.mesos.v1.Offer.Operation
+	(*Offer_Operation_Launch)(nil),                               // 127: meros.internal.mesos.v1.Offer.Operation.Launch
+	(*Offer_Operation_LaunchGroup)(nil),                          // 128: meros.internal.mesos.v1.Offer.Operation.LaunchGroup
+	(*Offer_Operation_Reserve)(nil),                              // 129: meros.internal.mesos.v1.Offer.Operation.Reserve
+	(*Offer_Operation_Unreserve)(nil),                            // 130: meros.internal.mesos.v1.Offer.Operation.Unreserve
+	(*Offer_Operation_Create)(nil),                               // 131: meros.internal.mesos.v1.Offer.Operation.Create
+	(*Offer_Operation_Destroy)(nil),                              // 132: meros.internal.mesos.v1.Offer.Operation.Destroy
+	(*Offer_Operation_GrowVolume)(nil),                           // 133: meros.internal.mesos.v1.Offer.Operation.GrowVolume
+	(*Offer_Operation_ShrinkVolume)(nil),                         // 134: meros.internal.mesos.v1.Offer.Operation.ShrinkVolume
+	(*Offer_Operation_CreateDisk)(nil),                           // 135: meros.internal.mesos.v1.Offer.Operation.CreateDisk
+	(*Offer_Operation_DestroyDisk)(nil),                          // 136: meros.internal.mesos.v1.Offer.Operation.DestroyDisk
+	nil,                                                          // 137: meros.internal.mesos.v1.TaskInfo.LimitsEntry
+	(*CheckStatusInfo_Command)(nil),                              // 138: meros.internal.mesos.v1.CheckStatusInfo.Command
+	(*CheckStatusInfo_Http)(nil),                                 // 139: meros.internal.mesos.v1.CheckStatusInfo.Http
+	(*CheckStatusInfo_Tcp)(nil),                                  // 140: meros.internal.mesos.v1.CheckStatusInfo.Tcp
+	(*Environment_Variable)(nil),                                 // 141: meros.internal.mesos.v1.Environment.Variable
+	(*Secret_Reference)(nil),                                     // 142: meros.internal.mesos.v1.Secret.Reference
+	(*Secret_Value)(nil),                                         // 143: meros.internal.mesos.v1.Secret.Value
+	(*Image_Appc)(nil),                                           // 144: meros.internal.mesos.v1.Image.Appc
+	(*Image_Docker)(nil),                                         // 145: meros.internal.mesos.v1.Image.Docker
+	(*Volume_Source)(nil),                                        // 146: meros.internal.mesos.v1.Volume.Source
+	(*Volume_Source_DockerVolume)(nil),                           // 147: meros.internal.mesos.v1.Volume.Source.DockerVolume
+	(*Volume_Source_HostPath)(nil),                               // 148: meros.internal.mesos.v1.Volume.Source.HostPath
+	(*Volume_Source_SandboxPath)(nil),                            // 149: meros.internal.mesos.v1.Volume.Source.SandboxPath
+	(*Volume_Source_CSIVolume)(nil),                              // 150: meros.internal.mesos.v1.Volume.Source.CSIVolume
+	(*Volume_Source_CSIVolume_VolumeCapability)(nil),             // 151: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability
+	(*Volume_Source_CSIVolume_StaticProvisioning)(nil),           // 152: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning
+	(*Volume_Source_CSIVolume_VolumeCapability_BlockVolume)(nil), // 153: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolume
+	(*Volume_Source_CSIVolume_VolumeCapability_MountVolume)(nil), // 154: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolume
+	(*Volume_Source_CSIVolume_VolumeCapability_AccessMode)(nil),  // 155: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode
+	nil,                              // 156: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry
+	nil,                              // 157: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry
+	nil,                              // 158: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntry
+	(*NetworkInfo_IPAddress)(nil),    // 159: meros.internal.mesos.v1.NetworkInfo.IPAddress
+	(*NetworkInfo_PortMapping)(nil),  // 160: meros.internal.mesos.v1.NetworkInfo.PortMapping
+	(*RLimitInfo_RLimit)(nil),        // 161: meros.internal.mesos.v1.RLimitInfo.RLimit
+	(*TTYInfo_WindowSize)(nil),       // 162: meros.internal.mesos.v1.TTYInfo.WindowSize
+	(*ContainerInfo_DockerInfo)(nil), // 163: meros.internal.mesos.v1.ContainerInfo.DockerInfo
+	(*ContainerInfo_MesosInfo)(nil),  // 164: meros.internal.mesos.v1.ContainerInfo.MesosInfo
+	(*ContainerInfo_DockerInfo_PortMapping)(nil), // 165: meros.internal.mesos.v1.ContainerInfo.DockerInfo.PortMapping
+	(*CgroupInfo_NetCls)(nil),                    // 166: meros.internal.mesos.v1.CgroupInfo.NetCls
 }
-var file_mesos_proto_depIdxs = []int32{
-	35,  // 0: mesos.v1.ContainerID.parent:type_name -> mesos.v1.ContainerID
-	40,  // 1: mesos.v1.URL.address:type_name -> mesos.v1.Address
-	69,  // 2: mesos.v1.URL.query:type_name -> mesos.v1.Parameter
-	38,  // 3: mesos.v1.Unavailability.start:type_name -> mesos.v1.TimeInfo
-	39,  // 4: mesos.v1.Unavailability.duration:type_name -> mesos.v1.DurationInfo
-	30,  // 5: mesos.v1.FrameworkInfo.id:type_name -> mesos.v1.FrameworkID
-	96,  // 6: mesos.v1.FrameworkInfo.capabilities:type_name -> mesos.v1.FrameworkInfo.Capability
-	85,  // 7: mesos.v1.FrameworkInfo.labels:type_name -> mesos.v1.Labels
-	97,  // 8: mesos.v1.FrameworkInfo.offer_filters:type_name -> mesos.v1.FrameworkInfo.OfferFiltersEntry
-	4,   // 9: mesos.v1.CheckInfo.type:type_name -> mesos.v1.CheckInfo.Type
-	98,  // 10: mesos.v1.CheckInfo.command:type_name -> mesos.v1.CheckInfo.Command
-	99,  // 11: mesos.v1.CheckInfo.http:type_name -> mesos.v1.CheckInfo.Http
-	100, // 12: mesos.v1.CheckInfo.tcp:type_name -> mesos.v1.CheckInfo.Tcp
-	101, // 13: mesos.v1.HealthCheck.http:type_name -> mesos.v1.HealthCheck.HTTPCheckInfo
-	47,  // 14: mesos.v1.HealthCheck.command:type_name -> mesos.v1.CommandInfo
-	5,   // 15: mesos.v1.HealthCheck.type:type_name -> mesos.v1.HealthCheck.Type
-	102, // 16: mesos.v1.HealthCheck.tcp:type_name -> mesos.v1.HealthCheck.TCPCheckInfo
-	39,  // 17: mesos.v1.KillPolicy.grace_period:type_name -> mesos.v1.DurationInfo
-	103, // 18: mesos.v1.CommandInfo.uris:type_name -> mesos.v1.CommandInfo.URI
-	68,  // 19: mesos.v1.CommandInfo.environment:type_name -> mesos.v1.Environment
-	34,  // 20: mesos.v1.ExecutorInfo.executor_id:type_name -> mesos.v1.ExecutorID
-	54,  // 21: mesos.v1.ExecutorInfo.resources:type_name -> mesos.v1.Resource
-	47,  // 22: mesos.v1.ExecutorInfo.command:type_name -> mesos.v1.CommandInfo
-	30,  // 23: mesos.v1.ExecutorInfo.framework_id:type_name -> mesos.v1.FrameworkID
-	82,  // 24: mesos.v1.ExecutorInfo.container:type_name -> mesos.v1.ContainerInfo
-	89,  // 25: mesos.v1.ExecutorInfo.discovery:type_name -> mesos.v1.DiscoveryInfo
-	39,  // 26: mesos.v1.ExecutorInfo.shutdown_grace_period:type_name -> mesos.v1.DurationInfo
-	85,  // 27: mesos.v1.ExecutorInfo.labels:type_name -> mesos.v1.Labels
-	6,   // 28: mesos.v1.ExecutorInfo.type:type_name -> mesos.v1.ExecutorInfo.Type
-	104, // 29: mesos.v1.DomainInfo.fault_domain:type_name -> mesos.v1.DomainInfo.FaultDomain
-	40,  // 30: mesos.v1.MasterInfo.address:type_name -> mesos.v1.Address
-	49,  // 31: mesos.v1.MasterInfo.domain:type_name -> mesos.v1.DomainInfo
-	107, // 32: mesos.v1.MasterInfo.capabilities:type_name -> mesos.v1.MasterInfo.Capability
-	54,  // 33: mesos.v1.AgentInfo.resources:type_name -> mesos.v1.Resource
-	53,  // 34: mesos.v1.AgentInfo.attributes:type_name -> mesos.v1.Attribute
-	32,  // 35: mesos.v1.AgentInfo.id:type_name -> mesos.v1.AgentID
-	49,  // 36: mesos.v1.AgentInfo.domain:type_name -> mesos.v1.DomainInfo
-	9,   // 37: mesos.v1.Value.type:type_name -> mesos.v1.Value.Type
-	109, // 38: mesos.v1.Value.scalar:type_name -> mesos.v1.Value.Scalar
-	111, // 39: mesos.v1.Value.ranges:type_name -> mesos.v1.Value.Ranges
-	112, // 40: mesos.v1.Value.set:type_name -> mesos.v1.Value.Set
-	113, // 41: mesos.v1.Value.text:type_name -> mesos.v1.Value.Text
-	9,   // 42: mesos.v1.Attribute.type:type_name -> mesos.v1.Value.Type
-	109, // 43: mesos.v1.Attribute.scalar:type_name -> mesos.v1.Value.Scalar
-	111, // 44: mesos.v1.Attribute.ranges:type_name -> mesos.v1.Value.Ranges
-	113, // 45: mesos.v1.Attribute.text:type_name -> mesos.v1.Value.Text
-	112, // 46: mesos.v1.Attribute.set:type_name -> mesos.v1.Value.Set
-	9,   // 47: mesos.v1.Resource.type:type_name -> mesos.v1.Value.Type
-	109, // 48: mesos.v1.Resource.scalar:type_name -> mesos.v1.Value.Scalar
-	111, // 49: mesos.v1.Resource.ranges:type_name -> mesos.v1.Value.Ranges
-	112, // 50: mesos.v1.Resource.set:type_name -> mesos.v1.Value.Set
-	116, // 51: mesos.v1.Resource.disk:type_name -> mesos.v1.Resource.DiskInfo
-	115, // 52: mesos.v1.Resource.reservation:type_name -> mesos.v1.Resource.ReservationInfo
-	117, // 53: mesos.v1.Resource.revocable:type_name -> mesos.v1.Resource.RevocableInfo
-	118, // 54: mesos.v1.Resource.shared:type_name -> mesos.v1.Resource.SharedInfo
-	114, // 55: mesos.v1.Resource.allocation_info:type_name -> mesos.v1.Resource.AllocationInfo
-	36,  // 56: mesos.v1.Resource.provider_id:type_name -> mesos.v1.ResourceProviderID
-	115, // 57: mesos.v1.Resource.reservations:type_name -> mesos.v1.Resource.ReservationInfo
-	124, // 58: mesos.v1.OfferFilters.min_allocatable_resources:type_name -> mesos.v1.OfferFilters.MinAllocatableResources
-	32,  // 59: mesos.v1.Request.agent_id:type_name -> mesos.v1.AgentID
-	54,  // 60: mesos.v1.Request.resources:type_name -> mesos.v1.Resource
-	31,  // 61: mesos.v1.Offer.id:type_name -> mesos.v1.OfferID
-	30,  // 62: mesos.v1.Offer.framework_id:type_name -> mesos.v1.FrameworkID
-	32,  // 63: mesos.v1.Offer.agent_id:type_name -> mesos.v1.AgentID
-	54,  // 64: mesos.v1.Offer.resources:type_name -> mesos.v1.Resource
-	34,  // 65: mesos.v1.Offer.executor_ids:type_name -> mesos.v1.ExecutorID
-	53,  // 66: mesos.v1.Offer.attributes:type_name -> mesos.v1.Attribute
-	41,  // 67: mesos.v1.Offer.url:type_name -> mesos.v1.URL
-	42,  // 68: mesos.v1.Offer.unavailability:type_name -> mesos.v1.Unavailability
-	114, // 69: mesos.v1.Offer.allocation_info:type_name -> mesos.v1.Resource.AllocationInfo
-	49,  // 70: mesos.v1.Offer.domain:type_name -> mesos.v1.DomainInfo
-	31,  // 71: mesos.v1.InverseOffer.id:type_name -> mesos.v1.OfferID
-	41,  // 72: mesos.v1.InverseOffer.url:type_name -> mesos.v1.URL
-	30,  // 73: mesos.v1.InverseOffer.framework_id:type_name -> mesos.v1.FrameworkID
-	32,  // 74: mesos.v1.InverseOffer.agent_id:type_name -> mesos.v1.AgentID
-	42,  // 75: mesos.v1.InverseOffer.unavailability:type_name -> mesos.v1.Unavailability
-	54,  // 76: mesos.v1.InverseOffer.resources:type_name -> mesos.v1.Resource
-	33,  // 77: mesos.v1.TaskInfo.task_id:type_name -> mesos.v1.TaskID
-	32,  // 78: mesos.v1.TaskInfo.agent_id:type_name -> mesos.v1.AgentID
-	54,  // 79: mesos.v1.TaskInfo.resources:type_name -> mesos.v1.Resource
-	48,  // 80: mesos.v1.TaskInfo.executor:type_name -> mesos.v1.ExecutorInfo
-	47,  // 81: mesos.v1.TaskInfo.command:type_name -> mesos.v1.CommandInfo
-	45,  // 82: mesos.v1.TaskInfo.health_check:type_name -> mesos.v1.HealthCheck
-	82,  // 83: mesos.v1.TaskInfo.container:type_name -> mesos.v1.ContainerInfo
-	85,  // 84: mesos.v1.TaskInfo.labels:type_name -> mesos.v1.Labels
-	89,  // 85: mesos.v1.TaskInfo.discovery:type_name -> mesos.v1.DiscoveryInfo
-	46,  // 86: mesos.v1.TaskInfo.kill_policy:type_name -> mesos.v1.KillPolicy
-	44,  // 87: mesos.v1.TaskInfo.check:type_name -> mesos.v1.CheckInfo
-	39,  // 88: mesos.v1.TaskInfo.max_completion_time:type_name -> mesos.v1.DurationInfo
-	137, // 89: mesos.v1.TaskInfo.limits:type_name -> mesos.v1.TaskInfo.LimitsEntry
-	59,  // 90: mesos.v1.TaskGroupInfo.tasks:type_name -> mesos.v1.TaskInfo
-	33,  // 91: mesos.v1.Task.task_id:type_name -> mesos.v1.TaskID
-	30,  // 92: mesos.v1.Task.framework_id:type_name -> mesos.v1.FrameworkID
-	34,  // 93: mesos.v1.Task.executor_id:type_name -> mesos.v1.ExecutorID
-	32,  // 94: mesos.v1.Task.agent_id:type_name -> mesos.v1.AgentID
-	0,   // 95: mesos.v1.Task.state:type_name -> mesos.v1.TaskState
-	54,  // 96: mesos.v1.Task.resources:type_name -> mesos.v1.Resource
-	66,  // 97: mesos.v1.Task.statuses:type_name -> mesos.v1.TaskStatus
-	0,   // 98: mesos.v1.Task.status_update_state:type_name -> mesos.v1.TaskState
-	85,  // 99: mesos.v1.Task.labels:type_name -> mesos.v1.Labels
-	89,  // 100: mesos.v1.Task.discovery:type_name -> mesos.v1.DiscoveryInfo
-	54,  // 101: mesos.v1.TaskResourceLimitation.resources:type_name -> mesos.v1.Resource
-	37,  // 102: mesos.v1.OperationStatus.operation_id:type_name -> mesos.v1.OperationID
-	1,   // 103: mesos.v1.OperationStatus.state:type_name -> mesos.v1.OperationState
-	54,  // 104: mesos.v1.OperationStatus.converted_resources:type_name -> mesos.v1.Resource
-	63,  // 105: mesos.v1.OperationStatus.uuid:type_name -> mesos.v1.UUID
-	32,  // 106: mesos.v1.OperationStatus.agent_id:type_name -> mesos.v1.AgentID
-	36,  // 107: mesos.v1.OperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	4,   // 108: mesos.v1.CheckStatusInfo.type:type_name -> mesos.v1.CheckInfo.Type
-	138, // 109: mesos.v1.CheckStatusInfo.command:type_name -> mesos.v1.CheckStatusInfo.Command
-	139, // 110: mesos.v1.CheckStatusInfo.http:type_name -> mesos.v1.CheckStatusInfo.Http
-	140, // 111: mesos.v1.CheckStatusInfo.tcp:type_name -> mesos.v1.CheckStatusInfo.Tcp
-	33,  // 112: mesos.v1.TaskStatus.task_id:type_name -> mesos.v1.TaskID
-	0,   // 113: mesos.v1.TaskStatus.state:type_name -> mesos.v1.TaskState
-	32,  // 114: mesos.v1.TaskStatus.agent_id:type_name -> mesos.v1.AgentID
-	34,  // 115: mesos.v1.TaskStatus.executor_id:type_name -> mesos.v1.ExecutorID
-	13,  // 116: mesos.v1.TaskStatus.source:type_name -> mesos.v1.TaskStatus.Source
-	14,  // 117: mesos.v1.TaskStatus.reason:type_name -> mesos.v1.TaskStatus.Reason
-	85,  // 118: mesos.v1.TaskStatus.labels:type_name -> mesos.v1.Labels
-	83,  // 119: mesos.v1.TaskStatus.container_status:type_name -> mesos.v1.ContainerStatus
-	38,  // 120: mesos.v1.TaskStatus.unreachable_time:type_name -> mesos.v1.TimeInfo
-	65,  // 121: mesos.v1.TaskStatus.check_status:type_name -> mesos.v1.CheckStatusInfo
-	62,  // 122: mesos.v1.TaskStatus.limitation:type_name -> mesos.v1.TaskResourceLimitation
-	141, // 123: mesos.v1.Environment.variables:type_name -> mesos.v1.Environment.Variable
-	69,  // 124: mesos.v1.Parameters.parameter:type_name -> mesos.v1.Parameter
-	16,  // 125: mesos.v1.Secret.type:type_name -> mesos.v1.Secret.Type
-	142, // 126: mesos.v1.Secret.reference:type_name -> mesos.v1.Secret.Reference
-	143, // 127: mesos.v1.Secret.value:type_name -> mesos.v1.Secret.Value
-	17,  // 128: mesos.v1.Image.type:type_name -> mesos.v1.Image.Type
-	144, // 129: mesos.v1.Image.appc:type_name -> mesos.v1.Image.Appc
-	145, // 130: mesos.v1.Image.docker:type_name -> mesos.v1.Image.Docker
-	18,  // 131: mesos.v1.MountPropagation.mode:type_name -> mesos.v1.MountPropagation.Mode
-	19,  // 132: mesos.v1.Volume.mode:type_name -> mesos.v1.Volume.Mode
-	73,  // 133: mesos.v1.Volume.image:type_name -> mesos.v1.Image
-	146, // 134: mesos.v1.Volume.source:type_name -> mesos.v1.Volume.Source
-	85,  // 135: mesos.v1.NetworkInfo.labels:type_name -> mesos.v1.Labels
-	159, // 136: mesos.v1.NetworkInfo.ip_addresses:type_name -> mesos.v1.NetworkInfo.IPAddress
-	160, // 137: mesos.v1.NetworkInfo.port_mappings:type_name -> mesos.v1.NetworkInfo.PortMapping
-	24,  // 138: mesos.v1.CapabilityInfo.capabilities:type_name -> mesos.v1.CapabilityInfo.Capability
-	77,  // 139: mesos.v1.LinuxInfo.capability_info:type_name -> mesos.v1.CapabilityInfo
-	77,  // 140: mesos.v1.LinuxInfo.bounding_capabilities:type_name -> mesos.v1.CapabilityInfo
-	77,  // 141: mesos.v1.LinuxInfo.effective_capabilities:type_name -> mesos.v1.CapabilityInfo
-	78,  // 142: mesos.v1.LinuxInfo.seccomp:type_name -> mesos.v1.SeccompInfo
-	25,  // 143: mesos.v1.LinuxInfo.ipc_mode:type_name -> mesos.v1.LinuxInfo.IpcMode
-	161, // 144: mesos.v1.RLimitInfo.rlimits:type_name -> mesos.v1.RLimitInfo.RLimit
-	162, // 145: mesos.v1.TTYInfo.window_size:type_name -> mesos.v1.TTYInfo.WindowSize
-	27,  // 146: mesos.v1.ContainerInfo.type:type_name -> mesos.v1.ContainerInfo.Type
-	75,  // 147: mesos.v1.ContainerInfo.volumes:type_name -> mesos.v1.Volume
-	163, // 148: mesos.v1.ContainerInfo.docker:type_name -> mesos.v1.ContainerInfo.DockerInfo
-	164, // 149: mesos.v1.ContainerInfo.mesos:type_name -> mesos.v1.ContainerInfo.MesosInfo
-	76,  // 150: mesos.v1.ContainerInfo.network_infos:type_name -> mesos.v1.NetworkInfo
-	79,  // 151: mesos.v1.ContainerInfo.linux_info:type_name -> mesos.v1.LinuxInfo
-	80,  // 152: mesos.v1.ContainerInfo.rlimit_info:type_name -> mesos.v1.RLimitInfo
-	81,  // 153: mesos.v1.ContainerInfo.tty_info:type_name -> mesos.v1.TTYInfo
-	76,  // 154: mesos.v1.ContainerStatus.network_infos:type_name -> mesos.v1.NetworkInfo
-	84,  // 155: mesos.v1.ContainerStatus.cgroup_info:type_name -> mesos.v1.CgroupInfo
-	35,  // 156: mesos.v1.ContainerStatus.container_id:type_name -> mesos.v1.ContainerID
-	166, // 157: mesos.v1.CgroupInfo.net_cls:type_name -> mesos.v1.CgroupInfo.NetCls
-	86,  // 158: mesos.v1.Labels.labels:type_name -> mesos.v1.Label
-	29,  // 159: mesos.v1.Port.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	85,  // 160: mesos.v1.Port.labels:type_name -> mesos.v1.Labels
-	87,  // 161: mesos.v1.Ports.ports:type_name -> mesos.v1.Port
-	29,  // 162: mesos.v1.DiscoveryInfo.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	88,  // 163: mesos.v1.DiscoveryInfo.ports:type_name -> mesos.v1.Ports
-	85,  // 164: mesos.v1.DiscoveryInfo.labels:type_name -> mesos.v1.Labels
-	30,  // 165: mesos.v1.Role.frameworks:type_name -> mesos.v1.FrameworkID
-	54,  // 166: mesos.v1.Role.resources:type_name -> mesos.v1.Resource
-	39,  // 167: mesos.v1.DrainConfig.max_grace_period:type_name -> mesos.v1.DurationInfo
-	2,   // 168: mesos.v1.DrainInfo.state:type_name -> mesos.v1.DrainState
-	94,  // 169: mesos.v1.DrainInfo.config:type_name -> mesos.v1.DrainConfig
-	3,   // 170: mesos.v1.FrameworkInfo.Capability.type:type_name -> mesos.v1.FrameworkInfo.Capability.Type
-	55,  // 171: mesos.v1.FrameworkInfo.OfferFiltersEntry.value:type_name -> mesos.v1.OfferFilters
-	47,  // 172: mesos.v1.CheckInfo.Command.command:type_name -> mesos.v1.CommandInfo
-	23,  // 173: mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	23,  // 174: mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	105, // 175: mesos.v1.DomainInfo.FaultDomain.region:type_name -> mesos.v1.DomainInfo.FaultDomain.RegionInfo
-	106, // 176: mesos.v1.DomainInfo.FaultDomain.zone:type_name -> mesos.v1.DomainInfo.FaultDomain.ZoneInfo
-	7,   // 177: mesos.v1.MasterInfo.Capability.type:type_name -> mesos.v1.MasterInfo.Capability.Type
-	8,   // 178: mesos.v1.AgentInfo.Capability.type:type_name -> mesos.v1.AgentInfo.Capability.Type
-	110, // 179: mesos.v1.Value.Ranges.range:type_name -> mesos.v1.Value.Range
-	85,  // 180: mesos.v1.Resource.ReservationInfo.labels:type_name -> mesos.v1.Labels
-	10,  // 181: mesos.v1.Resource.ReservationInfo.type:type_name -> mesos.v1.Resource.ReservationInfo.Type
-	119, // 182: mesos.v1.Resource.DiskInfo.persistence:type_name -> mesos.v1.Resource.DiskInfo.Persistence
-	75,  // 183: mesos.v1.Resource.DiskInfo.volume:type_name -> mesos.v1.Volume
-	120, // 184: mesos.v1.Resource.DiskInfo.source:type_name -> mesos.v1.Resource.DiskInfo.Source
-	11,  // 185: mesos.v1.Resource.DiskInfo.Source.type:type_name -> mesos.v1.Resource.DiskInfo.Source.Type
-	121, // 186: mesos.v1.Resource.DiskInfo.Source.path:type_name -> mesos.v1.Resource.DiskInfo.Source.Path
-	122, // 187: mesos.v1.Resource.DiskInfo.Source.mount:type_name -> mesos.v1.Resource.DiskInfo.Source.Mount
-	85,  // 188: mesos.v1.Resource.DiskInfo.Source.metadata:type_name -> mesos.v1.Labels
-	125, // 189: mesos.v1.OfferFilters.ResourceQuantities.quantities:type_name -> mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry
-	123, // 190: mesos.v1.OfferFilters.MinAllocatableResources.quantities:type_name -> mesos.v1.OfferFilters.ResourceQuantities
-	109, // 191: mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry.value:type_name -> mesos.v1.Value.Scalar
-	12,  // 192: mesos.v1.Offer.Operation.type:type_name -> mesos.v1.Offer.Operation.Type
-	127, // 193: mesos.v1.Offer.Operation.launch:type_name -> mesos.v1.Offer.Operation.Launch
-	129, // 194: mesos.v1.Offer.Operation.reserve:type_name -> mesos.v1.Offer.Operation.Reserve
-	130, // 195: mesos.v1.Offer.Operation.unreserve:type_name -> mesos.v1.Offer.Operation.Unreserve
-	131, // 196: mesos.v1.Offer.Operation.create:type_name -> mesos.v1.Offer.Operation.Create
-	132, // 197: mesos.v1.Offer.Operation.destroy:type_name -> mesos.v1.Offer.Operation.Destroy
-	128, // 198: mesos.v1.Offer.Operation.launch_group:type_name -> mesos.v1.Offer.Operation.LaunchGroup
-	37,  // 199: mesos.v1.Offer.Operation.id:type_name -> mesos.v1.OperationID
-	133, // 200: mesos.v1.Offer.Operation.grow_volume:type_name -> mesos.v1.Offer.Operation.GrowVolume
-	134, // 201: mesos.v1.Offer.Operation.shrink_volume:type_name -> mesos.v1.Offer.Operation.ShrinkVolume
-	135, // 202: mesos.v1.Offer.Operation.create_disk:type_name -> mesos.v1.Offer.Operation.CreateDisk
-	136, // 203: mesos.v1.Offer.Operation.destroy_disk:type_name -> mesos.v1.Offer.Operation.DestroyDisk
-	59,  // 204: mesos.v1.Offer.Operation.Launch.task_infos:type_name -> mesos.v1.TaskInfo
-	48,  // 205: mesos.v1.Offer.Operation.LaunchGroup.executor:type_name -> mesos.v1.ExecutorInfo
-	60,  // 206: mesos.v1.Offer.Operation.LaunchGroup.task_group:type_name -> mesos.v1.TaskGroupInfo
-	54,  // 207: mesos.v1.Offer.Operation.Reserve.resources:type_name -> mesos.v1.Resource
-	54,  // 208: mesos.v1.Offer.Operation.Reserve.source:type_name -> mesos.v1.Resource
-	54,  // 209: mesos.v1.Offer.Operation.Unreserve.resources:type_name -> mesos.v1.Resource
-	54,  // 210: mesos.v1.Offer.Operation.Create.volumes:type_name -> mesos.v1.Resource
-	54,  // 211: mesos.v1.Offer.Operation.Destroy.volumes:type_name -> mesos.v1.Resource
-	54,  // 212: mesos.v1.Offer.Operation.GrowVolume.volume:type_name -> mesos.v1.Resource
-	54,  // 213: mesos.v1.Offer.Operation.GrowVolume.addition:type_name -> mesos.v1.Resource
-	54,  // 214: mesos.v1.Offer.Operation.ShrinkVolume.volume:type_name -> mesos.v1.Resource
-	109, // 215: mesos.v1.Offer.Operation.ShrinkVolume.subtract:type_name -> mesos.v1.Value.Scalar
-	54,  // 216: mesos.v1.Offer.Operation.CreateDisk.source:type_name -> mesos.v1.Resource
-	11,  // 217: mesos.v1.Offer.Operation.CreateDisk.target_type:type_name -> mesos.v1.Resource.DiskInfo.Source.Type
-	54,  // 218: mesos.v1.Offer.Operation.DestroyDisk.source:type_name -> mesos.v1.Resource
-	109, // 219: mesos.v1.TaskInfo.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	15,  // 220: mesos.v1.Environment.Variable.type:type_name -> mesos.v1.Environment.Variable.Type
-	72,  // 221: mesos.v1.Environment.Variable.secret:type_name -> mesos.v1.Secret
-	85,  // 222: mesos.v1.Image.Appc.labels:type_name -> mesos.v1.Labels
-	71,  // 223: mesos.v1.Image.Docker.credential:type_name -> mesos.v1.Credential
-	72,  // 224: mesos.v1.Image.Docker.config:type_name -> mesos.v1.Secret
-	20,  // 225: mesos.v1.Volume.Source.type:type_name -> mesos.v1.Volume.Source.Type
-	147, // 226: mesos.v1.Volume.Source.docker_volume:type_name -> mesos.v1.Volume.Source.DockerVolume
-	149, // 227: mesos.v1.Volume.Source.sandbox_path:type_name -> mesos.v1.Volume.Source.SandboxPath
-	72,  // 228: mesos.v1.Volume.Source.secret:type_name -> mesos.v1.Secret
-	148, // 229: mesos.v1.Volume.Source.host_path:type_name -> mesos.v1.Volume.Source.HostPath
-	150, // 230: mesos.v1.Volume.Source.csi_volume:type_name -> mesos.v1.Volume.Source.CSIVolume
-	70,  // 231: mesos.v1.Volume.Source.DockerVolume.driver_options:type_name -> mesos.v1.Parameters
-	74,  // 232: mesos.v1.Volume.Source.HostPath.mount_propagation:type_name -> mesos.v1.MountPropagation
-	21,  // 233: mesos.v1.Volume.Source.SandboxPath.type:type_name -> mesos.v1.Volume.Source.SandboxPath.Type
-	152, // 234: mesos.v1.Volume.Source.CSIVolume.static_provisioning:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning
-	153, // 235: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.block:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolume
-	154, // 236: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.mount:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolume
-	155, // 237: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.access_mode:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode
-	151, // 238: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_capability:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability
-	156, // 239: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_stage_secrets:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry
-	157, // 240: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_publish_secrets:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry
-	158, // 241: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_context:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntry
-	22,  // 242: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.mode:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.Mode
-	72,  // 243: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry.value:type_name -> mesos.v1.Secret
-	72,  // 244: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry.value:type_name -> mesos.v1.Secret
-	23,  // 245: mesos.v1.NetworkInfo.IPAddress.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	26,  // 246: mesos.v1.RLimitInfo.RLimit.type:type_name -> mesos.v1.RLimitInfo.RLimit.Type
-	28,  // 247: mesos.v1.ContainerInfo.DockerInfo.network:type_name -> mesos.v1.ContainerInfo.DockerInfo.Network
-	165, // 248: mesos.v1.ContainerInfo.DockerInfo.port_mappings:type_name -> mesos.v1.ContainerInfo.DockerInfo.PortMapping
-	69,  // 249: mesos.v1.ContainerInfo.DockerInfo.parameters:type_name -> mesos.v1.Parameter
-	73,  // 250: mesos.v1.ContainerInfo.MesosInfo.image:type_name -> mesos.v1.Image
+var file_meros_internal_mesosv1_mesos_proto_depIdxs = []int32{
+	35,  // 0: meros.internal.mesos.v1.ContainerID.parent:type_name -> meros.internal.mesos.v1.ContainerID
+	40,  // 1: meros.internal.mesos.v1.URL.address:type_name -> meros.internal.mesos.v1.Address
+	69,  // 2: meros.internal.mesos.v1.URL.query:type_name -> meros.internal.mesos.v1.Parameter
+	38,  // 3: meros.internal.mesos.v1.Unavailability.start:type_name -> meros.internal.mesos.v1.TimeInfo
+	39,  // 4: meros.internal.mesos.v1.Unavailability.duration:type_name -> meros.internal.mesos.v1.DurationInfo
+	30,  // 5: meros.internal.mesos.v1.FrameworkInfo.id:type_name -> meros.internal.mesos.v1.FrameworkID
+	96,  // 6: meros.internal.mesos.v1.FrameworkInfo.capabilities:type_name -> meros.internal.mesos.v1.FrameworkInfo.Capability
+	85,  // 7: meros.internal.mesos.v1.FrameworkInfo.labels:type_name -> meros.internal.mesos.v1.Labels
+	97,  // 8: meros.internal.mesos.v1.FrameworkInfo.offer_filters:type_name -> meros.internal.mesos.v1.FrameworkInfo.OfferFiltersEntry
+	4,   // 9: meros.internal.mesos.v1.CheckInfo.type:type_name -> meros.internal.mesos.v1.CheckInfo.Type
+	98,  // 10: meros.internal.mesos.v1.CheckInfo.command:type_name -> meros.internal.mesos.v1.CheckInfo.Command
+	99,  // 11: meros.internal.mesos.v1.CheckInfo.http:type_name -> meros.internal.mesos.v1.CheckInfo.Http
+	100, // 12: meros.internal.mesos.v1.CheckInfo.tcp:type_name -> meros.internal.mesos.v1.CheckInfo.Tcp
+	101, // 13: meros.internal.mesos.v1.HealthCheck.http:type_name -> meros.internal.mesos.v1.HealthCheck.HTTPCheckInfo
+	47,  // 14: meros.internal.mesos.v1.HealthCheck.command:type_name -> meros.internal.mesos.v1.CommandInfo
+	5,   // 15: meros.internal.mesos.v1.HealthCheck.type:type_name -> meros.internal.mesos.v1.HealthCheck.Type
+	102, // 16: meros.internal.mesos.v1.HealthCheck.tcp:type_name -> meros.internal.mesos.v1.HealthCheck.TCPCheckInfo
+	39,  // 17: meros.internal.mesos.v1.KillPolicy.grace_period:type_name -> meros.internal.mesos.v1.DurationInfo
+	103, // 18: meros.internal.mesos.v1.CommandInfo.uris:type_name -> meros.internal.mesos.v1.CommandInfo.URI
+	68,  // 19: meros.internal.mesos.v1.CommandInfo.environment:type_name -> meros.internal.mesos.v1.Environment
+	34,  // 20: meros.internal.mesos.v1.ExecutorInfo.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	54,  // 21: meros.internal.mesos.v1.ExecutorInfo.resources:type_name -> meros.internal.mesos.v1.Resource
+	47,  // 22: meros.internal.mesos.v1.ExecutorInfo.command:type_name -> meros.internal.mesos.v1.CommandInfo
+	30,  // 23: meros.internal.mesos.v1.ExecutorInfo.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	82,  // 24: meros.internal.mesos.v1.ExecutorInfo.container:type_name -> meros.internal.mesos.v1.ContainerInfo
+	89,  // 25: meros.internal.mesos.v1.ExecutorInfo.discovery:type_name -> meros.internal.mesos.v1.DiscoveryInfo
+	39,  // 26: meros.internal.mesos.v1.ExecutorInfo.shutdown_grace_period:type_name -> meros.internal.mesos.v1.DurationInfo
+	85,  // 27: meros.internal.mesos.v1.ExecutorInfo.labels:type_name -> meros.internal.mesos.v1.Labels
+	6,   // 28: meros.internal.mesos.v1.ExecutorInfo.type:type_name -> meros.internal.mesos.v1.ExecutorInfo.Type
+	104, // 29: meros.internal.mesos.v1.DomainInfo.fault_domain:type_name -> meros.internal.mesos.v1.DomainInfo.FaultDomain
+	40,  // 30: meros.internal.mesos.v1.MasterInfo.address:type_name -> meros.internal.mesos.v1.Address
+	49,  // 31: meros.internal.mesos.v1.MasterInfo.domain:type_name -> meros.internal.mesos.v1.DomainInfo
+	107, // 32: meros.internal.mesos.v1.MasterInfo.capabilities:type_name -> meros.internal.mesos.v1.MasterInfo.Capability
+	54,  // 33: meros.internal.mesos.v1.AgentInfo.resources:type_name -> meros.internal.mesos.v1.Resource
+	53,  // 34: meros.internal.mesos.v1.AgentInfo.attributes:type_name -> meros.internal.mesos.v1.Attribute
+	32,  // 35: meros.internal.mesos.v1.AgentInfo.id:type_name -> meros.internal.mesos.v1.AgentID
+	49,  // 36: meros.internal.mesos.v1.AgentInfo.domain:type_name -> meros.internal.mesos.v1.DomainInfo
+	9,   // 37: meros.internal.mesos.v1.Value.type:type_name -> meros.internal.mesos.v1.Value.Type
+	109, // 38: meros.internal.mesos.v1.Value.scalar:type_name -> meros.internal.mesos.v1.Value.Scalar
+	111, // 39: meros.internal.mesos.v1.Value.ranges:type_name -> meros.internal.mesos.v1.Value.Ranges
+	112, // 40: meros.internal.mesos.v1.Value.set:type_name -> meros.internal.mesos.v1.Value.Set
+	113, // 41: meros.internal.mesos.v1.Value.text:type_name -> meros.internal.mesos.v1.Value.Text
+	9,   // 42: meros.internal.mesos.v1.Attribute.type:type_name -> meros.internal.mesos.v1.Value.Type
+	109, // 43: meros.internal.mesos.v1.Attribute.scalar:type_name -> meros.internal.mesos.v1.Value.Scalar
+	111, // 44: meros.internal.mesos.v1.Attribute.ranges:type_name -> meros.internal.mesos.v1.Value.Ranges
+	113, // 45: meros.internal.mesos.v1.Attribute.text:type_name -> meros.internal.mesos.v1.Value.Text
+	112, // 46: meros.internal.mesos.v1.Attribute.set:type_name -> meros.internal.mesos.v1.Value.Set
+	9,   // 47: meros.internal.mesos.v1.Resource.type:type_name -> meros.internal.mesos.v1.Value.Type
+	109, // 48: meros.internal.mesos.v1.Resource.scalar:type_name -> meros.internal.mesos.v1.Value.Scalar
+	111, // 49: meros.internal.mesos.v1.Resource.ranges:type_name -> meros.internal.mesos.v1.Value.Ranges
+	112, // 50: meros.internal.mesos.v1.Resource.set:type_name -> meros.internal.mesos.v1.Value.Set
+	116, // 51: meros.internal.mesos.v1.Resource.disk:type_name -> meros.internal.mesos.v1.Resource.DiskInfo
+	115, // 52: meros.internal.mesos.v1.Resource.reservation:type_name -> meros.internal.mesos.v1.Resource.ReservationInfo
+	117, // 53: meros.internal.mesos.v1.Resource.revocable:type_name -> meros.internal.mesos.v1.Resource.RevocableInfo
+	118, // 54: meros.internal.mesos.v1.Resource.shared:type_name -> meros.internal.mesos.v1.Resource.SharedInfo
+	114, // 55: meros.internal.mesos.v1.Resource.allocation_info:type_name -> meros.internal.mesos.v1.Resource.AllocationInfo
+	36,  // 56: meros.internal.mesos.v1.Resource.provider_id:type_name -> meros.internal.mesos.v1.ResourceProviderID
+	115, // 57: meros.internal.mesos.v1.Resource.reservations:type_name -> meros.internal.mesos.v1.Resource.ReservationInfo
+	124, // 58: meros.internal.mesos.v1.OfferFilters.min_allocatable_resources:type_name -> meros.internal.mesos.v1.OfferFilters.MinAllocatableResources
+	32,  // 59: meros.internal.mesos.v1.Request.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	54,  // 60: meros.internal.mesos.v1.Request.resources:type_name -> meros.internal.mesos.v1.Resource
+	31,  // 61: meros.internal.mesos.v1.Offer.id:type_name -> meros.internal.mesos.v1.OfferID
+	30,  // 62: meros.internal.mesos.v1.Offer.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	32,  // 63: meros.internal.mesos.v1.Offer.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	54,  // 64: meros.internal.mesos.v1.Offer.resources:type_name -> meros.internal.mesos.v1.Resource
+	34,  // 65: meros.internal.mesos.v1.Offer.executor_ids:type_name -> meros.internal.mesos.v1.ExecutorID
+	53,  // 66: meros.internal.mesos.v1.Offer.attributes:type_name -> meros.internal.mesos.v1.Attribute
+	41,  // 67: meros.internal.mesos.v1.Offer.url:type_name -> meros.internal.mesos.v1.URL
+	42,  // 68: meros.internal.mesos.v1.Offer.unavailability:type_name -> meros.internal.mesos.v1.Unavailability
+	114, // 69: meros.internal.mesos.v1.Offer.allocation_info:type_name -> meros.internal.mesos.v1.Resource.AllocationInfo
+	49,  // 70: meros.internal.mesos.v1.Offer.domain:type_name -> meros.internal.mesos.v1.DomainInfo
+	31,  // 71: meros.internal.mesos.v1.InverseOffer.id:type_name -> meros.internal.mesos.v1.OfferID
+	41,  // 72: meros.internal.mesos.v1.InverseOffer.url:type_name -> meros.internal.mesos.v1.URL
+	30,  // 73: meros.internal.mesos.v1.InverseOffer.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	32,  // 74: meros.internal.mesos.v1.InverseOffer.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	42,  // 75: meros.internal.mesos.v1.InverseOffer.unavailability:type_name -> meros.internal.mesos.v1.Unavailability
+	54,  // 76: meros.internal.mesos.v1.InverseOffer.resources:type_name -> meros.internal.mesos.v1.Resource
+	33,  // 77: meros.internal.mesos.v1.TaskInfo.task_id:type_name -> meros.internal.mesos.v1.TaskID
+	32,  // 78: meros.internal.mesos.v1.TaskInfo.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	54,  // 79: meros.internal.mesos.v1.TaskInfo.resources:type_name -> meros.internal.mesos.v1.Resource
+	48,  // 80: meros.internal.mesos.v1.TaskInfo.executor:type_name -> meros.internal.mesos.v1.ExecutorInfo
+	47,  // 81: meros.internal.mesos.v1.TaskInfo.command:type_name -> meros.internal.mesos.v1.CommandInfo
+	45,  // 82: meros.internal.mesos.v1.TaskInfo.health_check:type_name -> meros.internal.mesos.v1.HealthCheck
+	82,  // 83: meros.internal.mesos.v1.TaskInfo.container:type_name -> meros.internal.mesos.v1.ContainerInfo
+	85,  // 84: meros.internal.mesos.v1.TaskInfo.labels:type_name -> meros.internal.mesos.v1.Labels
+	89,  // 85: meros.internal.mesos.v1.TaskInfo.discovery:type_name -> meros.internal.mesos.v1.DiscoveryInfo
+	46,  // 86: meros.internal.mesos.v1.TaskInfo.kill_policy:type_name -> meros.internal.mesos.v1.KillPolicy
+	44,  // 87: meros.internal.mesos.v1.TaskInfo.check:type_name -> meros.internal.mesos.v1.CheckInfo
+	39,  // 88: meros.internal.mesos.v1.TaskInfo.max_completion_time:type_name -> meros.internal.mesos.v1.DurationInfo
+	137, // 89: meros.internal.mesos.v1.TaskInfo.limits:type_name -> meros.internal.mesos.v1.TaskInfo.LimitsEntry
+	59,  // 90: meros.internal.mesos.v1.TaskGroupInfo.tasks:type_name -> meros.internal.mesos.v1.TaskInfo
+	33,  // 91: meros.internal.mesos.v1.Task.task_id:type_name -> meros.internal.mesos.v1.TaskID
+	30,  // 92: meros.internal.mesos.v1.Task.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	34,  // 93: meros.internal.mesos.v1.Task.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	32,  // 94: meros.internal.mesos.v1.Task.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	0,   // 95: meros.internal.mesos.v1.Task.state:type_name -> meros.internal.mesos.v1.TaskState
+	54,  // 96: meros.internal.mesos.v1.Task.resources:type_name -> meros.internal.mesos.v1.Resource
+	66,  // 97: meros.internal.mesos.v1.Task.statuses:type_name -> meros.internal.mesos.v1.TaskStatus
+	0,   // 98: meros.internal.mesos.v1.Task.status_update_state:type_name -> meros.internal.mesos.v1.TaskState
+	85,  // 99: meros.internal.mesos.v1.Task.labels:type_name -> meros.internal.mesos.v1.Labels
+	89,  // 100: meros.internal.mesos.v1.Task.discovery:type_name -> meros.internal.mesos.v1.DiscoveryInfo
+	54,  // 101: meros.internal.mesos.v1.TaskResourceLimitation.resources:type_name -> meros.internal.mesos.v1.Resource
+	37,  // 102: meros.internal.mesos.v1.OperationStatus.operation_id:type_name -> meros.internal.mesos.v1.OperationID
+	1,   // 103: meros.internal.mesos.v1.OperationStatus.state:type_name -> meros.internal.mesos.v1.OperationState
+	54,  // 104: meros.internal.mesos.v1.OperationStatus.converted_resources:type_name -> meros.internal.mesos.v1.Resource
+	63,  // 105: meros.internal.mesos.v1.OperationStatus.uuid:type_name -> meros.internal.mesos.v1.UUID
+	32,  // 106: meros.internal.mesos.v1.OperationStatus.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	36,  // 107: meros.internal.mesos.v1.OperationStatus.resource_provider_id:type_name -> meros.internal.mesos.v1.ResourceProviderID
+	4,   // 108: meros.internal.mesos.v1.CheckStatusInfo.type:type_name -> meros.internal.mesos.v1.CheckInfo.Type
+	138, // 109: meros.internal.mesos.v1.CheckStatusInfo.command:type_name -> meros.internal.mesos.v1.CheckStatusInfo.Command
+	139, // 110: meros.internal.mesos.v1.CheckStatusInfo.http:type_name -> meros.internal.mesos.v1.CheckStatusInfo.Http
+	140, // 111: meros.internal.mesos.v1.CheckStatusInfo.tcp:type_name -> meros.internal.mesos.v1.CheckStatusInfo.Tcp
+	33,  // 112: meros.internal.mesos.v1.TaskStatus.task_id:type_name -> meros.internal.mesos.v1.TaskID
+	0,   // 113: meros.internal.mesos.v1.TaskStatus.state:type_name -> meros.internal.mesos.v1.TaskState
+	32,  // 114: meros.internal.mesos.v1.TaskStatus.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	34,  // 115: meros.internal.mesos.v1.TaskStatus.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	13,  // 116: meros.internal.mesos.v1.TaskStatus.source:type_name -> meros.internal.mesos.v1.TaskStatus.Source
+	14,  // 117: meros.internal.mesos.v1.TaskStatus.reason:type_name -> meros.internal.mesos.v1.TaskStatus.Reason
+	85,  // 118: meros.internal.mesos.v1.TaskStatus.labels:type_name -> meros.internal.mesos.v1.Labels
+	83,  // 119: meros.internal.mesos.v1.TaskStatus.container_status:type_name -> meros.internal.mesos.v1.ContainerStatus
+	38,  // 120: meros.internal.mesos.v1.TaskStatus.unreachable_time:type_name -> meros.internal.mesos.v1.TimeInfo
+	65,  // 121: meros.internal.mesos.v1.TaskStatus.check_status:type_name -> meros.internal.mesos.v1.CheckStatusInfo
+	62,  // 122: meros.internal.mesos.v1.TaskStatus.limitation:type_name -> meros.internal.mesos.v1.TaskResourceLimitation
+	141, // 123: meros.internal.mesos.v1.Environment.variables:type_name -> meros.internal.mesos.v1.Environment.Variable
+	69,  // 124: meros.internal.mesos.v1.Parameters.parameter:type_name -> meros.internal.mesos.v1.Parameter
+	16,  // 125: meros.internal.mesos.v1.Secret.type:type_name -> meros.internal.mesos.v1.Secret.Type
+	142, // 126: meros.internal.mesos.v1.Secret.reference:type_name -> meros.internal.mesos.v1.Secret.Reference
+	143, // 127: meros.internal.mesos.v1.Secret.value:type_name -> meros.internal.mesos.v1.Secret.Value
+	17,  // 128: meros.internal.mesos.v1.Image.type:type_name -> meros.internal.mesos.v1.Image.Type
+	144, // 129: meros.internal.mesos.v1.Image.appc:type_name -> meros.internal.mesos.v1.Image.Appc
+	145, // 130: meros.internal.mesos.v1.Image.docker:type_name -> meros.internal.mesos.v1.Image.Docker
+	18,  // 131: meros.internal.mesos.v1.MountPropagation.mode:type_name -> meros.internal.mesos.v1.MountPropagation.Mode
+	19,  // 132: meros.internal.mesos.v1.Volume.mode:type_name -> meros.internal.mesos.v1.Volume.Mode
+	73,  // 133: meros.internal.mesos.v1.Volume.image:type_name -> meros.internal.mesos.v1.Image
+	146, // 134: meros.internal.mesos.v1.Volume.source:type_name -> meros.internal.mesos.v1.Volume.Source
+	85,  // 135: meros.internal.mesos.v1.NetworkInfo.labels:type_name -> meros.internal.mesos.v1.Labels
+	159, // 136: meros.internal.mesos.v1.NetworkInfo.ip_addresses:type_name -> meros.internal.mesos.v1.NetworkInfo.IPAddress
+	160, // 137: meros.internal.mesos.v1.NetworkInfo.port_mappings:type_name -> meros.internal.mesos.v1.NetworkInfo.PortMapping
+	24,  // 138: meros.internal.mesos.v1.CapabilityInfo.capabilities:type_name -> meros.internal.mesos.v1.CapabilityInfo.Capability
+	77,  // 139: meros.internal.mesos.v1.LinuxInfo.capability_info:type_name -> meros.internal.mesos.v1.CapabilityInfo
+	77,  // 140: meros.internal.mesos.v1.LinuxInfo.bounding_capabilities:type_name -> meros.internal.mesos.v1.CapabilityInfo
+	77,  // 141: meros.internal.mesos.v1.LinuxInfo.effective_capabilities:type_name -> meros.internal.mesos.v1.CapabilityInfo
+	78,  // 142: meros.internal.mesos.v1.LinuxInfo.seccomp:type_name -> meros.internal.mesos.v1.SeccompInfo
+	25,  // 143: meros.internal.mesos.v1.LinuxInfo.ipc_mode:type_name -> meros.internal.mesos.v1.LinuxInfo.IpcMode
+	161, // 144: meros.internal.mesos.v1.RLimitInfo.rlimits:type_name -> meros.internal.mesos.v1.RLimitInfo.RLimit
+	162, // 145: meros.internal.mesos.v1.TTYInfo.window_size:type_name -> meros.internal.mesos.v1.TTYInfo.WindowSize
+	27,  // 146: meros.internal.mesos.v1.ContainerInfo.type:type_name -> meros.internal.mesos.v1.ContainerInfo.Type
+	75,  // 147: meros.internal.mesos.v1.ContainerInfo.volumes:type_name -> meros.internal.mesos.v1.Volume
+	163, // 148: meros.internal.mesos.v1.ContainerInfo.docker:type_name -> meros.internal.mesos.v1.ContainerInfo.DockerInfo
+	164, // 149: meros.internal.mesos.v1.ContainerInfo.mesos:type_name -> meros.internal.mesos.v1.ContainerInfo.MesosInfo
+	76,  // 150: meros.internal.mesos.v1.ContainerInfo.network_infos:type_name -> meros.internal.mesos.v1.NetworkInfo
+	79,  // 151: meros.internal.mesos.v1.ContainerInfo.linux_info:type_name -> meros.internal.mesos.v1.LinuxInfo
+	80,  // 152: meros.internal.mesos.v1.ContainerInfo.rlimit_info:type_name -> meros.internal.mesos.v1.RLimitInfo
+	81,  // 153: meros.internal.mesos.v1.ContainerInfo.tty_info:type_name -> meros.internal.mesos.v1.TTYInfo
+	76,  // 154: meros.internal.mesos.v1.ContainerStatus.network_infos:type_name -> meros.internal.mesos.v1.NetworkInfo
+	84,  // 155: meros.internal.mesos.v1.ContainerStatus.cgroup_info:type_name -> meros.internal.mesos.v1.CgroupInfo
+	35,  // 156: meros.internal.mesos.v1.ContainerStatus.container_id:type_name -> meros.internal.mesos.v1.ContainerID
+	166, // 157: meros.internal.mesos.v1.CgroupInfo.net_cls:type_name -> meros.internal.mesos.v1.CgroupInfo.NetCls
+	86,  // 158: meros.internal.mesos.v1.Labels.labels:type_name -> meros.internal.mesos.v1.Label
+	29,  // 159: meros.internal.mesos.v1.Port.visibility:type_name -> meros.internal.mesos.v1.DiscoveryInfo.Visibility
+	85,  // 160: meros.internal.mesos.v1.Port.labels:type_name -> meros.internal.mesos.v1.Labels
+	87,  // 161: meros.internal.mesos.v1.Ports.ports:type_name -> meros.internal.mesos.v1.Port
+	29,  // 162: meros.internal.mesos.v1.DiscoveryInfo.visibility:type_name -> meros.internal.mesos.v1.DiscoveryInfo.Visibility
+	88,  // 163: meros.internal.mesos.v1.DiscoveryInfo.ports:type_name -> meros.internal.mesos.v1.Ports
+	85,  // 164: meros.internal.mesos.v1.DiscoveryInfo.labels:type_name -> meros.internal.mesos.v1.Labels
+	30,  // 165: meros.internal.mesos.v1.Role.frameworks:type_name -> meros.internal.mesos.v1.FrameworkID
+	54,  // 166: meros.internal.mesos.v1.Role.resources:type_name -> meros.internal.mesos.v1.Resource
+	39,  // 167: meros.internal.mesos.v1.DrainConfig.max_grace_period:type_name -> meros.internal.mesos.v1.DurationInfo
+	2,   // 168: meros.internal.mesos.v1.DrainInfo.state:type_name -> meros.internal.mesos.v1.DrainState
+	94,  // 169: meros.internal.mesos.v1.DrainInfo.config:type_name -> meros.internal.mesos.v1.DrainConfig
+	3,   // 170: meros.internal.mesos.v1.FrameworkInfo.Capability.type:type_name -> meros.internal.mesos.v1.FrameworkInfo.Capability.Type
+	55,  // 171: meros.internal.mesos.v1.FrameworkInfo.OfferFiltersEntry.value:type_name -> meros.internal.mesos.v1.OfferFilters
+	47,  // 172: meros.internal.mesos.v1.CheckInfo.Command.command:type_name -> meros.internal.mesos.v1.CommandInfo
+	23,  // 173: meros.internal.mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> meros.internal.mesos.v1.NetworkInfo.Protocol
+	23,  // 174: meros.internal.mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> meros.internal.mesos.v1.NetworkInfo.Protocol
+	105, // 175: meros.internal.mesos.v1.DomainInfo.FaultDomain.region:type_name -> meros.internal.mesos.v1.DomainInfo.FaultDomain.RegionInfo
+	106, // 176: meros.internal.mesos.v1.DomainInfo.FaultDomain.zone:type_name -> meros.internal.mesos.v1.DomainInfo.FaultDomain.ZoneInfo
+	7,   // 177: meros.internal.mesos.v1.MasterInfo.Capability.type:type_name -> meros.internal.mesos.v1.MasterInfo.Capability.Type
+	8,   // 178: meros.internal.mesos.v1.AgentInfo.Capability.type:type_name -> meros.internal.mesos.v1.AgentInfo.Capability.Type
+	110, // 179: meros.internal.mesos.v1.Value.Ranges.range:type_name -> meros.internal.mesos.v1.Value.Range
+	85,  // 180: meros.internal.mesos.v1.Resource.ReservationInfo.labels:type_name -> meros.internal.mesos.v1.Labels
+	10,  // 181: meros.internal.mesos.v1.Resource.ReservationInfo.type:type_name -> meros.internal.mesos.v1.Resource.ReservationInfo.Type
+	119, // 182: meros.internal.mesos.v1.Resource.DiskInfo.persistence:type_name -> meros.internal.mesos.v1.Resource.DiskInfo.Persistence
+	75,  // 183: meros.internal.mesos.v1.Resource.DiskInfo.volume:type_name -> meros.internal.mesos.v1.Volume
+	120, // 184: meros.internal.mesos.v1.Resource.DiskInfo.source:type_name -> meros.internal.mesos.v1.Resource.DiskInfo.Source
+	11,  // 185: meros.internal.mesos.v1.Resource.DiskInfo.Source.type:type_name -> meros.internal.mesos.v1.Resource.DiskInfo.Source.Type
+	121, // 186: meros.internal.mesos.v1.Resource.DiskInfo.Source.path:type_name -> meros.internal.mesos.v1.Resource.DiskInfo.Source.Path
+	122, // 187: meros.internal.mesos.v1.Resource.DiskInfo.Source.mount:type_name -> meros.internal.mesos.v1.Resource.DiskInfo.Source.Mount
+	85,  // 188: meros.internal.mesos.v1.Resource.DiskInfo.Source.metadata:type_name -> meros.internal.mesos.v1.Labels
+	125, // 189: meros.internal.mesos.v1.OfferFilters.ResourceQuantities.quantities:type_name -> meros.internal.mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry
+	123, // 190: meros.internal.mesos.v1.OfferFilters.MinAllocatableResources.quantities:type_name -> meros.internal.mesos.v1.OfferFilters.ResourceQuantities
+	109, // 191: meros.internal.mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry.value:type_name -> meros.internal.mesos.v1.Value.Scalar
+	12,  // 192: meros.internal.mesos.v1.Offer.Operation.type:type_name -> meros.internal.mesos.v1.Offer.Operation.Type
+	127, // 193: meros.internal.mesos.v1.Offer.Operation.launch:type_name -> meros.internal.mesos.v1.Offer.Operation.Launch
+	129, // 194: meros.internal.mesos.v1.Offer.Operation.reserve:type_name -> meros.internal.mesos.v1.Offer.Operation.Reserve
+	130, // 195: meros.internal.mesos.v1.Offer.Operation.unreserve:type_name -> meros.internal.mesos.v1.Offer.Operation.Unreserve
+	131, // 196: meros.internal.mesos.v1.Offer.Operation.create:type_name -> meros.internal.mesos.v1.Offer.Operation.Create
+	132, // 197: meros.internal.mesos.v1.Offer.Operation.destroy:type_name -> meros.internal.mesos.v1.Offer.Operation.Destroy
+	128, // 198: meros.internal.mesos.v1.Offer.Operation.launch_group:type_name -> meros.internal.mesos.v1.Offer.Operation.LaunchGroup
+	37,  // 199: meros.internal.mesos.v1.Offer.Operation.id:type_name -> meros.internal.mesos.v1.OperationID
+	133, // 200: meros.internal.mesos.v1.Offer.Operation.grow_volume:type_name -> meros.internal.mesos.v1.Offer.Operation.GrowVolume
+	134, // 201: meros.internal.mesos.v1.Offer.Operation.shrink_volume:type_name -> meros.internal.mesos.v1.Offer.Operation.ShrinkVolume
+	135, // 202: meros.internal.mesos.v1.Offer.Operation.create_disk:type_name -> meros.internal.mesos.v1.Offer.Operation.CreateDisk
+	136, // 203: meros.internal.mesos.v1.Offer.Operation.destroy_disk:type_name -> meros.internal.mesos.v1.Offer.Operation.DestroyDisk
+	59,  // 204: meros.internal.mesos.v1.Offer.Operation.Launch.task_infos:type_name -> meros.internal.mesos.v1.TaskInfo
+	48,  // 205: meros.internal.mesos.v1.Offer.Operation.LaunchGroup.executor:type_name -> meros.internal.mesos.v1.ExecutorInfo
+	60,  // 206: meros.internal.mesos.v1.Offer.Operation.LaunchGroup.task_group:type_name -> meros.internal.mesos.v1.TaskGroupInfo
+	54,  // 207: meros.internal.mesos.v1.Offer.Operation.Reserve.resources:type_name -> meros.internal.mesos.v1.Resource
+	54,  // 208: meros.internal.mesos.v1.Offer.Operation.Reserve.source:type_name -> meros.internal.mesos.v1.Resource
+	54,  // 209: meros.internal.mesos.v1.Offer.Operation.Unreserve.resources:type_name -> meros.internal.mesos.v1.Resource
+	54,  // 210: meros.internal.mesos.v1.Offer.Operation.Create.volumes:type_name -> meros.internal.mesos.v1.Resource
+	54,  // 211: meros.internal.mesos.v1.Offer.Operation.Destroy.volumes:type_name -> meros.internal.mesos.v1.Resource
+	54,  // 212: meros.internal.mesos.v1.Offer.Operation.GrowVolume.volume:type_name -> meros.internal.mesos.v1.Resource
+	54,  // 213: meros.internal.mesos.v1.Offer.Operation.GrowVolume.addition:type_name -> meros.internal.mesos.v1.Resource
+	54,  // 214: meros.internal.mesos.v1.Offer.Operation.ShrinkVolume.volume:type_name -> meros.internal.mesos.v1.Resource
+	109, // 215: meros.internal.mesos.v1.Offer.Operation.ShrinkVolume.subtract:type_name -> meros.internal.mesos.v1.Value.Scalar
+	54,  // 216: meros.internal.mesos.v1.Offer.Operation.CreateDisk.source:type_name -> meros.internal.mesos.v1.Resource
+	11,  // 217: meros.internal.mesos.v1.Offer.Operation.CreateDisk.target_type:type_name -> meros.internal.mesos.v1.Resource.DiskInfo.Source.Type
+	54,  // 218: meros.internal.mesos.v1.Offer.Operation.DestroyDisk.source:type_name -> meros.internal.mesos.v1.Resource
+	109, // 219: meros.internal.mesos.v1.TaskInfo.LimitsEntry.value:type_name -> meros.internal.mesos.v1.Value.Scalar
+	15,  // 220: meros.internal.mesos.v1.Environment.Variable.type:type_name -> meros.internal.mesos.v1.Environment.Variable.Type
+	72,  // 221: meros.internal.mesos.v1.Environment.Variable.secret:type_name -> meros.internal.mesos.v1.Secret
+	85,  // 222: meros.internal.mesos.v1.Image.Appc.labels:type_name -> meros.internal.mesos.v1.Labels
+	71,  // 223: meros.internal.mesos.v1.Image.Docker.credential:type_name -> meros.internal.mesos.v1.Credential
+	72,  // 224: meros.internal.mesos.v1.Image.Docker.config:type_name -> meros.internal.mesos.v1.Secret
+	20,  // 225: meros.internal.mesos.v1.Volume.Source.type:type_name -> meros.internal.mesos.v1.Volume.Source.Type
+	147, // 226: meros.internal.mesos.v1.Volume.Source.docker_volume:type_name -> meros.internal.mesos.v1.Volume.Source.DockerVolume
+	149, // 227: meros.internal.mesos.v1.Volume.Source.sandbox_path:type_name -> meros.internal.mesos.v1.Volume.Source.SandboxPath
+	72,  // 228: meros.internal.mesos.v1.Volume.Source.secret:type_name -> meros.internal.mesos.v1.Secret
+	148, // 229: meros.internal.mesos.v1.Volume.Source.host_path:type_name -> meros.internal.mesos.v1.Volume.Source.HostPath
+	150, // 230: meros.internal.mesos.v1.Volume.Source.csi_volume:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume
+	70,  // 231: meros.internal.mesos.v1.Volume.Source.DockerVolume.driver_options:type_name -> meros.internal.mesos.v1.Parameters
+	74,  // 232: meros.internal.mesos.v1.Volume.Source.HostPath.mount_propagation:type_name -> meros.internal.mesos.v1.MountPropagation
+	21,  // 233: meros.internal.mesos.v1.Volume.Source.SandboxPath.type:type_name -> meros.internal.mesos.v1.Volume.Source.SandboxPath.Type
+	152, // 234: meros.internal.mesos.v1.Volume.Source.CSIVolume.static_provisioning:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning
+	153, // 235: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.block:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolume
+	154, // 236: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.mount:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolume
+	155, // 237: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.access_mode:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode
+	151, // 238: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_capability:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability
+	156, // 239: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_stage_secrets:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry
+	157, // 240: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_publish_secrets:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry
+	158, // 241: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_context:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntry
+	22,  // 242: meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.mode:type_name -> meros.internal.mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.Mode
+	72,  // 243: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry.value:type_name -> meros.internal.mesos.v1.Secret
+	72,  // 244: meros.internal.mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry.value:type_name -> meros.internal.mesos.v1.Secret
+	23,  // 245: meros.internal.mesos.v1.NetworkInfo.IPAddress.protocol:type_name -> meros.internal.mesos.v1.NetworkInfo.Protocol
+	26,  // 246: meros.internal.mesos.v1.RLimitInfo.RLimit.type:type_name -> meros.internal.mesos.v1.RLimitInfo.RLimit.Type
+	28,  // 247: meros.internal.mesos.v1.ContainerInfo.DockerInfo.network:type_name -> meros.internal.mesos.v1.ContainerInfo.DockerInfo.Network
+	165, // 248: meros.internal.mesos.v1.ContainerInfo.DockerInfo.port_mappings:type_name -> meros.internal.mesos.v1.ContainerInfo.DockerInfo.PortMapping
+	69,  // 249: meros.internal.mesos.v1.ContainerInfo.DockerInfo.parameters:type_name -> meros.internal.mesos.v1.Parameter
+	73,  // 250: meros.internal.mesos.v1.ContainerInfo.MesosInfo.image:type_name -> meros.internal.mesos.v1.Image
 	251, // [251:251] is the sub-list for method output_type
 	251, // [251:251] is the sub-list for method input_type
 	251, // [251:251] is the sub-list for extension type_name
@@ -11736,12 +11736,12 @@ var file_mesos_proto_depIdxs = []int32{
 	0,   // [0:251] is the sub-list for field type_name
 }
 
-func init() { file_mesos_proto_init() }
-func file_mesos_proto_init() {
-	if File_mesos_proto != nil {
+func init() { file_meros_internal_mesosv1_mesos_proto_init() }
+func file_meros_internal_mesosv1_mesos_proto_init() {
+	if File_meros_internal_mesosv1_mesos_proto != nil {
 		return
 	}
-	file_mesos_proto_msgTypes[121].OneofWrappers = []any{
+	file_meros_internal_mesosv1_mesos_proto_msgTypes[121].OneofWrappers = []any{
 		(*Volume_Source_CSIVolume_VolumeCapability_Block)(nil),
 		(*Volume_Source_CSIVolume_VolumeCapability_Mount)(nil),
 	}
@@ -11749,18 +11749,18 @@ func file_mesos_proto_init() {
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mesos_proto_rawDesc), len(file_mesos_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_mesos_proto_rawDesc), len(file_meros_internal_mesosv1_mesos_proto_rawDesc)),
 			NumEnums:      30,
 			NumMessages:   137,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_mesos_proto_goTypes,
-		DependencyIndexes: file_mesos_proto_depIdxs,
-		EnumInfos:         file_mesos_proto_enumTypes,
-		MessageInfos:      file_mesos_proto_msgTypes,
+		GoTypes:           file_meros_internal_mesosv1_mesos_proto_goTypes,
+		DependencyIndexes: file_meros_internal_mesosv1_mesos_proto_depIdxs,
+		EnumInfos:         file_meros_internal_mesosv1_mesos_proto_enumTypes,
+		MessageInfos:      file_meros_internal_mesosv1_mesos_proto_msgTypes,
 	}.Build()
-	File_mesos_proto = out.File
-	file_mesos_proto_goTypes = nil
-	file_mesos_proto_depIdxs = nil
+	File_meros_internal_mesosv1_mesos_proto = out.File
+	file_meros_internal_mesosv1_mesos_proto_goTypes = nil
+	file_meros_internal_mesosv1_mesos_proto_depIdxs = nil
 }

@@ -5,7 +5,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: operator.proto
+// source: meros/internal/mesosv1/operator.proto
 
 package mesosv1
 
@@ -168,11 +168,11 @@ func (x OperatorCall_Type) String() string {
 }
 
 func (OperatorCall_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_operator_proto_enumTypes[0].Descriptor()
+	return file_meros_internal_mesosv1_operator_proto_enumTypes[0].Descriptor()
 }
 
 func (OperatorCall_Type) Type() protoreflect.EnumType {
-	return &file_operator_proto_enumTypes[0]
+	return &file_meros_internal_mesosv1_operator_proto_enumTypes[0]
 }
 
 func (x OperatorCall_Type) Number() protoreflect.EnumNumber {
@@ -191,7 +191,7 @@ func (x *OperatorCall_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use OperatorCall_Type.Descriptor instead.
 func (OperatorCall_Type) EnumDescriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 0}
 }
 
 type OperatorResponse_Type int32
@@ -278,11 +278,11 @@ func (x OperatorResponse_Type) String() string {
 }
 
 func (OperatorResponse_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_operator_proto_enumTypes[1].Descriptor()
+	return file_meros_internal_mesosv1_operator_proto_enumTypes[1].Descriptor()
 }
 
 func (OperatorResponse_Type) Type() protoreflect.EnumType {
-	return &file_operator_proto_enumTypes[1]
+	return &file_meros_internal_mesosv1_operator_proto_enumTypes[1]
 }
 
 func (x OperatorResponse_Type) Number() protoreflect.EnumNumber {
@@ -301,7 +301,7 @@ func (x *OperatorResponse_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use OperatorResponse_Type.Descriptor instead.
 func (OperatorResponse_Type) EnumDescriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 0}
 }
 
 type OperatorEvent_Type int32
@@ -358,11 +358,11 @@ func (x OperatorEvent_Type) String() string {
 }
 
 func (OperatorEvent_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_operator_proto_enumTypes[2].Descriptor()
+	return file_meros_internal_mesosv1_operator_proto_enumTypes[2].Descriptor()
 }
 
 func (OperatorEvent_Type) Type() protoreflect.EnumType {
-	return &file_operator_proto_enumTypes[2]
+	return &file_meros_internal_mesosv1_operator_proto_enumTypes[2]
 }
 
 func (x OperatorEvent_Type) Number() protoreflect.EnumNumber {
@@ -381,7 +381,7 @@ func (x *OperatorEvent_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use OperatorEvent_Type.Descriptor instead.
 func (OperatorEvent_Type) EnumDescriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 0}
 }
 
 type InverseOfferStatus_Status int32
@@ -417,11 +417,11 @@ func (x InverseOfferStatus_Status) String() string {
 }
 
 func (InverseOfferStatus_Status) Descriptor() protoreflect.EnumDescriptor {
-	return file_operator_proto_enumTypes[3].Descriptor()
+	return file_meros_internal_mesosv1_operator_proto_enumTypes[3].Descriptor()
 }
 
 func (InverseOfferStatus_Status) Type() protoreflect.EnumType {
-	return &file_operator_proto_enumTypes[3]
+	return &file_meros_internal_mesosv1_operator_proto_enumTypes[3]
 }
 
 func (x InverseOfferStatus_Status) Number() protoreflect.EnumNumber {
@@ -440,12 +440,12 @@ func (x *InverseOfferStatus_Status) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use InverseOfferStatus_Status.Descriptor instead.
 func (InverseOfferStatus_Status) EnumDescriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{8, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type OperatorCall struct {
 	state                     protoimpl.MessageState                  `protogen:"open.v1"`
-	Type                      *OperatorCall_Type                      `protobuf:"varint,1,opt,name=type,enum=mesos.v1.master.OperatorCall_Type" json:"type,omitempty"`
+	Type                      *OperatorCall_Type                      `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.master.OperatorCall_Type" json:"type,omitempty"`
 	SetLoggingLevel           *OperatorCall_SetLoggingLevel           `protobuf:"bytes,3,opt,name=set_logging_level,json=setLoggingLevel" json:"set_logging_level,omitempty"`
 	ListFiles                 *OperatorCall_ListFiles                 `protobuf:"bytes,4,opt,name=list_files,json=listFiles" json:"list_files,omitempty"`
 	ReadFile                  *OperatorCall_ReadFile                  `protobuf:"bytes,5,opt,name=read_file,json=readFile" json:"read_file,omitempty"`
@@ -471,7 +471,7 @@ type OperatorCall struct {
 
 func (x *OperatorCall) Reset() {
 	*x = OperatorCall{}
-	mi := &file_operator_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -483,7 +483,7 @@ func (x *OperatorCall) String() string {
 func (*OperatorCall) ProtoMessage() {}
 
 func (x *OperatorCall) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -496,7 +496,7 @@ func (x *OperatorCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall.ProtoReflect.Descriptor instead.
 func (*OperatorCall) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *OperatorCall) GetType() OperatorCall_Type {
@@ -641,7 +641,7 @@ func (x *OperatorCall) GetReactivateAgent() *OperatorCall_ReactivateAgent {
 
 type OperatorResponse struct {
 	state                  protoimpl.MessageState                   `protogen:"open.v1"`
-	Type                   *OperatorResponse_Type                   `protobuf:"varint,1,opt,name=type,enum=mesos.v1.master.OperatorResponse_Type" json:"type,omitempty"`
+	Type                   *OperatorResponse_Type                   `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.master.OperatorResponse_Type" json:"type,omitempty"`
 	GetHealth              *OperatorResponse_GetHealth              `protobuf:"bytes,2,opt,name=get_health,json=getHealth" json:"get_health,omitempty"`
 	GetFlags               *OperatorResponse_GetFlags               `protobuf:"bytes,3,opt,name=get_flags,json=getFlags" json:"get_flags,omitempty"`
 	GetLoggingLevel        *OperatorResponse_GetLoggingLevel        `protobuf:"bytes,6,opt,name=get_logging_level,json=getLoggingLevel" json:"get_logging_level,omitempty"`
@@ -667,7 +667,7 @@ type OperatorResponse struct {
 
 func (x *OperatorResponse) Reset() {
 	*x = OperatorResponse{}
-	mi := &file_operator_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +679,7 @@ func (x *OperatorResponse) String() string {
 func (*OperatorResponse) ProtoMessage() {}
 
 func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +692,7 @@ func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse.ProtoReflect.Descriptor instead.
 func (*OperatorResponse) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *OperatorResponse) GetType() OperatorResponse_Type {
@@ -837,7 +837,7 @@ func (x *OperatorResponse) GetGetQuota() *OperatorResponse_GetQuota {
 
 type OperatorEvent struct {
 	state            protoimpl.MessageState          `protogen:"open.v1"`
-	Type             *OperatorEvent_Type             `protobuf:"varint,1,opt,name=type,enum=mesos.v1.master.OperatorEvent_Type" json:"type,omitempty"`
+	Type             *OperatorEvent_Type             `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.master.OperatorEvent_Type" json:"type,omitempty"`
 	Subscribed       *OperatorEvent_Subscribed       `protobuf:"bytes,2,opt,name=subscribed" json:"subscribed,omitempty"`
 	TaskAdded        *OperatorEvent_TaskAdded        `protobuf:"bytes,3,opt,name=task_added,json=taskAdded" json:"task_added,omitempty"`
 	TaskUpdated      *OperatorEvent_TaskUpdated      `protobuf:"bytes,4,opt,name=task_updated,json=taskUpdated" json:"task_updated,omitempty"`
@@ -852,7 +852,7 @@ type OperatorEvent struct {
 
 func (x *OperatorEvent) Reset() {
 	*x = OperatorEvent{}
-	mi := &file_operator_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +864,7 @@ func (x *OperatorEvent) String() string {
 func (*OperatorEvent) ProtoMessage() {}
 
 func (x *OperatorEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +877,7 @@ func (x *OperatorEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent.ProtoReflect.Descriptor instead.
 func (*OperatorEvent) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *OperatorEvent) GetType() OperatorEvent_Type {
@@ -953,7 +953,7 @@ type Flag struct {
 
 func (x *Flag) Reset() {
 	*x = Flag{}
-	mi := &file_operator_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -965,7 +965,7 @@ func (x *Flag) String() string {
 func (*Flag) ProtoMessage() {}
 
 func (x *Flag) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -978,7 +978,7 @@ func (x *Flag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flag.ProtoReflect.Descriptor instead.
 func (*Flag) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{3}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Flag) GetName() string {
@@ -1008,7 +1008,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_operator_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1020,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1033,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{4}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Operation) GetFrameworkId() *FrameworkID {
@@ -1081,7 +1081,7 @@ type MachineID struct {
 
 func (x *MachineID) Reset() {
 	*x = MachineID{}
-	mi := &file_operator_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1093,7 @@ func (x *MachineID) String() string {
 func (*MachineID) ProtoMessage() {}
 
 func (x *MachineID) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1106,7 @@ func (x *MachineID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineID.ProtoReflect.Descriptor instead.
 func (*MachineID) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{5}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MachineID) GetHostname() string {
@@ -1133,7 +1133,7 @@ type Window struct {
 
 func (x *Window) Reset() {
 	*x = Window{}
-	mi := &file_operator_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1145,7 @@ func (x *Window) String() string {
 func (*Window) ProtoMessage() {}
 
 func (x *Window) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1158,7 @@ func (x *Window) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Window.ProtoReflect.Descriptor instead.
 func (*Window) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{6}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Window) GetMachineIds() []*MachineID {
@@ -1184,7 +1184,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_operator_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1196,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1209,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{7}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Schedule) GetWindows() []*Window {
@@ -1221,7 +1221,7 @@ func (x *Schedule) GetWindows() []*Window {
 
 type InverseOfferStatus struct {
 	state         protoimpl.MessageState     `protogen:"open.v1"`
-	Status        *InverseOfferStatus_Status `protobuf:"varint,1,req,name=status,enum=mesos.v1.master.InverseOfferStatus_Status" json:"status,omitempty"`
+	Status        *InverseOfferStatus_Status `protobuf:"varint,1,req,name=status,enum=meros.internal.mesos.v1.master.InverseOfferStatus_Status" json:"status,omitempty"`
 	FrameworkId   *FrameworkID               `protobuf:"bytes,2,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	Timestamp     *TimeInfo                  `protobuf:"bytes,3,req,name=timestamp" json:"timestamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1230,7 +1230,7 @@ type InverseOfferStatus struct {
 
 func (x *InverseOfferStatus) Reset() {
 	*x = InverseOfferStatus{}
-	mi := &file_operator_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1242,7 @@ func (x *InverseOfferStatus) String() string {
 func (*InverseOfferStatus) ProtoMessage() {}
 
 func (x *InverseOfferStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1255,7 @@ func (x *InverseOfferStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InverseOfferStatus.ProtoReflect.Descriptor instead.
 func (*InverseOfferStatus) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{8}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InverseOfferStatus) GetStatus() InverseOfferStatus_Status {
@@ -1289,7 +1289,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_operator_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1301,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1314,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{9}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ClusterStatus) GetDrainingMachines() []*ClusterStatus_DrainingMachine {
@@ -1342,7 +1342,7 @@ type QuotaRequest struct {
 
 func (x *QuotaRequest) Reset() {
 	*x = QuotaRequest{}
-	mi := &file_operator_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1354,7 @@ func (x *QuotaRequest) String() string {
 func (*QuotaRequest) ProtoMessage() {}
 
 func (x *QuotaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1367,7 @@ func (x *QuotaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaRequest.ProtoReflect.Descriptor instead.
 func (*QuotaRequest) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{10}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *QuotaRequest) GetForce() bool {
@@ -1402,7 +1402,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_operator_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1414,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1427,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{11}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *QuotaInfo) GetRole() string {
@@ -1462,7 +1462,7 @@ type QuotaConfig struct {
 
 func (x *QuotaConfig) Reset() {
 	*x = QuotaConfig{}
-	mi := &file_operator_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1474,7 @@ func (x *QuotaConfig) String() string {
 func (*QuotaConfig) ProtoMessage() {}
 
 func (x *QuotaConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1487,7 @@ func (x *QuotaConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaConfig.ProtoReflect.Descriptor instead.
 func (*QuotaConfig) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{12}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *QuotaConfig) GetRole() string {
@@ -1521,7 +1521,7 @@ type QuotaStatus struct {
 
 func (x *QuotaStatus) Reset() {
 	*x = QuotaStatus{}
-	mi := &file_operator_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1533,7 @@ func (x *QuotaStatus) String() string {
 func (*QuotaStatus) ProtoMessage() {}
 
 func (x *QuotaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1546,7 @@ func (x *QuotaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStatus.ProtoReflect.Descriptor instead.
 func (*QuotaStatus) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{13}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *QuotaStatus) GetInfos() []*QuotaInfo {
@@ -1573,7 +1573,7 @@ type Duration struct {
 
 func (x *Duration) Reset() {
 	*x = Duration{}
-	mi := &file_operator_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1585,7 @@ func (x *Duration) String() string {
 func (*Duration) ProtoMessage() {}
 
 func (x *Duration) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1598,7 @@ func (x *Duration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Duration.ProtoReflect.Descriptor instead.
 func (*Duration) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{14}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Duration) GetSeconds() int64 {
@@ -1624,7 +1624,7 @@ type OperatorCall_UpdateWeights struct {
 
 func (x *OperatorCall_UpdateWeights) Reset() {
 	*x = OperatorCall_UpdateWeights{}
-	mi := &file_operator_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1636,7 +1636,7 @@ func (x *OperatorCall_UpdateWeights) String() string {
 func (*OperatorCall_UpdateWeights) ProtoMessage() {}
 
 func (x *OperatorCall_UpdateWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1649,7 +1649,7 @@ func (x *OperatorCall_UpdateWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_UpdateWeights.ProtoReflect.Descriptor instead.
 func (*OperatorCall_UpdateWeights) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 0}
 }
 
 func (x *OperatorCall_UpdateWeights) GetWeightInfos() []*WeightInfo {
@@ -1670,7 +1670,7 @@ type OperatorCall_ReserveResources struct {
 
 func (x *OperatorCall_ReserveResources) Reset() {
 	*x = OperatorCall_ReserveResources{}
-	mi := &file_operator_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1682,7 @@ func (x *OperatorCall_ReserveResources) String() string {
 func (*OperatorCall_ReserveResources) ProtoMessage() {}
 
 func (x *OperatorCall_ReserveResources) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1695,7 @@ func (x *OperatorCall_ReserveResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_ReserveResources.ProtoReflect.Descriptor instead.
 func (*OperatorCall_ReserveResources) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 1}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 1}
 }
 
 func (x *OperatorCall_ReserveResources) GetAgentId() *AgentID {
@@ -1729,7 +1729,7 @@ type OperatorCall_UnreserveResources struct {
 
 func (x *OperatorCall_UnreserveResources) Reset() {
 	*x = OperatorCall_UnreserveResources{}
-	mi := &file_operator_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1741,7 @@ func (x *OperatorCall_UnreserveResources) String() string {
 func (*OperatorCall_UnreserveResources) ProtoMessage() {}
 
 func (x *OperatorCall_UnreserveResources) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1754,7 @@ func (x *OperatorCall_UnreserveResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_UnreserveResources.ProtoReflect.Descriptor instead.
 func (*OperatorCall_UnreserveResources) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 2}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 2}
 }
 
 func (x *OperatorCall_UnreserveResources) GetAgentId() *AgentID {
@@ -1781,7 +1781,7 @@ type OperatorCall_CreateVolumes struct {
 
 func (x *OperatorCall_CreateVolumes) Reset() {
 	*x = OperatorCall_CreateVolumes{}
-	mi := &file_operator_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1793,7 +1793,7 @@ func (x *OperatorCall_CreateVolumes) String() string {
 func (*OperatorCall_CreateVolumes) ProtoMessage() {}
 
 func (x *OperatorCall_CreateVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1806,7 +1806,7 @@ func (x *OperatorCall_CreateVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_CreateVolumes.ProtoReflect.Descriptor instead.
 func (*OperatorCall_CreateVolumes) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 3}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 3}
 }
 
 func (x *OperatorCall_CreateVolumes) GetAgentId() *AgentID {
@@ -1833,7 +1833,7 @@ type OperatorCall_DestroyVolumes struct {
 
 func (x *OperatorCall_DestroyVolumes) Reset() {
 	*x = OperatorCall_DestroyVolumes{}
-	mi := &file_operator_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1845,7 @@ func (x *OperatorCall_DestroyVolumes) String() string {
 func (*OperatorCall_DestroyVolumes) ProtoMessage() {}
 
 func (x *OperatorCall_DestroyVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1858,7 @@ func (x *OperatorCall_DestroyVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_DestroyVolumes.ProtoReflect.Descriptor instead.
 func (*OperatorCall_DestroyVolumes) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 4}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 4}
 }
 
 func (x *OperatorCall_DestroyVolumes) GetAgentId() *AgentID {
@@ -1891,7 +1891,7 @@ const (
 
 func (x *OperatorCall_DrainAgent) Reset() {
 	*x = OperatorCall_DrainAgent{}
-	mi := &file_operator_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +1903,7 @@ func (x *OperatorCall_DrainAgent) String() string {
 func (*OperatorCall_DrainAgent) ProtoMessage() {}
 
 func (x *OperatorCall_DrainAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +1916,7 @@ func (x *OperatorCall_DrainAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_DrainAgent.ProtoReflect.Descriptor instead.
 func (*OperatorCall_DrainAgent) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 5}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 5}
 }
 
 func (x *OperatorCall_DrainAgent) GetAgentId() *AgentID {
@@ -1949,7 +1949,7 @@ type OperatorCall_DeactivateAgent struct {
 
 func (x *OperatorCall_DeactivateAgent) Reset() {
 	*x = OperatorCall_DeactivateAgent{}
-	mi := &file_operator_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +1961,7 @@ func (x *OperatorCall_DeactivateAgent) String() string {
 func (*OperatorCall_DeactivateAgent) ProtoMessage() {}
 
 func (x *OperatorCall_DeactivateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +1974,7 @@ func (x *OperatorCall_DeactivateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_DeactivateAgent.ProtoReflect.Descriptor instead.
 func (*OperatorCall_DeactivateAgent) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 6}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 6}
 }
 
 func (x *OperatorCall_DeactivateAgent) GetAgentId() *AgentID {
@@ -1993,7 +1993,7 @@ type OperatorCall_ReactivateAgent struct {
 
 func (x *OperatorCall_ReactivateAgent) Reset() {
 	*x = OperatorCall_ReactivateAgent{}
-	mi := &file_operator_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2005,7 @@ func (x *OperatorCall_ReactivateAgent) String() string {
 func (*OperatorCall_ReactivateAgent) ProtoMessage() {}
 
 func (x *OperatorCall_ReactivateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2018,7 @@ func (x *OperatorCall_ReactivateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_ReactivateAgent.ProtoReflect.Descriptor instead.
 func (*OperatorCall_ReactivateAgent) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 7}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 7}
 }
 
 func (x *OperatorCall_ReactivateAgent) GetAgentId() *AgentID {
@@ -2038,7 +2038,7 @@ type OperatorCall_UpdateQuota struct {
 
 func (x *OperatorCall_UpdateQuota) Reset() {
 	*x = OperatorCall_UpdateQuota{}
-	mi := &file_operator_proto_msgTypes[23]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2050,7 @@ func (x *OperatorCall_UpdateQuota) String() string {
 func (*OperatorCall_UpdateQuota) ProtoMessage() {}
 
 func (x *OperatorCall_UpdateQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[23]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2063,7 @@ func (x *OperatorCall_UpdateQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_UpdateQuota.ProtoReflect.Descriptor instead.
 func (*OperatorCall_UpdateQuota) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 8}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 8}
 }
 
 func (x *OperatorCall_UpdateQuota) GetForce() bool {
@@ -2089,7 +2089,7 @@ type OperatorCall_Teardown struct {
 
 func (x *OperatorCall_Teardown) Reset() {
 	*x = OperatorCall_Teardown{}
-	mi := &file_operator_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2101,7 @@ func (x *OperatorCall_Teardown) String() string {
 func (*OperatorCall_Teardown) ProtoMessage() {}
 
 func (x *OperatorCall_Teardown) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2114,7 @@ func (x *OperatorCall_Teardown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_Teardown.ProtoReflect.Descriptor instead.
 func (*OperatorCall_Teardown) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 9}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 9}
 }
 
 func (x *OperatorCall_Teardown) GetFrameworkId() *FrameworkID {
@@ -2133,7 +2133,7 @@ type OperatorCall_MarkAgentGone struct {
 
 func (x *OperatorCall_MarkAgentGone) Reset() {
 	*x = OperatorCall_MarkAgentGone{}
-	mi := &file_operator_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2145,7 @@ func (x *OperatorCall_MarkAgentGone) String() string {
 func (*OperatorCall_MarkAgentGone) ProtoMessage() {}
 
 func (x *OperatorCall_MarkAgentGone) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2158,7 @@ func (x *OperatorCall_MarkAgentGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_MarkAgentGone.ProtoReflect.Descriptor instead.
 func (*OperatorCall_MarkAgentGone) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 10}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 10}
 }
 
 func (x *OperatorCall_MarkAgentGone) GetAgentId() *AgentID {
@@ -2178,7 +2178,7 @@ type OperatorCall_SetLoggingLevel struct {
 
 func (x *OperatorCall_SetLoggingLevel) Reset() {
 	*x = OperatorCall_SetLoggingLevel{}
-	mi := &file_operator_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2190,7 @@ func (x *OperatorCall_SetLoggingLevel) String() string {
 func (*OperatorCall_SetLoggingLevel) ProtoMessage() {}
 
 func (x *OperatorCall_SetLoggingLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2203,7 @@ func (x *OperatorCall_SetLoggingLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_SetLoggingLevel.ProtoReflect.Descriptor instead.
 func (*OperatorCall_SetLoggingLevel) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 11}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 11}
 }
 
 func (x *OperatorCall_SetLoggingLevel) GetLevel() uint32 {
@@ -2229,7 +2229,7 @@ type OperatorCall_ListFiles struct {
 
 func (x *OperatorCall_ListFiles) Reset() {
 	*x = OperatorCall_ListFiles{}
-	mi := &file_operator_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2241,7 @@ func (x *OperatorCall_ListFiles) String() string {
 func (*OperatorCall_ListFiles) ProtoMessage() {}
 
 func (x *OperatorCall_ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2254,7 @@ func (x *OperatorCall_ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_ListFiles.ProtoReflect.Descriptor instead.
 func (*OperatorCall_ListFiles) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 12}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 12}
 }
 
 func (x *OperatorCall_ListFiles) GetPath() string {
@@ -2275,7 +2275,7 @@ type OperatorCall_ReadFile struct {
 
 func (x *OperatorCall_ReadFile) Reset() {
 	*x = OperatorCall_ReadFile{}
-	mi := &file_operator_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2287,7 @@ func (x *OperatorCall_ReadFile) String() string {
 func (*OperatorCall_ReadFile) ProtoMessage() {}
 
 func (x *OperatorCall_ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2300,7 @@ func (x *OperatorCall_ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_ReadFile.ProtoReflect.Descriptor instead.
 func (*OperatorCall_ReadFile) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 13}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 13}
 }
 
 func (x *OperatorCall_ReadFile) GetPath() string {
@@ -2333,7 +2333,7 @@ type OperatorCall_UpdateMaintenanceSchedule struct {
 
 func (x *OperatorCall_UpdateMaintenanceSchedule) Reset() {
 	*x = OperatorCall_UpdateMaintenanceSchedule{}
-	mi := &file_operator_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2345,7 @@ func (x *OperatorCall_UpdateMaintenanceSchedule) String() string {
 func (*OperatorCall_UpdateMaintenanceSchedule) ProtoMessage() {}
 
 func (x *OperatorCall_UpdateMaintenanceSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2358,7 @@ func (x *OperatorCall_UpdateMaintenanceSchedule) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use OperatorCall_UpdateMaintenanceSchedule.ProtoReflect.Descriptor instead.
 func (*OperatorCall_UpdateMaintenanceSchedule) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 14}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 14}
 }
 
 func (x *OperatorCall_UpdateMaintenanceSchedule) GetSchedule() *Schedule {
@@ -2377,7 +2377,7 @@ type OperatorCall_StartMaintenance struct {
 
 func (x *OperatorCall_StartMaintenance) Reset() {
 	*x = OperatorCall_StartMaintenance{}
-	mi := &file_operator_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2389,7 @@ func (x *OperatorCall_StartMaintenance) String() string {
 func (*OperatorCall_StartMaintenance) ProtoMessage() {}
 
 func (x *OperatorCall_StartMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2402,7 @@ func (x *OperatorCall_StartMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_StartMaintenance.ProtoReflect.Descriptor instead.
 func (*OperatorCall_StartMaintenance) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 15}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 15}
 }
 
 func (x *OperatorCall_StartMaintenance) GetMachines() []*MachineID {
@@ -2421,7 +2421,7 @@ type OperatorCall_StopMaintenance struct {
 
 func (x *OperatorCall_StopMaintenance) Reset() {
 	*x = OperatorCall_StopMaintenance{}
-	mi := &file_operator_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2433,7 @@ func (x *OperatorCall_StopMaintenance) String() string {
 func (*OperatorCall_StopMaintenance) ProtoMessage() {}
 
 func (x *OperatorCall_StopMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2446,7 @@ func (x *OperatorCall_StopMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_StopMaintenance.ProtoReflect.Descriptor instead.
 func (*OperatorCall_StopMaintenance) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 16}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 16}
 }
 
 func (x *OperatorCall_StopMaintenance) GetMachines() []*MachineID {
@@ -2465,7 +2465,7 @@ type OperatorCall_SetQuota struct {
 
 func (x *OperatorCall_SetQuota) Reset() {
 	*x = OperatorCall_SetQuota{}
-	mi := &file_operator_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2477,7 @@ func (x *OperatorCall_SetQuota) String() string {
 func (*OperatorCall_SetQuota) ProtoMessage() {}
 
 func (x *OperatorCall_SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2490,7 @@ func (x *OperatorCall_SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_SetQuota.ProtoReflect.Descriptor instead.
 func (*OperatorCall_SetQuota) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 17}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 17}
 }
 
 func (x *OperatorCall_SetQuota) GetQuotaRequest() *QuotaRequest {
@@ -2509,7 +2509,7 @@ type OperatorCall_RemoveQuota struct {
 
 func (x *OperatorCall_RemoveQuota) Reset() {
 	*x = OperatorCall_RemoveQuota{}
-	mi := &file_operator_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2521,7 @@ func (x *OperatorCall_RemoveQuota) String() string {
 func (*OperatorCall_RemoveQuota) ProtoMessage() {}
 
 func (x *OperatorCall_RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2534,7 @@ func (x *OperatorCall_RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCall_RemoveQuota.ProtoReflect.Descriptor instead.
 func (*OperatorCall_RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{0, 18}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{0, 18}
 }
 
 func (x *OperatorCall_RemoveQuota) GetRole() string {
@@ -2553,7 +2553,7 @@ type OperatorResponse_GetHealth struct {
 
 func (x *OperatorResponse_GetHealth) Reset() {
 	*x = OperatorResponse_GetHealth{}
-	mi := &file_operator_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2565,7 @@ func (x *OperatorResponse_GetHealth) String() string {
 func (*OperatorResponse_GetHealth) ProtoMessage() {}
 
 func (x *OperatorResponse_GetHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2578,7 @@ func (x *OperatorResponse_GetHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetHealth.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetHealth) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 0}
 }
 
 func (x *OperatorResponse_GetHealth) GetHealthy() bool {
@@ -2597,7 +2597,7 @@ type OperatorResponse_GetVersion struct {
 
 func (x *OperatorResponse_GetVersion) Reset() {
 	*x = OperatorResponse_GetVersion{}
-	mi := &file_operator_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2609,7 +2609,7 @@ func (x *OperatorResponse_GetVersion) String() string {
 func (*OperatorResponse_GetVersion) ProtoMessage() {}
 
 func (x *OperatorResponse_GetVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2622,7 +2622,7 @@ func (x *OperatorResponse_GetVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetVersion.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetVersion) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 1}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 1}
 }
 
 func (x *OperatorResponse_GetVersion) GetVersionInfo() *VersionInfo {
@@ -2641,7 +2641,7 @@ type OperatorResponse_GetMetrics struct {
 
 func (x *OperatorResponse_GetMetrics) Reset() {
 	*x = OperatorResponse_GetMetrics{}
-	mi := &file_operator_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2653,7 @@ func (x *OperatorResponse_GetMetrics) String() string {
 func (*OperatorResponse_GetMetrics) ProtoMessage() {}
 
 func (x *OperatorResponse_GetMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2666,7 @@ func (x *OperatorResponse_GetMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetMetrics.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetMetrics) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 2}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 2}
 }
 
 func (x *OperatorResponse_GetMetrics) GetMetrics() []*Metric {
@@ -2688,7 +2688,7 @@ type OperatorResponse_GetState struct {
 
 func (x *OperatorResponse_GetState) Reset() {
 	*x = OperatorResponse_GetState{}
-	mi := &file_operator_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2700,7 @@ func (x *OperatorResponse_GetState) String() string {
 func (*OperatorResponse_GetState) ProtoMessage() {}
 
 func (x *OperatorResponse_GetState) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2713,7 @@ func (x *OperatorResponse_GetState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetState.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetState) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 3}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 3}
 }
 
 func (x *OperatorResponse_GetState) GetGetTasks() *OperatorResponse_GetTasks {
@@ -2754,7 +2754,7 @@ type OperatorResponse_GetAgents struct {
 
 func (x *OperatorResponse_GetAgents) Reset() {
 	*x = OperatorResponse_GetAgents{}
-	mi := &file_operator_proto_msgTypes[38]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2766,7 @@ func (x *OperatorResponse_GetAgents) String() string {
 func (*OperatorResponse_GetAgents) ProtoMessage() {}
 
 func (x *OperatorResponse_GetAgents) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[38]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2779,7 @@ func (x *OperatorResponse_GetAgents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetAgents.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetAgents) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 4}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 4}
 }
 
 func (x *OperatorResponse_GetAgents) GetAgents() []*OperatorResponse_GetAgents_Agent {
@@ -2806,7 +2806,7 @@ type OperatorResponse_GetFrameworks struct {
 
 func (x *OperatorResponse_GetFrameworks) Reset() {
 	*x = OperatorResponse_GetFrameworks{}
-	mi := &file_operator_proto_msgTypes[39]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2818,7 +2818,7 @@ func (x *OperatorResponse_GetFrameworks) String() string {
 func (*OperatorResponse_GetFrameworks) ProtoMessage() {}
 
 func (x *OperatorResponse_GetFrameworks) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[39]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2831,7 +2831,7 @@ func (x *OperatorResponse_GetFrameworks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetFrameworks.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetFrameworks) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 5}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 5}
 }
 
 func (x *OperatorResponse_GetFrameworks) GetFrameworks() []*OperatorResponse_GetFrameworks_Framework {
@@ -2857,7 +2857,7 @@ type OperatorResponse_GetExecutors struct {
 
 func (x *OperatorResponse_GetExecutors) Reset() {
 	*x = OperatorResponse_GetExecutors{}
-	mi := &file_operator_proto_msgTypes[40]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +2869,7 @@ func (x *OperatorResponse_GetExecutors) String() string {
 func (*OperatorResponse_GetExecutors) ProtoMessage() {}
 
 func (x *OperatorResponse_GetExecutors) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[40]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +2882,7 @@ func (x *OperatorResponse_GetExecutors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetExecutors.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetExecutors) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 6}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 6}
 }
 
 func (x *OperatorResponse_GetExecutors) GetExecutors() []*OperatorResponse_GetExecutors_Executor {
@@ -2903,7 +2903,7 @@ type OperatorResponse_GetTasks struct {
 
 func (x *OperatorResponse_GetTasks) Reset() {
 	*x = OperatorResponse_GetTasks{}
-	mi := &file_operator_proto_msgTypes[41]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +2915,7 @@ func (x *OperatorResponse_GetTasks) String() string {
 func (*OperatorResponse_GetTasks) ProtoMessage() {}
 
 func (x *OperatorResponse_GetTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[41]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +2928,7 @@ func (x *OperatorResponse_GetTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetTasks.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetTasks) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 7}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 7}
 }
 
 func (x *OperatorResponse_GetTasks) GetTasks() []*Task {
@@ -2961,7 +2961,7 @@ type OperatorResponse_GetRoles struct {
 
 func (x *OperatorResponse_GetRoles) Reset() {
 	*x = OperatorResponse_GetRoles{}
-	mi := &file_operator_proto_msgTypes[42]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +2973,7 @@ func (x *OperatorResponse_GetRoles) String() string {
 func (*OperatorResponse_GetRoles) ProtoMessage() {}
 
 func (x *OperatorResponse_GetRoles) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[42]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +2986,7 @@ func (x *OperatorResponse_GetRoles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetRoles.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetRoles) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 8}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 8}
 }
 
 func (x *OperatorResponse_GetRoles) GetRoles() []*Role {
@@ -3005,7 +3005,7 @@ type OperatorResponse_GetWeights struct {
 
 func (x *OperatorResponse_GetWeights) Reset() {
 	*x = OperatorResponse_GetWeights{}
-	mi := &file_operator_proto_msgTypes[43]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3017,7 @@ func (x *OperatorResponse_GetWeights) String() string {
 func (*OperatorResponse_GetWeights) ProtoMessage() {}
 
 func (x *OperatorResponse_GetWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[43]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3030,7 @@ func (x *OperatorResponse_GetWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetWeights.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetWeights) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 9}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 9}
 }
 
 func (x *OperatorResponse_GetWeights) GetWeightInfos() []*WeightInfo {
@@ -3051,7 +3051,7 @@ type OperatorResponse_GetMaster struct {
 
 func (x *OperatorResponse_GetMaster) Reset() {
 	*x = OperatorResponse_GetMaster{}
-	mi := &file_operator_proto_msgTypes[44]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3063,7 @@ func (x *OperatorResponse_GetMaster) String() string {
 func (*OperatorResponse_GetMaster) ProtoMessage() {}
 
 func (x *OperatorResponse_GetMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[44]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3076,7 @@ func (x *OperatorResponse_GetMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetMaster.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetMaster) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 10}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 10}
 }
 
 func (x *OperatorResponse_GetMaster) GetMasterInfo() *MasterInfo {
@@ -3109,7 +3109,7 @@ type OperatorResponse_GetQuota struct {
 
 func (x *OperatorResponse_GetQuota) Reset() {
 	*x = OperatorResponse_GetQuota{}
-	mi := &file_operator_proto_msgTypes[45]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3121,7 +3121,7 @@ func (x *OperatorResponse_GetQuota) String() string {
 func (*OperatorResponse_GetQuota) ProtoMessage() {}
 
 func (x *OperatorResponse_GetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[45]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3134,7 +3134,7 @@ func (x *OperatorResponse_GetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetQuota.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetQuota) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 11}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 11}
 }
 
 func (x *OperatorResponse_GetQuota) GetStatus() *QuotaStatus {
@@ -3153,7 +3153,7 @@ type OperatorResponse_GetFlags struct {
 
 func (x *OperatorResponse_GetFlags) Reset() {
 	*x = OperatorResponse_GetFlags{}
-	mi := &file_operator_proto_msgTypes[46]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3165,7 +3165,7 @@ func (x *OperatorResponse_GetFlags) String() string {
 func (*OperatorResponse_GetFlags) ProtoMessage() {}
 
 func (x *OperatorResponse_GetFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[46]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3178,7 +3178,7 @@ func (x *OperatorResponse_GetFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetFlags.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetFlags) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 12}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 12}
 }
 
 func (x *OperatorResponse_GetFlags) GetFlags() []*Flag {
@@ -3197,7 +3197,7 @@ type OperatorResponse_GetLoggingLevel struct {
 
 func (x *OperatorResponse_GetLoggingLevel) Reset() {
 	*x = OperatorResponse_GetLoggingLevel{}
-	mi := &file_operator_proto_msgTypes[47]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3209,7 @@ func (x *OperatorResponse_GetLoggingLevel) String() string {
 func (*OperatorResponse_GetLoggingLevel) ProtoMessage() {}
 
 func (x *OperatorResponse_GetLoggingLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[47]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3222,7 @@ func (x *OperatorResponse_GetLoggingLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetLoggingLevel.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetLoggingLevel) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 13}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 13}
 }
 
 func (x *OperatorResponse_GetLoggingLevel) GetLevel() uint32 {
@@ -3240,7 +3240,7 @@ type OperatorResponse_ListFiles struct {
 
 func (x *OperatorResponse_ListFiles) Reset() {
 	*x = OperatorResponse_ListFiles{}
-	mi := &file_operator_proto_msgTypes[48]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3252,7 +3252,7 @@ func (x *OperatorResponse_ListFiles) String() string {
 func (*OperatorResponse_ListFiles) ProtoMessage() {}
 
 func (x *OperatorResponse_ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[48]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3265,7 +3265,7 @@ func (x *OperatorResponse_ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_ListFiles.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_ListFiles) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 14}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 14}
 }
 
 type OperatorResponse_ReadFile struct {
@@ -3278,7 +3278,7 @@ type OperatorResponse_ReadFile struct {
 
 func (x *OperatorResponse_ReadFile) Reset() {
 	*x = OperatorResponse_ReadFile{}
-	mi := &file_operator_proto_msgTypes[49]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3290,7 +3290,7 @@ func (x *OperatorResponse_ReadFile) String() string {
 func (*OperatorResponse_ReadFile) ProtoMessage() {}
 
 func (x *OperatorResponse_ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[49]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3303,7 +3303,7 @@ func (x *OperatorResponse_ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_ReadFile.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_ReadFile) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 15}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 15}
 }
 
 func (x *OperatorResponse_ReadFile) GetSize() uint64 {
@@ -3329,7 +3329,7 @@ type OperatorResponse_GetOperations struct {
 
 func (x *OperatorResponse_GetOperations) Reset() {
 	*x = OperatorResponse_GetOperations{}
-	mi := &file_operator_proto_msgTypes[50]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3341,7 +3341,7 @@ func (x *OperatorResponse_GetOperations) String() string {
 func (*OperatorResponse_GetOperations) ProtoMessage() {}
 
 func (x *OperatorResponse_GetOperations) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[50]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3354,7 +3354,7 @@ func (x *OperatorResponse_GetOperations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetOperations.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetOperations) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 16}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 16}
 }
 
 func (x *OperatorResponse_GetOperations) GetOperations() []*Operation {
@@ -3373,7 +3373,7 @@ type OperatorResponse_GetMaintenanceStatus struct {
 
 func (x *OperatorResponse_GetMaintenanceStatus) Reset() {
 	*x = OperatorResponse_GetMaintenanceStatus{}
-	mi := &file_operator_proto_msgTypes[51]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3385,7 @@ func (x *OperatorResponse_GetMaintenanceStatus) String() string {
 func (*OperatorResponse_GetMaintenanceStatus) ProtoMessage() {}
 
 func (x *OperatorResponse_GetMaintenanceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[51]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3398,7 @@ func (x *OperatorResponse_GetMaintenanceStatus) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use OperatorResponse_GetMaintenanceStatus.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetMaintenanceStatus) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 17}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 17}
 }
 
 func (x *OperatorResponse_GetMaintenanceStatus) GetStatus() *ClusterStatus {
@@ -3417,7 +3417,7 @@ type OperatorResponse_GetMaintenanceSchedule struct {
 
 func (x *OperatorResponse_GetMaintenanceSchedule) Reset() {
 	*x = OperatorResponse_GetMaintenanceSchedule{}
-	mi := &file_operator_proto_msgTypes[52]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3429,7 @@ func (x *OperatorResponse_GetMaintenanceSchedule) String() string {
 func (*OperatorResponse_GetMaintenanceSchedule) ProtoMessage() {}
 
 func (x *OperatorResponse_GetMaintenanceSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[52]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3442,7 @@ func (x *OperatorResponse_GetMaintenanceSchedule) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use OperatorResponse_GetMaintenanceSchedule.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetMaintenanceSchedule) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 18}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 18}
 }
 
 func (x *OperatorResponse_GetMaintenanceSchedule) GetSchedule() *Schedule {
@@ -3472,7 +3472,7 @@ type OperatorResponse_GetAgents_Agent struct {
 
 func (x *OperatorResponse_GetAgents_Agent) Reset() {
 	*x = OperatorResponse_GetAgents_Agent{}
-	mi := &file_operator_proto_msgTypes[53]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3484,7 @@ func (x *OperatorResponse_GetAgents_Agent) String() string {
 func (*OperatorResponse_GetAgents_Agent) ProtoMessage() {}
 
 func (x *OperatorResponse_GetAgents_Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[53]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3497,7 @@ func (x *OperatorResponse_GetAgents_Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse_GetAgents_Agent.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetAgents_Agent) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 4, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 4, 0}
 }
 
 func (x *OperatorResponse_GetAgents_Agent) GetAgentInfo() *AgentInfo {
@@ -3604,7 +3604,7 @@ type OperatorResponse_GetFrameworks_Framework struct {
 
 func (x *OperatorResponse_GetFrameworks_Framework) Reset() {
 	*x = OperatorResponse_GetFrameworks_Framework{}
-	mi := &file_operator_proto_msgTypes[54]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3616,7 +3616,7 @@ func (x *OperatorResponse_GetFrameworks_Framework) String() string {
 func (*OperatorResponse_GetFrameworks_Framework) ProtoMessage() {}
 
 func (x *OperatorResponse_GetFrameworks_Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[54]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3629,7 +3629,7 @@ func (x *OperatorResponse_GetFrameworks_Framework) ProtoReflect() protoreflect.M
 
 // Deprecated: Use OperatorResponse_GetFrameworks_Framework.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetFrameworks_Framework) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 5, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 5, 0}
 }
 
 func (x *OperatorResponse_GetFrameworks_Framework) GetFrameworkInfo() *FrameworkInfo {
@@ -3726,7 +3726,7 @@ type OperatorResponse_GetExecutors_Executor struct {
 
 func (x *OperatorResponse_GetExecutors_Executor) Reset() {
 	*x = OperatorResponse_GetExecutors_Executor{}
-	mi := &file_operator_proto_msgTypes[55]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3738,7 @@ func (x *OperatorResponse_GetExecutors_Executor) String() string {
 func (*OperatorResponse_GetExecutors_Executor) ProtoMessage() {}
 
 func (x *OperatorResponse_GetExecutors_Executor) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[55]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3751,7 @@ func (x *OperatorResponse_GetExecutors_Executor) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use OperatorResponse_GetExecutors_Executor.ProtoReflect.Descriptor instead.
 func (*OperatorResponse_GetExecutors_Executor) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{1, 6, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{1, 6, 0}
 }
 
 func (x *OperatorResponse_GetExecutors_Executor) GetExecutorInfo() *ExecutorInfo {
@@ -3778,7 +3778,7 @@ type OperatorEvent_Subscribed struct {
 
 func (x *OperatorEvent_Subscribed) Reset() {
 	*x = OperatorEvent_Subscribed{}
-	mi := &file_operator_proto_msgTypes[56]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3790,7 +3790,7 @@ func (x *OperatorEvent_Subscribed) String() string {
 func (*OperatorEvent_Subscribed) ProtoMessage() {}
 
 func (x *OperatorEvent_Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[56]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3803,7 +3803,7 @@ func (x *OperatorEvent_Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_Subscribed.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_Subscribed) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 0}
 }
 
 func (x *OperatorEvent_Subscribed) GetGetState() *OperatorResponse_GetState {
@@ -3829,7 +3829,7 @@ type OperatorEvent_TaskAdded struct {
 
 func (x *OperatorEvent_TaskAdded) Reset() {
 	*x = OperatorEvent_TaskAdded{}
-	mi := &file_operator_proto_msgTypes[57]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3841,7 +3841,7 @@ func (x *OperatorEvent_TaskAdded) String() string {
 func (*OperatorEvent_TaskAdded) ProtoMessage() {}
 
 func (x *OperatorEvent_TaskAdded) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[57]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3854,7 +3854,7 @@ func (x *OperatorEvent_TaskAdded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_TaskAdded.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_TaskAdded) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 1}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 1}
 }
 
 func (x *OperatorEvent_TaskAdded) GetTask() *Task {
@@ -3868,14 +3868,14 @@ type OperatorEvent_TaskUpdated struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId   *FrameworkID           `protobuf:"bytes,1,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	Status        *TaskStatus            `protobuf:"bytes,2,req,name=status" json:"status,omitempty"`
-	State         *TaskState             `protobuf:"varint,3,req,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
+	State         *TaskState             `protobuf:"varint,3,req,name=state,enum=meros.internal.mesos.v1.TaskState" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OperatorEvent_TaskUpdated) Reset() {
 	*x = OperatorEvent_TaskUpdated{}
-	mi := &file_operator_proto_msgTypes[58]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3887,7 +3887,7 @@ func (x *OperatorEvent_TaskUpdated) String() string {
 func (*OperatorEvent_TaskUpdated) ProtoMessage() {}
 
 func (x *OperatorEvent_TaskUpdated) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[58]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3900,7 +3900,7 @@ func (x *OperatorEvent_TaskUpdated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_TaskUpdated.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_TaskUpdated) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 2}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 2}
 }
 
 func (x *OperatorEvent_TaskUpdated) GetFrameworkId() *FrameworkID {
@@ -3933,7 +3933,7 @@ type OperatorEvent_FrameworkAdded struct {
 
 func (x *OperatorEvent_FrameworkAdded) Reset() {
 	*x = OperatorEvent_FrameworkAdded{}
-	mi := &file_operator_proto_msgTypes[59]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +3945,7 @@ func (x *OperatorEvent_FrameworkAdded) String() string {
 func (*OperatorEvent_FrameworkAdded) ProtoMessage() {}
 
 func (x *OperatorEvent_FrameworkAdded) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[59]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +3958,7 @@ func (x *OperatorEvent_FrameworkAdded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_FrameworkAdded.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_FrameworkAdded) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 3}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 3}
 }
 
 func (x *OperatorEvent_FrameworkAdded) GetFramework() *OperatorResponse_GetFrameworks_Framework {
@@ -3977,7 +3977,7 @@ type OperatorEvent_FrameworkUpdated struct {
 
 func (x *OperatorEvent_FrameworkUpdated) Reset() {
 	*x = OperatorEvent_FrameworkUpdated{}
-	mi := &file_operator_proto_msgTypes[60]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3989,7 +3989,7 @@ func (x *OperatorEvent_FrameworkUpdated) String() string {
 func (*OperatorEvent_FrameworkUpdated) ProtoMessage() {}
 
 func (x *OperatorEvent_FrameworkUpdated) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[60]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4002,7 +4002,7 @@ func (x *OperatorEvent_FrameworkUpdated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_FrameworkUpdated.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_FrameworkUpdated) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 4}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 4}
 }
 
 func (x *OperatorEvent_FrameworkUpdated) GetFramework() *OperatorResponse_GetFrameworks_Framework {
@@ -4021,7 +4021,7 @@ type OperatorEvent_FrameworkRemoved struct {
 
 func (x *OperatorEvent_FrameworkRemoved) Reset() {
 	*x = OperatorEvent_FrameworkRemoved{}
-	mi := &file_operator_proto_msgTypes[61]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +4033,7 @@ func (x *OperatorEvent_FrameworkRemoved) String() string {
 func (*OperatorEvent_FrameworkRemoved) ProtoMessage() {}
 
 func (x *OperatorEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[61]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +4046,7 @@ func (x *OperatorEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_FrameworkRemoved.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_FrameworkRemoved) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 5}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 5}
 }
 
 func (x *OperatorEvent_FrameworkRemoved) GetFrameworkInfo() *FrameworkInfo {
@@ -4065,7 +4065,7 @@ type OperatorEvent_AgentAdded struct {
 
 func (x *OperatorEvent_AgentAdded) Reset() {
 	*x = OperatorEvent_AgentAdded{}
-	mi := &file_operator_proto_msgTypes[62]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4077,7 +4077,7 @@ func (x *OperatorEvent_AgentAdded) String() string {
 func (*OperatorEvent_AgentAdded) ProtoMessage() {}
 
 func (x *OperatorEvent_AgentAdded) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[62]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4090,7 +4090,7 @@ func (x *OperatorEvent_AgentAdded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_AgentAdded.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_AgentAdded) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 6}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 6}
 }
 
 func (x *OperatorEvent_AgentAdded) GetAgent() *OperatorResponse_GetAgents_Agent {
@@ -4109,7 +4109,7 @@ type OperatorEvent_AgentRemoved struct {
 
 func (x *OperatorEvent_AgentRemoved) Reset() {
 	*x = OperatorEvent_AgentRemoved{}
-	mi := &file_operator_proto_msgTypes[63]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4121,7 +4121,7 @@ func (x *OperatorEvent_AgentRemoved) String() string {
 func (*OperatorEvent_AgentRemoved) ProtoMessage() {}
 
 func (x *OperatorEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[63]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4134,7 +4134,7 @@ func (x *OperatorEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorEvent_AgentRemoved.ProtoReflect.Descriptor instead.
 func (*OperatorEvent_AgentRemoved) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{2, 7}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{2, 7}
 }
 
 func (x *OperatorEvent_AgentRemoved) GetAgentId() *AgentID {
@@ -4154,7 +4154,7 @@ type ClusterStatus_DrainingMachine struct {
 
 func (x *ClusterStatus_DrainingMachine) Reset() {
 	*x = ClusterStatus_DrainingMachine{}
-	mi := &file_operator_proto_msgTypes[64]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4166,7 +4166,7 @@ func (x *ClusterStatus_DrainingMachine) String() string {
 func (*ClusterStatus_DrainingMachine) ProtoMessage() {}
 
 func (x *ClusterStatus_DrainingMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_operator_proto_msgTypes[64]
+	mi := &file_meros_internal_mesosv1_operator_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4179,7 +4179,7 @@ func (x *ClusterStatus_DrainingMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus_DrainingMachine.ProtoReflect.Descriptor instead.
 func (*ClusterStatus_DrainingMachine) Descriptor() ([]byte, []int) {
-	return file_operator_proto_rawDescGZIP(), []int{9, 0}
+	return file_meros_internal_mesosv1_operator_proto_rawDescGZIP(), []int{9, 0}
 }
 
 func (x *ClusterStatus_DrainingMachine) GetId() *MachineID {
@@ -4196,83 +4196,83 @@ func (x *ClusterStatus_DrainingMachine) GetStatuses() []*InverseOfferStatus {
 	return nil
 }
 
-var File_operator_proto protoreflect.FileDescriptor
+var File_meros_internal_mesosv1_operator_proto protoreflect.FileDescriptor
 
-const file_operator_proto_rawDesc = "" +
+const file_meros_internal_mesosv1_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x0eoperator.proto\x12\x0fmesos.v1.master\x1a\vmesos.proto\x1a\x0fscheduler.proto\"\x9a \n" +
-	"\fOperatorCall\x126\n" +
-	"\x04type\x18\x01 \x01(\x0e2\".mesos.v1.master.OperatorCall.TypeR\x04type\x12Y\n" +
-	"\x11set_logging_level\x18\x03 \x01(\v2-.mesos.v1.master.OperatorCall.SetLoggingLevelR\x0fsetLoggingLevel\x12F\n" +
+	"%meros/internal/mesosv1/operator.proto\x12\x1emeros.internal.mesos.v1.master\x1a\"meros/internal/mesosv1/mesos.proto\x1a&meros/internal/mesosv1/scheduler.proto\"\x94%\n" +
+	"\fOperatorCall\x12E\n" +
+	"\x04type\x18\x01 \x01(\x0e21.meros.internal.mesos.v1.master.OperatorCall.TypeR\x04type\x12h\n" +
+	"\x11set_logging_level\x18\x03 \x01(\v2<.meros.internal.mesos.v1.master.OperatorCall.SetLoggingLevelR\x0fsetLoggingLevel\x12U\n" +
 	"\n" +
-	"list_files\x18\x04 \x01(\v2'.mesos.v1.master.OperatorCall.ListFilesR\tlistFiles\x12C\n" +
-	"\tread_file\x18\x05 \x01(\v2&.mesos.v1.master.OperatorCall.ReadFileR\breadFile\x12w\n" +
-	"\x1bupdate_maintenance_schedule\x18\v \x01(\v27.mesos.v1.master.OperatorCall.UpdateMaintenanceScheduleR\x19updateMaintenanceSchedule\x12[\n" +
-	"\x11start_maintenance\x18\f \x01(\v2..mesos.v1.master.OperatorCall.StartMaintenanceR\x10startMaintenance\x12X\n" +
-	"\x10stop_maintenance\x18\r \x01(\v2-.mesos.v1.master.OperatorCall.StopMaintenanceR\x0fstopMaintenance\x12C\n" +
-	"\tset_quota\x18\x0e \x01(\v2&.mesos.v1.master.OperatorCall.SetQuotaR\bsetQuota\x12L\n" +
-	"\fremove_quota\x18\x0f \x01(\v2).mesos.v1.master.OperatorCall.RemoveQuotaR\vremoveQuota\x12R\n" +
-	"\x0eupdate_weights\x18\x06 \x01(\v2+.mesos.v1.master.OperatorCall.UpdateWeightsR\rupdateWeights\x12[\n" +
-	"\x11reserve_resources\x18\a \x01(\v2..mesos.v1.master.OperatorCall.ReserveResourcesR\x10reserveResources\x12a\n" +
-	"\x13unreserve_resources\x18\b \x01(\v20.mesos.v1.master.OperatorCall.UnreserveResourcesR\x12unreserveResources\x12R\n" +
-	"\x0ecreate_volumes\x18\t \x01(\v2+.mesos.v1.master.OperatorCall.CreateVolumesR\rcreateVolumes\x12U\n" +
+	"list_files\x18\x04 \x01(\v26.meros.internal.mesos.v1.master.OperatorCall.ListFilesR\tlistFiles\x12R\n" +
+	"\tread_file\x18\x05 \x01(\v25.meros.internal.mesos.v1.master.OperatorCall.ReadFileR\breadFile\x12\x86\x01\n" +
+	"\x1bupdate_maintenance_schedule\x18\v \x01(\v2F.meros.internal.mesos.v1.master.OperatorCall.UpdateMaintenanceScheduleR\x19updateMaintenanceSchedule\x12j\n" +
+	"\x11start_maintenance\x18\f \x01(\v2=.meros.internal.mesos.v1.master.OperatorCall.StartMaintenanceR\x10startMaintenance\x12g\n" +
+	"\x10stop_maintenance\x18\r \x01(\v2<.meros.internal.mesos.v1.master.OperatorCall.StopMaintenanceR\x0fstopMaintenance\x12R\n" +
+	"\tset_quota\x18\x0e \x01(\v25.meros.internal.mesos.v1.master.OperatorCall.SetQuotaR\bsetQuota\x12[\n" +
+	"\fremove_quota\x18\x0f \x01(\v28.meros.internal.mesos.v1.master.OperatorCall.RemoveQuotaR\vremoveQuota\x12a\n" +
+	"\x0eupdate_weights\x18\x06 \x01(\v2:.meros.internal.mesos.v1.master.OperatorCall.UpdateWeightsR\rupdateWeights\x12j\n" +
+	"\x11reserve_resources\x18\a \x01(\v2=.meros.internal.mesos.v1.master.OperatorCall.ReserveResourcesR\x10reserveResources\x12p\n" +
+	"\x13unreserve_resources\x18\b \x01(\v2?.meros.internal.mesos.v1.master.OperatorCall.UnreserveResourcesR\x12unreserveResources\x12a\n" +
+	"\x0ecreate_volumes\x18\t \x01(\v2:.meros.internal.mesos.v1.master.OperatorCall.CreateVolumesR\rcreateVolumes\x12d\n" +
 	"\x0fdestroy_volumes\x18\n" +
-	" \x01(\v2,.mesos.v1.master.OperatorCall.DestroyVolumesR\x0edestroyVolumes\x12B\n" +
-	"\bteardown\x18\x10 \x01(\v2&.mesos.v1.master.OperatorCall.TeardownR\bteardown\x12S\n" +
-	"\x0fmark_agent_gone\x18\x11 \x01(\v2+.mesos.v1.master.OperatorCall.MarkAgentGoneR\rmarkAgentGone\x12L\n" +
-	"\fupdate_quota\x18\x14 \x01(\v2).mesos.v1.master.OperatorCall.UpdateQuotaR\vupdateQuota\x12I\n" +
-	"\vdrain_agent\x18\x15 \x01(\v2(.mesos.v1.master.OperatorCall.DrainAgentR\n" +
-	"drainAgent\x12X\n" +
-	"\x10deactivate_agent\x18\x16 \x01(\v2-.mesos.v1.master.OperatorCall.DeactivateAgentR\x0fdeactivateAgent\x12X\n" +
-	"\x10reactivate_agent\x18\x17 \x01(\v2-.mesos.v1.master.OperatorCall.ReactivateAgentR\x0freactivateAgent\x1aH\n" +
-	"\rUpdateWeights\x127\n" +
-	"\fweight_infos\x18\x01 \x03(\v2\x14.mesos.v1.WeightInfoR\vweightInfos\x1a\x9e\x01\n" +
-	"\x10ReserveResources\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x120\n" +
-	"\tresources\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x12*\n" +
-	"\x06source\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\x06source\x1at\n" +
-	"\x12UnreserveResources\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x120\n" +
-	"\tresources\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x1ak\n" +
-	"\rCreateVolumes\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12,\n" +
-	"\avolumes\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\avolumes\x1al\n" +
-	"\x0eDestroyVolumes\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12,\n" +
-	"\avolumes\x18\x02 \x03(\v2\x12.mesos.v1.ResourceR\avolumes\x1a\xa3\x01\n" +
+	" \x01(\v2;.meros.internal.mesos.v1.master.OperatorCall.DestroyVolumesR\x0edestroyVolumes\x12Q\n" +
+	"\bteardown\x18\x10 \x01(\v25.meros.internal.mesos.v1.master.OperatorCall.TeardownR\bteardown\x12b\n" +
+	"\x0fmark_agent_gone\x18\x11 \x01(\v2:.meros.internal.mesos.v1.master.OperatorCall.MarkAgentGoneR\rmarkAgentGone\x12[\n" +
+	"\fupdate_quota\x18\x14 \x01(\v28.meros.internal.mesos.v1.master.OperatorCall.UpdateQuotaR\vupdateQuota\x12X\n" +
+	"\vdrain_agent\x18\x15 \x01(\v27.meros.internal.mesos.v1.master.OperatorCall.DrainAgentR\n" +
+	"drainAgent\x12g\n" +
+	"\x10deactivate_agent\x18\x16 \x01(\v2<.meros.internal.mesos.v1.master.OperatorCall.DeactivateAgentR\x0fdeactivateAgent\x12g\n" +
+	"\x10reactivate_agent\x18\x17 \x01(\v2<.meros.internal.mesos.v1.master.OperatorCall.ReactivateAgentR\x0freactivateAgent\x1aW\n" +
+	"\rUpdateWeights\x12F\n" +
+	"\fweight_infos\x18\x01 \x03(\v2#.meros.internal.mesos.v1.WeightInfoR\vweightInfos\x1a\xcb\x01\n" +
+	"\x10ReserveResources\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12?\n" +
+	"\tresources\x18\x02 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x129\n" +
+	"\x06source\x18\x03 \x03(\v2!.meros.internal.mesos.v1.ResourceR\x06source\x1a\x92\x01\n" +
+	"\x12UnreserveResources\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12?\n" +
+	"\tresources\x18\x02 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tresources\x1a\x89\x01\n" +
+	"\rCreateVolumes\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12;\n" +
+	"\avolumes\x18\x02 \x03(\v2!.meros.internal.mesos.v1.ResourceR\avolumes\x1a\x8a\x01\n" +
+	"\x0eDestroyVolumes\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12;\n" +
+	"\avolumes\x18\x02 \x03(\v2!.meros.internal.mesos.v1.ResourceR\avolumes\x1a\xc1\x01\n" +
 	"\n" +
-	"DrainAgent\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12C\n" +
-	"\x10max_grace_period\x18\x02 \x01(\v2\x19.mesos.v1.master.DurationR\x0emaxGracePeriod\x12\"\n" +
-	"\tmark_gone\x18\x03 \x01(\b:\x05falseR\bmarkGone\x1a?\n" +
-	"\x0fDeactivateAgent\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x1a?\n" +
-	"\x0fReactivateAgent\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x1af\n" +
+	"DrainAgent\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12R\n" +
+	"\x10max_grace_period\x18\x02 \x01(\v2(.meros.internal.mesos.v1.master.DurationR\x0emaxGracePeriod\x12\"\n" +
+	"\tmark_gone\x18\x03 \x01(\b:\x05falseR\bmarkGone\x1aN\n" +
+	"\x0fDeactivateAgent\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x1aN\n" +
+	"\x0fReactivateAgent\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x1au\n" +
 	"\vUpdateQuota\x12\x14\n" +
-	"\x05force\x18\x01 \x01(\bR\x05force\x12A\n" +
-	"\rquota_configs\x18\x02 \x03(\v2\x1c.mesos.v1.master.QuotaConfigR\fquotaConfigs\x1aD\n" +
-	"\bTeardown\x128\n" +
-	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x1a=\n" +
-	"\rMarkAgentGone\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x1a[\n" +
+	"\x05force\x18\x01 \x01(\bR\x05force\x12P\n" +
+	"\rquota_configs\x18\x02 \x03(\v2+.meros.internal.mesos.v1.master.QuotaConfigR\fquotaConfigs\x1aS\n" +
+	"\bTeardown\x12G\n" +
+	"\fframework_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x1aL\n" +
+	"\rMarkAgentGone\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x1aj\n" +
 	"\x0fSetLoggingLevel\x12\x14\n" +
-	"\x05level\x18\x01 \x02(\rR\x05level\x122\n" +
-	"\bduration\x18\x02 \x02(\v2\x16.mesos.v1.DurationInfoR\bduration\x1a\x1f\n" +
+	"\x05level\x18\x01 \x02(\rR\x05level\x12A\n" +
+	"\bduration\x18\x02 \x02(\v2%.meros.internal.mesos.v1.DurationInfoR\bduration\x1a\x1f\n" +
 	"\tListFiles\x12\x12\n" +
 	"\x04path\x18\x01 \x02(\tR\x04path\x1aN\n" +
 	"\bReadFile\x12\x12\n" +
 	"\x04path\x18\x01 \x02(\tR\x04path\x12\x16\n" +
 	"\x06offset\x18\x02 \x02(\x04R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\x04R\x06length\x1aR\n" +
-	"\x19UpdateMaintenanceSchedule\x125\n" +
-	"\bschedule\x18\x01 \x02(\v2\x19.mesos.v1.master.ScheduleR\bschedule\x1aJ\n" +
-	"\x10StartMaintenance\x126\n" +
-	"\bmachines\x18\x01 \x03(\v2\x1a.mesos.v1.master.MachineIDR\bmachines\x1aI\n" +
-	"\x0fStopMaintenance\x126\n" +
-	"\bmachines\x18\x01 \x03(\v2\x1a.mesos.v1.master.MachineIDR\bmachines\x1aN\n" +
-	"\bSetQuota\x12B\n" +
-	"\rquota_request\x18\x01 \x02(\v2\x1d.mesos.v1.master.QuotaRequestR\fquotaRequest\x1a!\n" +
+	"\x06length\x18\x03 \x01(\x04R\x06length\x1aa\n" +
+	"\x19UpdateMaintenanceSchedule\x12D\n" +
+	"\bschedule\x18\x01 \x02(\v2(.meros.internal.mesos.v1.master.ScheduleR\bschedule\x1aY\n" +
+	"\x10StartMaintenance\x12E\n" +
+	"\bmachines\x18\x01 \x03(\v2).meros.internal.mesos.v1.master.MachineIDR\bmachines\x1aX\n" +
+	"\x0fStopMaintenance\x12E\n" +
+	"\bmachines\x18\x01 \x03(\v2).meros.internal.mesos.v1.master.MachineIDR\bmachines\x1a]\n" +
+	"\bSetQuota\x12Q\n" +
+	"\rquota_request\x18\x01 \x02(\v2,.meros.internal.mesos.v1.master.QuotaRequestR\fquotaRequest\x1a!\n" +
 	"\vRemoveQuota\x12\x12\n" +
 	"\x04role\x18\x01 \x02(\tR\x04role\"\x84\x06\n" +
 	"\x04Type\x12\v\n" +
@@ -4320,126 +4320,126 @@ const file_operator_proto_rawDesc = "" +
 	"\tSET_QUOTA\x10\x1d\x12\x10\n" +
 	"\fREMOVE_QUOTA\x10\x1e\x12\f\n" +
 	"\bTEARDOWN\x10\x1f\x12\x13\n" +
-	"\x0fMARK_AGENT_GONE\x10 \"\x9c)\n" +
-	"\x10OperatorResponse\x12:\n" +
-	"\x04type\x18\x01 \x01(\x0e2&.mesos.v1.master.OperatorResponse.TypeR\x04type\x12J\n" +
+	"\x0fMARK_AGENT_GONE\x10 \"\xb10\n" +
+	"\x10OperatorResponse\x12I\n" +
+	"\x04type\x18\x01 \x01(\x0e25.meros.internal.mesos.v1.master.OperatorResponse.TypeR\x04type\x12Y\n" +
 	"\n" +
-	"get_health\x18\x02 \x01(\v2+.mesos.v1.master.OperatorResponse.GetHealthR\tgetHealth\x12G\n" +
-	"\tget_flags\x18\x03 \x01(\v2*.mesos.v1.master.OperatorResponse.GetFlagsR\bgetFlags\x12]\n" +
-	"\x11get_logging_level\x18\x06 \x01(\v21.mesos.v1.master.OperatorResponse.GetLoggingLevelR\x0fgetLoggingLevel\x12J\n" +
+	"get_health\x18\x02 \x01(\v2:.meros.internal.mesos.v1.master.OperatorResponse.GetHealthR\tgetHealth\x12V\n" +
+	"\tget_flags\x18\x03 \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.GetFlagsR\bgetFlags\x12l\n" +
+	"\x11get_logging_level\x18\x06 \x01(\v2@.meros.internal.mesos.v1.master.OperatorResponse.GetLoggingLevelR\x0fgetLoggingLevel\x12Y\n" +
 	"\n" +
-	"list_files\x18\a \x01(\v2+.mesos.v1.master.OperatorResponse.ListFilesR\tlistFiles\x12G\n" +
-	"\tread_file\x18\b \x01(\v2*.mesos.v1.master.OperatorResponse.ReadFileR\breadFile\x12l\n" +
-	"\x16get_maintenance_status\x18\x11 \x01(\v26.mesos.v1.master.OperatorResponse.GetMaintenanceStatusR\x14getMaintenanceStatus\x12r\n" +
-	"\x18get_maintenance_schedule\x18\x12 \x01(\v28.mesos.v1.master.OperatorResponse.GetMaintenanceScheduleR\x16getMaintenanceSchedule\x12V\n" +
-	"\x0eget_operations\x18\x14 \x01(\v2/.mesos.v1.master.OperatorResponse.GetOperationsR\rgetOperations\x12M\n" +
-	"\vget_version\x18\x04 \x01(\v2,.mesos.v1.master.OperatorResponse.GetVersionR\n" +
-	"getVersion\x12M\n" +
-	"\vget_metrics\x18\x05 \x01(\v2,.mesos.v1.master.OperatorResponse.GetMetricsR\n" +
-	"getMetrics\x12G\n" +
-	"\tget_state\x18\t \x01(\v2*.mesos.v1.master.OperatorResponse.GetStateR\bgetState\x12J\n" +
+	"list_files\x18\a \x01(\v2:.meros.internal.mesos.v1.master.OperatorResponse.ListFilesR\tlistFiles\x12V\n" +
+	"\tread_file\x18\b \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.ReadFileR\breadFile\x12{\n" +
+	"\x16get_maintenance_status\x18\x11 \x01(\v2E.meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceStatusR\x14getMaintenanceStatus\x12\x81\x01\n" +
+	"\x18get_maintenance_schedule\x18\x12 \x01(\v2G.meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceScheduleR\x16getMaintenanceSchedule\x12e\n" +
+	"\x0eget_operations\x18\x14 \x01(\v2>.meros.internal.mesos.v1.master.OperatorResponse.GetOperationsR\rgetOperations\x12\\\n" +
+	"\vget_version\x18\x04 \x01(\v2;.meros.internal.mesos.v1.master.OperatorResponse.GetVersionR\n" +
+	"getVersion\x12\\\n" +
+	"\vget_metrics\x18\x05 \x01(\v2;.meros.internal.mesos.v1.master.OperatorResponse.GetMetricsR\n" +
+	"getMetrics\x12V\n" +
+	"\tget_state\x18\t \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.GetStateR\bgetState\x12Y\n" +
 	"\n" +
 	"get_agents\x18\n" +
-	" \x01(\v2+.mesos.v1.master.OperatorResponse.GetAgentsR\tgetAgents\x12V\n" +
-	"\x0eget_frameworks\x18\v \x01(\v2/.mesos.v1.master.OperatorResponse.GetFrameworksR\rgetFrameworks\x12S\n" +
-	"\rget_executors\x18\f \x01(\v2..mesos.v1.master.OperatorResponse.GetExecutorsR\fgetExecutors\x12G\n" +
-	"\tget_tasks\x18\r \x01(\v2*.mesos.v1.master.OperatorResponse.GetTasksR\bgetTasks\x12G\n" +
-	"\tget_roles\x18\x0e \x01(\v2*.mesos.v1.master.OperatorResponse.GetRolesR\bgetRoles\x12M\n" +
-	"\vget_weights\x18\x0f \x01(\v2,.mesos.v1.master.OperatorResponse.GetWeightsR\n" +
-	"getWeights\x12J\n" +
+	" \x01(\v2:.meros.internal.mesos.v1.master.OperatorResponse.GetAgentsR\tgetAgents\x12e\n" +
+	"\x0eget_frameworks\x18\v \x01(\v2>.meros.internal.mesos.v1.master.OperatorResponse.GetFrameworksR\rgetFrameworks\x12b\n" +
+	"\rget_executors\x18\f \x01(\v2=.meros.internal.mesos.v1.master.OperatorResponse.GetExecutorsR\fgetExecutors\x12V\n" +
+	"\tget_tasks\x18\r \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.GetTasksR\bgetTasks\x12V\n" +
+	"\tget_roles\x18\x0e \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.GetRolesR\bgetRoles\x12\\\n" +
+	"\vget_weights\x18\x0f \x01(\v2;.meros.internal.mesos.v1.master.OperatorResponse.GetWeightsR\n" +
+	"getWeights\x12Y\n" +
 	"\n" +
-	"get_master\x18\x10 \x01(\v2+.mesos.v1.master.OperatorResponse.GetMasterR\tgetMaster\x12G\n" +
-	"\tget_quota\x18\x13 \x01(\v2*.mesos.v1.master.OperatorResponse.GetQuotaR\bgetQuota\x1a%\n" +
+	"get_master\x18\x10 \x01(\v2:.meros.internal.mesos.v1.master.OperatorResponse.GetMasterR\tgetMaster\x12V\n" +
+	"\tget_quota\x18\x13 \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.GetQuotaR\bgetQuota\x1a%\n" +
 	"\tGetHealth\x12\x18\n" +
-	"\ahealthy\x18\x01 \x02(\bR\ahealthy\x1aF\n" +
+	"\ahealthy\x18\x01 \x02(\bR\ahealthy\x1aU\n" +
 	"\n" +
-	"GetVersion\x128\n" +
-	"\fversion_info\x18\x01 \x02(\v2\x15.mesos.v1.VersionInfoR\vversionInfo\x1a8\n" +
+	"GetVersion\x12G\n" +
+	"\fversion_info\x18\x01 \x02(\v2$.meros.internal.mesos.v1.VersionInfoR\vversionInfo\x1aG\n" +
 	"\n" +
-	"GetMetrics\x12*\n" +
-	"\ametrics\x18\x01 \x03(\v2\x10.mesos.v1.MetricR\ametrics\x1a\xcc\x02\n" +
-	"\bGetState\x12G\n" +
-	"\tget_tasks\x18\x01 \x01(\v2*.mesos.v1.master.OperatorResponse.GetTasksR\bgetTasks\x12S\n" +
-	"\rget_executors\x18\x02 \x01(\v2..mesos.v1.master.OperatorResponse.GetExecutorsR\fgetExecutors\x12V\n" +
-	"\x0eget_frameworks\x18\x03 \x01(\v2/.mesos.v1.master.OperatorResponse.GetFrameworksR\rgetFrameworks\x12J\n" +
+	"GetMetrics\x129\n" +
+	"\ametrics\x18\x01 \x03(\v2\x1f.meros.internal.mesos.v1.MetricR\ametrics\x1a\x88\x03\n" +
+	"\bGetState\x12V\n" +
+	"\tget_tasks\x18\x01 \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.GetTasksR\bgetTasks\x12b\n" +
+	"\rget_executors\x18\x02 \x01(\v2=.meros.internal.mesos.v1.master.OperatorResponse.GetExecutorsR\fgetExecutors\x12e\n" +
+	"\x0eget_frameworks\x18\x03 \x01(\v2>.meros.internal.mesos.v1.master.OperatorResponse.GetFrameworksR\rgetFrameworks\x12Y\n" +
 	"\n" +
-	"get_agents\x18\x04 \x01(\v2+.mesos.v1.master.OperatorResponse.GetAgentsR\tgetAgents\x1a\xf3\x05\n" +
-	"\tGetAgents\x12I\n" +
-	"\x06agents\x18\x01 \x03(\v21.mesos.v1.master.OperatorResponse.GetAgents.AgentR\x06agents\x12>\n" +
-	"\x10recovered_agents\x18\x02 \x03(\v2\x13.mesos.v1.AgentInfoR\x0frecoveredAgents\x1a\xda\x04\n" +
-	"\x05Agent\x122\n" +
+	"get_agents\x18\x04 \x01(\v2:.meros.internal.mesos.v1.master.OperatorResponse.GetAgentsR\tgetAgents\x1a\x89\a\n" +
+	"\tGetAgents\x12X\n" +
+	"\x06agents\x18\x01 \x03(\v2@.meros.internal.mesos.v1.master.OperatorResponse.GetAgents.AgentR\x06agents\x12M\n" +
+	"\x10recovered_agents\x18\x02 \x03(\v2\".meros.internal.mesos.v1.AgentInfoR\x0frecoveredAgents\x1a\xd2\x05\n" +
+	"\x05Agent\x12A\n" +
 	"\n" +
-	"agent_info\x18\x01 \x02(\v2\x13.mesos.v1.AgentInfoR\tagentInfo\x12\x16\n" +
+	"agent_info\x18\x01 \x02(\v2\".meros.internal.mesos.v1.AgentInfoR\tagentInfo\x12\x16\n" +
 	"\x06active\x18\x02 \x02(\bR\x06active\x12\x18\n" +
 	"\aversion\x18\x03 \x02(\tR\aversion\x12\x10\n" +
-	"\x03pid\x18\x04 \x01(\tR\x03pid\x12;\n" +
-	"\x0fregistered_time\x18\x05 \x01(\v2\x12.mesos.v1.TimeInfoR\x0eregisteredTime\x12?\n" +
-	"\x11reregistered_time\x18\x06 \x01(\v2\x12.mesos.v1.TimeInfoR\x10reregisteredTime\x12;\n" +
-	"\x0ftotal_resources\x18\a \x03(\v2\x12.mesos.v1.ResourceR\x0etotalResources\x12C\n" +
-	"\x13allocated_resources\x18\b \x03(\v2\x12.mesos.v1.ResourceR\x12allocatedResources\x12?\n" +
-	"\x11offered_resources\x18\t \x03(\v2\x12.mesos.v1.ResourceR\x10offeredResources\x12B\n" +
+	"\x03pid\x18\x04 \x01(\tR\x03pid\x12J\n" +
+	"\x0fregistered_time\x18\x05 \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x0eregisteredTime\x12N\n" +
+	"\x11reregistered_time\x18\x06 \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x10reregisteredTime\x12J\n" +
+	"\x0ftotal_resources\x18\a \x03(\v2!.meros.internal.mesos.v1.ResourceR\x0etotalResources\x12R\n" +
+	"\x13allocated_resources\x18\b \x03(\v2!.meros.internal.mesos.v1.ResourceR\x12allocatedResources\x12N\n" +
+	"\x11offered_resources\x18\t \x03(\v2!.meros.internal.mesos.v1.ResourceR\x10offeredResources\x12Q\n" +
 	"\fcapabilities\x18\n" +
-	" \x03(\v2\x1e.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12 \n" +
-	"\vdeactivated\x18\f \x01(\bR\vdeactivated\x122\n" +
+	" \x03(\v2-.meros.internal.mesos.v1.AgentInfo.CapabilityR\fcapabilities\x12 \n" +
+	"\vdeactivated\x18\f \x01(\bR\vdeactivated\x12A\n" +
 	"\n" +
-	"drain_info\x18\r \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x1a\xfa\x06\n" +
-	"\rGetFrameworks\x12Y\n" +
+	"drain_info\x18\r \x01(\v2\".meros.internal.mesos.v1.DrainInfoR\tdrainInfo\x1a\x9f\b\n" +
+	"\rGetFrameworks\x12h\n" +
 	"\n" +
-	"frameworks\x18\x01 \x03(\v29.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\n" +
-	"frameworks\x12l\n" +
-	"\x14completed_frameworks\x18\x02 \x03(\v29.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\x13completedFrameworks\x1a\x9f\x05\n" +
-	"\tFramework\x12>\n" +
-	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12\x16\n" +
+	"frameworks\x18\x01 \x03(\v2H.meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\n" +
+	"frameworks\x12{\n" +
+	"\x14completed_frameworks\x18\x02 \x03(\v2H.meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\x13completedFrameworks\x1a\xa6\x06\n" +
+	"\tFramework\x12M\n" +
+	"\x0eframework_info\x18\x01 \x02(\v2&.meros.internal.mesos.v1.FrameworkInfoR\rframeworkInfo\x12\x16\n" +
 	"\x06active\x18\x02 \x02(\bR\x06active\x12\x1c\n" +
-	"\tconnected\x18\x03 \x02(\bR\tconnected\x12;\n" +
-	"\x0fregistered_time\x18\x04 \x01(\v2\x12.mesos.v1.TimeInfoR\x0eregisteredTime\x12?\n" +
-	"\x11reregistered_time\x18\x05 \x01(\v2\x12.mesos.v1.TimeInfoR\x10reregisteredTime\x12?\n" +
-	"\x11unregistered_time\x18\x06 \x01(\v2\x12.mesos.v1.TimeInfoR\x10unregisteredTime\x12'\n" +
-	"\x06offers\x18\a \x03(\v2\x0f.mesos.v1.OfferR\x06offers\x12=\n" +
-	"\x0einverse_offers\x18\b \x03(\v2\x16.mesos.v1.InverseOfferR\rinverseOffers\x12C\n" +
-	"\x13allocated_resources\x18\t \x03(\v2\x12.mesos.v1.ResourceR\x12allocatedResources\x12?\n" +
+	"\tconnected\x18\x03 \x02(\bR\tconnected\x12J\n" +
+	"\x0fregistered_time\x18\x04 \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x0eregisteredTime\x12N\n" +
+	"\x11reregistered_time\x18\x05 \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x10reregisteredTime\x12N\n" +
+	"\x11unregistered_time\x18\x06 \x01(\v2!.meros.internal.mesos.v1.TimeInfoR\x10unregisteredTime\x126\n" +
+	"\x06offers\x18\a \x03(\v2\x1e.meros.internal.mesos.v1.OfferR\x06offers\x12L\n" +
+	"\x0einverse_offers\x18\b \x03(\v2%.meros.internal.mesos.v1.InverseOfferR\rinverseOffers\x12R\n" +
+	"\x13allocated_resources\x18\t \x03(\v2!.meros.internal.mesos.v1.ResourceR\x12allocatedResources\x12N\n" +
 	"\x11offered_resources\x18\n" +
-	" \x03(\v2\x12.mesos.v1.ResourceR\x10offeredResources\x12\x1c\n" +
-	"\trecovered\x18\v \x02(\bR\trecovered\x12Q\n" +
-	"\x11offer_constraints\x18\f \x01(\v2$.mesos.v1.scheduler.OfferConstraintsR\x10offerConstraints\x1a\xdc\x01\n" +
-	"\fGetExecutors\x12U\n" +
-	"\texecutors\x18\x01 \x03(\v27.mesos.v1.master.OperatorResponse.GetExecutors.ExecutorR\texecutors\x1au\n" +
-	"\bExecutor\x12;\n" +
-	"\rexecutor_info\x18\x01 \x02(\v2\x16.mesos.v1.ExecutorInfoR\fexecutorInfo\x12,\n" +
-	"\bagent_id\x18\x02 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x1a\xa6\x01\n" +
-	"\bGetTasks\x12$\n" +
-	"\x05tasks\x18\x02 \x03(\v2\x0e.mesos.v1.TaskR\x05tasks\x127\n" +
-	"\x0fcompleted_tasks\x18\x03 \x03(\v2\x0e.mesos.v1.TaskR\x0ecompletedTasks\x12;\n" +
-	"\x11unreachable_tasks\x18\x05 \x03(\v2\x0e.mesos.v1.TaskR\x10unreachableTasks\x1a0\n" +
-	"\bGetRoles\x12$\n" +
-	"\x05roles\x18\x01 \x03(\v2\x0e.mesos.v1.RoleR\x05roles\x1aE\n" +
+	" \x03(\v2!.meros.internal.mesos.v1.ResourceR\x10offeredResources\x12\x1c\n" +
+	"\trecovered\x18\v \x02(\bR\trecovered\x12`\n" +
+	"\x11offer_constraints\x18\f \x01(\v23.meros.internal.mesos.v1.scheduler.OfferConstraintsR\x10offerConstraints\x1a\x8a\x02\n" +
+	"\fGetExecutors\x12d\n" +
+	"\texecutors\x18\x01 \x03(\v2F.meros.internal.mesos.v1.master.OperatorResponse.GetExecutors.ExecutorR\texecutors\x1a\x93\x01\n" +
+	"\bExecutor\x12J\n" +
+	"\rexecutor_info\x18\x01 \x02(\v2%.meros.internal.mesos.v1.ExecutorInfoR\fexecutorInfo\x12;\n" +
+	"\bagent_id\x18\x02 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x1a\xd3\x01\n" +
+	"\bGetTasks\x123\n" +
+	"\x05tasks\x18\x02 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\x05tasks\x12F\n" +
+	"\x0fcompleted_tasks\x18\x03 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\x0ecompletedTasks\x12J\n" +
+	"\x11unreachable_tasks\x18\x05 \x03(\v2\x1d.meros.internal.mesos.v1.TaskR\x10unreachableTasks\x1a?\n" +
+	"\bGetRoles\x123\n" +
+	"\x05roles\x18\x01 \x03(\v2\x1d.meros.internal.mesos.v1.RoleR\x05roles\x1aT\n" +
 	"\n" +
-	"GetWeights\x127\n" +
-	"\fweight_infos\x18\x01 \x03(\v2\x14.mesos.v1.WeightInfoR\vweightInfos\x1a\x84\x01\n" +
-	"\tGetMaster\x125\n" +
-	"\vmaster_info\x18\x01 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
+	"GetWeights\x12F\n" +
+	"\fweight_infos\x18\x01 \x03(\v2#.meros.internal.mesos.v1.WeightInfoR\vweightInfos\x1a\x93\x01\n" +
+	"\tGetMaster\x12D\n" +
+	"\vmaster_info\x18\x01 \x01(\v2#.meros.internal.mesos.v1.MasterInfoR\n" +
 	"masterInfo\x12\x1d\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\x01R\tstartTime\x12!\n" +
-	"\felected_time\x18\x03 \x01(\x01R\velectedTime\x1a@\n" +
-	"\bGetQuota\x124\n" +
-	"\x06status\x18\x01 \x02(\v2\x1c.mesos.v1.master.QuotaStatusR\x06status\x1a7\n" +
-	"\bGetFlags\x12+\n" +
-	"\x05flags\x18\x01 \x03(\v2\x15.mesos.v1.master.FlagR\x05flags\x1a'\n" +
+	"\felected_time\x18\x03 \x01(\x01R\velectedTime\x1aO\n" +
+	"\bGetQuota\x12C\n" +
+	"\x06status\x18\x01 \x02(\v2+.meros.internal.mesos.v1.master.QuotaStatusR\x06status\x1aF\n" +
+	"\bGetFlags\x12:\n" +
+	"\x05flags\x18\x01 \x03(\v2$.meros.internal.mesos.v1.master.FlagR\x05flags\x1a'\n" +
 	"\x0fGetLoggingLevel\x12\x14\n" +
 	"\x05level\x18\x01 \x02(\rR\x05level\x1a\v\n" +
 	"\tListFiles\x1a2\n" +
 	"\bReadFile\x12\x12\n" +
 	"\x04size\x18\x01 \x02(\x04R\x04size\x12\x12\n" +
-	"\x04data\x18\x02 \x02(\fR\x04data\x1aK\n" +
-	"\rGetOperations\x12:\n" +
+	"\x04data\x18\x02 \x02(\fR\x04data\x1aZ\n" +
+	"\rGetOperations\x12I\n" +
 	"\n" +
-	"operations\x18\x01 \x03(\v2\x1a.mesos.v1.master.OperationR\n" +
-	"operations\x1aN\n" +
-	"\x14GetMaintenanceStatus\x126\n" +
-	"\x06status\x18\x01 \x02(\v2\x1e.mesos.v1.master.ClusterStatusR\x06status\x1aO\n" +
-	"\x16GetMaintenanceSchedule\x125\n" +
-	"\bschedule\x18\x01 \x02(\v2\x19.mesos.v1.master.ScheduleR\bschedule\"\xec\x02\n" +
+	"operations\x18\x01 \x03(\v2).meros.internal.mesos.v1.master.OperationR\n" +
+	"operations\x1a]\n" +
+	"\x14GetMaintenanceStatus\x12E\n" +
+	"\x06status\x18\x01 \x02(\v2-.meros.internal.mesos.v1.master.ClusterStatusR\x06status\x1a^\n" +
+	"\x16GetMaintenanceSchedule\x12D\n" +
+	"\bschedule\x18\x01 \x02(\v2(.meros.internal.mesos.v1.master.ScheduleR\bschedule\"\xec\x02\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -4465,42 +4465,42 @@ const file_operator_proto_rawDesc = "" +
 	"GET_MASTER\x10\x0f\x12\x1a\n" +
 	"\x16GET_MAINTENANCE_STATUS\x10\x10\x12\x1c\n" +
 	"\x18GET_MAINTENANCE_SCHEDULE\x10\x11\x12\r\n" +
-	"\tGET_QUOTA\x10\x12\"\xc6\r\n" +
-	"\rOperatorEvent\x127\n" +
-	"\x04type\x18\x01 \x01(\x0e2#.mesos.v1.master.OperatorEvent.TypeR\x04type\x12I\n" +
+	"\tGET_QUOTA\x10\x12\"\xe3\x0f\n" +
+	"\rOperatorEvent\x12F\n" +
+	"\x04type\x18\x01 \x01(\x0e22.meros.internal.mesos.v1.master.OperatorEvent.TypeR\x04type\x12X\n" +
 	"\n" +
-	"subscribed\x18\x02 \x01(\v2).mesos.v1.master.OperatorEvent.SubscribedR\n" +
-	"subscribed\x12G\n" +
+	"subscribed\x18\x02 \x01(\v28.meros.internal.mesos.v1.master.OperatorEvent.SubscribedR\n" +
+	"subscribed\x12V\n" +
 	"\n" +
-	"task_added\x18\x03 \x01(\v2(.mesos.v1.master.OperatorEvent.TaskAddedR\ttaskAdded\x12M\n" +
-	"\ftask_updated\x18\x04 \x01(\v2*.mesos.v1.master.OperatorEvent.TaskUpdatedR\vtaskUpdated\x12J\n" +
-	"\vagent_added\x18\x05 \x01(\v2).mesos.v1.master.OperatorEvent.AgentAddedR\n" +
-	"agentAdded\x12P\n" +
-	"\ragent_removed\x18\x06 \x01(\v2+.mesos.v1.master.OperatorEvent.AgentRemovedR\fagentRemoved\x12V\n" +
-	"\x0fframework_added\x18\a \x01(\v2-.mesos.v1.master.OperatorEvent.FrameworkAddedR\x0eframeworkAdded\x12\\\n" +
-	"\x11framework_updated\x18\b \x01(\v2/.mesos.v1.master.OperatorEvent.FrameworkUpdatedR\x10frameworkUpdated\x12\\\n" +
-	"\x11framework_removed\x18\t \x01(\v2/.mesos.v1.master.OperatorEvent.FrameworkRemovedR\x10frameworkRemoved\x1a\x93\x01\n" +
+	"task_added\x18\x03 \x01(\v27.meros.internal.mesos.v1.master.OperatorEvent.TaskAddedR\ttaskAdded\x12\\\n" +
+	"\ftask_updated\x18\x04 \x01(\v29.meros.internal.mesos.v1.master.OperatorEvent.TaskUpdatedR\vtaskUpdated\x12Y\n" +
+	"\vagent_added\x18\x05 \x01(\v28.meros.internal.mesos.v1.master.OperatorEvent.AgentAddedR\n" +
+	"agentAdded\x12_\n" +
+	"\ragent_removed\x18\x06 \x01(\v2:.meros.internal.mesos.v1.master.OperatorEvent.AgentRemovedR\fagentRemoved\x12e\n" +
+	"\x0fframework_added\x18\a \x01(\v2<.meros.internal.mesos.v1.master.OperatorEvent.FrameworkAddedR\x0eframeworkAdded\x12k\n" +
+	"\x11framework_updated\x18\b \x01(\v2>.meros.internal.mesos.v1.master.OperatorEvent.FrameworkUpdatedR\x10frameworkUpdated\x12k\n" +
+	"\x11framework_removed\x18\t \x01(\v2>.meros.internal.mesos.v1.master.OperatorEvent.FrameworkRemovedR\x10frameworkRemoved\x1a\xa2\x01\n" +
 	"\n" +
-	"Subscribed\x12G\n" +
-	"\tget_state\x18\x01 \x01(\v2*.mesos.v1.master.OperatorResponse.GetStateR\bgetState\x12<\n" +
-	"\x1aheartbeat_interval_seconds\x18\x02 \x01(\x01R\x18heartbeatIntervalSeconds\x1a/\n" +
-	"\tTaskAdded\x12\"\n" +
-	"\x04task\x18\x01 \x02(\v2\x0e.mesos.v1.TaskR\x04task\x1a\xa0\x01\n" +
-	"\vTaskUpdated\x128\n" +
-	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12,\n" +
-	"\x06status\x18\x02 \x02(\v2\x14.mesos.v1.TaskStatusR\x06status\x12)\n" +
-	"\x05state\x18\x03 \x02(\x0e2\x13.mesos.v1.TaskStateR\x05state\x1ai\n" +
-	"\x0eFrameworkAdded\x12W\n" +
-	"\tframework\x18\x01 \x02(\v29.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\tframework\x1ak\n" +
-	"\x10FrameworkUpdated\x12W\n" +
-	"\tframework\x18\x01 \x02(\v29.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\tframework\x1aR\n" +
-	"\x10FrameworkRemoved\x12>\n" +
-	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x1aU\n" +
+	"Subscribed\x12V\n" +
+	"\tget_state\x18\x01 \x01(\v29.meros.internal.mesos.v1.master.OperatorResponse.GetStateR\bgetState\x12<\n" +
+	"\x1aheartbeat_interval_seconds\x18\x02 \x01(\x01R\x18heartbeatIntervalSeconds\x1a>\n" +
+	"\tTaskAdded\x121\n" +
+	"\x04task\x18\x01 \x02(\v2\x1d.meros.internal.mesos.v1.TaskR\x04task\x1a\xcd\x01\n" +
+	"\vTaskUpdated\x12G\n" +
+	"\fframework_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12;\n" +
+	"\x06status\x18\x02 \x02(\v2#.meros.internal.mesos.v1.TaskStatusR\x06status\x128\n" +
+	"\x05state\x18\x03 \x02(\x0e2\".meros.internal.mesos.v1.TaskStateR\x05state\x1ax\n" +
+	"\x0eFrameworkAdded\x12f\n" +
+	"\tframework\x18\x01 \x02(\v2H.meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\tframework\x1az\n" +
+	"\x10FrameworkUpdated\x12f\n" +
+	"\tframework\x18\x01 \x02(\v2H.meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.FrameworkR\tframework\x1aa\n" +
+	"\x10FrameworkRemoved\x12M\n" +
+	"\x0eframework_info\x18\x01 \x02(\v2&.meros.internal.mesos.v1.FrameworkInfoR\rframeworkInfo\x1ad\n" +
 	"\n" +
-	"AgentAdded\x12G\n" +
-	"\x05agent\x18\x01 \x02(\v21.mesos.v1.master.OperatorResponse.GetAgents.AgentR\x05agent\x1a<\n" +
-	"\fAgentRemoved\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\"\xbb\x01\n" +
+	"AgentAdded\x12V\n" +
+	"\x05agent\x18\x01 \x02(\v2@.meros.internal.mesos.v1.master.OperatorResponse.GetAgents.AgentR\x05agent\x1aK\n" +
+	"\fAgentRemoved\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\"\xbb\x01\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -4516,323 +4516,323 @@ const file_operator_proto_rawDesc = "" +
 	"\tHEARTBEAT\x10\t\"0\n" +
 	"\x04Flag\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\x86\x02\n" +
-	"\tOperation\x128\n" +
-	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12,\n" +
-	"\bagent_id\x18\x02 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12-\n" +
-	"\x04info\x18\x03 \x02(\v2\x19.mesos.v1.Offer.OperationR\x04info\x12>\n" +
-	"\rlatest_status\x18\x04 \x02(\v2\x19.mesos.v1.OperationStatusR\flatestStatus\x12\"\n" +
-	"\x04uuid\x18\x06 \x02(\v2\x0e.mesos.v1.UUIDR\x04uuid\"7\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xd1\x02\n" +
+	"\tOperation\x12G\n" +
+	"\fframework_id\x18\x01 \x01(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12;\n" +
+	"\bagent_id\x18\x02 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12<\n" +
+	"\x04info\x18\x03 \x02(\v2(.meros.internal.mesos.v1.Offer.OperationR\x04info\x12M\n" +
+	"\rlatest_status\x18\x04 \x02(\v2(.meros.internal.mesos.v1.OperationStatusR\flatestStatus\x121\n" +
+	"\x04uuid\x18\x06 \x02(\v2\x1d.meros.internal.mesos.v1.UUIDR\x04uuid\"7\n" +
 	"\tMachineID\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x0e\n" +
-	"\x02ip\x18\x02 \x01(\tR\x02ip\"\x87\x01\n" +
-	"\x06Window\x12;\n" +
-	"\vmachine_ids\x18\x01 \x03(\v2\x1a.mesos.v1.master.MachineIDR\n" +
-	"machineIds\x12@\n" +
-	"\x0eunavailability\x18\x02 \x02(\v2\x18.mesos.v1.UnavailabilityR\x0eunavailability\"=\n" +
-	"\bSchedule\x121\n" +
-	"\awindows\x18\x01 \x03(\v2\x17.mesos.v1.master.WindowR\awindows\"\xf4\x01\n" +
-	"\x12InverseOfferStatus\x12B\n" +
-	"\x06status\x18\x01 \x02(\x0e2*.mesos.v1.master.InverseOfferStatus.StatusR\x06status\x128\n" +
-	"\fframework_id\x18\x02 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x120\n" +
-	"\ttimestamp\x18\x03 \x02(\v2\x12.mesos.v1.TimeInfoR\ttimestamp\".\n" +
+	"\x02ip\x18\x02 \x01(\tR\x02ip\"\xa5\x01\n" +
+	"\x06Window\x12J\n" +
+	"\vmachine_ids\x18\x01 \x03(\v2).meros.internal.mesos.v1.master.MachineIDR\n" +
+	"machineIds\x12O\n" +
+	"\x0eunavailability\x18\x02 \x02(\v2'.meros.internal.mesos.v1.UnavailabilityR\x0eunavailability\"L\n" +
+	"\bSchedule\x12@\n" +
+	"\awindows\x18\x01 \x03(\v2&.meros.internal.mesos.v1.master.WindowR\awindows\"\xa1\x02\n" +
+	"\x12InverseOfferStatus\x12Q\n" +
+	"\x06status\x18\x01 \x02(\x0e29.meros.internal.mesos.v1.master.InverseOfferStatus.StatusR\x06status\x12G\n" +
+	"\fframework_id\x18\x02 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12?\n" +
+	"\ttimestamp\x18\x03 \x02(\v2!.meros.internal.mesos.v1.TimeInfoR\ttimestamp\".\n" +
 	"\x06Status\x12\v\n" +
 	"\aUNKNOWN\x10\x01\x12\n" +
 	"\n" +
 	"\x06ACCEPT\x10\x02\x12\v\n" +
-	"\aDECLINE\x10\x03\"\xad\x02\n" +
-	"\rClusterStatus\x12[\n" +
-	"\x11draining_machines\x18\x01 \x03(\v2..mesos.v1.master.ClusterStatus.DrainingMachineR\x10drainingMachines\x12?\n" +
-	"\rdown_machines\x18\x02 \x03(\v2\x1a.mesos.v1.master.MachineIDR\fdownMachines\x1a~\n" +
-	"\x0fDrainingMachine\x12*\n" +
-	"\x02id\x18\x01 \x02(\v2\x1a.mesos.v1.master.MachineIDR\x02id\x12?\n" +
-	"\bstatuses\x18\x02 \x03(\v2#.mesos.v1.master.InverseOfferStatusR\bstatuses\"j\n" +
+	"\aDECLINE\x10\x03\"\xea\x02\n" +
+	"\rClusterStatus\x12j\n" +
+	"\x11draining_machines\x18\x01 \x03(\v2=.meros.internal.mesos.v1.master.ClusterStatus.DrainingMachineR\x10drainingMachines\x12N\n" +
+	"\rdown_machines\x18\x02 \x03(\v2).meros.internal.mesos.v1.master.MachineIDR\fdownMachines\x1a\x9c\x01\n" +
+	"\x0fDrainingMachine\x129\n" +
+	"\x02id\x18\x01 \x02(\v2).meros.internal.mesos.v1.master.MachineIDR\x02id\x12N\n" +
+	"\bstatuses\x18\x02 \x03(\v22.meros.internal.mesos.v1.master.InverseOfferStatusR\bstatuses\"y\n" +
 	"\fQuotaRequest\x12\x14\n" +
 	"\x05force\x18\x01 \x01(\bR\x05force\x12\x12\n" +
-	"\x04role\x18\x02 \x01(\tR\x04role\x120\n" +
-	"\tguarantee\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\tguarantee\"o\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12?\n" +
+	"\tguarantee\x18\x03 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tguarantee\"~\n" +
 	"\tQuotaInfo\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
-	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x120\n" +
-	"\tguarantee\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\tguarantee\"\xdb\x02\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12?\n" +
+	"\tguarantee\x18\x03 \x03(\v2!.meros.internal.mesos.v1.ResourceR\tguarantee\"\x97\x03\n" +
 	"\vQuotaConfig\x12\x12\n" +
-	"\x04role\x18\x01 \x02(\tR\x04role\x12L\n" +
+	"\x04role\x18\x01 \x02(\tR\x04role\x12[\n" +
 	"\n" +
-	"guarantees\x18\x02 \x03(\v2,.mesos.v1.master.QuotaConfig.GuaranteesEntryR\n" +
-	"guarantees\x12@\n" +
-	"\x06limits\x18\x03 \x03(\v2(.mesos.v1.master.QuotaConfig.LimitsEntryR\x06limits\x1aU\n" +
+	"guarantees\x18\x02 \x03(\v2;.meros.internal.mesos.v1.master.QuotaConfig.GuaranteesEntryR\n" +
+	"guarantees\x12O\n" +
+	"\x06limits\x18\x03 \x03(\v27.meros.internal.mesos.v1.master.QuotaConfig.LimitsEntryR\x06limits\x1ad\n" +
 	"\x0fGuaranteesEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x05value:\x028\x01\x1aQ\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
+	"\x05value\x18\x02 \x01(\v2%.meros.internal.mesos.v1.Value.ScalarR\x05value:\x028\x01\x1a`\n" +
 	"\vLimitsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x05value:\x028\x01\"w\n" +
-	"\vQuotaStatus\x120\n" +
-	"\x05infos\x18\x01 \x03(\v2\x1a.mesos.v1.master.QuotaInfoR\x05infos\x126\n" +
-	"\aconfigs\x18\x02 \x03(\v2\x1c.mesos.v1.master.QuotaConfigR\aconfigs\":\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
+	"\x05value\x18\x02 \x01(\v2%.meros.internal.mesos.v1.Value.ScalarR\x05value:\x028\x01\"\x95\x01\n" +
+	"\vQuotaStatus\x12?\n" +
+	"\x05infos\x18\x01 \x03(\v2).meros.internal.mesos.v1.master.QuotaInfoR\x05infos\x12E\n" +
+	"\aconfigs\x18\x02 \x03(\v2+.meros.internal.mesos.v1.master.QuotaConfigR\aconfigs\":\n" +
 	"\bDuration\x12\x18\n" +
 	"\aseconds\x18\x01 \x01(\x03R\aseconds\x12\x14\n" +
 	"\x05nanos\x18\x02 \x01(\x05R\x05nanosB7Z5github.com/meros-project/meros/internal/proto/mesosv1"
 
 var (
-	file_operator_proto_rawDescOnce sync.Once
-	file_operator_proto_rawDescData []byte
+	file_meros_internal_mesosv1_operator_proto_rawDescOnce sync.Once
+	file_meros_internal_mesosv1_operator_proto_rawDescData []byte
 )
 
-func file_operator_proto_rawDescGZIP() []byte {
-	file_operator_proto_rawDescOnce.Do(func() {
-		file_operator_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_operator_proto_rawDesc), len(file_operator_proto_rawDesc)))
+func file_meros_internal_mesosv1_operator_proto_rawDescGZIP() []byte {
+	file_meros_internal_mesosv1_operator_proto_rawDescOnce.Do(func() {
+		file_meros_internal_mesosv1_operator_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_operator_proto_rawDesc), len(file_meros_internal_mesosv1_operator_proto_rawDesc)))
 	})
-	return file_operator_proto_rawDescData
+	return file_meros_internal_mesosv1_operator_proto_rawDescData
 }
 
-var file_operator_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
-var file_operator_proto_goTypes = []any{
-	(OperatorCall_Type)(0),                           // 0: mesos.v1.master.OperatorCall.Type
-	(OperatorResponse_Type)(0),                       // 1: mesos.v1.master.OperatorResponse.Type
-	(OperatorEvent_Type)(0),                          // 2: mesos.v1.master.OperatorEvent.Type
-	(InverseOfferStatus_Status)(0),                   // 3: mesos.v1.master.InverseOfferStatus.Status
-	(*OperatorCall)(nil),                             // 4: mesos.v1.master.OperatorCall
-	(*OperatorResponse)(nil),                         // 5: mesos.v1.master.OperatorResponse
-	(*OperatorEvent)(nil),                            // 6: mesos.v1.master.OperatorEvent
-	(*Flag)(nil),                                     // 7: mesos.v1.master.Flag
-	(*Operation)(nil),                                // 8: mesos.v1.master.Operation
-	(*MachineID)(nil),                                // 9: mesos.v1.master.MachineID
-	(*Window)(nil),                                   // 10: mesos.v1.master.Window
-	(*Schedule)(nil),                                 // 11: mesos.v1.master.Schedule
-	(*InverseOfferStatus)(nil),                       // 12: mesos.v1.master.InverseOfferStatus
-	(*ClusterStatus)(nil),                            // 13: mesos.v1.master.ClusterStatus
-	(*QuotaRequest)(nil),                             // 14: mesos.v1.master.QuotaRequest
-	(*QuotaInfo)(nil),                                // 15: mesos.v1.master.QuotaInfo
-	(*QuotaConfig)(nil),                              // 16: mesos.v1.master.QuotaConfig
-	(*QuotaStatus)(nil),                              // 17: mesos.v1.master.QuotaStatus
-	(*Duration)(nil),                                 // 18: mesos.v1.master.Duration
-	(*OperatorCall_UpdateWeights)(nil),               // 19: mesos.v1.master.OperatorCall.UpdateWeights
-	(*OperatorCall_ReserveResources)(nil),            // 20: mesos.v1.master.OperatorCall.ReserveResources
-	(*OperatorCall_UnreserveResources)(nil),          // 21: mesos.v1.master.OperatorCall.UnreserveResources
-	(*OperatorCall_CreateVolumes)(nil),               // 22: mesos.v1.master.OperatorCall.CreateVolumes
-	(*OperatorCall_DestroyVolumes)(nil),              // 23: mesos.v1.master.OperatorCall.DestroyVolumes
-	(*OperatorCall_DrainAgent)(nil),                  // 24: mesos.v1.master.OperatorCall.DrainAgent
-	(*OperatorCall_DeactivateAgent)(nil),             // 25: mesos.v1.master.OperatorCall.DeactivateAgent
-	(*OperatorCall_ReactivateAgent)(nil),             // 26: mesos.v1.master.OperatorCall.ReactivateAgent
-	(*OperatorCall_UpdateQuota)(nil),                 // 27: mesos.v1.master.OperatorCall.UpdateQuota
-	(*OperatorCall_Teardown)(nil),                    // 28: mesos.v1.master.OperatorCall.Teardown
-	(*OperatorCall_MarkAgentGone)(nil),               // 29: mesos.v1.master.OperatorCall.MarkAgentGone
-	(*OperatorCall_SetLoggingLevel)(nil),             // 30: mesos.v1.master.OperatorCall.SetLoggingLevel
-	(*OperatorCall_ListFiles)(nil),                   // 31: mesos.v1.master.OperatorCall.ListFiles
-	(*OperatorCall_ReadFile)(nil),                    // 32: mesos.v1.master.OperatorCall.ReadFile
-	(*OperatorCall_UpdateMaintenanceSchedule)(nil),   // 33: mesos.v1.master.OperatorCall.UpdateMaintenanceSchedule
-	(*OperatorCall_StartMaintenance)(nil),            // 34: mesos.v1.master.OperatorCall.StartMaintenance
-	(*OperatorCall_StopMaintenance)(nil),             // 35: mesos.v1.master.OperatorCall.StopMaintenance
-	(*OperatorCall_SetQuota)(nil),                    // 36: mesos.v1.master.OperatorCall.SetQuota
-	(*OperatorCall_RemoveQuota)(nil),                 // 37: mesos.v1.master.OperatorCall.RemoveQuota
-	(*OperatorResponse_GetHealth)(nil),               // 38: mesos.v1.master.OperatorResponse.GetHealth
-	(*OperatorResponse_GetVersion)(nil),              // 39: mesos.v1.master.OperatorResponse.GetVersion
-	(*OperatorResponse_GetMetrics)(nil),              // 40: mesos.v1.master.OperatorResponse.GetMetrics
-	(*OperatorResponse_GetState)(nil),                // 41: mesos.v1.master.OperatorResponse.GetState
-	(*OperatorResponse_GetAgents)(nil),               // 42: mesos.v1.master.OperatorResponse.GetAgents
-	(*OperatorResponse_GetFrameworks)(nil),           // 43: mesos.v1.master.OperatorResponse.GetFrameworks
-	(*OperatorResponse_GetExecutors)(nil),            // 44: mesos.v1.master.OperatorResponse.GetExecutors
-	(*OperatorResponse_GetTasks)(nil),                // 45: mesos.v1.master.OperatorResponse.GetTasks
-	(*OperatorResponse_GetRoles)(nil),                // 46: mesos.v1.master.OperatorResponse.GetRoles
-	(*OperatorResponse_GetWeights)(nil),              // 47: mesos.v1.master.OperatorResponse.GetWeights
-	(*OperatorResponse_GetMaster)(nil),               // 48: mesos.v1.master.OperatorResponse.GetMaster
-	(*OperatorResponse_GetQuota)(nil),                // 49: mesos.v1.master.OperatorResponse.GetQuota
-	(*OperatorResponse_GetFlags)(nil),                // 50: mesos.v1.master.OperatorResponse.GetFlags
-	(*OperatorResponse_GetLoggingLevel)(nil),         // 51: mesos.v1.master.OperatorResponse.GetLoggingLevel
-	(*OperatorResponse_ListFiles)(nil),               // 52: mesos.v1.master.OperatorResponse.ListFiles
-	(*OperatorResponse_ReadFile)(nil),                // 53: mesos.v1.master.OperatorResponse.ReadFile
-	(*OperatorResponse_GetOperations)(nil),           // 54: mesos.v1.master.OperatorResponse.GetOperations
-	(*OperatorResponse_GetMaintenanceStatus)(nil),    // 55: mesos.v1.master.OperatorResponse.GetMaintenanceStatus
-	(*OperatorResponse_GetMaintenanceSchedule)(nil),  // 56: mesos.v1.master.OperatorResponse.GetMaintenanceSchedule
-	(*OperatorResponse_GetAgents_Agent)(nil),         // 57: mesos.v1.master.OperatorResponse.GetAgents.Agent
-	(*OperatorResponse_GetFrameworks_Framework)(nil), // 58: mesos.v1.master.OperatorResponse.GetFrameworks.Framework
-	(*OperatorResponse_GetExecutors_Executor)(nil),   // 59: mesos.v1.master.OperatorResponse.GetExecutors.Executor
-	(*OperatorEvent_Subscribed)(nil),                 // 60: mesos.v1.master.OperatorEvent.Subscribed
-	(*OperatorEvent_TaskAdded)(nil),                  // 61: mesos.v1.master.OperatorEvent.TaskAdded
-	(*OperatorEvent_TaskUpdated)(nil),                // 62: mesos.v1.master.OperatorEvent.TaskUpdated
-	(*OperatorEvent_FrameworkAdded)(nil),             // 63: mesos.v1.master.OperatorEvent.FrameworkAdded
-	(*OperatorEvent_FrameworkUpdated)(nil),           // 64: mesos.v1.master.OperatorEvent.FrameworkUpdated
-	(*OperatorEvent_FrameworkRemoved)(nil),           // 65: mesos.v1.master.OperatorEvent.FrameworkRemoved
-	(*OperatorEvent_AgentAdded)(nil),                 // 66: mesos.v1.master.OperatorEvent.AgentAdded
-	(*OperatorEvent_AgentRemoved)(nil),               // 67: mesos.v1.master.OperatorEvent.AgentRemoved
-	(*ClusterStatus_DrainingMachine)(nil),            // 68: mesos.v1.master.ClusterStatus.DrainingMachine
-	nil,                                              // 69: mesos.v1.master.QuotaConfig.GuaranteesEntry
-	nil,                                              // 70: mesos.v1.master.QuotaConfig.LimitsEntry
-	(*FrameworkID)(nil),                              // 71: mesos.v1.FrameworkID
-	(*AgentID)(nil),                                  // 72: mesos.v1.AgentID
-	(*Offer_Operation)(nil),                          // 73: mesos.v1.Offer.Operation
-	(*OperationStatus)(nil),                          // 74: mesos.v1.OperationStatus
-	(*UUID)(nil),                                     // 75: mesos.v1.UUID
-	(*Unavailability)(nil),                           // 76: mesos.v1.Unavailability
-	(*TimeInfo)(nil),                                 // 77: mesos.v1.TimeInfo
-	(*Resource)(nil),                                 // 78: mesos.v1.Resource
-	(*WeightInfo)(nil),                               // 79: mesos.v1.WeightInfo
-	(*DurationInfo)(nil),                             // 80: mesos.v1.DurationInfo
-	(*VersionInfo)(nil),                              // 81: mesos.v1.VersionInfo
-	(*Metric)(nil),                                   // 82: mesos.v1.Metric
-	(*AgentInfo)(nil),                                // 83: mesos.v1.AgentInfo
-	(*Task)(nil),                                     // 84: mesos.v1.Task
-	(*Role)(nil),                                     // 85: mesos.v1.Role
-	(*MasterInfo)(nil),                               // 86: mesos.v1.MasterInfo
-	(*AgentInfo_Capability)(nil),                     // 87: mesos.v1.AgentInfo.Capability
-	(*DrainInfo)(nil),                                // 88: mesos.v1.DrainInfo
-	(*FrameworkInfo)(nil),                            // 89: mesos.v1.FrameworkInfo
-	(*Offer)(nil),                                    // 90: mesos.v1.Offer
-	(*InverseOffer)(nil),                             // 91: mesos.v1.InverseOffer
-	(*OfferConstraints)(nil),                         // 92: mesos.v1.scheduler.OfferConstraints
-	(*ExecutorInfo)(nil),                             // 93: mesos.v1.ExecutorInfo
-	(*TaskStatus)(nil),                               // 94: mesos.v1.TaskStatus
-	(TaskState)(0),                                   // 95: mesos.v1.TaskState
-	(*Value_Scalar)(nil),                             // 96: mesos.v1.Value.Scalar
+var file_meros_internal_mesosv1_operator_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_meros_internal_mesosv1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_meros_internal_mesosv1_operator_proto_goTypes = []any{
+	(OperatorCall_Type)(0),                           // 0: meros.internal.mesos.v1.master.OperatorCall.Type
+	(OperatorResponse_Type)(0),                       // 1: meros.internal.mesos.v1.master.OperatorResponse.Type
+	(OperatorEvent_Type)(0),                          // 2: meros.internal.mesos.v1.master.OperatorEvent.Type
+	(InverseOfferStatus_Status)(0),                   // 3: meros.internal.mesos.v1.master.InverseOfferStatus.Status
+	(*OperatorCall)(nil),                             // 4: meros.internal.mesos.v1.master.OperatorCall
+	(*OperatorResponse)(nil),                         // 5: meros.internal.mesos.v1.master.OperatorResponse
+	(*OperatorEvent)(nil),                            // 6: meros.internal.mesos.v1.master.OperatorEvent
+	(*Flag)(nil),                                     // 7: meros.internal.mesos.v1.master.Flag
+	(*Operation)(nil),                                // 8: meros.internal.mesos.v1.master.Operation
+	(*MachineID)(nil),                                // 9: meros.internal.mesos.v1.master.MachineID
+	(*Window)(nil),                                   // 10: meros.internal.mesos.v1.master.Window
+	(*Schedule)(nil),                                 // 11: meros.internal.mesos.v1.master.Schedule
+	(*InverseOfferStatus)(nil),                       // 12: meros.internal.mesos.v1.master.InverseOfferStatus
+	(*ClusterStatus)(nil),                            // 13: meros.internal.mesos.v1.master.ClusterStatus
+	(*QuotaRequest)(nil),                             // 14: meros.internal.mesos.v1.master.QuotaRequest
+	(*QuotaInfo)(nil),                                // 15: meros.internal.mesos.v1.master.QuotaInfo
+	(*QuotaConfig)(nil),                              // 16: meros.internal.mesos.v1.master.QuotaConfig
+	(*QuotaStatus)(nil),                              // 17: meros.internal.mesos.v1.master.QuotaStatus
+	(*Duration)(nil),                                 // 18: meros.internal.mesos.v1.master.Duration
+	(*OperatorCall_UpdateWeights)(nil),               // 19: meros.internal.mesos.v1.master.OperatorCall.UpdateWeights
+	(*OperatorCall_ReserveResources)(nil),            // 20: meros.internal.mesos.v1.master.OperatorCall.ReserveResources
+	(*OperatorCall_UnreserveResources)(nil),          // 21: meros.internal.mesos.v1.master.OperatorCall.UnreserveResources
+	(*OperatorCall_CreateVolumes)(nil),               // 22: meros.internal.mesos.v1.master.OperatorCall.CreateVolumes
+	(*OperatorCall_DestroyVolumes)(nil),              // 23: meros.internal.mesos.v1.master.OperatorCall.DestroyVolumes
+	(*OperatorCall_DrainAgent)(nil),                  // 24: meros.internal.mesos.v1.master.OperatorCall.DrainAgent
+	(*OperatorCall_DeactivateAgent)(nil),             // 25: meros.internal.mesos.v1.master.OperatorCall.DeactivateAgent
+	(*OperatorCall_ReactivateAgent)(nil),             // 26: meros.internal.mesos.v1.master.OperatorCall.ReactivateAgent
+	(*OperatorCall_UpdateQuota)(nil),                 // 27: meros.internal.mesos.v1.master.OperatorCall.UpdateQuota
+	(*OperatorCall_Teardown)(nil),                    // 28: meros.internal.mesos.v1.master.OperatorCall.Teardown
+	(*OperatorCall_MarkAgentGone)(nil),               // 29: meros.internal.mesos.v1.master.OperatorCall.MarkAgentGone
+	(*OperatorCall_SetLoggingLevel)(nil),             // 30: meros.internal.mesos.v1.master.OperatorCall.SetLoggingLevel
+	(*OperatorCall_ListFiles)(nil),                   // 31: meros.internal.mesos.v1.master.OperatorCall.ListFiles
+	(*OperatorCall_ReadFile)(nil),                    // 32: meros.internal.mesos.v1.master.OperatorCall.ReadFile
+	(*OperatorCall_UpdateMaintenanceSchedule)(nil),   // 33: meros.internal.mesos.v1.master.OperatorCall.UpdateMaintenanceSchedule
+	(*OperatorCall_StartMaintenance)(nil),            // 34: meros.internal.mesos.v1.master.OperatorCall.StartMaintenance
+	(*OperatorCall_StopMaintenance)(nil),             // 35: meros.internal.mesos.v1.master.OperatorCall.StopMaintenance
+	(*OperatorCall_SetQuota)(nil),                    // 36: meros.internal.mesos.v1.master.OperatorCall.SetQuota
+	(*OperatorCall_RemoveQuota)(nil),                 // 37: meros.internal.mesos.v1.master.OperatorCall.RemoveQuota
+	(*OperatorResponse_GetHealth)(nil),               // 38: meros.internal.mesos.v1.master.OperatorResponse.GetHealth
+	(*OperatorResponse_GetVersion)(nil),              // 39: meros.internal.mesos.v1.master.OperatorResponse.GetVersion
+	(*OperatorResponse_GetMetrics)(nil),              // 40: meros.internal.mesos.v1.master.OperatorResponse.GetMetrics
+	(*OperatorResponse_GetState)(nil),                // 41: meros.internal.mesos.v1.master.OperatorResponse.GetState
+	(*OperatorResponse_GetAgents)(nil),               // 42: meros.internal.mesos.v1.master.OperatorResponse.GetAgents
+	(*OperatorResponse_GetFrameworks)(nil),           // 43: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks
+	(*OperatorResponse_GetExecutors)(nil),            // 44: meros.internal.mesos.v1.master.OperatorResponse.GetExecutors
+	(*OperatorResponse_GetTasks)(nil),                // 45: meros.internal.mesos.v1.master.OperatorResponse.GetTasks
+	(*OperatorResponse_GetRoles)(nil),                // 46: meros.internal.mesos.v1.master.OperatorResponse.GetRoles
+	(*OperatorResponse_GetWeights)(nil),              // 47: meros.internal.mesos.v1.master.OperatorResponse.GetWeights
+	(*OperatorResponse_GetMaster)(nil),               // 48: meros.internal.mesos.v1.master.OperatorResponse.GetMaster
+	(*OperatorResponse_GetQuota)(nil),                // 49: meros.internal.mesos.v1.master.OperatorResponse.GetQuota
+	(*OperatorResponse_GetFlags)(nil),                // 50: meros.internal.mesos.v1.master.OperatorResponse.GetFlags
+	(*OperatorResponse_GetLoggingLevel)(nil),         // 51: meros.internal.mesos.v1.master.OperatorResponse.GetLoggingLevel
+	(*OperatorResponse_ListFiles)(nil),               // 52: meros.internal.mesos.v1.master.OperatorResponse.ListFiles
+	(*OperatorResponse_ReadFile)(nil),                // 53: meros.internal.mesos.v1.master.OperatorResponse.ReadFile
+	(*OperatorResponse_GetOperations)(nil),           // 54: meros.internal.mesos.v1.master.OperatorResponse.GetOperations
+	(*OperatorResponse_GetMaintenanceStatus)(nil),    // 55: meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceStatus
+	(*OperatorResponse_GetMaintenanceSchedule)(nil),  // 56: meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceSchedule
+	(*OperatorResponse_GetAgents_Agent)(nil),         // 57: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent
+	(*OperatorResponse_GetFrameworks_Framework)(nil), // 58: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework
+	(*OperatorResponse_GetExecutors_Executor)(nil),   // 59: meros.internal.mesos.v1.master.OperatorResponse.GetExecutors.Executor
+	(*OperatorEvent_Subscribed)(nil),                 // 60: meros.internal.mesos.v1.master.OperatorEvent.Subscribed
+	(*OperatorEvent_TaskAdded)(nil),                  // 61: meros.internal.mesos.v1.master.OperatorEvent.TaskAdded
+	(*OperatorEvent_TaskUpdated)(nil),                // 62: meros.internal.mesos.v1.master.OperatorEvent.TaskUpdated
+	(*OperatorEvent_FrameworkAdded)(nil),             // 63: meros.internal.mesos.v1.master.OperatorEvent.FrameworkAdded
+	(*OperatorEvent_FrameworkUpdated)(nil),           // 64: meros.internal.mesos.v1.master.OperatorEvent.FrameworkUpdated
+	(*OperatorEvent_FrameworkRemoved)(nil),           // 65: meros.internal.mesos.v1.master.OperatorEvent.FrameworkRemoved
+	(*OperatorEvent_AgentAdded)(nil),                 // 66: meros.internal.mesos.v1.master.OperatorEvent.AgentAdded
+	(*OperatorEvent_AgentRemoved)(nil),               // 67: meros.internal.mesos.v1.master.OperatorEvent.AgentRemoved
+	(*ClusterStatus_DrainingMachine)(nil),            // 68: meros.internal.mesos.v1.master.ClusterStatus.DrainingMachine
+	nil,                                              // 69: meros.internal.mesos.v1.master.QuotaConfig.GuaranteesEntry
+	nil,                                              // 70: meros.internal.mesos.v1.master.QuotaConfig.LimitsEntry
+	(*FrameworkID)(nil),                              // 71: meros.internal.mesos.v1.FrameworkID
+	(*AgentID)(nil),                                  // 72: meros.internal.mesos.v1.AgentID
+	(*Offer_Operation)(nil),                          // 73: meros.internal.mesos.v1.Offer.Operation
+	(*OperationStatus)(nil),                          // 74: meros.internal.mesos.v1.OperationStatus
+	(*UUID)(nil),                                     // 75: meros.internal.mesos.v1.UUID
+	(*Unavailability)(nil),                           // 76: meros.internal.mesos.v1.Unavailability
+	(*TimeInfo)(nil),                                 // 77: meros.internal.mesos.v1.TimeInfo
+	(*Resource)(nil),                                 // 78: meros.internal.mesos.v1.Resource
+	(*WeightInfo)(nil),                               // 79: meros.internal.mesos.v1.WeightInfo
+	(*DurationInfo)(nil),                             // 80: meros.internal.mesos.v1.DurationInfo
+	(*VersionInfo)(nil),                              // 81: meros.internal.mesos.v1.VersionInfo
+	(*Metric)(nil),                                   // 82: meros.internal.mesos.v1.Metric
+	(*AgentInfo)(nil),                                // 83: meros.internal.mesos.v1.AgentInfo
+	(*Task)(nil),                                     // 84: meros.internal.mesos.v1.Task
+	(*Role)(nil),                                     // 85: meros.internal.mesos.v1.Role
+	(*MasterInfo)(nil),                               // 86: meros.internal.mesos.v1.MasterInfo
+	(*AgentInfo_Capability)(nil),                     // 87: meros.internal.mesos.v1.AgentInfo.Capability
+	(*DrainInfo)(nil),                                // 88: meros.internal.mesos.v1.DrainInfo
+	(*FrameworkInfo)(nil),                            // 89: meros.internal.mesos.v1.FrameworkInfo
+	(*Offer)(nil),                                    // 90: meros.internal.mesos.v1.Offer
+	(*InverseOffer)(nil),                             // 91: meros.internal.mesos.v1.InverseOffer
+	(*OfferConstraints)(nil),                         // 92: meros.internal.mesos.v1.scheduler.OfferConstraints
+	(*ExecutorInfo)(nil),                             // 93: meros.internal.mesos.v1.ExecutorInfo
+	(*TaskStatus)(nil),                               // 94: meros.internal.mesos.v1.TaskStatus
+	(TaskState)(0),                                   // 95: meros.internal.mesos.v1.TaskState
+	(*Value_Scalar)(nil),                             // 96: meros.internal.mesos.v1.Value.Scalar
 }
-var file_operator_proto_depIdxs = []int32{
-	0,   // 0: mesos.v1.master.OperatorCall.type:type_name -> mesos.v1.master.OperatorCall.Type
-	30,  // 1: mesos.v1.master.OperatorCall.set_logging_level:type_name -> mesos.v1.master.OperatorCall.SetLoggingLevel
-	31,  // 2: mesos.v1.master.OperatorCall.list_files:type_name -> mesos.v1.master.OperatorCall.ListFiles
-	32,  // 3: mesos.v1.master.OperatorCall.read_file:type_name -> mesos.v1.master.OperatorCall.ReadFile
-	33,  // 4: mesos.v1.master.OperatorCall.update_maintenance_schedule:type_name -> mesos.v1.master.OperatorCall.UpdateMaintenanceSchedule
-	34,  // 5: mesos.v1.master.OperatorCall.start_maintenance:type_name -> mesos.v1.master.OperatorCall.StartMaintenance
-	35,  // 6: mesos.v1.master.OperatorCall.stop_maintenance:type_name -> mesos.v1.master.OperatorCall.StopMaintenance
-	36,  // 7: mesos.v1.master.OperatorCall.set_quota:type_name -> mesos.v1.master.OperatorCall.SetQuota
-	37,  // 8: mesos.v1.master.OperatorCall.remove_quota:type_name -> mesos.v1.master.OperatorCall.RemoveQuota
-	19,  // 9: mesos.v1.master.OperatorCall.update_weights:type_name -> mesos.v1.master.OperatorCall.UpdateWeights
-	20,  // 10: mesos.v1.master.OperatorCall.reserve_resources:type_name -> mesos.v1.master.OperatorCall.ReserveResources
-	21,  // 11: mesos.v1.master.OperatorCall.unreserve_resources:type_name -> mesos.v1.master.OperatorCall.UnreserveResources
-	22,  // 12: mesos.v1.master.OperatorCall.create_volumes:type_name -> mesos.v1.master.OperatorCall.CreateVolumes
-	23,  // 13: mesos.v1.master.OperatorCall.destroy_volumes:type_name -> mesos.v1.master.OperatorCall.DestroyVolumes
-	28,  // 14: mesos.v1.master.OperatorCall.teardown:type_name -> mesos.v1.master.OperatorCall.Teardown
-	29,  // 15: mesos.v1.master.OperatorCall.mark_agent_gone:type_name -> mesos.v1.master.OperatorCall.MarkAgentGone
-	27,  // 16: mesos.v1.master.OperatorCall.update_quota:type_name -> mesos.v1.master.OperatorCall.UpdateQuota
-	24,  // 17: mesos.v1.master.OperatorCall.drain_agent:type_name -> mesos.v1.master.OperatorCall.DrainAgent
-	25,  // 18: mesos.v1.master.OperatorCall.deactivate_agent:type_name -> mesos.v1.master.OperatorCall.DeactivateAgent
-	26,  // 19: mesos.v1.master.OperatorCall.reactivate_agent:type_name -> mesos.v1.master.OperatorCall.ReactivateAgent
-	1,   // 20: mesos.v1.master.OperatorResponse.type:type_name -> mesos.v1.master.OperatorResponse.Type
-	38,  // 21: mesos.v1.master.OperatorResponse.get_health:type_name -> mesos.v1.master.OperatorResponse.GetHealth
-	50,  // 22: mesos.v1.master.OperatorResponse.get_flags:type_name -> mesos.v1.master.OperatorResponse.GetFlags
-	51,  // 23: mesos.v1.master.OperatorResponse.get_logging_level:type_name -> mesos.v1.master.OperatorResponse.GetLoggingLevel
-	52,  // 24: mesos.v1.master.OperatorResponse.list_files:type_name -> mesos.v1.master.OperatorResponse.ListFiles
-	53,  // 25: mesos.v1.master.OperatorResponse.read_file:type_name -> mesos.v1.master.OperatorResponse.ReadFile
-	55,  // 26: mesos.v1.master.OperatorResponse.get_maintenance_status:type_name -> mesos.v1.master.OperatorResponse.GetMaintenanceStatus
-	56,  // 27: mesos.v1.master.OperatorResponse.get_maintenance_schedule:type_name -> mesos.v1.master.OperatorResponse.GetMaintenanceSchedule
-	54,  // 28: mesos.v1.master.OperatorResponse.get_operations:type_name -> mesos.v1.master.OperatorResponse.GetOperations
-	39,  // 29: mesos.v1.master.OperatorResponse.get_version:type_name -> mesos.v1.master.OperatorResponse.GetVersion
-	40,  // 30: mesos.v1.master.OperatorResponse.get_metrics:type_name -> mesos.v1.master.OperatorResponse.GetMetrics
-	41,  // 31: mesos.v1.master.OperatorResponse.get_state:type_name -> mesos.v1.master.OperatorResponse.GetState
-	42,  // 32: mesos.v1.master.OperatorResponse.get_agents:type_name -> mesos.v1.master.OperatorResponse.GetAgents
-	43,  // 33: mesos.v1.master.OperatorResponse.get_frameworks:type_name -> mesos.v1.master.OperatorResponse.GetFrameworks
-	44,  // 34: mesos.v1.master.OperatorResponse.get_executors:type_name -> mesos.v1.master.OperatorResponse.GetExecutors
-	45,  // 35: mesos.v1.master.OperatorResponse.get_tasks:type_name -> mesos.v1.master.OperatorResponse.GetTasks
-	46,  // 36: mesos.v1.master.OperatorResponse.get_roles:type_name -> mesos.v1.master.OperatorResponse.GetRoles
-	47,  // 37: mesos.v1.master.OperatorResponse.get_weights:type_name -> mesos.v1.master.OperatorResponse.GetWeights
-	48,  // 38: mesos.v1.master.OperatorResponse.get_master:type_name -> mesos.v1.master.OperatorResponse.GetMaster
-	49,  // 39: mesos.v1.master.OperatorResponse.get_quota:type_name -> mesos.v1.master.OperatorResponse.GetQuota
-	2,   // 40: mesos.v1.master.OperatorEvent.type:type_name -> mesos.v1.master.OperatorEvent.Type
-	60,  // 41: mesos.v1.master.OperatorEvent.subscribed:type_name -> mesos.v1.master.OperatorEvent.Subscribed
-	61,  // 42: mesos.v1.master.OperatorEvent.task_added:type_name -> mesos.v1.master.OperatorEvent.TaskAdded
-	62,  // 43: mesos.v1.master.OperatorEvent.task_updated:type_name -> mesos.v1.master.OperatorEvent.TaskUpdated
-	66,  // 44: mesos.v1.master.OperatorEvent.agent_added:type_name -> mesos.v1.master.OperatorEvent.AgentAdded
-	67,  // 45: mesos.v1.master.OperatorEvent.agent_removed:type_name -> mesos.v1.master.OperatorEvent.AgentRemoved
-	63,  // 46: mesos.v1.master.OperatorEvent.framework_added:type_name -> mesos.v1.master.OperatorEvent.FrameworkAdded
-	64,  // 47: mesos.v1.master.OperatorEvent.framework_updated:type_name -> mesos.v1.master.OperatorEvent.FrameworkUpdated
-	65,  // 48: mesos.v1.master.OperatorEvent.framework_removed:type_name -> mesos.v1.master.OperatorEvent.FrameworkRemoved
-	71,  // 49: mesos.v1.master.Operation.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 50: mesos.v1.master.Operation.agent_id:type_name -> mesos.v1.AgentID
-	73,  // 51: mesos.v1.master.Operation.info:type_name -> mesos.v1.Offer.Operation
-	74,  // 52: mesos.v1.master.Operation.latest_status:type_name -> mesos.v1.OperationStatus
-	75,  // 53: mesos.v1.master.Operation.uuid:type_name -> mesos.v1.UUID
-	9,   // 54: mesos.v1.master.Window.machine_ids:type_name -> mesos.v1.master.MachineID
-	76,  // 55: mesos.v1.master.Window.unavailability:type_name -> mesos.v1.Unavailability
-	10,  // 56: mesos.v1.master.Schedule.windows:type_name -> mesos.v1.master.Window
-	3,   // 57: mesos.v1.master.InverseOfferStatus.status:type_name -> mesos.v1.master.InverseOfferStatus.Status
-	71,  // 58: mesos.v1.master.InverseOfferStatus.framework_id:type_name -> mesos.v1.FrameworkID
-	77,  // 59: mesos.v1.master.InverseOfferStatus.timestamp:type_name -> mesos.v1.TimeInfo
-	68,  // 60: mesos.v1.master.ClusterStatus.draining_machines:type_name -> mesos.v1.master.ClusterStatus.DrainingMachine
-	9,   // 61: mesos.v1.master.ClusterStatus.down_machines:type_name -> mesos.v1.master.MachineID
-	78,  // 62: mesos.v1.master.QuotaRequest.guarantee:type_name -> mesos.v1.Resource
-	78,  // 63: mesos.v1.master.QuotaInfo.guarantee:type_name -> mesos.v1.Resource
-	69,  // 64: mesos.v1.master.QuotaConfig.guarantees:type_name -> mesos.v1.master.QuotaConfig.GuaranteesEntry
-	70,  // 65: mesos.v1.master.QuotaConfig.limits:type_name -> mesos.v1.master.QuotaConfig.LimitsEntry
-	15,  // 66: mesos.v1.master.QuotaStatus.infos:type_name -> mesos.v1.master.QuotaInfo
-	16,  // 67: mesos.v1.master.QuotaStatus.configs:type_name -> mesos.v1.master.QuotaConfig
-	79,  // 68: mesos.v1.master.OperatorCall.UpdateWeights.weight_infos:type_name -> mesos.v1.WeightInfo
-	72,  // 69: mesos.v1.master.OperatorCall.ReserveResources.agent_id:type_name -> mesos.v1.AgentID
-	78,  // 70: mesos.v1.master.OperatorCall.ReserveResources.resources:type_name -> mesos.v1.Resource
-	78,  // 71: mesos.v1.master.OperatorCall.ReserveResources.source:type_name -> mesos.v1.Resource
-	72,  // 72: mesos.v1.master.OperatorCall.UnreserveResources.agent_id:type_name -> mesos.v1.AgentID
-	78,  // 73: mesos.v1.master.OperatorCall.UnreserveResources.resources:type_name -> mesos.v1.Resource
-	72,  // 74: mesos.v1.master.OperatorCall.CreateVolumes.agent_id:type_name -> mesos.v1.AgentID
-	78,  // 75: mesos.v1.master.OperatorCall.CreateVolumes.volumes:type_name -> mesos.v1.Resource
-	72,  // 76: mesos.v1.master.OperatorCall.DestroyVolumes.agent_id:type_name -> mesos.v1.AgentID
-	78,  // 77: mesos.v1.master.OperatorCall.DestroyVolumes.volumes:type_name -> mesos.v1.Resource
-	72,  // 78: mesos.v1.master.OperatorCall.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
-	18,  // 79: mesos.v1.master.OperatorCall.DrainAgent.max_grace_period:type_name -> mesos.v1.master.Duration
-	72,  // 80: mesos.v1.master.OperatorCall.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	72,  // 81: mesos.v1.master.OperatorCall.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	16,  // 82: mesos.v1.master.OperatorCall.UpdateQuota.quota_configs:type_name -> mesos.v1.master.QuotaConfig
-	71,  // 83: mesos.v1.master.OperatorCall.Teardown.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 84: mesos.v1.master.OperatorCall.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	80,  // 85: mesos.v1.master.OperatorCall.SetLoggingLevel.duration:type_name -> mesos.v1.DurationInfo
-	11,  // 86: mesos.v1.master.OperatorCall.UpdateMaintenanceSchedule.schedule:type_name -> mesos.v1.master.Schedule
-	9,   // 87: mesos.v1.master.OperatorCall.StartMaintenance.machines:type_name -> mesos.v1.master.MachineID
-	9,   // 88: mesos.v1.master.OperatorCall.StopMaintenance.machines:type_name -> mesos.v1.master.MachineID
-	14,  // 89: mesos.v1.master.OperatorCall.SetQuota.quota_request:type_name -> mesos.v1.master.QuotaRequest
-	81,  // 90: mesos.v1.master.OperatorResponse.GetVersion.version_info:type_name -> mesos.v1.VersionInfo
-	82,  // 91: mesos.v1.master.OperatorResponse.GetMetrics.metrics:type_name -> mesos.v1.Metric
-	45,  // 92: mesos.v1.master.OperatorResponse.GetState.get_tasks:type_name -> mesos.v1.master.OperatorResponse.GetTasks
-	44,  // 93: mesos.v1.master.OperatorResponse.GetState.get_executors:type_name -> mesos.v1.master.OperatorResponse.GetExecutors
-	43,  // 94: mesos.v1.master.OperatorResponse.GetState.get_frameworks:type_name -> mesos.v1.master.OperatorResponse.GetFrameworks
-	42,  // 95: mesos.v1.master.OperatorResponse.GetState.get_agents:type_name -> mesos.v1.master.OperatorResponse.GetAgents
-	57,  // 96: mesos.v1.master.OperatorResponse.GetAgents.agents:type_name -> mesos.v1.master.OperatorResponse.GetAgents.Agent
-	83,  // 97: mesos.v1.master.OperatorResponse.GetAgents.recovered_agents:type_name -> mesos.v1.AgentInfo
-	58,  // 98: mesos.v1.master.OperatorResponse.GetFrameworks.frameworks:type_name -> mesos.v1.master.OperatorResponse.GetFrameworks.Framework
-	58,  // 99: mesos.v1.master.OperatorResponse.GetFrameworks.completed_frameworks:type_name -> mesos.v1.master.OperatorResponse.GetFrameworks.Framework
-	59,  // 100: mesos.v1.master.OperatorResponse.GetExecutors.executors:type_name -> mesos.v1.master.OperatorResponse.GetExecutors.Executor
-	84,  // 101: mesos.v1.master.OperatorResponse.GetTasks.tasks:type_name -> mesos.v1.Task
-	84,  // 102: mesos.v1.master.OperatorResponse.GetTasks.completed_tasks:type_name -> mesos.v1.Task
-	84,  // 103: mesos.v1.master.OperatorResponse.GetTasks.unreachable_tasks:type_name -> mesos.v1.Task
-	85,  // 104: mesos.v1.master.OperatorResponse.GetRoles.roles:type_name -> mesos.v1.Role
-	79,  // 105: mesos.v1.master.OperatorResponse.GetWeights.weight_infos:type_name -> mesos.v1.WeightInfo
-	86,  // 106: mesos.v1.master.OperatorResponse.GetMaster.master_info:type_name -> mesos.v1.MasterInfo
-	17,  // 107: mesos.v1.master.OperatorResponse.GetQuota.status:type_name -> mesos.v1.master.QuotaStatus
-	7,   // 108: mesos.v1.master.OperatorResponse.GetFlags.flags:type_name -> mesos.v1.master.Flag
-	8,   // 109: mesos.v1.master.OperatorResponse.GetOperations.operations:type_name -> mesos.v1.master.Operation
-	13,  // 110: mesos.v1.master.OperatorResponse.GetMaintenanceStatus.status:type_name -> mesos.v1.master.ClusterStatus
-	11,  // 111: mesos.v1.master.OperatorResponse.GetMaintenanceSchedule.schedule:type_name -> mesos.v1.master.Schedule
-	83,  // 112: mesos.v1.master.OperatorResponse.GetAgents.Agent.agent_info:type_name -> mesos.v1.AgentInfo
-	77,  // 113: mesos.v1.master.OperatorResponse.GetAgents.Agent.registered_time:type_name -> mesos.v1.TimeInfo
-	77,  // 114: mesos.v1.master.OperatorResponse.GetAgents.Agent.reregistered_time:type_name -> mesos.v1.TimeInfo
-	78,  // 115: mesos.v1.master.OperatorResponse.GetAgents.Agent.total_resources:type_name -> mesos.v1.Resource
-	78,  // 116: mesos.v1.master.OperatorResponse.GetAgents.Agent.allocated_resources:type_name -> mesos.v1.Resource
-	78,  // 117: mesos.v1.master.OperatorResponse.GetAgents.Agent.offered_resources:type_name -> mesos.v1.Resource
-	87,  // 118: mesos.v1.master.OperatorResponse.GetAgents.Agent.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	88,  // 119: mesos.v1.master.OperatorResponse.GetAgents.Agent.drain_info:type_name -> mesos.v1.DrainInfo
-	89,  // 120: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	77,  // 121: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.registered_time:type_name -> mesos.v1.TimeInfo
-	77,  // 122: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.reregistered_time:type_name -> mesos.v1.TimeInfo
-	77,  // 123: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.unregistered_time:type_name -> mesos.v1.TimeInfo
-	90,  // 124: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.offers:type_name -> mesos.v1.Offer
-	91,  // 125: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.inverse_offers:type_name -> mesos.v1.InverseOffer
-	78,  // 126: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.allocated_resources:type_name -> mesos.v1.Resource
-	78,  // 127: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.offered_resources:type_name -> mesos.v1.Resource
-	92,  // 128: mesos.v1.master.OperatorResponse.GetFrameworks.Framework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	93,  // 129: mesos.v1.master.OperatorResponse.GetExecutors.Executor.executor_info:type_name -> mesos.v1.ExecutorInfo
-	72,  // 130: mesos.v1.master.OperatorResponse.GetExecutors.Executor.agent_id:type_name -> mesos.v1.AgentID
-	41,  // 131: mesos.v1.master.OperatorEvent.Subscribed.get_state:type_name -> mesos.v1.master.OperatorResponse.GetState
-	84,  // 132: mesos.v1.master.OperatorEvent.TaskAdded.task:type_name -> mesos.v1.Task
-	71,  // 133: mesos.v1.master.OperatorEvent.TaskUpdated.framework_id:type_name -> mesos.v1.FrameworkID
-	94,  // 134: mesos.v1.master.OperatorEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	95,  // 135: mesos.v1.master.OperatorEvent.TaskUpdated.state:type_name -> mesos.v1.TaskState
-	58,  // 136: mesos.v1.master.OperatorEvent.FrameworkAdded.framework:type_name -> mesos.v1.master.OperatorResponse.GetFrameworks.Framework
-	58,  // 137: mesos.v1.master.OperatorEvent.FrameworkUpdated.framework:type_name -> mesos.v1.master.OperatorResponse.GetFrameworks.Framework
-	89,  // 138: mesos.v1.master.OperatorEvent.FrameworkRemoved.framework_info:type_name -> mesos.v1.FrameworkInfo
-	57,  // 139: mesos.v1.master.OperatorEvent.AgentAdded.agent:type_name -> mesos.v1.master.OperatorResponse.GetAgents.Agent
-	72,  // 140: mesos.v1.master.OperatorEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	9,   // 141: mesos.v1.master.ClusterStatus.DrainingMachine.id:type_name -> mesos.v1.master.MachineID
-	12,  // 142: mesos.v1.master.ClusterStatus.DrainingMachine.statuses:type_name -> mesos.v1.master.InverseOfferStatus
-	96,  // 143: mesos.v1.master.QuotaConfig.GuaranteesEntry.value:type_name -> mesos.v1.Value.Scalar
-	96,  // 144: mesos.v1.master.QuotaConfig.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+var file_meros_internal_mesosv1_operator_proto_depIdxs = []int32{
+	0,   // 0: meros.internal.mesos.v1.master.OperatorCall.type:type_name -> meros.internal.mesos.v1.master.OperatorCall.Type
+	30,  // 1: meros.internal.mesos.v1.master.OperatorCall.set_logging_level:type_name -> meros.internal.mesos.v1.master.OperatorCall.SetLoggingLevel
+	31,  // 2: meros.internal.mesos.v1.master.OperatorCall.list_files:type_name -> meros.internal.mesos.v1.master.OperatorCall.ListFiles
+	32,  // 3: meros.internal.mesos.v1.master.OperatorCall.read_file:type_name -> meros.internal.mesos.v1.master.OperatorCall.ReadFile
+	33,  // 4: meros.internal.mesos.v1.master.OperatorCall.update_maintenance_schedule:type_name -> meros.internal.mesos.v1.master.OperatorCall.UpdateMaintenanceSchedule
+	34,  // 5: meros.internal.mesos.v1.master.OperatorCall.start_maintenance:type_name -> meros.internal.mesos.v1.master.OperatorCall.StartMaintenance
+	35,  // 6: meros.internal.mesos.v1.master.OperatorCall.stop_maintenance:type_name -> meros.internal.mesos.v1.master.OperatorCall.StopMaintenance
+	36,  // 7: meros.internal.mesos.v1.master.OperatorCall.set_quota:type_name -> meros.internal.mesos.v1.master.OperatorCall.SetQuota
+	37,  // 8: meros.internal.mesos.v1.master.OperatorCall.remove_quota:type_name -> meros.internal.mesos.v1.master.OperatorCall.RemoveQuota
+	19,  // 9: meros.internal.mesos.v1.master.OperatorCall.update_weights:type_name -> meros.internal.mesos.v1.master.OperatorCall.UpdateWeights
+	20,  // 10: meros.internal.mesos.v1.master.OperatorCall.reserve_resources:type_name -> meros.internal.mesos.v1.master.OperatorCall.ReserveResources
+	21,  // 11: meros.internal.mesos.v1.master.OperatorCall.unreserve_resources:type_name -> meros.internal.mesos.v1.master.OperatorCall.UnreserveResources
+	22,  // 12: meros.internal.mesos.v1.master.OperatorCall.create_volumes:type_name -> meros.internal.mesos.v1.master.OperatorCall.CreateVolumes
+	23,  // 13: meros.internal.mesos.v1.master.OperatorCall.destroy_volumes:type_name -> meros.internal.mesos.v1.master.OperatorCall.DestroyVolumes
+	28,  // 14: meros.internal.mesos.v1.master.OperatorCall.teardown:type_name -> meros.internal.mesos.v1.master.OperatorCall.Teardown
+	29,  // 15: meros.internal.mesos.v1.master.OperatorCall.mark_agent_gone:type_name -> meros.internal.mesos.v1.master.OperatorCall.MarkAgentGone
+	27,  // 16: meros.internal.mesos.v1.master.OperatorCall.update_quota:type_name -> meros.internal.mesos.v1.master.OperatorCall.UpdateQuota
+	24,  // 17: meros.internal.mesos.v1.master.OperatorCall.drain_agent:type_name -> meros.internal.mesos.v1.master.OperatorCall.DrainAgent
+	25,  // 18: meros.internal.mesos.v1.master.OperatorCall.deactivate_agent:type_name -> meros.internal.mesos.v1.master.OperatorCall.DeactivateAgent
+	26,  // 19: meros.internal.mesos.v1.master.OperatorCall.reactivate_agent:type_name -> meros.internal.mesos.v1.master.OperatorCall.ReactivateAgent
+	1,   // 20: meros.internal.mesos.v1.master.OperatorResponse.type:type_name -> meros.internal.mesos.v1.master.OperatorResponse.Type
+	38,  // 21: meros.internal.mesos.v1.master.OperatorResponse.get_health:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetHealth
+	50,  // 22: meros.internal.mesos.v1.master.OperatorResponse.get_flags:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetFlags
+	51,  // 23: meros.internal.mesos.v1.master.OperatorResponse.get_logging_level:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetLoggingLevel
+	52,  // 24: meros.internal.mesos.v1.master.OperatorResponse.list_files:type_name -> meros.internal.mesos.v1.master.OperatorResponse.ListFiles
+	53,  // 25: meros.internal.mesos.v1.master.OperatorResponse.read_file:type_name -> meros.internal.mesos.v1.master.OperatorResponse.ReadFile
+	55,  // 26: meros.internal.mesos.v1.master.OperatorResponse.get_maintenance_status:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceStatus
+	56,  // 27: meros.internal.mesos.v1.master.OperatorResponse.get_maintenance_schedule:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceSchedule
+	54,  // 28: meros.internal.mesos.v1.master.OperatorResponse.get_operations:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetOperations
+	39,  // 29: meros.internal.mesos.v1.master.OperatorResponse.get_version:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetVersion
+	40,  // 30: meros.internal.mesos.v1.master.OperatorResponse.get_metrics:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetMetrics
+	41,  // 31: meros.internal.mesos.v1.master.OperatorResponse.get_state:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetState
+	42,  // 32: meros.internal.mesos.v1.master.OperatorResponse.get_agents:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetAgents
+	43,  // 33: meros.internal.mesos.v1.master.OperatorResponse.get_frameworks:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks
+	44,  // 34: meros.internal.mesos.v1.master.OperatorResponse.get_executors:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetExecutors
+	45,  // 35: meros.internal.mesos.v1.master.OperatorResponse.get_tasks:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetTasks
+	46,  // 36: meros.internal.mesos.v1.master.OperatorResponse.get_roles:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetRoles
+	47,  // 37: meros.internal.mesos.v1.master.OperatorResponse.get_weights:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetWeights
+	48,  // 38: meros.internal.mesos.v1.master.OperatorResponse.get_master:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetMaster
+	49,  // 39: meros.internal.mesos.v1.master.OperatorResponse.get_quota:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetQuota
+	2,   // 40: meros.internal.mesos.v1.master.OperatorEvent.type:type_name -> meros.internal.mesos.v1.master.OperatorEvent.Type
+	60,  // 41: meros.internal.mesos.v1.master.OperatorEvent.subscribed:type_name -> meros.internal.mesos.v1.master.OperatorEvent.Subscribed
+	61,  // 42: meros.internal.mesos.v1.master.OperatorEvent.task_added:type_name -> meros.internal.mesos.v1.master.OperatorEvent.TaskAdded
+	62,  // 43: meros.internal.mesos.v1.master.OperatorEvent.task_updated:type_name -> meros.internal.mesos.v1.master.OperatorEvent.TaskUpdated
+	66,  // 44: meros.internal.mesos.v1.master.OperatorEvent.agent_added:type_name -> meros.internal.mesos.v1.master.OperatorEvent.AgentAdded
+	67,  // 45: meros.internal.mesos.v1.master.OperatorEvent.agent_removed:type_name -> meros.internal.mesos.v1.master.OperatorEvent.AgentRemoved
+	63,  // 46: meros.internal.mesos.v1.master.OperatorEvent.framework_added:type_name -> meros.internal.mesos.v1.master.OperatorEvent.FrameworkAdded
+	64,  // 47: meros.internal.mesos.v1.master.OperatorEvent.framework_updated:type_name -> meros.internal.mesos.v1.master.OperatorEvent.FrameworkUpdated
+	65,  // 48: meros.internal.mesos.v1.master.OperatorEvent.framework_removed:type_name -> meros.internal.mesos.v1.master.OperatorEvent.FrameworkRemoved
+	71,  // 49: meros.internal.mesos.v1.master.Operation.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	72,  // 50: meros.internal.mesos.v1.master.Operation.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	73,  // 51: meros.internal.mesos.v1.master.Operation.info:type_name -> meros.internal.mesos.v1.Offer.Operation
+	74,  // 52: meros.internal.mesos.v1.master.Operation.latest_status:type_name -> meros.internal.mesos.v1.OperationStatus
+	75,  // 53: meros.internal.mesos.v1.master.Operation.uuid:type_name -> meros.internal.mesos.v1.UUID
+	9,   // 54: meros.internal.mesos.v1.master.Window.machine_ids:type_name -> meros.internal.mesos.v1.master.MachineID
+	76,  // 55: meros.internal.mesos.v1.master.Window.unavailability:type_name -> meros.internal.mesos.v1.Unavailability
+	10,  // 56: meros.internal.mesos.v1.master.Schedule.windows:type_name -> meros.internal.mesos.v1.master.Window
+	3,   // 57: meros.internal.mesos.v1.master.InverseOfferStatus.status:type_name -> meros.internal.mesos.v1.master.InverseOfferStatus.Status
+	71,  // 58: meros.internal.mesos.v1.master.InverseOfferStatus.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	77,  // 59: meros.internal.mesos.v1.master.InverseOfferStatus.timestamp:type_name -> meros.internal.mesos.v1.TimeInfo
+	68,  // 60: meros.internal.mesos.v1.master.ClusterStatus.draining_machines:type_name -> meros.internal.mesos.v1.master.ClusterStatus.DrainingMachine
+	9,   // 61: meros.internal.mesos.v1.master.ClusterStatus.down_machines:type_name -> meros.internal.mesos.v1.master.MachineID
+	78,  // 62: meros.internal.mesos.v1.master.QuotaRequest.guarantee:type_name -> meros.internal.mesos.v1.Resource
+	78,  // 63: meros.internal.mesos.v1.master.QuotaInfo.guarantee:type_name -> meros.internal.mesos.v1.Resource
+	69,  // 64: meros.internal.mesos.v1.master.QuotaConfig.guarantees:type_name -> meros.internal.mesos.v1.master.QuotaConfig.GuaranteesEntry
+	70,  // 65: meros.internal.mesos.v1.master.QuotaConfig.limits:type_name -> meros.internal.mesos.v1.master.QuotaConfig.LimitsEntry
+	15,  // 66: meros.internal.mesos.v1.master.QuotaStatus.infos:type_name -> meros.internal.mesos.v1.master.QuotaInfo
+	16,  // 67: meros.internal.mesos.v1.master.QuotaStatus.configs:type_name -> meros.internal.mesos.v1.master.QuotaConfig
+	79,  // 68: meros.internal.mesos.v1.master.OperatorCall.UpdateWeights.weight_infos:type_name -> meros.internal.mesos.v1.WeightInfo
+	72,  // 69: meros.internal.mesos.v1.master.OperatorCall.ReserveResources.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	78,  // 70: meros.internal.mesos.v1.master.OperatorCall.ReserveResources.resources:type_name -> meros.internal.mesos.v1.Resource
+	78,  // 71: meros.internal.mesos.v1.master.OperatorCall.ReserveResources.source:type_name -> meros.internal.mesos.v1.Resource
+	72,  // 72: meros.internal.mesos.v1.master.OperatorCall.UnreserveResources.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	78,  // 73: meros.internal.mesos.v1.master.OperatorCall.UnreserveResources.resources:type_name -> meros.internal.mesos.v1.Resource
+	72,  // 74: meros.internal.mesos.v1.master.OperatorCall.CreateVolumes.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	78,  // 75: meros.internal.mesos.v1.master.OperatorCall.CreateVolumes.volumes:type_name -> meros.internal.mesos.v1.Resource
+	72,  // 76: meros.internal.mesos.v1.master.OperatorCall.DestroyVolumes.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	78,  // 77: meros.internal.mesos.v1.master.OperatorCall.DestroyVolumes.volumes:type_name -> meros.internal.mesos.v1.Resource
+	72,  // 78: meros.internal.mesos.v1.master.OperatorCall.DrainAgent.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	18,  // 79: meros.internal.mesos.v1.master.OperatorCall.DrainAgent.max_grace_period:type_name -> meros.internal.mesos.v1.master.Duration
+	72,  // 80: meros.internal.mesos.v1.master.OperatorCall.DeactivateAgent.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	72,  // 81: meros.internal.mesos.v1.master.OperatorCall.ReactivateAgent.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	16,  // 82: meros.internal.mesos.v1.master.OperatorCall.UpdateQuota.quota_configs:type_name -> meros.internal.mesos.v1.master.QuotaConfig
+	71,  // 83: meros.internal.mesos.v1.master.OperatorCall.Teardown.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	72,  // 84: meros.internal.mesos.v1.master.OperatorCall.MarkAgentGone.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	80,  // 85: meros.internal.mesos.v1.master.OperatorCall.SetLoggingLevel.duration:type_name -> meros.internal.mesos.v1.DurationInfo
+	11,  // 86: meros.internal.mesos.v1.master.OperatorCall.UpdateMaintenanceSchedule.schedule:type_name -> meros.internal.mesos.v1.master.Schedule
+	9,   // 87: meros.internal.mesos.v1.master.OperatorCall.StartMaintenance.machines:type_name -> meros.internal.mesos.v1.master.MachineID
+	9,   // 88: meros.internal.mesos.v1.master.OperatorCall.StopMaintenance.machines:type_name -> meros.internal.mesos.v1.master.MachineID
+	14,  // 89: meros.internal.mesos.v1.master.OperatorCall.SetQuota.quota_request:type_name -> meros.internal.mesos.v1.master.QuotaRequest
+	81,  // 90: meros.internal.mesos.v1.master.OperatorResponse.GetVersion.version_info:type_name -> meros.internal.mesos.v1.VersionInfo
+	82,  // 91: meros.internal.mesos.v1.master.OperatorResponse.GetMetrics.metrics:type_name -> meros.internal.mesos.v1.Metric
+	45,  // 92: meros.internal.mesos.v1.master.OperatorResponse.GetState.get_tasks:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetTasks
+	44,  // 93: meros.internal.mesos.v1.master.OperatorResponse.GetState.get_executors:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetExecutors
+	43,  // 94: meros.internal.mesos.v1.master.OperatorResponse.GetState.get_frameworks:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks
+	42,  // 95: meros.internal.mesos.v1.master.OperatorResponse.GetState.get_agents:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetAgents
+	57,  // 96: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.agents:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent
+	83,  // 97: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.recovered_agents:type_name -> meros.internal.mesos.v1.AgentInfo
+	58,  // 98: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.frameworks:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework
+	58,  // 99: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.completed_frameworks:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework
+	59,  // 100: meros.internal.mesos.v1.master.OperatorResponse.GetExecutors.executors:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetExecutors.Executor
+	84,  // 101: meros.internal.mesos.v1.master.OperatorResponse.GetTasks.tasks:type_name -> meros.internal.mesos.v1.Task
+	84,  // 102: meros.internal.mesos.v1.master.OperatorResponse.GetTasks.completed_tasks:type_name -> meros.internal.mesos.v1.Task
+	84,  // 103: meros.internal.mesos.v1.master.OperatorResponse.GetTasks.unreachable_tasks:type_name -> meros.internal.mesos.v1.Task
+	85,  // 104: meros.internal.mesos.v1.master.OperatorResponse.GetRoles.roles:type_name -> meros.internal.mesos.v1.Role
+	79,  // 105: meros.internal.mesos.v1.master.OperatorResponse.GetWeights.weight_infos:type_name -> meros.internal.mesos.v1.WeightInfo
+	86,  // 106: meros.internal.mesos.v1.master.OperatorResponse.GetMaster.master_info:type_name -> meros.internal.mesos.v1.MasterInfo
+	17,  // 107: meros.internal.mesos.v1.master.OperatorResponse.GetQuota.status:type_name -> meros.internal.mesos.v1.master.QuotaStatus
+	7,   // 108: meros.internal.mesos.v1.master.OperatorResponse.GetFlags.flags:type_name -> meros.internal.mesos.v1.master.Flag
+	8,   // 109: meros.internal.mesos.v1.master.OperatorResponse.GetOperations.operations:type_name -> meros.internal.mesos.v1.master.Operation
+	13,  // 110: meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceStatus.status:type_name -> meros.internal.mesos.v1.master.ClusterStatus
+	11,  // 111: meros.internal.mesos.v1.master.OperatorResponse.GetMaintenanceSchedule.schedule:type_name -> meros.internal.mesos.v1.master.Schedule
+	83,  // 112: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.agent_info:type_name -> meros.internal.mesos.v1.AgentInfo
+	77,  // 113: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.registered_time:type_name -> meros.internal.mesos.v1.TimeInfo
+	77,  // 114: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.reregistered_time:type_name -> meros.internal.mesos.v1.TimeInfo
+	78,  // 115: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.total_resources:type_name -> meros.internal.mesos.v1.Resource
+	78,  // 116: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.allocated_resources:type_name -> meros.internal.mesos.v1.Resource
+	78,  // 117: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.offered_resources:type_name -> meros.internal.mesos.v1.Resource
+	87,  // 118: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.capabilities:type_name -> meros.internal.mesos.v1.AgentInfo.Capability
+	88,  // 119: meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent.drain_info:type_name -> meros.internal.mesos.v1.DrainInfo
+	89,  // 120: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.framework_info:type_name -> meros.internal.mesos.v1.FrameworkInfo
+	77,  // 121: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.registered_time:type_name -> meros.internal.mesos.v1.TimeInfo
+	77,  // 122: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.reregistered_time:type_name -> meros.internal.mesos.v1.TimeInfo
+	77,  // 123: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.unregistered_time:type_name -> meros.internal.mesos.v1.TimeInfo
+	90,  // 124: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.offers:type_name -> meros.internal.mesos.v1.Offer
+	91,  // 125: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.inverse_offers:type_name -> meros.internal.mesos.v1.InverseOffer
+	78,  // 126: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.allocated_resources:type_name -> meros.internal.mesos.v1.Resource
+	78,  // 127: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.offered_resources:type_name -> meros.internal.mesos.v1.Resource
+	92,  // 128: meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework.offer_constraints:type_name -> meros.internal.mesos.v1.scheduler.OfferConstraints
+	93,  // 129: meros.internal.mesos.v1.master.OperatorResponse.GetExecutors.Executor.executor_info:type_name -> meros.internal.mesos.v1.ExecutorInfo
+	72,  // 130: meros.internal.mesos.v1.master.OperatorResponse.GetExecutors.Executor.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	41,  // 131: meros.internal.mesos.v1.master.OperatorEvent.Subscribed.get_state:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetState
+	84,  // 132: meros.internal.mesos.v1.master.OperatorEvent.TaskAdded.task:type_name -> meros.internal.mesos.v1.Task
+	71,  // 133: meros.internal.mesos.v1.master.OperatorEvent.TaskUpdated.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	94,  // 134: meros.internal.mesos.v1.master.OperatorEvent.TaskUpdated.status:type_name -> meros.internal.mesos.v1.TaskStatus
+	95,  // 135: meros.internal.mesos.v1.master.OperatorEvent.TaskUpdated.state:type_name -> meros.internal.mesos.v1.TaskState
+	58,  // 136: meros.internal.mesos.v1.master.OperatorEvent.FrameworkAdded.framework:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework
+	58,  // 137: meros.internal.mesos.v1.master.OperatorEvent.FrameworkUpdated.framework:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetFrameworks.Framework
+	89,  // 138: meros.internal.mesos.v1.master.OperatorEvent.FrameworkRemoved.framework_info:type_name -> meros.internal.mesos.v1.FrameworkInfo
+	57,  // 139: meros.internal.mesos.v1.master.OperatorEvent.AgentAdded.agent:type_name -> meros.internal.mesos.v1.master.OperatorResponse.GetAgents.Agent
+	72,  // 140: meros.internal.mesos.v1.master.OperatorEvent.AgentRemoved.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	9,   // 141: meros.internal.mesos.v1.master.ClusterStatus.DrainingMachine.id:type_name -> meros.internal.mesos.v1.master.MachineID
+	12,  // 142: meros.internal.mesos.v1.master.ClusterStatus.DrainingMachine.statuses:type_name -> meros.internal.mesos.v1.master.InverseOfferStatus
+	96,  // 143: meros.internal.mesos.v1.master.QuotaConfig.GuaranteesEntry.value:type_name -> meros.internal.mesos.v1.Value.Scalar
+	96,  // 144: meros.internal.mesos.v1.master.QuotaConfig.LimitsEntry.value:type_name -> meros.internal.mesos.v1.Value.Scalar
 	145, // [145:145] is the sub-list for method output_type
 	145, // [145:145] is the sub-list for method input_type
 	145, // [145:145] is the sub-list for extension type_name
@@ -4840,29 +4840,29 @@ var file_operator_proto_depIdxs = []int32{
 	0,   // [0:145] is the sub-list for field type_name
 }
 
-func init() { file_operator_proto_init() }
-func file_operator_proto_init() {
-	if File_operator_proto != nil {
+func init() { file_meros_internal_mesosv1_operator_proto_init() }
+func file_meros_internal_mesosv1_operator_proto_init() {
+	if File_meros_internal_mesosv1_operator_proto != nil {
 		return
 	}
-	file_mesos_proto_init()
-	file_scheduler_proto_init()
+	file_meros_internal_mesosv1_mesos_proto_init()
+	file_meros_internal_mesosv1_scheduler_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_operator_proto_rawDesc), len(file_operator_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_operator_proto_rawDesc), len(file_meros_internal_mesosv1_operator_proto_rawDesc)),
 			NumEnums:      4,
 			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_operator_proto_goTypes,
-		DependencyIndexes: file_operator_proto_depIdxs,
-		EnumInfos:         file_operator_proto_enumTypes,
-		MessageInfos:      file_operator_proto_msgTypes,
+		GoTypes:           file_meros_internal_mesosv1_operator_proto_goTypes,
+		DependencyIndexes: file_meros_internal_mesosv1_operator_proto_depIdxs,
+		EnumInfos:         file_meros_internal_mesosv1_operator_proto_enumTypes,
+		MessageInfos:      file_meros_internal_mesosv1_operator_proto_msgTypes,
 	}.Build()
-	File_operator_proto = out.File
-	file_operator_proto_goTypes = nil
-	file_operator_proto_depIdxs = nil
+	File_meros_internal_mesosv1_operator_proto = out.File
+	file_meros_internal_mesosv1_operator_proto_goTypes = nil
+	file_meros_internal_mesosv1_operator_proto_depIdxs = nil
 }

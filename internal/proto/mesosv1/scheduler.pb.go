@@ -4,7 +4,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: scheduler.proto
+// source: meros/internal/mesosv1/scheduler.proto
 
 package mesosv1
 
@@ -83,11 +83,11 @@ func (x Event_Type) String() string {
 }
 
 func (Event_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_proto_enumTypes[0].Descriptor()
+	return file_meros_internal_mesosv1_scheduler_proto_enumTypes[0].Descriptor()
 }
 
 func (Event_Type) Type() protoreflect.EnumType {
-	return &file_scheduler_proto_enumTypes[0]
+	return &file_meros_internal_mesosv1_scheduler_proto_enumTypes[0]
 }
 
 func (x Event_Type) Number() protoreflect.EnumNumber {
@@ -106,7 +106,7 @@ func (x *Event_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Event_Type.Descriptor instead.
 func (Event_Type) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 0}
 }
 
 type AttributeConstraint_Selector_PseudoattributeType int32
@@ -145,11 +145,11 @@ func (x AttributeConstraint_Selector_PseudoattributeType) String() string {
 }
 
 func (AttributeConstraint_Selector_PseudoattributeType) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_proto_enumTypes[1].Descriptor()
+	return file_meros_internal_mesosv1_scheduler_proto_enumTypes[1].Descriptor()
 }
 
 func (AttributeConstraint_Selector_PseudoattributeType) Type() protoreflect.EnumType {
-	return &file_scheduler_proto_enumTypes[1]
+	return &file_meros_internal_mesosv1_scheduler_proto_enumTypes[1]
 }
 
 func (x AttributeConstraint_Selector_PseudoattributeType) Number() protoreflect.EnumNumber {
@@ -168,7 +168,7 @@ func (x *AttributeConstraint_Selector_PseudoattributeType) UnmarshalJSON(b []byt
 
 // Deprecated: Use AttributeConstraint_Selector_PseudoattributeType.Descriptor instead.
 func (AttributeConstraint_Selector_PseudoattributeType) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 0, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 0, 0}
 }
 
 type Call_Type int32
@@ -249,11 +249,11 @@ func (x Call_Type) String() string {
 }
 
 func (Call_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_scheduler_proto_enumTypes[2].Descriptor()
+	return file_meros_internal_mesosv1_scheduler_proto_enumTypes[2].Descriptor()
 }
 
 func (Call_Type) Type() protoreflect.EnumType {
-	return &file_scheduler_proto_enumTypes[2]
+	return &file_meros_internal_mesosv1_scheduler_proto_enumTypes[2]
 }
 
 func (x Call_Type) Number() protoreflect.EnumNumber {
@@ -272,12 +272,12 @@ func (x *Call_Type) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Call_Type.Descriptor instead.
 func (Call_Type) EnumDescriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 0}
 }
 
 type Event struct {
 	state                 protoimpl.MessageState       `protogen:"open.v1"`
-	Type                  *Event_Type                  `protobuf:"varint,1,opt,name=type,enum=mesos.v1.scheduler.Event_Type" json:"type,omitempty"`
+	Type                  *Event_Type                  `protobuf:"varint,1,opt,name=type,enum=meros.internal.mesos.v1.scheduler.Event_Type" json:"type,omitempty"`
 	Subscribed            *Event_Subscribed            `protobuf:"bytes,2,opt,name=subscribed" json:"subscribed,omitempty"`
 	Offers                *Event_Offers                `protobuf:"bytes,3,opt,name=offers" json:"offers,omitempty"`
 	Rescind               *Event_Rescind               `protobuf:"bytes,4,opt,name=rescind" json:"rescind,omitempty"`
@@ -294,7 +294,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_scheduler_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -306,7 +306,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[0]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -319,7 +319,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Event) GetType() Event_Type {
@@ -409,7 +409,7 @@ type AttributeConstraint struct {
 
 func (x *AttributeConstraint) Reset() {
 	*x = AttributeConstraint{}
-	mi := &file_scheduler_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -421,7 +421,7 @@ func (x *AttributeConstraint) String() string {
 func (*AttributeConstraint) ProtoMessage() {}
 
 func (x *AttributeConstraint) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[1]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -434,7 +434,7 @@ func (x *AttributeConstraint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeConstraint.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *AttributeConstraint) GetSelector() *AttributeConstraint_Selector {
@@ -460,7 +460,7 @@ type OfferConstraints struct {
 
 func (x *OfferConstraints) Reset() {
 	*x = OfferConstraints{}
-	mi := &file_scheduler_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +472,7 @@ func (x *OfferConstraints) String() string {
 func (*OfferConstraints) ProtoMessage() {}
 
 func (x *OfferConstraints) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[2]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +485,7 @@ func (x *OfferConstraints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferConstraints.ProtoReflect.Descriptor instead.
 func (*OfferConstraints) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{2}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *OfferConstraints) GetRoleConstraints() map[string]*OfferConstraints_RoleConstraints {
@@ -498,7 +498,7 @@ func (x *OfferConstraints) GetRoleConstraints() map[string]*OfferConstraints_Rol
 type Call struct {
 	state                      protoimpl.MessageState           `protogen:"open.v1"`
 	FrameworkId                *FrameworkID                     `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
-	Type                       *Call_Type                       `protobuf:"varint,2,opt,name=type,enum=mesos.v1.scheduler.Call_Type" json:"type,omitempty"`
+	Type                       *Call_Type                       `protobuf:"varint,2,opt,name=type,enum=meros.internal.mesos.v1.scheduler.Call_Type" json:"type,omitempty"`
 	Subscribe                  *Call_Subscribe                  `protobuf:"bytes,3,opt,name=subscribe" json:"subscribe,omitempty"`
 	Accept                     *Call_Accept                     `protobuf:"bytes,4,opt,name=accept" json:"accept,omitempty"`
 	Decline                    *Call_Decline                    `protobuf:"bytes,5,opt,name=decline" json:"decline,omitempty"`
@@ -521,7 +521,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_scheduler_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +533,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[3]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +546,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Call) GetFrameworkId() *FrameworkID {
@@ -686,7 +686,7 @@ type Event_Subscribed struct {
 
 func (x *Event_Subscribed) Reset() {
 	*x = Event_Subscribed{}
-	mi := &file_scheduler_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +698,7 @@ func (x *Event_Subscribed) String() string {
 func (*Event_Subscribed) ProtoMessage() {}
 
 func (x *Event_Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[4]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +711,7 @@ func (x *Event_Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_Subscribed.ProtoReflect.Descriptor instead.
 func (*Event_Subscribed) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 0}
 }
 
 func (x *Event_Subscribed) GetFrameworkId() *FrameworkID {
@@ -744,7 +744,7 @@ type Event_Offers struct {
 
 func (x *Event_Offers) Reset() {
 	*x = Event_Offers{}
-	mi := &file_scheduler_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +756,7 @@ func (x *Event_Offers) String() string {
 func (*Event_Offers) ProtoMessage() {}
 
 func (x *Event_Offers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[5]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +769,7 @@ func (x *Event_Offers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_Offers.ProtoReflect.Descriptor instead.
 func (*Event_Offers) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 1}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 1}
 }
 
 func (x *Event_Offers) GetOffers() []*Offer {
@@ -788,7 +788,7 @@ type Event_InverseOffers struct {
 
 func (x *Event_InverseOffers) Reset() {
 	*x = Event_InverseOffers{}
-	mi := &file_scheduler_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +800,7 @@ func (x *Event_InverseOffers) String() string {
 func (*Event_InverseOffers) ProtoMessage() {}
 
 func (x *Event_InverseOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[6]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +813,7 @@ func (x *Event_InverseOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_InverseOffers.ProtoReflect.Descriptor instead.
 func (*Event_InverseOffers) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 2}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 2}
 }
 
 func (x *Event_InverseOffers) GetInverseOffers() []*InverseOffer {
@@ -832,7 +832,7 @@ type Event_Rescind struct {
 
 func (x *Event_Rescind) Reset() {
 	*x = Event_Rescind{}
-	mi := &file_scheduler_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +844,7 @@ func (x *Event_Rescind) String() string {
 func (*Event_Rescind) ProtoMessage() {}
 
 func (x *Event_Rescind) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[7]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +857,7 @@ func (x *Event_Rescind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_Rescind.ProtoReflect.Descriptor instead.
 func (*Event_Rescind) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 3}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 3}
 }
 
 func (x *Event_Rescind) GetOfferId() *OfferID {
@@ -876,7 +876,7 @@ type Event_RescindInverseOffer struct {
 
 func (x *Event_RescindInverseOffer) Reset() {
 	*x = Event_RescindInverseOffer{}
-	mi := &file_scheduler_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +888,7 @@ func (x *Event_RescindInverseOffer) String() string {
 func (*Event_RescindInverseOffer) ProtoMessage() {}
 
 func (x *Event_RescindInverseOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[8]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +901,7 @@ func (x *Event_RescindInverseOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_RescindInverseOffer.ProtoReflect.Descriptor instead.
 func (*Event_RescindInverseOffer) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 4}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 4}
 }
 
 func (x *Event_RescindInverseOffer) GetInverseOfferId() *OfferID {
@@ -920,7 +920,7 @@ type Event_Update struct {
 
 func (x *Event_Update) Reset() {
 	*x = Event_Update{}
-	mi := &file_scheduler_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +932,7 @@ func (x *Event_Update) String() string {
 func (*Event_Update) ProtoMessage() {}
 
 func (x *Event_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[9]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +945,7 @@ func (x *Event_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_Update.ProtoReflect.Descriptor instead.
 func (*Event_Update) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 5}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 5}
 }
 
 func (x *Event_Update) GetStatus() *TaskStatus {
@@ -964,7 +964,7 @@ type Event_UpdateOperationStatus struct {
 
 func (x *Event_UpdateOperationStatus) Reset() {
 	*x = Event_UpdateOperationStatus{}
-	mi := &file_scheduler_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +976,7 @@ func (x *Event_UpdateOperationStatus) String() string {
 func (*Event_UpdateOperationStatus) ProtoMessage() {}
 
 func (x *Event_UpdateOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[10]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +989,7 @@ func (x *Event_UpdateOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_UpdateOperationStatus.ProtoReflect.Descriptor instead.
 func (*Event_UpdateOperationStatus) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 6}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 6}
 }
 
 func (x *Event_UpdateOperationStatus) GetStatus() *OperationStatus {
@@ -1010,7 +1010,7 @@ type Event_Message struct {
 
 func (x *Event_Message) Reset() {
 	*x = Event_Message{}
-	mi := &file_scheduler_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1022,7 @@ func (x *Event_Message) String() string {
 func (*Event_Message) ProtoMessage() {}
 
 func (x *Event_Message) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[11]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1035,7 @@ func (x *Event_Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_Message.ProtoReflect.Descriptor instead.
 func (*Event_Message) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 7}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 7}
 }
 
 func (x *Event_Message) GetAgentId() *AgentID {
@@ -1070,7 +1070,7 @@ type Event_Failure struct {
 
 func (x *Event_Failure) Reset() {
 	*x = Event_Failure{}
-	mi := &file_scheduler_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1082,7 @@ func (x *Event_Failure) String() string {
 func (*Event_Failure) ProtoMessage() {}
 
 func (x *Event_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[12]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1095,7 @@ func (x *Event_Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_Failure.ProtoReflect.Descriptor instead.
 func (*Event_Failure) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 8}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 8}
 }
 
 func (x *Event_Failure) GetAgentId() *AgentID {
@@ -1128,7 +1128,7 @@ type Event_Error struct {
 
 func (x *Event_Error) Reset() {
 	*x = Event_Error{}
-	mi := &file_scheduler_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1140,7 @@ func (x *Event_Error) String() string {
 func (*Event_Error) ProtoMessage() {}
 
 func (x *Event_Error) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[13]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1153,7 @@ func (x *Event_Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event_Error.ProtoReflect.Descriptor instead.
 func (*Event_Error) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{0, 9}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{0, 9}
 }
 
 func (x *Event_Error) GetMessage() string {
@@ -1176,7 +1176,7 @@ type AttributeConstraint_Selector struct {
 
 func (x *AttributeConstraint_Selector) Reset() {
 	*x = AttributeConstraint_Selector{}
-	mi := &file_scheduler_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1188,7 @@ func (x *AttributeConstraint_Selector) String() string {
 func (*AttributeConstraint_Selector) ProtoMessage() {}
 
 func (x *AttributeConstraint_Selector) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[14]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1201,7 @@ func (x *AttributeConstraint_Selector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeConstraint_Selector.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Selector) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 0}
 }
 
 func (x *AttributeConstraint_Selector) GetSelector() isAttributeConstraint_Selector_Selector {
@@ -1234,7 +1234,7 @@ type isAttributeConstraint_Selector_Selector interface {
 }
 
 type AttributeConstraint_Selector_PseudoattributeType_ struct {
-	PseudoattributeType AttributeConstraint_Selector_PseudoattributeType `protobuf:"varint,1,opt,name=pseudoattribute_type,json=pseudoattributeType,enum=mesos.v1.scheduler.AttributeConstraint_Selector_PseudoattributeType,oneof"`
+	PseudoattributeType AttributeConstraint_Selector_PseudoattributeType `protobuf:"varint,1,opt,name=pseudoattribute_type,json=pseudoattributeType,enum=meros.internal.mesos.v1.scheduler.AttributeConstraint_Selector_PseudoattributeType,oneof"`
 }
 
 type AttributeConstraint_Selector_AttributeName struct {
@@ -1262,7 +1262,7 @@ type AttributeConstraint_Predicate struct {
 
 func (x *AttributeConstraint_Predicate) Reset() {
 	*x = AttributeConstraint_Predicate{}
-	mi := &file_scheduler_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1274,7 @@ func (x *AttributeConstraint_Predicate) String() string {
 func (*AttributeConstraint_Predicate) ProtoMessage() {}
 
 func (x *AttributeConstraint_Predicate) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[15]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1287,7 @@ func (x *AttributeConstraint_Predicate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeConstraint_Predicate.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Predicate) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 1}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 1}
 }
 
 func (x *AttributeConstraint_Predicate) GetPredicate() isAttributeConstraint_Predicate_Predicate {
@@ -1399,7 +1399,7 @@ type AttributeConstraint_Predicate_Exists struct {
 
 func (x *AttributeConstraint_Predicate_Exists) Reset() {
 	*x = AttributeConstraint_Predicate_Exists{}
-	mi := &file_scheduler_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1411,7 @@ func (x *AttributeConstraint_Predicate_Exists) String() string {
 func (*AttributeConstraint_Predicate_Exists) ProtoMessage() {}
 
 func (x *AttributeConstraint_Predicate_Exists) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[16]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1424,7 @@ func (x *AttributeConstraint_Predicate_Exists) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use AttributeConstraint_Predicate_Exists.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Predicate_Exists) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 1, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 1, 0}
 }
 
 type AttributeConstraint_Predicate_NotExists struct {
@@ -1435,7 +1435,7 @@ type AttributeConstraint_Predicate_NotExists struct {
 
 func (x *AttributeConstraint_Predicate_NotExists) Reset() {
 	*x = AttributeConstraint_Predicate_NotExists{}
-	mi := &file_scheduler_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1447,7 @@ func (x *AttributeConstraint_Predicate_NotExists) String() string {
 func (*AttributeConstraint_Predicate_NotExists) ProtoMessage() {}
 
 func (x *AttributeConstraint_Predicate_NotExists) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[17]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1460,7 @@ func (x *AttributeConstraint_Predicate_NotExists) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use AttributeConstraint_Predicate_NotExists.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Predicate_NotExists) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 1, 1}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 1, 1}
 }
 
 type AttributeConstraint_Predicate_TextEquals struct {
@@ -1472,7 +1472,7 @@ type AttributeConstraint_Predicate_TextEquals struct {
 
 func (x *AttributeConstraint_Predicate_TextEquals) Reset() {
 	*x = AttributeConstraint_Predicate_TextEquals{}
-	mi := &file_scheduler_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1484,7 @@ func (x *AttributeConstraint_Predicate_TextEquals) String() string {
 func (*AttributeConstraint_Predicate_TextEquals) ProtoMessage() {}
 
 func (x *AttributeConstraint_Predicate_TextEquals) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[18]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1497,7 @@ func (x *AttributeConstraint_Predicate_TextEquals) ProtoReflect() protoreflect.M
 
 // Deprecated: Use AttributeConstraint_Predicate_TextEquals.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Predicate_TextEquals) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 1, 2}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 1, 2}
 }
 
 func (x *AttributeConstraint_Predicate_TextEquals) GetValue() string {
@@ -1516,7 +1516,7 @@ type AttributeConstraint_Predicate_TextNotEquals struct {
 
 func (x *AttributeConstraint_Predicate_TextNotEquals) Reset() {
 	*x = AttributeConstraint_Predicate_TextNotEquals{}
-	mi := &file_scheduler_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +1528,7 @@ func (x *AttributeConstraint_Predicate_TextNotEquals) String() string {
 func (*AttributeConstraint_Predicate_TextNotEquals) ProtoMessage() {}
 
 func (x *AttributeConstraint_Predicate_TextNotEquals) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[19]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +1541,7 @@ func (x *AttributeConstraint_Predicate_TextNotEquals) ProtoReflect() protoreflec
 
 // Deprecated: Use AttributeConstraint_Predicate_TextNotEquals.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Predicate_TextNotEquals) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 1, 3}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 1, 3}
 }
 
 func (x *AttributeConstraint_Predicate_TextNotEquals) GetValue() string {
@@ -1560,7 +1560,7 @@ type AttributeConstraint_Predicate_TextMatches struct {
 
 func (x *AttributeConstraint_Predicate_TextMatches) Reset() {
 	*x = AttributeConstraint_Predicate_TextMatches{}
-	mi := &file_scheduler_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1572,7 @@ func (x *AttributeConstraint_Predicate_TextMatches) String() string {
 func (*AttributeConstraint_Predicate_TextMatches) ProtoMessage() {}
 
 func (x *AttributeConstraint_Predicate_TextMatches) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[20]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1585,7 @@ func (x *AttributeConstraint_Predicate_TextMatches) ProtoReflect() protoreflect.
 
 // Deprecated: Use AttributeConstraint_Predicate_TextMatches.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Predicate_TextMatches) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 1, 4}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 1, 4}
 }
 
 func (x *AttributeConstraint_Predicate_TextMatches) GetRegex() string {
@@ -1604,7 +1604,7 @@ type AttributeConstraint_Predicate_TextNotMatches struct {
 
 func (x *AttributeConstraint_Predicate_TextNotMatches) Reset() {
 	*x = AttributeConstraint_Predicate_TextNotMatches{}
-	mi := &file_scheduler_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1616,7 @@ func (x *AttributeConstraint_Predicate_TextNotMatches) String() string {
 func (*AttributeConstraint_Predicate_TextNotMatches) ProtoMessage() {}
 
 func (x *AttributeConstraint_Predicate_TextNotMatches) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[21]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1629,7 @@ func (x *AttributeConstraint_Predicate_TextNotMatches) ProtoReflect() protorefle
 
 // Deprecated: Use AttributeConstraint_Predicate_TextNotMatches.ProtoReflect.Descriptor instead.
 func (*AttributeConstraint_Predicate_TextNotMatches) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{1, 1, 5}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{1, 1, 5}
 }
 
 func (x *AttributeConstraint_Predicate_TextNotMatches) GetRegex() string {
@@ -1648,7 +1648,7 @@ type OfferConstraints_RoleConstraints struct {
 
 func (x *OfferConstraints_RoleConstraints) Reset() {
 	*x = OfferConstraints_RoleConstraints{}
-	mi := &file_scheduler_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1660,7 @@ func (x *OfferConstraints_RoleConstraints) String() string {
 func (*OfferConstraints_RoleConstraints) ProtoMessage() {}
 
 func (x *OfferConstraints_RoleConstraints) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[22]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1673,7 @@ func (x *OfferConstraints_RoleConstraints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferConstraints_RoleConstraints.ProtoReflect.Descriptor instead.
 func (*OfferConstraints_RoleConstraints) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{2, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{2, 0}
 }
 
 func (x *OfferConstraints_RoleConstraints) GetGroups() []*OfferConstraints_RoleConstraints_Group {
@@ -1692,7 +1692,7 @@ type OfferConstraints_RoleConstraints_Group struct {
 
 func (x *OfferConstraints_RoleConstraints_Group) Reset() {
 	*x = OfferConstraints_RoleConstraints_Group{}
-	mi := &file_scheduler_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1704,7 +1704,7 @@ func (x *OfferConstraints_RoleConstraints_Group) String() string {
 func (*OfferConstraints_RoleConstraints_Group) ProtoMessage() {}
 
 func (x *OfferConstraints_RoleConstraints_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[24]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1717,7 +1717,7 @@ func (x *OfferConstraints_RoleConstraints_Group) ProtoReflect() protoreflect.Mes
 
 // Deprecated: Use OfferConstraints_RoleConstraints_Group.ProtoReflect.Descriptor instead.
 func (*OfferConstraints_RoleConstraints_Group) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{2, 0, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{2, 0, 0}
 }
 
 func (x *OfferConstraints_RoleConstraints_Group) GetAttributeConstraints() []*AttributeConstraint {
@@ -1738,7 +1738,7 @@ type Call_Subscribe struct {
 
 func (x *Call_Subscribe) Reset() {
 	*x = Call_Subscribe{}
-	mi := &file_scheduler_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1750,7 @@ func (x *Call_Subscribe) String() string {
 func (*Call_Subscribe) ProtoMessage() {}
 
 func (x *Call_Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[25]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1763,7 @@ func (x *Call_Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Subscribe.ProtoReflect.Descriptor instead.
 func (*Call_Subscribe) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *Call_Subscribe) GetFrameworkInfo() *FrameworkInfo {
@@ -1798,7 +1798,7 @@ type Call_Accept struct {
 
 func (x *Call_Accept) Reset() {
 	*x = Call_Accept{}
-	mi := &file_scheduler_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1810,7 @@ func (x *Call_Accept) String() string {
 func (*Call_Accept) ProtoMessage() {}
 
 func (x *Call_Accept) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[26]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1823,7 @@ func (x *Call_Accept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Accept.ProtoReflect.Descriptor instead.
 func (*Call_Accept) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 1}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 1}
 }
 
 func (x *Call_Accept) GetOfferIds() []*OfferID {
@@ -1857,7 +1857,7 @@ type Call_Decline struct {
 
 func (x *Call_Decline) Reset() {
 	*x = Call_Decline{}
-	mi := &file_scheduler_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1869,7 +1869,7 @@ func (x *Call_Decline) String() string {
 func (*Call_Decline) ProtoMessage() {}
 
 func (x *Call_Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[27]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1882,7 +1882,7 @@ func (x *Call_Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Decline.ProtoReflect.Descriptor instead.
 func (*Call_Decline) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 2}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 2}
 }
 
 func (x *Call_Decline) GetOfferIds() []*OfferID {
@@ -1909,7 +1909,7 @@ type Call_AcceptInverseOffers struct {
 
 func (x *Call_AcceptInverseOffers) Reset() {
 	*x = Call_AcceptInverseOffers{}
-	mi := &file_scheduler_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +1921,7 @@ func (x *Call_AcceptInverseOffers) String() string {
 func (*Call_AcceptInverseOffers) ProtoMessage() {}
 
 func (x *Call_AcceptInverseOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[28]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +1934,7 @@ func (x *Call_AcceptInverseOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_AcceptInverseOffers.ProtoReflect.Descriptor instead.
 func (*Call_AcceptInverseOffers) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 3}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 3}
 }
 
 func (x *Call_AcceptInverseOffers) GetInverseOfferIds() []*OfferID {
@@ -1961,7 +1961,7 @@ type Call_DeclineInverseOffers struct {
 
 func (x *Call_DeclineInverseOffers) Reset() {
 	*x = Call_DeclineInverseOffers{}
-	mi := &file_scheduler_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +1973,7 @@ func (x *Call_DeclineInverseOffers) String() string {
 func (*Call_DeclineInverseOffers) ProtoMessage() {}
 
 func (x *Call_DeclineInverseOffers) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[29]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +1986,7 @@ func (x *Call_DeclineInverseOffers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_DeclineInverseOffers.ProtoReflect.Descriptor instead.
 func (*Call_DeclineInverseOffers) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 4}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 4}
 }
 
 func (x *Call_DeclineInverseOffers) GetInverseOfferIds() []*OfferID {
@@ -2012,7 +2012,7 @@ type Call_Revive struct {
 
 func (x *Call_Revive) Reset() {
 	*x = Call_Revive{}
-	mi := &file_scheduler_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2024,7 @@ func (x *Call_Revive) String() string {
 func (*Call_Revive) ProtoMessage() {}
 
 func (x *Call_Revive) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[30]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2037,7 @@ func (x *Call_Revive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Revive.ProtoReflect.Descriptor instead.
 func (*Call_Revive) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 5}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 5}
 }
 
 func (x *Call_Revive) GetRoles() []string {
@@ -2058,7 +2058,7 @@ type Call_Kill struct {
 
 func (x *Call_Kill) Reset() {
 	*x = Call_Kill{}
-	mi := &file_scheduler_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2070,7 @@ func (x *Call_Kill) String() string {
 func (*Call_Kill) ProtoMessage() {}
 
 func (x *Call_Kill) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[31]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2083,7 @@ func (x *Call_Kill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Kill.ProtoReflect.Descriptor instead.
 func (*Call_Kill) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 6}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 6}
 }
 
 func (x *Call_Kill) GetTaskId() *TaskID {
@@ -2117,7 +2117,7 @@ type Call_Shutdown struct {
 
 func (x *Call_Shutdown) Reset() {
 	*x = Call_Shutdown{}
-	mi := &file_scheduler_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2129,7 +2129,7 @@ func (x *Call_Shutdown) String() string {
 func (*Call_Shutdown) ProtoMessage() {}
 
 func (x *Call_Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[32]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2142,7 +2142,7 @@ func (x *Call_Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Shutdown.ProtoReflect.Descriptor instead.
 func (*Call_Shutdown) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 7}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 7}
 }
 
 func (x *Call_Shutdown) GetExecutorId() *ExecutorID {
@@ -2170,7 +2170,7 @@ type Call_Acknowledge struct {
 
 func (x *Call_Acknowledge) Reset() {
 	*x = Call_Acknowledge{}
-	mi := &file_scheduler_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2182,7 @@ func (x *Call_Acknowledge) String() string {
 func (*Call_Acknowledge) ProtoMessage() {}
 
 func (x *Call_Acknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[33]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2195,7 @@ func (x *Call_Acknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Acknowledge.ProtoReflect.Descriptor instead.
 func (*Call_Acknowledge) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 8}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 8}
 }
 
 func (x *Call_Acknowledge) GetAgentId() *AgentID {
@@ -2231,7 +2231,7 @@ type Call_AcknowledgeOperationStatus struct {
 
 func (x *Call_AcknowledgeOperationStatus) Reset() {
 	*x = Call_AcknowledgeOperationStatus{}
-	mi := &file_scheduler_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2243,7 @@ func (x *Call_AcknowledgeOperationStatus) String() string {
 func (*Call_AcknowledgeOperationStatus) ProtoMessage() {}
 
 func (x *Call_AcknowledgeOperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[34]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2256,7 @@ func (x *Call_AcknowledgeOperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_AcknowledgeOperationStatus.ProtoReflect.Descriptor instead.
 func (*Call_AcknowledgeOperationStatus) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 9}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 9}
 }
 
 func (x *Call_AcknowledgeOperationStatus) GetAgentId() *AgentID {
@@ -2296,7 +2296,7 @@ type Call_Reconcile struct {
 
 func (x *Call_Reconcile) Reset() {
 	*x = Call_Reconcile{}
-	mi := &file_scheduler_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2308,7 @@ func (x *Call_Reconcile) String() string {
 func (*Call_Reconcile) ProtoMessage() {}
 
 func (x *Call_Reconcile) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[35]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2321,7 @@ func (x *Call_Reconcile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Reconcile.ProtoReflect.Descriptor instead.
 func (*Call_Reconcile) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 10}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 10}
 }
 
 func (x *Call_Reconcile) GetTasks() []*Call_Reconcile_Task {
@@ -2340,7 +2340,7 @@ type Call_ReconcileOperations struct {
 
 func (x *Call_ReconcileOperations) Reset() {
 	*x = Call_ReconcileOperations{}
-	mi := &file_scheduler_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2352,7 +2352,7 @@ func (x *Call_ReconcileOperations) String() string {
 func (*Call_ReconcileOperations) ProtoMessage() {}
 
 func (x *Call_ReconcileOperations) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[36]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2365,7 +2365,7 @@ func (x *Call_ReconcileOperations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_ReconcileOperations.ProtoReflect.Descriptor instead.
 func (*Call_ReconcileOperations) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 11}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 11}
 }
 
 func (x *Call_ReconcileOperations) GetOperations() []*Call_ReconcileOperations_Operation {
@@ -2386,7 +2386,7 @@ type Call_Message struct {
 
 func (x *Call_Message) Reset() {
 	*x = Call_Message{}
-	mi := &file_scheduler_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2398,7 +2398,7 @@ func (x *Call_Message) String() string {
 func (*Call_Message) ProtoMessage() {}
 
 func (x *Call_Message) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[37]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2411,7 +2411,7 @@ func (x *Call_Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Message.ProtoReflect.Descriptor instead.
 func (*Call_Message) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 12}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 12}
 }
 
 func (x *Call_Message) GetAgentId() *AgentID {
@@ -2444,7 +2444,7 @@ type Call_Request struct {
 
 func (x *Call_Request) Reset() {
 	*x = Call_Request{}
-	mi := &file_scheduler_proto_msgTypes[38]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2456,7 @@ func (x *Call_Request) String() string {
 func (*Call_Request) ProtoMessage() {}
 
 func (x *Call_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[38]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2469,7 @@ func (x *Call_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Request.ProtoReflect.Descriptor instead.
 func (*Call_Request) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 13}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 13}
 }
 
 func (x *Call_Request) GetRequests() []*Request {
@@ -2488,7 +2488,7 @@ type Call_Suppress struct {
 
 func (x *Call_Suppress) Reset() {
 	*x = Call_Suppress{}
-	mi := &file_scheduler_proto_msgTypes[39]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +2500,7 @@ func (x *Call_Suppress) String() string {
 func (*Call_Suppress) ProtoMessage() {}
 
 func (x *Call_Suppress) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[39]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +2513,7 @@ func (x *Call_Suppress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Suppress.ProtoReflect.Descriptor instead.
 func (*Call_Suppress) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 14}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 14}
 }
 
 func (x *Call_Suppress) GetRoles() []string {
@@ -2534,7 +2534,7 @@ type Call_UpdateFramework struct {
 
 func (x *Call_UpdateFramework) Reset() {
 	*x = Call_UpdateFramework{}
-	mi := &file_scheduler_proto_msgTypes[40]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2546,7 +2546,7 @@ func (x *Call_UpdateFramework) String() string {
 func (*Call_UpdateFramework) ProtoMessage() {}
 
 func (x *Call_UpdateFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[40]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2559,7 +2559,7 @@ func (x *Call_UpdateFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_UpdateFramework.ProtoReflect.Descriptor instead.
 func (*Call_UpdateFramework) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 15}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 15}
 }
 
 func (x *Call_UpdateFramework) GetFrameworkInfo() *FrameworkInfo {
@@ -2593,7 +2593,7 @@ type Call_Reconcile_Task struct {
 
 func (x *Call_Reconcile_Task) Reset() {
 	*x = Call_Reconcile_Task{}
-	mi := &file_scheduler_proto_msgTypes[41]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2605,7 +2605,7 @@ func (x *Call_Reconcile_Task) String() string {
 func (*Call_Reconcile_Task) ProtoMessage() {}
 
 func (x *Call_Reconcile_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[41]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2618,7 +2618,7 @@ func (x *Call_Reconcile_Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call_Reconcile_Task.ProtoReflect.Descriptor instead.
 func (*Call_Reconcile_Task) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 10, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 10, 0}
 }
 
 func (x *Call_Reconcile_Task) GetTaskId() *TaskID {
@@ -2646,7 +2646,7 @@ type Call_ReconcileOperations_Operation struct {
 
 func (x *Call_ReconcileOperations_Operation) Reset() {
 	*x = Call_ReconcileOperations_Operation{}
-	mi := &file_scheduler_proto_msgTypes[42]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2658,7 @@ func (x *Call_ReconcileOperations_Operation) String() string {
 func (*Call_ReconcileOperations_Operation) ProtoMessage() {}
 
 func (x *Call_ReconcileOperations_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_scheduler_proto_msgTypes[42]
+	mi := &file_meros_internal_mesosv1_scheduler_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2671,7 @@ func (x *Call_ReconcileOperations_Operation) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use Call_ReconcileOperations_Operation.ProtoReflect.Descriptor instead.
 func (*Call_ReconcileOperations_Operation) Descriptor() ([]byte, []int) {
-	return file_scheduler_proto_rawDescGZIP(), []int{3, 11, 0}
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP(), []int{3, 11, 0}
 }
 
 func (x *Call_ReconcileOperations_Operation) GetOperationId() *OperationID {
@@ -2695,52 +2695,52 @@ func (x *Call_ReconcileOperations_Operation) GetResourceProviderId() *ResourcePr
 	return nil
 }
 
-var File_scheduler_proto protoreflect.FileDescriptor
+var File_meros_internal_mesosv1_scheduler_proto protoreflect.FileDescriptor
 
-const file_scheduler_proto_rawDesc = "" +
+const file_meros_internal_mesosv1_scheduler_proto_rawDesc = "" +
 	"\n" +
-	"\x0fscheduler.proto\x12\x12mesos.v1.scheduler\x1a\vmesos.proto\"\xcd\x0e\n" +
-	"\x05Event\x122\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x1e.mesos.v1.scheduler.Event.TypeR\x04type\x12D\n" +
+	"&meros/internal/mesosv1/scheduler.proto\x12!meros.internal.mesos.v1.scheduler\x1a\"meros/internal/mesosv1/mesos.proto\"\xa6\x11\n" +
+	"\x05Event\x12A\n" +
+	"\x04type\x18\x01 \x01(\x0e2-.meros.internal.mesos.v1.scheduler.Event.TypeR\x04type\x12S\n" +
 	"\n" +
-	"subscribed\x18\x02 \x01(\v2$.mesos.v1.scheduler.Event.SubscribedR\n" +
-	"subscribed\x128\n" +
-	"\x06offers\x18\x03 \x01(\v2 .mesos.v1.scheduler.Event.OffersR\x06offers\x12;\n" +
-	"\arescind\x18\x04 \x01(\v2!.mesos.v1.scheduler.Event.RescindR\arescind\x128\n" +
-	"\x06update\x18\x05 \x01(\v2 .mesos.v1.scheduler.Event.UpdateR\x06update\x12;\n" +
-	"\amessage\x18\x06 \x01(\v2!.mesos.v1.scheduler.Event.MessageR\amessage\x12;\n" +
-	"\afailure\x18\a \x01(\v2!.mesos.v1.scheduler.Event.FailureR\afailure\x125\n" +
-	"\x05error\x18\b \x01(\v2\x1f.mesos.v1.scheduler.Event.ErrorR\x05error\x12N\n" +
-	"\x0einverse_offers\x18\t \x01(\v2'.mesos.v1.scheduler.Event.InverseOffersR\rinverseOffers\x12a\n" +
+	"subscribed\x18\x02 \x01(\v23.meros.internal.mesos.v1.scheduler.Event.SubscribedR\n" +
+	"subscribed\x12G\n" +
+	"\x06offers\x18\x03 \x01(\v2/.meros.internal.mesos.v1.scheduler.Event.OffersR\x06offers\x12J\n" +
+	"\arescind\x18\x04 \x01(\v20.meros.internal.mesos.v1.scheduler.Event.RescindR\arescind\x12G\n" +
+	"\x06update\x18\x05 \x01(\v2/.meros.internal.mesos.v1.scheduler.Event.UpdateR\x06update\x12J\n" +
+	"\amessage\x18\x06 \x01(\v20.meros.internal.mesos.v1.scheduler.Event.MessageR\amessage\x12J\n" +
+	"\afailure\x18\a \x01(\v20.meros.internal.mesos.v1.scheduler.Event.FailureR\afailure\x12D\n" +
+	"\x05error\x18\b \x01(\v2..meros.internal.mesos.v1.scheduler.Event.ErrorR\x05error\x12]\n" +
+	"\x0einverse_offers\x18\t \x01(\v26.meros.internal.mesos.v1.scheduler.Event.InverseOffersR\rinverseOffers\x12p\n" +
 	"\x15rescind_inverse_offer\x18\n" +
-	" \x01(\v2-.mesos.v1.scheduler.Event.RescindInverseOfferR\x13rescindInverseOffer\x12g\n" +
-	"\x17update_operation_status\x18\v \x01(\v2/.mesos.v1.scheduler.Event.UpdateOperationStatusR\x15updateOperationStatus\x1a\xbb\x01\n" +
+	" \x01(\v2<.meros.internal.mesos.v1.scheduler.Event.RescindInverseOfferR\x13rescindInverseOffer\x12v\n" +
+	"\x17update_operation_status\x18\v \x01(\v2>.meros.internal.mesos.v1.scheduler.Event.UpdateOperationStatusR\x15updateOperationStatus\x1a\xd9\x01\n" +
 	"\n" +
-	"Subscribed\x128\n" +
-	"\fframework_id\x18\x01 \x02(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12<\n" +
-	"\x1aheartbeat_interval_seconds\x18\x02 \x01(\x01R\x18heartbeatIntervalSeconds\x125\n" +
-	"\vmaster_info\x18\x03 \x01(\v2\x14.mesos.v1.MasterInfoR\n" +
-	"masterInfo\x1a1\n" +
-	"\x06Offers\x12'\n" +
-	"\x06offers\x18\x01 \x03(\v2\x0f.mesos.v1.OfferR\x06offers\x1aN\n" +
-	"\rInverseOffers\x12=\n" +
-	"\x0einverse_offers\x18\x01 \x03(\v2\x16.mesos.v1.InverseOfferR\rinverseOffers\x1a7\n" +
-	"\aRescind\x12,\n" +
-	"\boffer_id\x18\x01 \x02(\v2\x11.mesos.v1.OfferIDR\aofferId\x1aR\n" +
-	"\x13RescindInverseOffer\x12;\n" +
-	"\x10inverse_offer_id\x18\x01 \x02(\v2\x11.mesos.v1.OfferIDR\x0einverseOfferId\x1a6\n" +
-	"\x06Update\x12,\n" +
-	"\x06status\x18\x01 \x02(\v2\x14.mesos.v1.TaskStatusR\x06status\x1aJ\n" +
-	"\x15UpdateOperationStatus\x121\n" +
-	"\x06status\x18\x01 \x02(\v2\x19.mesos.v1.OperationStatusR\x06status\x1a\x82\x01\n" +
-	"\aMessage\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x125\n" +
-	"\vexecutor_id\x18\x02 \x02(\v2\x14.mesos.v1.ExecutorIDR\n" +
+	"Subscribed\x12G\n" +
+	"\fframework_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12<\n" +
+	"\x1aheartbeat_interval_seconds\x18\x02 \x01(\x01R\x18heartbeatIntervalSeconds\x12D\n" +
+	"\vmaster_info\x18\x03 \x01(\v2#.meros.internal.mesos.v1.MasterInfoR\n" +
+	"masterInfo\x1a@\n" +
+	"\x06Offers\x126\n" +
+	"\x06offers\x18\x01 \x03(\v2\x1e.meros.internal.mesos.v1.OfferR\x06offers\x1a]\n" +
+	"\rInverseOffers\x12L\n" +
+	"\x0einverse_offers\x18\x01 \x03(\v2%.meros.internal.mesos.v1.InverseOfferR\rinverseOffers\x1aF\n" +
+	"\aRescind\x12;\n" +
+	"\boffer_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.OfferIDR\aofferId\x1aa\n" +
+	"\x13RescindInverseOffer\x12J\n" +
+	"\x10inverse_offer_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.OfferIDR\x0einverseOfferId\x1aE\n" +
+	"\x06Update\x12;\n" +
+	"\x06status\x18\x01 \x02(\v2#.meros.internal.mesos.v1.TaskStatusR\x06status\x1aY\n" +
+	"\x15UpdateOperationStatus\x12@\n" +
+	"\x06status\x18\x01 \x02(\v2(.meros.internal.mesos.v1.OperationStatusR\x06status\x1a\xa0\x01\n" +
+	"\aMessage\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12D\n" +
+	"\vexecutor_id\x18\x02 \x02(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x12\n" +
-	"\x04data\x18\x03 \x02(\fR\x04data\x1a\x86\x01\n" +
-	"\aFailure\x12,\n" +
-	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x125\n" +
-	"\vexecutor_id\x18\x02 \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +
+	"\x04data\x18\x03 \x02(\fR\x04data\x1a\xa4\x01\n" +
+	"\aFailure\x12;\n" +
+	"\bagent_id\x18\x01 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12D\n" +
+	"\vexecutor_id\x18\x02 \x01(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x16\n" +
 	"\x06status\x18\x03 \x01(\x05R\x06status\x1a!\n" +
 	"\x05Error\x12\x18\n" +
@@ -2761,12 +2761,13 @@ const file_scheduler_proto_rawDesc = "" +
 	"\aMESSAGE\x10\x05\x12\v\n" +
 	"\aFAILURE\x10\x06\x12\t\n" +
 	"\x05ERROR\x10\a\x12\r\n" +
-	"\tHEARTBEAT\x10\b\"\xd3\t\n" +
-	"\x13AttributeConstraint\x12L\n" +
-	"\bselector\x18\x01 \x02(\v20.mesos.v1.scheduler.AttributeConstraint.SelectorR\bselector\x12O\n" +
-	"\tpredicate\x18\x02 \x02(\v21.mesos.v1.scheduler.AttributeConstraint.PredicateR\tpredicate\x1a\x82\x02\n" +
-	"\bSelector\x12y\n" +
-	"\x14pseudoattribute_type\x18\x01 \x01(\x0e2D.mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeTypeH\x00R\x13pseudoattributeType\x12'\n" +
+	"\tHEARTBEAT\x10\b\"\xdb\n" +
+	"\n" +
+	"\x13AttributeConstraint\x12[\n" +
+	"\bselector\x18\x01 \x02(\v2?.meros.internal.mesos.v1.scheduler.AttributeConstraint.SelectorR\bselector\x12^\n" +
+	"\tpredicate\x18\x02 \x02(\v2@.meros.internal.mesos.v1.scheduler.AttributeConstraint.PredicateR\tpredicate\x1a\x92\x02\n" +
+	"\bSelector\x12\x88\x01\n" +
+	"\x14pseudoattribute_type\x18\x01 \x01(\x0e2S.meros.internal.mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeTypeH\x00R\x13pseudoattributeType\x12'\n" +
 	"\x0eattribute_name\x18\x02 \x01(\tH\x00R\rattributeName\"F\n" +
 	"\x13PseudoattributeType\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\f\n" +
@@ -2775,16 +2776,16 @@ const file_scheduler_proto_rawDesc = "" +
 	"\x06REGION\x10\x02\x12\b\n" +
 	"\x04ZONE\x10\x03B\n" +
 	"\n" +
-	"\bselector\x1a\x97\x06\n" +
-	"\tPredicate\x12R\n" +
-	"\x06exists\x18\x01 \x01(\v28.mesos.v1.scheduler.AttributeConstraint.Predicate.ExistsH\x00R\x06exists\x12\\\n" +
+	"\bselector\x1a\xf1\x06\n" +
+	"\tPredicate\x12a\n" +
+	"\x06exists\x18\x01 \x01(\v2G.meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.ExistsH\x00R\x06exists\x12k\n" +
 	"\n" +
-	"not_exists\x18\x02 \x01(\v2;.mesos.v1.scheduler.AttributeConstraint.Predicate.NotExistsH\x00R\tnotExists\x12_\n" +
-	"\vtext_equals\x18\x03 \x01(\v2<.mesos.v1.scheduler.AttributeConstraint.Predicate.TextEqualsH\x00R\n" +
-	"textEquals\x12i\n" +
-	"\x0ftext_not_equals\x18\x04 \x01(\v2?.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotEqualsH\x00R\rtextNotEquals\x12b\n" +
-	"\ftext_matches\x18\x05 \x01(\v2=.mesos.v1.scheduler.AttributeConstraint.Predicate.TextMatchesH\x00R\vtextMatches\x12l\n" +
-	"\x10text_not_matches\x18\x06 \x01(\v2@.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotMatchesH\x00R\x0etextNotMatches\x1a\b\n" +
+	"not_exists\x18\x02 \x01(\v2J.meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.NotExistsH\x00R\tnotExists\x12n\n" +
+	"\vtext_equals\x18\x03 \x01(\v2K.meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextEqualsH\x00R\n" +
+	"textEquals\x12x\n" +
+	"\x0ftext_not_equals\x18\x04 \x01(\v2N.meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotEqualsH\x00R\rtextNotEquals\x12q\n" +
+	"\ftext_matches\x18\x05 \x01(\v2L.meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextMatchesH\x00R\vtextMatches\x12{\n" +
+	"\x10text_not_matches\x18\x06 \x01(\v2O.meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotMatchesH\x00R\x0etextNotMatches\x1a\b\n" +
 	"\x06Exists\x1a\v\n" +
 	"\tNotExists\x1a\"\n" +
 	"\n" +
@@ -2796,101 +2797,101 @@ const file_scheduler_proto_rawDesc = "" +
 	"\x05regex\x18\x01 \x02(\tR\x05regex\x1a&\n" +
 	"\x0eTextNotMatches\x12\x14\n" +
 	"\x05regex\x18\x01 \x02(\tR\x05regexB\v\n" +
-	"\tpredicate\"\xc1\x03\n" +
-	"\x10OfferConstraints\x12d\n" +
-	"\x10role_constraints\x18\x01 \x03(\v29.mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntryR\x0froleConstraints\x1a\xcc\x01\n" +
-	"\x0fRoleConstraints\x12R\n" +
-	"\x06groups\x18\x01 \x03(\v2:.mesos.v1.scheduler.OfferConstraints.RoleConstraints.GroupR\x06groups\x1ae\n" +
-	"\x05Group\x12\\\n" +
-	"\x15attribute_constraints\x18\x01 \x03(\v2'.mesos.v1.scheduler.AttributeConstraintR\x14attributeConstraints\x1ax\n" +
+	"\tpredicate\"\xfe\x03\n" +
+	"\x10OfferConstraints\x12s\n" +
+	"\x10role_constraints\x18\x01 \x03(\v2H.meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntryR\x0froleConstraints\x1a\xea\x01\n" +
+	"\x0fRoleConstraints\x12a\n" +
+	"\x06groups\x18\x01 \x03(\v2I.meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraints.GroupR\x06groups\x1at\n" +
+	"\x05Group\x12k\n" +
+	"\x15attribute_constraints\x18\x01 \x03(\v26.meros.internal.mesos.v1.scheduler.AttributeConstraintR\x14attributeConstraints\x1a\x87\x01\n" +
 	"\x14RoleConstraintsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12J\n" +
-	"\x05value\x18\x02 \x01(\v24.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\xd3\x1e\n" +
-	"\x04Call\x128\n" +
-	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x121\n" +
-	"\x04type\x18\x02 \x01(\x0e2\x1d.mesos.v1.scheduler.Call.TypeR\x04type\x12@\n" +
-	"\tsubscribe\x18\x03 \x01(\v2\".mesos.v1.scheduler.Call.SubscribeR\tsubscribe\x127\n" +
-	"\x06accept\x18\x04 \x01(\v2\x1f.mesos.v1.scheduler.Call.AcceptR\x06accept\x12:\n" +
-	"\adecline\x18\x05 \x01(\v2 .mesos.v1.scheduler.Call.DeclineR\adecline\x121\n" +
-	"\x04kill\x18\x06 \x01(\v2\x1d.mesos.v1.scheduler.Call.KillR\x04kill\x12=\n" +
-	"\bshutdown\x18\a \x01(\v2!.mesos.v1.scheduler.Call.ShutdownR\bshutdown\x12F\n" +
-	"\vacknowledge\x18\b \x01(\v2$.mesos.v1.scheduler.Call.AcknowledgeR\vacknowledge\x12@\n" +
-	"\treconcile\x18\t \x01(\v2\".mesos.v1.scheduler.Call.ReconcileR\treconcile\x12:\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12Y\n" +
+	"\x05value\x18\x02 \x01(\v2C.meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraintsR\x05value:\x028\x01\"\xd4$\n" +
+	"\x04Call\x12G\n" +
+	"\fframework_id\x18\x01 \x01(\v2$.meros.internal.mesos.v1.FrameworkIDR\vframeworkId\x12@\n" +
+	"\x04type\x18\x02 \x01(\x0e2,.meros.internal.mesos.v1.scheduler.Call.TypeR\x04type\x12O\n" +
+	"\tsubscribe\x18\x03 \x01(\v21.meros.internal.mesos.v1.scheduler.Call.SubscribeR\tsubscribe\x12F\n" +
+	"\x06accept\x18\x04 \x01(\v2..meros.internal.mesos.v1.scheduler.Call.AcceptR\x06accept\x12I\n" +
+	"\adecline\x18\x05 \x01(\v2/.meros.internal.mesos.v1.scheduler.Call.DeclineR\adecline\x12@\n" +
+	"\x04kill\x18\x06 \x01(\v2,.meros.internal.mesos.v1.scheduler.Call.KillR\x04kill\x12L\n" +
+	"\bshutdown\x18\a \x01(\v20.meros.internal.mesos.v1.scheduler.Call.ShutdownR\bshutdown\x12U\n" +
+	"\vacknowledge\x18\b \x01(\v23.meros.internal.mesos.v1.scheduler.Call.AcknowledgeR\vacknowledge\x12O\n" +
+	"\treconcile\x18\t \x01(\v21.meros.internal.mesos.v1.scheduler.Call.ReconcileR\treconcile\x12I\n" +
 	"\amessage\x18\n" +
-	" \x01(\v2 .mesos.v1.scheduler.Call.MessageR\amessage\x12:\n" +
-	"\arequest\x18\v \x01(\v2 .mesos.v1.scheduler.Call.RequestR\arequest\x12`\n" +
-	"\x15accept_inverse_offers\x18\r \x01(\v2,.mesos.v1.scheduler.Call.AcceptInverseOffersR\x13acceptInverseOffers\x12c\n" +
-	"\x16decline_inverse_offers\x18\x0e \x01(\v2-.mesos.v1.scheduler.Call.DeclineInverseOffersR\x14declineInverseOffers\x127\n" +
-	"\x06revive\x18\x0f \x01(\v2\x1f.mesos.v1.scheduler.Call.ReviveR\x06revive\x12=\n" +
-	"\bsuppress\x18\x10 \x01(\v2!.mesos.v1.scheduler.Call.SuppressR\bsuppress\x12u\n" +
-	"\x1cacknowledge_operation_status\x18\x11 \x01(\v23.mesos.v1.scheduler.Call.AcknowledgeOperationStatusR\x1aacknowledgeOperationStatus\x12_\n" +
-	"\x14reconcile_operations\x18\x12 \x01(\v2,.mesos.v1.scheduler.Call.ReconcileOperationsR\x13reconcileOperations\x12S\n" +
-	"\x10update_framework\x18\x13 \x01(\v2(.mesos.v1.scheduler.Call.UpdateFrameworkR\x0fupdateFramework\x1a\xc9\x01\n" +
-	"\tSubscribe\x12>\n" +
-	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12)\n" +
-	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12Q\n" +
-	"\x11offer_constraints\x18\x03 \x01(\v2$.mesos.v1.scheduler.OfferConstraintsR\x10offerConstraints\x1a\xa0\x01\n" +
-	"\x06Accept\x12.\n" +
-	"\toffer_ids\x18\x01 \x03(\v2\x11.mesos.v1.OfferIDR\bofferIds\x129\n" +
+	" \x01(\v2/.meros.internal.mesos.v1.scheduler.Call.MessageR\amessage\x12I\n" +
+	"\arequest\x18\v \x01(\v2/.meros.internal.mesos.v1.scheduler.Call.RequestR\arequest\x12o\n" +
+	"\x15accept_inverse_offers\x18\r \x01(\v2;.meros.internal.mesos.v1.scheduler.Call.AcceptInverseOffersR\x13acceptInverseOffers\x12r\n" +
+	"\x16decline_inverse_offers\x18\x0e \x01(\v2<.meros.internal.mesos.v1.scheduler.Call.DeclineInverseOffersR\x14declineInverseOffers\x12F\n" +
+	"\x06revive\x18\x0f \x01(\v2..meros.internal.mesos.v1.scheduler.Call.ReviveR\x06revive\x12L\n" +
+	"\bsuppress\x18\x10 \x01(\v20.meros.internal.mesos.v1.scheduler.Call.SuppressR\bsuppress\x12\x84\x01\n" +
+	"\x1cacknowledge_operation_status\x18\x11 \x01(\v2B.meros.internal.mesos.v1.scheduler.Call.AcknowledgeOperationStatusR\x1aacknowledgeOperationStatus\x12n\n" +
+	"\x14reconcile_operations\x18\x12 \x01(\v2;.meros.internal.mesos.v1.scheduler.Call.ReconcileOperationsR\x13reconcileOperations\x12b\n" +
+	"\x10update_framework\x18\x13 \x01(\v27.meros.internal.mesos.v1.scheduler.Call.UpdateFrameworkR\x0fupdateFramework\x1a\xe7\x01\n" +
+	"\tSubscribe\x12M\n" +
+	"\x0eframework_info\x18\x01 \x02(\v2&.meros.internal.mesos.v1.FrameworkInfoR\rframeworkInfo\x12)\n" +
+	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12`\n" +
+	"\x11offer_constraints\x18\x03 \x01(\v23.meros.internal.mesos.v1.scheduler.OfferConstraintsR\x10offerConstraints\x1a\xcd\x01\n" +
+	"\x06Accept\x12=\n" +
+	"\toffer_ids\x18\x01 \x03(\v2 .meros.internal.mesos.v1.OfferIDR\bofferIds\x12H\n" +
 	"\n" +
-	"operations\x18\x02 \x03(\v2\x19.mesos.v1.Offer.OperationR\n" +
-	"operations\x12+\n" +
-	"\afilters\x18\x03 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1af\n" +
-	"\aDecline\x12.\n" +
-	"\toffer_ids\x18\x01 \x03(\v2\x11.mesos.v1.OfferIDR\bofferIds\x12+\n" +
-	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x81\x01\n" +
-	"\x13AcceptInverseOffers\x12=\n" +
-	"\x11inverse_offer_ids\x18\x01 \x03(\v2\x11.mesos.v1.OfferIDR\x0finverseOfferIds\x12+\n" +
-	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x82\x01\n" +
-	"\x14DeclineInverseOffers\x12=\n" +
-	"\x11inverse_offer_ids\x18\x01 \x03(\v2\x11.mesos.v1.OfferIDR\x0finverseOfferIds\x12+\n" +
-	"\afilters\x18\x02 \x01(\v2\x11.mesos.v1.FiltersR\afilters\x1a\x1e\n" +
+	"operations\x18\x02 \x03(\v2(.meros.internal.mesos.v1.Offer.OperationR\n" +
+	"operations\x12:\n" +
+	"\afilters\x18\x03 \x01(\v2 .meros.internal.mesos.v1.FiltersR\afilters\x1a\x84\x01\n" +
+	"\aDecline\x12=\n" +
+	"\toffer_ids\x18\x01 \x03(\v2 .meros.internal.mesos.v1.OfferIDR\bofferIds\x12:\n" +
+	"\afilters\x18\x02 \x01(\v2 .meros.internal.mesos.v1.FiltersR\afilters\x1a\x9f\x01\n" +
+	"\x13AcceptInverseOffers\x12L\n" +
+	"\x11inverse_offer_ids\x18\x01 \x03(\v2 .meros.internal.mesos.v1.OfferIDR\x0finverseOfferIds\x12:\n" +
+	"\afilters\x18\x02 \x01(\v2 .meros.internal.mesos.v1.FiltersR\afilters\x1a\xa0\x01\n" +
+	"\x14DeclineInverseOffers\x12L\n" +
+	"\x11inverse_offer_ids\x18\x01 \x03(\v2 .meros.internal.mesos.v1.OfferIDR\x0finverseOfferIds\x12:\n" +
+	"\afilters\x18\x02 \x01(\v2 .meros.internal.mesos.v1.FiltersR\afilters\x1a\x1e\n" +
 	"\x06Revive\x12\x14\n" +
-	"\x05roles\x18\x01 \x03(\tR\x05roles\x1a\x96\x01\n" +
-	"\x04Kill\x12)\n" +
-	"\atask_id\x18\x01 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12,\n" +
-	"\bagent_id\x18\x02 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x125\n" +
-	"\vkill_policy\x18\x03 \x01(\v2\x14.mesos.v1.KillPolicyR\n" +
-	"killPolicy\x1ao\n" +
-	"\bShutdown\x125\n" +
-	"\vexecutor_id\x18\x01 \x02(\v2\x14.mesos.v1.ExecutorIDR\n" +
-	"executorId\x12,\n" +
-	"\bagent_id\x18\x02 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x1az\n" +
-	"\vAcknowledge\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12)\n" +
-	"\atask_id\x18\x02 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12\x12\n" +
-	"\x04uuid\x18\x03 \x02(\fR\x04uuid\x1a\xe8\x01\n" +
-	"\x1aAcknowledgeOperationStatus\x12,\n" +
-	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12N\n" +
-	"\x14resource_provider_id\x18\x02 \x01(\v2\x1c.mesos.v1.ResourceProviderIDR\x12resourceProviderId\x12\x12\n" +
-	"\x04uuid\x18\x03 \x02(\fR\x04uuid\x128\n" +
-	"\foperation_id\x18\x04 \x02(\v2\x15.mesos.v1.OperationIDR\voperationId\x1a\xab\x01\n" +
-	"\tReconcile\x12=\n" +
-	"\x05tasks\x18\x01 \x03(\v2'.mesos.v1.scheduler.Call.Reconcile.TaskR\x05tasks\x1a_\n" +
-	"\x04Task\x12)\n" +
-	"\atask_id\x18\x01 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12,\n" +
-	"\bagent_id\x18\x02 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x1a\xb3\x02\n" +
-	"\x13ReconcileOperations\x12V\n" +
+	"\x05roles\x18\x01 \x03(\tR\x05roles\x1a\xc3\x01\n" +
+	"\x04Kill\x128\n" +
+	"\atask_id\x18\x01 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x12;\n" +
+	"\bagent_id\x18\x02 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12D\n" +
+	"\vkill_policy\x18\x03 \x01(\v2#.meros.internal.mesos.v1.KillPolicyR\n" +
+	"killPolicy\x1a\x8d\x01\n" +
+	"\bShutdown\x12D\n" +
+	"\vexecutor_id\x18\x01 \x02(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
+	"executorId\x12;\n" +
+	"\bagent_id\x18\x02 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x1a\x98\x01\n" +
+	"\vAcknowledge\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x128\n" +
+	"\atask_id\x18\x02 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x12\x12\n" +
+	"\x04uuid\x18\x03 \x02(\fR\x04uuid\x1a\x95\x02\n" +
+	"\x1aAcknowledgeOperationStatus\x12;\n" +
+	"\bagent_id\x18\x01 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12]\n" +
+	"\x14resource_provider_id\x18\x02 \x01(\v2+.meros.internal.mesos.v1.ResourceProviderIDR\x12resourceProviderId\x12\x12\n" +
+	"\x04uuid\x18\x03 \x02(\fR\x04uuid\x12G\n" +
+	"\foperation_id\x18\x04 \x02(\v2$.meros.internal.mesos.v1.OperationIDR\voperationId\x1a\xd8\x01\n" +
+	"\tReconcile\x12L\n" +
+	"\x05tasks\x18\x01 \x03(\v26.meros.internal.mesos.v1.scheduler.Call.Reconcile.TaskR\x05tasks\x1a}\n" +
+	"\x04Task\x128\n" +
+	"\atask_id\x18\x01 \x02(\v2\x1f.meros.internal.mesos.v1.TaskIDR\x06taskId\x12;\n" +
+	"\bagent_id\x18\x02 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x1a\xef\x02\n" +
+	"\x13ReconcileOperations\x12e\n" +
 	"\n" +
-	"operations\x18\x01 \x03(\v26.mesos.v1.scheduler.Call.ReconcileOperations.OperationR\n" +
-	"operations\x1a\xc3\x01\n" +
-	"\tOperation\x128\n" +
-	"\foperation_id\x18\x01 \x02(\v2\x15.mesos.v1.OperationIDR\voperationId\x12,\n" +
-	"\bagent_id\x18\x02 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12N\n" +
-	"\x14resource_provider_id\x18\x03 \x01(\v2\x1c.mesos.v1.ResourceProviderIDR\x12resourceProviderId\x1a\x82\x01\n" +
-	"\aMessage\x12,\n" +
-	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x125\n" +
-	"\vexecutor_id\x18\x02 \x02(\v2\x14.mesos.v1.ExecutorIDR\n" +
+	"operations\x18\x01 \x03(\v2E.meros.internal.mesos.v1.scheduler.Call.ReconcileOperations.OperationR\n" +
+	"operations\x1a\xf0\x01\n" +
+	"\tOperation\x12G\n" +
+	"\foperation_id\x18\x01 \x02(\v2$.meros.internal.mesos.v1.OperationIDR\voperationId\x12;\n" +
+	"\bagent_id\x18\x02 \x01(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12]\n" +
+	"\x14resource_provider_id\x18\x03 \x01(\v2+.meros.internal.mesos.v1.ResourceProviderIDR\x12resourceProviderId\x1a\xa0\x01\n" +
+	"\aMessage\x12;\n" +
+	"\bagent_id\x18\x01 \x02(\v2 .meros.internal.mesos.v1.AgentIDR\aagentId\x12D\n" +
+	"\vexecutor_id\x18\x02 \x02(\v2#.meros.internal.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x12\n" +
-	"\x04data\x18\x03 \x02(\fR\x04data\x1a8\n" +
-	"\aRequest\x12-\n" +
-	"\brequests\x18\x01 \x03(\v2\x11.mesos.v1.RequestR\brequests\x1a \n" +
+	"\x04data\x18\x03 \x02(\fR\x04data\x1aG\n" +
+	"\aRequest\x12<\n" +
+	"\brequests\x18\x01 \x03(\v2 .meros.internal.mesos.v1.RequestR\brequests\x1a \n" +
 	"\bSuppress\x12\x14\n" +
-	"\x05roles\x18\x01 \x03(\tR\x05roles\x1a\xcf\x01\n" +
-	"\x0fUpdateFramework\x12>\n" +
-	"\x0eframework_info\x18\x01 \x02(\v2\x17.mesos.v1.FrameworkInfoR\rframeworkInfo\x12)\n" +
-	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12Q\n" +
-	"\x11offer_constraints\x18\x03 \x01(\v2$.mesos.v1.scheduler.OfferConstraintsR\x10offerConstraints\"\xbe\x02\n" +
+	"\x05roles\x18\x01 \x03(\tR\x05roles\x1a\xed\x01\n" +
+	"\x0fUpdateFramework\x12M\n" +
+	"\x0eframework_info\x18\x01 \x02(\v2&.meros.internal.mesos.v1.FrameworkInfoR\rframeworkInfo\x12)\n" +
+	"\x10suppressed_roles\x18\x02 \x03(\tR\x0fsuppressedRoles\x12`\n" +
+	"\x11offer_constraints\x18\x03 \x01(\v23.meros.internal.mesos.v1.scheduler.OfferConstraintsR\x10offerConstraints\"\xbe\x02\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tSUBSCRIBE\x10\x01\x12\f\n" +
@@ -2915,172 +2916,172 @@ const file_scheduler_proto_rawDesc = "" +
 	"\x10UPDATE_FRAMEWORK\x10\x11B7Z5github.com/meros-project/meros/internal/proto/mesosv1"
 
 var (
-	file_scheduler_proto_rawDescOnce sync.Once
-	file_scheduler_proto_rawDescData []byte
+	file_meros_internal_mesosv1_scheduler_proto_rawDescOnce sync.Once
+	file_meros_internal_mesosv1_scheduler_proto_rawDescData []byte
 )
 
-func file_scheduler_proto_rawDescGZIP() []byte {
-	file_scheduler_proto_rawDescOnce.Do(func() {
-		file_scheduler_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_scheduler_proto_rawDesc), len(file_scheduler_proto_rawDesc)))
+func file_meros_internal_mesosv1_scheduler_proto_rawDescGZIP() []byte {
+	file_meros_internal_mesosv1_scheduler_proto_rawDescOnce.Do(func() {
+		file_meros_internal_mesosv1_scheduler_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_scheduler_proto_rawDesc), len(file_meros_internal_mesosv1_scheduler_proto_rawDesc)))
 	})
-	return file_scheduler_proto_rawDescData
+	return file_meros_internal_mesosv1_scheduler_proto_rawDescData
 }
 
-var file_scheduler_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_scheduler_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
-var file_scheduler_proto_goTypes = []any{
-	(Event_Type)(0), // 0: mesos.v1.scheduler.Event.Type
-	(AttributeConstraint_Selector_PseudoattributeType)(0), // 1: mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeType
-	(Call_Type)(0),                                       // 2: mesos.v1.scheduler.Call.Type
-	(*Event)(nil),                                        // 3: mesos.v1.scheduler.Event
-	(*AttributeConstraint)(nil),                          // 4: mesos.v1.scheduler.AttributeConstraint
-	(*OfferConstraints)(nil),                             // 5: mesos.v1.scheduler.OfferConstraints
-	(*Call)(nil),                                         // 6: mesos.v1.scheduler.Call
-	(*Event_Subscribed)(nil),                             // 7: mesos.v1.scheduler.Event.Subscribed
-	(*Event_Offers)(nil),                                 // 8: mesos.v1.scheduler.Event.Offers
-	(*Event_InverseOffers)(nil),                          // 9: mesos.v1.scheduler.Event.InverseOffers
-	(*Event_Rescind)(nil),                                // 10: mesos.v1.scheduler.Event.Rescind
-	(*Event_RescindInverseOffer)(nil),                    // 11: mesos.v1.scheduler.Event.RescindInverseOffer
-	(*Event_Update)(nil),                                 // 12: mesos.v1.scheduler.Event.Update
-	(*Event_UpdateOperationStatus)(nil),                  // 13: mesos.v1.scheduler.Event.UpdateOperationStatus
-	(*Event_Message)(nil),                                // 14: mesos.v1.scheduler.Event.Message
-	(*Event_Failure)(nil),                                // 15: mesos.v1.scheduler.Event.Failure
-	(*Event_Error)(nil),                                  // 16: mesos.v1.scheduler.Event.Error
-	(*AttributeConstraint_Selector)(nil),                 // 17: mesos.v1.scheduler.AttributeConstraint.Selector
-	(*AttributeConstraint_Predicate)(nil),                // 18: mesos.v1.scheduler.AttributeConstraint.Predicate
-	(*AttributeConstraint_Predicate_Exists)(nil),         // 19: mesos.v1.scheduler.AttributeConstraint.Predicate.Exists
-	(*AttributeConstraint_Predicate_NotExists)(nil),      // 20: mesos.v1.scheduler.AttributeConstraint.Predicate.NotExists
-	(*AttributeConstraint_Predicate_TextEquals)(nil),     // 21: mesos.v1.scheduler.AttributeConstraint.Predicate.TextEquals
-	(*AttributeConstraint_Predicate_TextNotEquals)(nil),  // 22: mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotEquals
-	(*AttributeConstraint_Predicate_TextMatches)(nil),    // 23: mesos.v1.scheduler.AttributeConstraint.Predicate.TextMatches
-	(*AttributeConstraint_Predicate_TextNotMatches)(nil), // 24: mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotMatches
-	(*OfferConstraints_RoleConstraints)(nil),             // 25: mesos.v1.scheduler.OfferConstraints.RoleConstraints
-	nil,                                                  // 26: mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry
-	(*OfferConstraints_RoleConstraints_Group)(nil),       // 27: mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group
-	(*Call_Subscribe)(nil),                               // 28: mesos.v1.scheduler.Call.Subscribe
-	(*Call_Accept)(nil),                                  // 29: mesos.v1.scheduler.Call.Accept
-	(*Call_Decline)(nil),                                 // 30: mesos.v1.scheduler.Call.Decline
-	(*Call_AcceptInverseOffers)(nil),                     // 31: mesos.v1.scheduler.Call.AcceptInverseOffers
-	(*Call_DeclineInverseOffers)(nil),                    // 32: mesos.v1.scheduler.Call.DeclineInverseOffers
-	(*Call_Revive)(nil),                                  // 33: mesos.v1.scheduler.Call.Revive
-	(*Call_Kill)(nil),                                    // 34: mesos.v1.scheduler.Call.Kill
-	(*Call_Shutdown)(nil),                                // 35: mesos.v1.scheduler.Call.Shutdown
-	(*Call_Acknowledge)(nil),                             // 36: mesos.v1.scheduler.Call.Acknowledge
-	(*Call_AcknowledgeOperationStatus)(nil),              // 37: mesos.v1.scheduler.Call.AcknowledgeOperationStatus
-	(*Call_Reconcile)(nil),                               // 38: mesos.v1.scheduler.Call.Reconcile
-	(*Call_ReconcileOperations)(nil),                     // 39: mesos.v1.scheduler.Call.ReconcileOperations
-	(*Call_Message)(nil),                                 // 40: mesos.v1.scheduler.Call.Message
-	(*Call_Request)(nil),                                 // 41: mesos.v1.scheduler.Call.Request
-	(*Call_Suppress)(nil),                                // 42: mesos.v1.scheduler.Call.Suppress
-	(*Call_UpdateFramework)(nil),                         // 43: mesos.v1.scheduler.Call.UpdateFramework
-	(*Call_Reconcile_Task)(nil),                          // 44: mesos.v1.scheduler.Call.Reconcile.Task
-	(*Call_ReconcileOperations_Operation)(nil),           // 45: mesos.v1.scheduler.Call.ReconcileOperations.Operation
-	(*FrameworkID)(nil),                                  // 46: mesos.v1.FrameworkID
-	(*MasterInfo)(nil),                                   // 47: mesos.v1.MasterInfo
-	(*Offer)(nil),                                        // 48: mesos.v1.Offer
-	(*InverseOffer)(nil),                                 // 49: mesos.v1.InverseOffer
-	(*OfferID)(nil),                                      // 50: mesos.v1.OfferID
-	(*TaskStatus)(nil),                                   // 51: mesos.v1.TaskStatus
-	(*OperationStatus)(nil),                              // 52: mesos.v1.OperationStatus
-	(*AgentID)(nil),                                      // 53: mesos.v1.AgentID
-	(*ExecutorID)(nil),                                   // 54: mesos.v1.ExecutorID
-	(*FrameworkInfo)(nil),                                // 55: mesos.v1.FrameworkInfo
-	(*Offer_Operation)(nil),                              // 56: mesos.v1.Offer.Operation
-	(*Filters)(nil),                                      // 57: mesos.v1.Filters
-	(*TaskID)(nil),                                       // 58: mesos.v1.TaskID
-	(*KillPolicy)(nil),                                   // 59: mesos.v1.KillPolicy
-	(*ResourceProviderID)(nil),                           // 60: mesos.v1.ResourceProviderID
-	(*OperationID)(nil),                                  // 61: mesos.v1.OperationID
-	(*Request)(nil),                                      // 62: mesos.v1.Request
+var file_meros_internal_mesosv1_scheduler_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_meros_internal_mesosv1_scheduler_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_meros_internal_mesosv1_scheduler_proto_goTypes = []any{
+	(Event_Type)(0), // 0: meros.internal.mesos.v1.scheduler.Event.Type
+	(AttributeConstraint_Selector_PseudoattributeType)(0), // 1: meros.internal.mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeType
+	(Call_Type)(0),                                       // 2: meros.internal.mesos.v1.scheduler.Call.Type
+	(*Event)(nil),                                        // 3: meros.internal.mesos.v1.scheduler.Event
+	(*AttributeConstraint)(nil),                          // 4: meros.internal.mesos.v1.scheduler.AttributeConstraint
+	(*OfferConstraints)(nil),                             // 5: meros.internal.mesos.v1.scheduler.OfferConstraints
+	(*Call)(nil),                                         // 6: meros.internal.mesos.v1.scheduler.Call
+	(*Event_Subscribed)(nil),                             // 7: meros.internal.mesos.v1.scheduler.Event.Subscribed
+	(*Event_Offers)(nil),                                 // 8: meros.internal.mesos.v1.scheduler.Event.Offers
+	(*Event_InverseOffers)(nil),                          // 9: meros.internal.mesos.v1.scheduler.Event.InverseOffers
+	(*Event_Rescind)(nil),                                // 10: meros.internal.mesos.v1.scheduler.Event.Rescind
+	(*Event_RescindInverseOffer)(nil),                    // 11: meros.internal.mesos.v1.scheduler.Event.RescindInverseOffer
+	(*Event_Update)(nil),                                 // 12: meros.internal.mesos.v1.scheduler.Event.Update
+	(*Event_UpdateOperationStatus)(nil),                  // 13: meros.internal.mesos.v1.scheduler.Event.UpdateOperationStatus
+	(*Event_Message)(nil),                                // 14: meros.internal.mesos.v1.scheduler.Event.Message
+	(*Event_Failure)(nil),                                // 15: meros.internal.mesos.v1.scheduler.Event.Failure
+	(*Event_Error)(nil),                                  // 16: meros.internal.mesos.v1.scheduler.Event.Error
+	(*AttributeConstraint_Selector)(nil),                 // 17: meros.internal.mesos.v1.scheduler.AttributeConstraint.Selector
+	(*AttributeConstraint_Predicate)(nil),                // 18: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate
+	(*AttributeConstraint_Predicate_Exists)(nil),         // 19: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.Exists
+	(*AttributeConstraint_Predicate_NotExists)(nil),      // 20: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.NotExists
+	(*AttributeConstraint_Predicate_TextEquals)(nil),     // 21: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextEquals
+	(*AttributeConstraint_Predicate_TextNotEquals)(nil),  // 22: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotEquals
+	(*AttributeConstraint_Predicate_TextMatches)(nil),    // 23: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextMatches
+	(*AttributeConstraint_Predicate_TextNotMatches)(nil), // 24: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotMatches
+	(*OfferConstraints_RoleConstraints)(nil),             // 25: meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraints
+	nil,                                                  // 26: meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry
+	(*OfferConstraints_RoleConstraints_Group)(nil),       // 27: meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group
+	(*Call_Subscribe)(nil),                               // 28: meros.internal.mesos.v1.scheduler.Call.Subscribe
+	(*Call_Accept)(nil),                                  // 29: meros.internal.mesos.v1.scheduler.Call.Accept
+	(*Call_Decline)(nil),                                 // 30: meros.internal.mesos.v1.scheduler.Call.Decline
+	(*Call_AcceptInverseOffers)(nil),                     // 31: meros.internal.mesos.v1.scheduler.Call.AcceptInverseOffers
+	(*Call_DeclineInverseOffers)(nil),                    // 32: meros.internal.mesos.v1.scheduler.Call.DeclineInverseOffers
+	(*Call_Revive)(nil),                                  // 33: meros.internal.mesos.v1.scheduler.Call.Revive
+	(*Call_Kill)(nil),                                    // 34: meros.internal.mesos.v1.scheduler.Call.Kill
+	(*Call_Shutdown)(nil),                                // 35: meros.internal.mesos.v1.scheduler.Call.Shutdown
+	(*Call_Acknowledge)(nil),                             // 36: meros.internal.mesos.v1.scheduler.Call.Acknowledge
+	(*Call_AcknowledgeOperationStatus)(nil),              // 37: meros.internal.mesos.v1.scheduler.Call.AcknowledgeOperationStatus
+	(*Call_Reconcile)(nil),                               // 38: meros.internal.mesos.v1.scheduler.Call.Reconcile
+	(*Call_ReconcileOperations)(nil),                     // 39: meros.internal.mesos.v1.scheduler.Call.ReconcileOperations
+	(*Call_Message)(nil),                                 // 40: meros.internal.mesos.v1.scheduler.Call.Message
+	(*Call_Request)(nil),                                 // 41: meros.internal.mesos.v1.scheduler.Call.Request
+	(*Call_Suppress)(nil),                                // 42: meros.internal.mesos.v1.scheduler.Call.Suppress
+	(*Call_UpdateFramework)(nil),                         // 43: meros.internal.mesos.v1.scheduler.Call.UpdateFramework
+	(*Call_Reconcile_Task)(nil),                          // 44: meros.internal.mesos.v1.scheduler.Call.Reconcile.Task
+	(*Call_ReconcileOperations_Operation)(nil),           // 45: meros.internal.mesos.v1.scheduler.Call.ReconcileOperations.Operation
+	(*FrameworkID)(nil),                                  // 46: meros.internal.mesos.v1.FrameworkID
+	(*MasterInfo)(nil),                                   // 47: meros.internal.mesos.v1.MasterInfo
+	(*Offer)(nil),                                        // 48: meros.internal.mesos.v1.Offer
+	(*InverseOffer)(nil),                                 // 49: meros.internal.mesos.v1.InverseOffer
+	(*OfferID)(nil),                                      // 50: meros.internal.mesos.v1.OfferID
+	(*TaskStatus)(nil),                                   // 51: meros.internal.mesos.v1.TaskStatus
+	(*OperationStatus)(nil),                              // 52: meros.internal.mesos.v1.OperationStatus
+	(*AgentID)(nil),                                      // 53: meros.internal.mesos.v1.AgentID
+	(*ExecutorID)(nil),                                   // 54: meros.internal.mesos.v1.ExecutorID
+	(*FrameworkInfo)(nil),                                // 55: meros.internal.mesos.v1.FrameworkInfo
+	(*Offer_Operation)(nil),                              // 56: meros.internal.mesos.v1.Offer.Operation
+	(*Filters)(nil),                                      // 57: meros.internal.mesos.v1.Filters
+	(*TaskID)(nil),                                       // 58: meros.internal.mesos.v1.TaskID
+	(*KillPolicy)(nil),                                   // 59: meros.internal.mesos.v1.KillPolicy
+	(*ResourceProviderID)(nil),                           // 60: meros.internal.mesos.v1.ResourceProviderID
+	(*OperationID)(nil),                                  // 61: meros.internal.mesos.v1.OperationID
+	(*Request)(nil),                                      // 62: meros.internal.mesos.v1.Request
 }
-var file_scheduler_proto_depIdxs = []int32{
-	0,  // 0: mesos.v1.scheduler.Event.type:type_name -> mesos.v1.scheduler.Event.Type
-	7,  // 1: mesos.v1.scheduler.Event.subscribed:type_name -> mesos.v1.scheduler.Event.Subscribed
-	8,  // 2: mesos.v1.scheduler.Event.offers:type_name -> mesos.v1.scheduler.Event.Offers
-	10, // 3: mesos.v1.scheduler.Event.rescind:type_name -> mesos.v1.scheduler.Event.Rescind
-	12, // 4: mesos.v1.scheduler.Event.update:type_name -> mesos.v1.scheduler.Event.Update
-	14, // 5: mesos.v1.scheduler.Event.message:type_name -> mesos.v1.scheduler.Event.Message
-	15, // 6: mesos.v1.scheduler.Event.failure:type_name -> mesos.v1.scheduler.Event.Failure
-	16, // 7: mesos.v1.scheduler.Event.error:type_name -> mesos.v1.scheduler.Event.Error
-	9,  // 8: mesos.v1.scheduler.Event.inverse_offers:type_name -> mesos.v1.scheduler.Event.InverseOffers
-	11, // 9: mesos.v1.scheduler.Event.rescind_inverse_offer:type_name -> mesos.v1.scheduler.Event.RescindInverseOffer
-	13, // 10: mesos.v1.scheduler.Event.update_operation_status:type_name -> mesos.v1.scheduler.Event.UpdateOperationStatus
-	17, // 11: mesos.v1.scheduler.AttributeConstraint.selector:type_name -> mesos.v1.scheduler.AttributeConstraint.Selector
-	18, // 12: mesos.v1.scheduler.AttributeConstraint.predicate:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate
-	26, // 13: mesos.v1.scheduler.OfferConstraints.role_constraints:type_name -> mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry
-	46, // 14: mesos.v1.scheduler.Call.framework_id:type_name -> mesos.v1.FrameworkID
-	2,  // 15: mesos.v1.scheduler.Call.type:type_name -> mesos.v1.scheduler.Call.Type
-	28, // 16: mesos.v1.scheduler.Call.subscribe:type_name -> mesos.v1.scheduler.Call.Subscribe
-	29, // 17: mesos.v1.scheduler.Call.accept:type_name -> mesos.v1.scheduler.Call.Accept
-	30, // 18: mesos.v1.scheduler.Call.decline:type_name -> mesos.v1.scheduler.Call.Decline
-	34, // 19: mesos.v1.scheduler.Call.kill:type_name -> mesos.v1.scheduler.Call.Kill
-	35, // 20: mesos.v1.scheduler.Call.shutdown:type_name -> mesos.v1.scheduler.Call.Shutdown
-	36, // 21: mesos.v1.scheduler.Call.acknowledge:type_name -> mesos.v1.scheduler.Call.Acknowledge
-	38, // 22: mesos.v1.scheduler.Call.reconcile:type_name -> mesos.v1.scheduler.Call.Reconcile
-	40, // 23: mesos.v1.scheduler.Call.message:type_name -> mesos.v1.scheduler.Call.Message
-	41, // 24: mesos.v1.scheduler.Call.request:type_name -> mesos.v1.scheduler.Call.Request
-	31, // 25: mesos.v1.scheduler.Call.accept_inverse_offers:type_name -> mesos.v1.scheduler.Call.AcceptInverseOffers
-	32, // 26: mesos.v1.scheduler.Call.decline_inverse_offers:type_name -> mesos.v1.scheduler.Call.DeclineInverseOffers
-	33, // 27: mesos.v1.scheduler.Call.revive:type_name -> mesos.v1.scheduler.Call.Revive
-	42, // 28: mesos.v1.scheduler.Call.suppress:type_name -> mesos.v1.scheduler.Call.Suppress
-	37, // 29: mesos.v1.scheduler.Call.acknowledge_operation_status:type_name -> mesos.v1.scheduler.Call.AcknowledgeOperationStatus
-	39, // 30: mesos.v1.scheduler.Call.reconcile_operations:type_name -> mesos.v1.scheduler.Call.ReconcileOperations
-	43, // 31: mesos.v1.scheduler.Call.update_framework:type_name -> mesos.v1.scheduler.Call.UpdateFramework
-	46, // 32: mesos.v1.scheduler.Event.Subscribed.framework_id:type_name -> mesos.v1.FrameworkID
-	47, // 33: mesos.v1.scheduler.Event.Subscribed.master_info:type_name -> mesos.v1.MasterInfo
-	48, // 34: mesos.v1.scheduler.Event.Offers.offers:type_name -> mesos.v1.Offer
-	49, // 35: mesos.v1.scheduler.Event.InverseOffers.inverse_offers:type_name -> mesos.v1.InverseOffer
-	50, // 36: mesos.v1.scheduler.Event.Rescind.offer_id:type_name -> mesos.v1.OfferID
-	50, // 37: mesos.v1.scheduler.Event.RescindInverseOffer.inverse_offer_id:type_name -> mesos.v1.OfferID
-	51, // 38: mesos.v1.scheduler.Event.Update.status:type_name -> mesos.v1.TaskStatus
-	52, // 39: mesos.v1.scheduler.Event.UpdateOperationStatus.status:type_name -> mesos.v1.OperationStatus
-	53, // 40: mesos.v1.scheduler.Event.Message.agent_id:type_name -> mesos.v1.AgentID
-	54, // 41: mesos.v1.scheduler.Event.Message.executor_id:type_name -> mesos.v1.ExecutorID
-	53, // 42: mesos.v1.scheduler.Event.Failure.agent_id:type_name -> mesos.v1.AgentID
-	54, // 43: mesos.v1.scheduler.Event.Failure.executor_id:type_name -> mesos.v1.ExecutorID
-	1,  // 44: mesos.v1.scheduler.AttributeConstraint.Selector.pseudoattribute_type:type_name -> mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeType
-	19, // 45: mesos.v1.scheduler.AttributeConstraint.Predicate.exists:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.Exists
-	20, // 46: mesos.v1.scheduler.AttributeConstraint.Predicate.not_exists:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.NotExists
-	21, // 47: mesos.v1.scheduler.AttributeConstraint.Predicate.text_equals:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.TextEquals
-	22, // 48: mesos.v1.scheduler.AttributeConstraint.Predicate.text_not_equals:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotEquals
-	23, // 49: mesos.v1.scheduler.AttributeConstraint.Predicate.text_matches:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.TextMatches
-	24, // 50: mesos.v1.scheduler.AttributeConstraint.Predicate.text_not_matches:type_name -> mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotMatches
-	27, // 51: mesos.v1.scheduler.OfferConstraints.RoleConstraints.groups:type_name -> mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group
-	25, // 52: mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry.value:type_name -> mesos.v1.scheduler.OfferConstraints.RoleConstraints
-	4,  // 53: mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group.attribute_constraints:type_name -> mesos.v1.scheduler.AttributeConstraint
-	55, // 54: mesos.v1.scheduler.Call.Subscribe.framework_info:type_name -> mesos.v1.FrameworkInfo
-	5,  // 55: mesos.v1.scheduler.Call.Subscribe.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	50, // 56: mesos.v1.scheduler.Call.Accept.offer_ids:type_name -> mesos.v1.OfferID
-	56, // 57: mesos.v1.scheduler.Call.Accept.operations:type_name -> mesos.v1.Offer.Operation
-	57, // 58: mesos.v1.scheduler.Call.Accept.filters:type_name -> mesos.v1.Filters
-	50, // 59: mesos.v1.scheduler.Call.Decline.offer_ids:type_name -> mesos.v1.OfferID
-	57, // 60: mesos.v1.scheduler.Call.Decline.filters:type_name -> mesos.v1.Filters
-	50, // 61: mesos.v1.scheduler.Call.AcceptInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
-	57, // 62: mesos.v1.scheduler.Call.AcceptInverseOffers.filters:type_name -> mesos.v1.Filters
-	50, // 63: mesos.v1.scheduler.Call.DeclineInverseOffers.inverse_offer_ids:type_name -> mesos.v1.OfferID
-	57, // 64: mesos.v1.scheduler.Call.DeclineInverseOffers.filters:type_name -> mesos.v1.Filters
-	58, // 65: mesos.v1.scheduler.Call.Kill.task_id:type_name -> mesos.v1.TaskID
-	53, // 66: mesos.v1.scheduler.Call.Kill.agent_id:type_name -> mesos.v1.AgentID
-	59, // 67: mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
-	54, // 68: mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> mesos.v1.ExecutorID
-	53, // 69: mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> mesos.v1.AgentID
-	53, // 70: mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> mesos.v1.AgentID
-	58, // 71: mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	53, // 72: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> mesos.v1.AgentID
-	60, // 73: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	61, // 74: mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> mesos.v1.OperationID
-	44, // 75: mesos.v1.scheduler.Call.Reconcile.tasks:type_name -> mesos.v1.scheduler.Call.Reconcile.Task
-	45, // 76: mesos.v1.scheduler.Call.ReconcileOperations.operations:type_name -> mesos.v1.scheduler.Call.ReconcileOperations.Operation
-	53, // 77: mesos.v1.scheduler.Call.Message.agent_id:type_name -> mesos.v1.AgentID
-	54, // 78: mesos.v1.scheduler.Call.Message.executor_id:type_name -> mesos.v1.ExecutorID
-	62, // 79: mesos.v1.scheduler.Call.Request.requests:type_name -> mesos.v1.Request
-	55, // 80: mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	5,  // 81: mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	58, // 82: mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	53, // 83: mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> mesos.v1.AgentID
-	61, // 84: mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> mesos.v1.OperationID
-	53, // 85: mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> mesos.v1.AgentID
-	60, // 86: mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+var file_meros_internal_mesosv1_scheduler_proto_depIdxs = []int32{
+	0,  // 0: meros.internal.mesos.v1.scheduler.Event.type:type_name -> meros.internal.mesos.v1.scheduler.Event.Type
+	7,  // 1: meros.internal.mesos.v1.scheduler.Event.subscribed:type_name -> meros.internal.mesos.v1.scheduler.Event.Subscribed
+	8,  // 2: meros.internal.mesos.v1.scheduler.Event.offers:type_name -> meros.internal.mesos.v1.scheduler.Event.Offers
+	10, // 3: meros.internal.mesos.v1.scheduler.Event.rescind:type_name -> meros.internal.mesos.v1.scheduler.Event.Rescind
+	12, // 4: meros.internal.mesos.v1.scheduler.Event.update:type_name -> meros.internal.mesos.v1.scheduler.Event.Update
+	14, // 5: meros.internal.mesos.v1.scheduler.Event.message:type_name -> meros.internal.mesos.v1.scheduler.Event.Message
+	15, // 6: meros.internal.mesos.v1.scheduler.Event.failure:type_name -> meros.internal.mesos.v1.scheduler.Event.Failure
+	16, // 7: meros.internal.mesos.v1.scheduler.Event.error:type_name -> meros.internal.mesos.v1.scheduler.Event.Error
+	9,  // 8: meros.internal.mesos.v1.scheduler.Event.inverse_offers:type_name -> meros.internal.mesos.v1.scheduler.Event.InverseOffers
+	11, // 9: meros.internal.mesos.v1.scheduler.Event.rescind_inverse_offer:type_name -> meros.internal.mesos.v1.scheduler.Event.RescindInverseOffer
+	13, // 10: meros.internal.mesos.v1.scheduler.Event.update_operation_status:type_name -> meros.internal.mesos.v1.scheduler.Event.UpdateOperationStatus
+	17, // 11: meros.internal.mesos.v1.scheduler.AttributeConstraint.selector:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Selector
+	18, // 12: meros.internal.mesos.v1.scheduler.AttributeConstraint.predicate:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate
+	26, // 13: meros.internal.mesos.v1.scheduler.OfferConstraints.role_constraints:type_name -> meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry
+	46, // 14: meros.internal.mesos.v1.scheduler.Call.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	2,  // 15: meros.internal.mesos.v1.scheduler.Call.type:type_name -> meros.internal.mesos.v1.scheduler.Call.Type
+	28, // 16: meros.internal.mesos.v1.scheduler.Call.subscribe:type_name -> meros.internal.mesos.v1.scheduler.Call.Subscribe
+	29, // 17: meros.internal.mesos.v1.scheduler.Call.accept:type_name -> meros.internal.mesos.v1.scheduler.Call.Accept
+	30, // 18: meros.internal.mesos.v1.scheduler.Call.decline:type_name -> meros.internal.mesos.v1.scheduler.Call.Decline
+	34, // 19: meros.internal.mesos.v1.scheduler.Call.kill:type_name -> meros.internal.mesos.v1.scheduler.Call.Kill
+	35, // 20: meros.internal.mesos.v1.scheduler.Call.shutdown:type_name -> meros.internal.mesos.v1.scheduler.Call.Shutdown
+	36, // 21: meros.internal.mesos.v1.scheduler.Call.acknowledge:type_name -> meros.internal.mesos.v1.scheduler.Call.Acknowledge
+	38, // 22: meros.internal.mesos.v1.scheduler.Call.reconcile:type_name -> meros.internal.mesos.v1.scheduler.Call.Reconcile
+	40, // 23: meros.internal.mesos.v1.scheduler.Call.message:type_name -> meros.internal.mesos.v1.scheduler.Call.Message
+	41, // 24: meros.internal.mesos.v1.scheduler.Call.request:type_name -> meros.internal.mesos.v1.scheduler.Call.Request
+	31, // 25: meros.internal.mesos.v1.scheduler.Call.accept_inverse_offers:type_name -> meros.internal.mesos.v1.scheduler.Call.AcceptInverseOffers
+	32, // 26: meros.internal.mesos.v1.scheduler.Call.decline_inverse_offers:type_name -> meros.internal.mesos.v1.scheduler.Call.DeclineInverseOffers
+	33, // 27: meros.internal.mesos.v1.scheduler.Call.revive:type_name -> meros.internal.mesos.v1.scheduler.Call.Revive
+	42, // 28: meros.internal.mesos.v1.scheduler.Call.suppress:type_name -> meros.internal.mesos.v1.scheduler.Call.Suppress
+	37, // 29: meros.internal.mesos.v1.scheduler.Call.acknowledge_operation_status:type_name -> meros.internal.mesos.v1.scheduler.Call.AcknowledgeOperationStatus
+	39, // 30: meros.internal.mesos.v1.scheduler.Call.reconcile_operations:type_name -> meros.internal.mesos.v1.scheduler.Call.ReconcileOperations
+	43, // 31: meros.internal.mesos.v1.scheduler.Call.update_framework:type_name -> meros.internal.mesos.v1.scheduler.Call.UpdateFramework
+	46, // 32: meros.internal.mesos.v1.scheduler.Event.Subscribed.framework_id:type_name -> meros.internal.mesos.v1.FrameworkID
+	47, // 33: meros.internal.mesos.v1.scheduler.Event.Subscribed.master_info:type_name -> meros.internal.mesos.v1.MasterInfo
+	48, // 34: meros.internal.mesos.v1.scheduler.Event.Offers.offers:type_name -> meros.internal.mesos.v1.Offer
+	49, // 35: meros.internal.mesos.v1.scheduler.Event.InverseOffers.inverse_offers:type_name -> meros.internal.mesos.v1.InverseOffer
+	50, // 36: meros.internal.mesos.v1.scheduler.Event.Rescind.offer_id:type_name -> meros.internal.mesos.v1.OfferID
+	50, // 37: meros.internal.mesos.v1.scheduler.Event.RescindInverseOffer.inverse_offer_id:type_name -> meros.internal.mesos.v1.OfferID
+	51, // 38: meros.internal.mesos.v1.scheduler.Event.Update.status:type_name -> meros.internal.mesos.v1.TaskStatus
+	52, // 39: meros.internal.mesos.v1.scheduler.Event.UpdateOperationStatus.status:type_name -> meros.internal.mesos.v1.OperationStatus
+	53, // 40: meros.internal.mesos.v1.scheduler.Event.Message.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	54, // 41: meros.internal.mesos.v1.scheduler.Event.Message.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	53, // 42: meros.internal.mesos.v1.scheduler.Event.Failure.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	54, // 43: meros.internal.mesos.v1.scheduler.Event.Failure.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	1,  // 44: meros.internal.mesos.v1.scheduler.AttributeConstraint.Selector.pseudoattribute_type:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Selector.PseudoattributeType
+	19, // 45: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.exists:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.Exists
+	20, // 46: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.not_exists:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.NotExists
+	21, // 47: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.text_equals:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextEquals
+	22, // 48: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.text_not_equals:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotEquals
+	23, // 49: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.text_matches:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextMatches
+	24, // 50: meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.text_not_matches:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint.Predicate.TextNotMatches
+	27, // 51: meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraints.groups:type_name -> meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group
+	25, // 52: meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraintsEntry.value:type_name -> meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraints
+	4,  // 53: meros.internal.mesos.v1.scheduler.OfferConstraints.RoleConstraints.Group.attribute_constraints:type_name -> meros.internal.mesos.v1.scheduler.AttributeConstraint
+	55, // 54: meros.internal.mesos.v1.scheduler.Call.Subscribe.framework_info:type_name -> meros.internal.mesos.v1.FrameworkInfo
+	5,  // 55: meros.internal.mesos.v1.scheduler.Call.Subscribe.offer_constraints:type_name -> meros.internal.mesos.v1.scheduler.OfferConstraints
+	50, // 56: meros.internal.mesos.v1.scheduler.Call.Accept.offer_ids:type_name -> meros.internal.mesos.v1.OfferID
+	56, // 57: meros.internal.mesos.v1.scheduler.Call.Accept.operations:type_name -> meros.internal.mesos.v1.Offer.Operation
+	57, // 58: meros.internal.mesos.v1.scheduler.Call.Accept.filters:type_name -> meros.internal.mesos.v1.Filters
+	50, // 59: meros.internal.mesos.v1.scheduler.Call.Decline.offer_ids:type_name -> meros.internal.mesos.v1.OfferID
+	57, // 60: meros.internal.mesos.v1.scheduler.Call.Decline.filters:type_name -> meros.internal.mesos.v1.Filters
+	50, // 61: meros.internal.mesos.v1.scheduler.Call.AcceptInverseOffers.inverse_offer_ids:type_name -> meros.internal.mesos.v1.OfferID
+	57, // 62: meros.internal.mesos.v1.scheduler.Call.AcceptInverseOffers.filters:type_name -> meros.internal.mesos.v1.Filters
+	50, // 63: meros.internal.mesos.v1.scheduler.Call.DeclineInverseOffers.inverse_offer_ids:type_name -> meros.internal.mesos.v1.OfferID
+	57, // 64: meros.internal.mesos.v1.scheduler.Call.DeclineInverseOffers.filters:type_name -> meros.internal.mesos.v1.Filters
+	58, // 65: meros.internal.mesos.v1.scheduler.Call.Kill.task_id:type_name -> meros.internal.mesos.v1.TaskID
+	53, // 66: meros.internal.mesos.v1.scheduler.Call.Kill.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	59, // 67: meros.internal.mesos.v1.scheduler.Call.Kill.kill_policy:type_name -> meros.internal.mesos.v1.KillPolicy
+	54, // 68: meros.internal.mesos.v1.scheduler.Call.Shutdown.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	53, // 69: meros.internal.mesos.v1.scheduler.Call.Shutdown.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	53, // 70: meros.internal.mesos.v1.scheduler.Call.Acknowledge.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	58, // 71: meros.internal.mesos.v1.scheduler.Call.Acknowledge.task_id:type_name -> meros.internal.mesos.v1.TaskID
+	53, // 72: meros.internal.mesos.v1.scheduler.Call.AcknowledgeOperationStatus.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	60, // 73: meros.internal.mesos.v1.scheduler.Call.AcknowledgeOperationStatus.resource_provider_id:type_name -> meros.internal.mesos.v1.ResourceProviderID
+	61, // 74: meros.internal.mesos.v1.scheduler.Call.AcknowledgeOperationStatus.operation_id:type_name -> meros.internal.mesos.v1.OperationID
+	44, // 75: meros.internal.mesos.v1.scheduler.Call.Reconcile.tasks:type_name -> meros.internal.mesos.v1.scheduler.Call.Reconcile.Task
+	45, // 76: meros.internal.mesos.v1.scheduler.Call.ReconcileOperations.operations:type_name -> meros.internal.mesos.v1.scheduler.Call.ReconcileOperations.Operation
+	53, // 77: meros.internal.mesos.v1.scheduler.Call.Message.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	54, // 78: meros.internal.mesos.v1.scheduler.Call.Message.executor_id:type_name -> meros.internal.mesos.v1.ExecutorID
+	62, // 79: meros.internal.mesos.v1.scheduler.Call.Request.requests:type_name -> meros.internal.mesos.v1.Request
+	55, // 80: meros.internal.mesos.v1.scheduler.Call.UpdateFramework.framework_info:type_name -> meros.internal.mesos.v1.FrameworkInfo
+	5,  // 81: meros.internal.mesos.v1.scheduler.Call.UpdateFramework.offer_constraints:type_name -> meros.internal.mesos.v1.scheduler.OfferConstraints
+	58, // 82: meros.internal.mesos.v1.scheduler.Call.Reconcile.Task.task_id:type_name -> meros.internal.mesos.v1.TaskID
+	53, // 83: meros.internal.mesos.v1.scheduler.Call.Reconcile.Task.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	61, // 84: meros.internal.mesos.v1.scheduler.Call.ReconcileOperations.Operation.operation_id:type_name -> meros.internal.mesos.v1.OperationID
+	53, // 85: meros.internal.mesos.v1.scheduler.Call.ReconcileOperations.Operation.agent_id:type_name -> meros.internal.mesos.v1.AgentID
+	60, // 86: meros.internal.mesos.v1.scheduler.Call.ReconcileOperations.Operation.resource_provider_id:type_name -> meros.internal.mesos.v1.ResourceProviderID
 	87, // [87:87] is the sub-list for method output_type
 	87, // [87:87] is the sub-list for method input_type
 	87, // [87:87] is the sub-list for extension type_name
@@ -3088,17 +3089,17 @@ var file_scheduler_proto_depIdxs = []int32{
 	0,  // [0:87] is the sub-list for field type_name
 }
 
-func init() { file_scheduler_proto_init() }
-func file_scheduler_proto_init() {
-	if File_scheduler_proto != nil {
+func init() { file_meros_internal_mesosv1_scheduler_proto_init() }
+func file_meros_internal_mesosv1_scheduler_proto_init() {
+	if File_meros_internal_mesosv1_scheduler_proto != nil {
 		return
 	}
-	file_mesos_proto_init()
-	file_scheduler_proto_msgTypes[14].OneofWrappers = []any{
+	file_meros_internal_mesosv1_mesos_proto_init()
+	file_meros_internal_mesosv1_scheduler_proto_msgTypes[14].OneofWrappers = []any{
 		(*AttributeConstraint_Selector_PseudoattributeType_)(nil),
 		(*AttributeConstraint_Selector_AttributeName)(nil),
 	}
-	file_scheduler_proto_msgTypes[15].OneofWrappers = []any{
+	file_meros_internal_mesosv1_scheduler_proto_msgTypes[15].OneofWrappers = []any{
 		(*AttributeConstraint_Predicate_Exists_)(nil),
 		(*AttributeConstraint_Predicate_NotExists_)(nil),
 		(*AttributeConstraint_Predicate_TextEquals_)(nil),
@@ -3110,18 +3111,18 @@ func file_scheduler_proto_init() {
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_scheduler_proto_rawDesc), len(file_scheduler_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meros_internal_mesosv1_scheduler_proto_rawDesc), len(file_meros_internal_mesosv1_scheduler_proto_rawDesc)),
 			NumEnums:      3,
 			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_scheduler_proto_goTypes,
-		DependencyIndexes: file_scheduler_proto_depIdxs,
-		EnumInfos:         file_scheduler_proto_enumTypes,
-		MessageInfos:      file_scheduler_proto_msgTypes,
+		GoTypes:           file_meros_internal_mesosv1_scheduler_proto_goTypes,
+		DependencyIndexes: file_meros_internal_mesosv1_scheduler_proto_depIdxs,
+		EnumInfos:         file_meros_internal_mesosv1_scheduler_proto_enumTypes,
+		MessageInfos:      file_meros_internal_mesosv1_scheduler_proto_msgTypes,
 	}.Build()
-	File_scheduler_proto = out.File
-	file_scheduler_proto_goTypes = nil
-	file_scheduler_proto_depIdxs = nil
+	File_meros_internal_mesosv1_scheduler_proto = out.File
+	file_meros_internal_mesosv1_scheduler_proto_goTypes = nil
+	file_meros_internal_mesosv1_scheduler_proto_depIdxs = nil
 }
