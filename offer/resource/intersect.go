@@ -3,6 +3,9 @@ package resource
 // Intersect returns the part of o that is also in r, entry by entry. A volume is in it whole or
 // not at all.
 func (r Resources) Intersect(o Resources) Resources {
+	r, _ = r.ordered()
+	o, _ = o.ordered()
+
 	var out Resources
 	for i := range o {
 		e := o[i]

@@ -87,6 +87,7 @@ func (q Quantities) Add(o Quantities) Quantities {
 	if len(q) == 0 {
 		return o
 	}
+	q, o = q.ordered(), o.ordered()
 	out := make(Quantities, 0, len(q)+len(o))
 	i, j := 0, 0
 	for i < len(q) && j < len(o) {
@@ -107,6 +108,7 @@ func (q Quantities) Add(o Quantities) Quantities {
 
 // Sub returns the difference for each name, and omits results of zero or less.
 func (q Quantities) Sub(o Quantities) Quantities {
+	q, o = q.ordered(), o.ordered()
 	var out Quantities
 	j := 0
 	for i := range q {
@@ -131,7 +133,11 @@ func (q Quantities) Fits(in Quantities) bool {
 		for j < len(in) && in[j].Name < q[i].Name {
 			j++
 		}
-		if j == len(in) || in[j].Name != q[i].Name || in[j].Amount < q[i].Amount {
+		if j < len(in) && in[j].Name == q[i].Name {
+			if in[j].Amount < q[i].Amount {
+				return false
+			}
+		} else if elsewhere := in.Get(q[i].Name); elsewhere == 0 || elsewhere < q[i].Amount { // a literal may be unsorted
 			return false
 		}
 	}
@@ -155,7 +161,9 @@ func (q Quantities) Scale(n int64) Quantities {
 }
 
 // Equal reports whether q and o hold the same amounts.
-func (q Quantities) Equal(o Quantities) bool { return slices.Equal(q, o) }
+func (q Quantities) Equal(o Quantities) bool {
+	return slices.Equal(q, o) || slices.Equal(q.ordered(), o.ordered())
+}
 
 // Empty reports whether q holds nothing.
 func (q Quantities) Empty() bool { return len(q) == 0 }

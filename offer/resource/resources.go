@@ -7,7 +7,8 @@ import (
 )
 
 // Resources is a bag of entries in canonical form: sorted by identity, entries of one identity merged into one, none empty. New,
-// Parse and UnmarshalJSON make it; Validate checks one that came any other way, such as off the wire.
+// Parse and UnmarshalJSON make it; Validate checks one that came any other way, such as off the wire. Arithmetic and
+// comparisons also take a literal in any order, but Validate, and so a launch, refuses it.
 //
 // The value is immutable by convention: no method changes its receiver or an argument, a result may share memory with both, and
 // callers do not write to elements. It may therefore be copied, kept and read by several goroutines without a lock. Nil is the
@@ -67,6 +68,7 @@ func merge(sorted Resources) Resources {
 // Add returns everything in r and in o. Amounts add up exactly, saturating only at the end of int64; ranges and sets are united,
 // so that adding what overlaps loses the second copy. A shared volume counts once more for each time it is added.
 func (r Resources) Add(o Resources) Resources {
+	o, _ = o.ordered()
 	if len(o) == 0 {
 		return r
 	}
@@ -76,6 +78,8 @@ func (r Resources) Add(o Resources) Resources {
 	if few(r, o) {
 		return r.addFew(o)
 	}
+
+	r, _ = r.ordered()
 	out := make(Resources, 0, max(len(r), len(o))) // one mostly has every kind that the other has
 	i, j := 0, 0
 	for i < len(r) && j < len(o) {
@@ -178,12 +182,15 @@ func (r Resources) Sub(o Resources) (Resources, bool) {
 	if len(o) == 0 {
 		return r, true
 	}
+	o, _ = o.ordered()
+	if few(r, o) && r.covers(o, true) {
+		return r.subFew(o), true // of more entries than o has, some stay
+	}
+	r, _ = r.ordered()
 	if !r.covers(o, true) {
 		return r, false
 	}
-	if few(r, o) {
-		return r.subFew(o), true // of more entries than o has, some stay
-	}
+
 	out := make(Resources, 0, len(r))
 	j := 0
 	for i := range r {
@@ -205,7 +212,11 @@ func (r Resources) Sub(o Resources) (Resources, bool) {
 // Contains reports whether all of o is in r, entry by entry: reserved resources do not substitute
 // for unreserved ones. A shared volume is contained if r holds it at least once, whatever the
 // counts.
-func (r Resources) Contains(o Resources) bool { return r.covers(o, false) }
+func (r Resources) Contains(o Resources) bool {
+	return r.contains(o) || holdsOrdered(r, o, Resources.contains)
+}
+
+func (r Resources) contains(o Resources) bool { return r.covers(o, false) }
 
 func (r Resources) covers(o Resources, counting bool) bool {
 	i, few := 0, few(r, o)
@@ -230,6 +241,8 @@ func (r Resources) covers(o Resources, counting bool) bool {
 // ContainsAny reports whether r and o have something in common: an amount of the same identity, a value of the same ranges or
 // set.
 func (r Resources) ContainsAny(o Resources) bool {
+	r, _ = r.ordered()
+	o, _ = o.ordered()
 	for i, j := 0, 0; i < len(r) && j < len(o); {
 		a, b := &r[i], &o[j]
 		switch c := compare(a, b); {
@@ -253,7 +266,9 @@ func (r Resources) Same(o Resources) bool {
 }
 
 // Equal reports whether r and o hold the same. Where a volume is mounted does not count.
-func (r Resources) Equal(o Resources) bool {
+func (r Resources) Equal(o Resources) bool { return r.equal(o) || holdsOrdered(r, o, Resources.equal) }
+
+func (r Resources) equal(o Resources) bool {
 	if len(r) != len(o) {
 		return false
 	}
@@ -325,6 +340,7 @@ func (r Resources) Ports() Ranges { return r.RangesOf(Ports) }
 
 // Names returns the distinct names in order.
 func (r Resources) Names() []string {
+	r, _ = r.ordered()
 	var out []string
 	for i := range r {
 		if i == 0 || r[i].Name != r[i-1].Name {
@@ -337,6 +353,7 @@ func (r Resources) Names() []string {
 // Quantities returns the amount of each name, whatever its reservation: scalars as they are, ranges as one unit for each value.
 // Sets are not counted; a shared volume counts once.
 func (r Resources) Quantities() Quantities {
+	r, _ = r.ordered()
 	out := make(Quantities, 0, len(r))
 	for i := range r {
 		amount := r[i].Scalar

@@ -72,7 +72,8 @@ func (r Resources) Volumes() Resources {
 // when r has too little.
 func (r Resources) Find(want Resources) (Resources, bool) {
 	var found Resources
-	left := r
+	left, _ := r.ordered()
+	want, _ = want.ordered()
 	for i := range want {
 		w := want[i]
 		if w.Volume != nil || w.Reserved() {

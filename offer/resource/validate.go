@@ -55,7 +55,7 @@ func (r Resources) Validate(limits Limits) error {
 		}
 		prev, e := &r[i-1], &r[i]
 		if c := compare(prev, e); c > 0 || c == 0 && !e.whole() {
-			return conflict(e.Name, "entries must be sorted and merged")
+			return conflict(e.Name, "entries must be sorted and merged, as by resource.New")
 		}
 		if prev.Name == e.Name && prev.Type != e.Type {
 			return conflict(e.Name, "must not be both "+prev.Type.String()+" and "+e.Type.String())
