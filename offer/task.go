@@ -81,7 +81,7 @@ type Task struct {
 	Principal PrincipalRef `json:",omitzero"`
 }
 
-// A Command is a program to run.
+// A Command is a program to run. [NewCommand] makes one from a name and arguments.
 type Command struct {
 	Value       string   // with Shell: a line for `sh -c`; else the program's path or name
 	Shell       bool     // runs Value with /bin/sh
@@ -91,6 +91,12 @@ type Command struct {
 	URIs        []URI  // fetched into the sandbox before the command is started
 	// SecretVariables names the entries of Environment whose values are inline secrets; see Secret.
 	SecretVariables []string
+}
+
+// NewCommand returns the Command that runs a program with arguments and without a shell, as
+// exec.Command does. A name without a slash is looked up in the task's PATH, on its slave.
+func NewCommand(name string, args ...string) *Command {
+	return &Command{Value: name, Arguments: append([]string{name}, args...)}
 }
 
 // A Variable is one entry of an environment.
