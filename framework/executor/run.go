@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -42,6 +43,11 @@ func Run(ctx context.Context, cfg Config, ex Executor) error {
 		return err
 	}
 	cfg = cfg.withDefaults()
+	// Waiting does not open a directory above the socket.
+	if _, err := os.Stat(cfg.Socket); errors.Is(err, os.ErrPermission) {
+		return fmt.Errorf("executor: reach the slave's socket: %w", err)
+	}
+
 	s := &Session{cfg: cfg, tasks: map[offer.TaskID]*task{}, updated: make(chan struct{}, 1), due: make(chan func(context.Context) error)}
 	outer := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
