@@ -57,6 +57,8 @@ var rooms = []room{
 	{path: "internal/base/lazy"},
 	{path: "internal/base/dial"},
 	{path: "internal/base/retry"},
+	{path: "internal/base/plain"},
+	{path: "internal/base/goexit"},
 	{path: "internal/base/restorewait"},
 	{path: "internal/base/silence"},
 	{path: "internal/base/streak"},
