@@ -41,11 +41,16 @@ func (a *api) ownRoles(r *http.Request, action access.Action) ([]string, error) 
 	if err != nil || !terms.Capped() || len(roles) == 0 || slices.Contains(roles, "**") || terms.Allows(action, access.Object{}) {
 		return nil, err
 	}
-	byDefault := append(slices.Clip(a.l.placement.Load().Roles), resource.AnyRole)[0]
+	byDefault := a.defaultRole()
 	if slices.Contains(roles, resource.AnyRole) || queue.InRoles(roles, byDefault) {
 		roles = append(roles, "", byDefault)
 	}
 	return roles, nil
+}
+
+// defaultRole returns the role of the jobs that name none.
+func (a *api) defaultRole() string {
+	return append(slices.Clip(a.l.placement.Load().Roles), resource.AnyRole)[0]
 }
 
 // checkOwn refuses a job or a periodic job of a role that is not the caller's.

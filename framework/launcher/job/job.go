@@ -91,6 +91,8 @@ type Job struct {
 	Timeout Duration `json:"timeout,omitempty"`
 	// Version is the one that a function call has stored; see task.Version.
 	Version int `json:"version,omitempty"`
+	// Role is empty for the launcher's default role.
+	Role string `json:"role,omitempty"`
 
 	// A list leaves the following fields empty.
 
@@ -99,7 +101,6 @@ type Job struct {
 	After     []string          `json:"after,omitempty"`
 	Headers   map[string]string `json:"headers,omitempty"`
 	Limit     *Limit            `json:"limit,omitempty"`
-	Role      string            `json:"role,omitempty"`
 	Resources string            `json:"resources,omitempty"`
 	// Framework is the launcher's ID in the cluster.
 	Framework string `json:"framework,omitempty"`

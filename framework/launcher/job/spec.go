@@ -102,6 +102,8 @@ type PeriodicSpec struct {
 	Task    *core.Task `json:"task,omitempty"`
 	JobName string     `json:"job_name,omitempty"`
 	Next    time.Time  `json:"next,omitzero"`
+	// Role is set in an answer, to the role in which the jobs run.
+	Role string `json:"role,omitempty"`
 	// Status is set in an answer.
 	Status PeriodicStatus `json:"status,omitzero"`
 }

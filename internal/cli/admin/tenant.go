@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -30,11 +31,12 @@ type tenantFlags struct {
 	user, limit, guarantee string
 	principals             []string
 	frameworks             bool
+	keepSchedules          bool
 }
 
 func newTenant() *cobra.Command {
 	f := &tenantFlags{}
-	add := cmdutil.ClientCommand("add NAME", "Create a tenant's role, rules and first join token", f.add)
+	add := work.LaunchersCommand("add NAME", "Create a tenant's role, rules and first join token", f.add)
 	add.Long = `Give the group NAME the role NAME, the apps below /NAME, the jobs NAME-* and the secrets below NAME, and let
 Marathon and Chronos launch them. Print a login command for its first member. Running it again changes nothing,
 and prints another.`
@@ -44,13 +46,14 @@ and prints another.`
 	add.Flags().StringVar(&f.guarantee, "guarantee", "", "`RESOURCES` that its role lends to others while unused, and takes back by killing their tasks; none by default")
 	add.Flags().StringSliceVar(&f.principals, "principal", nil, "further `principals` of its rule, such as alice or group:sso:team-b; none by default")
 	add.Flags().BoolVar(&f.frameworks, "frameworks", false, "let its apps call the masters as the tenant, with \"principal\": NAME; can be added later")
+	add.Flags().BoolVar(&f.keepSchedules, "keep-schedules", false, "add it although existing schedules may use its role and read its secrets")
 	cmd := &cobra.Command{Use: "tenant", Short: "Add, list and remove tenants, or let a controller serve them", Args: cmdutil.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	cmdutil.AddJSON(add)
 	cmd.AddCommand(add, newTenantList(), newTenantRemove(), newTenantAllow())
 	return cmd
 }
 
-func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) error {
+func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, catalog work.Catalog, args []string) error {
 	ctx, name := cmd.Context(), strings.ToLower(args[0])
 	taken := []string{"marathon", "chronos", access.BatchName, "node", access.GroupTask, access.GroupLocal, access.GroupCertified}
 	if !tenantName().MatchString(name) || ca.IsBuiltInGroup(name) || slices.Contains(taken, name) {
@@ -81,9 +84,15 @@ func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) e
 			return errors.New("the cluster has no policy, and a first one may disconnect its frameworks: set one with meros acl set")
 		}
 	}
+	isNew := !slices.ContainsFunc(tenantsOf(current.Policy), func(t tenantRow) bool { return t.Name == name })
 	changed, err := addTenantRules(current.Policy, name, user, f.principals)
 	if err != nil {
 		return err
+	}
+	if isNew && !f.keepSchedules {
+		if err := checkNoSchedules(cmd, catalog, current.Policy, name); err != nil {
+			return fmt.Errorf("%w; to add the tenant all the same, repeat this with --keep-schedules", err)
+		}
 	}
 	if f.frameworks && ruleNamed(current.Policy, "frameworks for "+name) < 0 {
 		current.Policy.Rules = append(current.Policy.Rules, frameworkRules(tenantRule(name, user, f.principals))...)
@@ -103,6 +112,31 @@ func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) e
 			"give each its own user with meros acl set", other, user)
 	}
 	return printTenant(cmd, c, name, user, current.Warning)
+}
+
+// checkNoSchedules refuses a new tenant whose role or names a schedule uses. Earlier releases left the
+// schedules of a removed tenant behind.
+func checkNoSchedules(cmd *cobra.Command, catalog work.Catalog, p *access.Policy, name string) error {
+	scope, err := scopeOf(p, name)
+	if err != nil {
+		return err
+	}
+	launchers, err := catalog.Launchers(scope.isPrivate)
+	if err != nil {
+		return err
+	}
+	schedules, err := catalog.Schedules(launchers)
+	if err != nil {
+		return fmt.Errorf("cannot tell whether a schedule uses the role %s: %w", name, err)
+	}
+
+	found := holdings{}
+	found.addOwned(scope, schedules)
+	if len(found) == 0 {
+		return nil
+	}
+	found.print(cmd.ErrOrStderr())
+	return fmt.Errorf("tenant %s: these schedules use its role or its names, and could read its secrets, so delete them first", name)
 }
 
 // tenantWithUser returns a tenant other than except whose rule lists a user, or "".

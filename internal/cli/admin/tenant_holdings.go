@@ -7,10 +7,10 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/master/client"
@@ -22,8 +22,9 @@ import (
 // A tenantScope says which roles and names are a tenant's: those that meros tenant add gives it, and
 // any that were added to its rules since.
 type tenantScope struct {
-	name  string
-	table *access.Table
+	name    string
+	table   *access.Table
+	tenants []tenantRow // all of the policy
 }
 
 func scopeOf(p *access.Policy, name string) (tenantScope, error) {
@@ -33,9 +34,12 @@ func scopeOf(p *access.Policy, name string) (tenantScope, error) {
 			r.Principals = rules[0].Principals
 			rules = append(rules, r)
 		}
+		if kind, shared := strings.CutPrefix(r.Name, kindRule); shared && kindName().MatchString(kind) {
+			rules[0].Objects = append(rules[0].Objects, kind+"/"+name+"-*")
+		}
 	}
 	table, err := access.Compile(&access.Policy{Rules: rules})
-	return tenantScope{name, table}, err
+	return tenantScope{name, table, tenantsOf(p)}, err
 }
 
 func (s tenantScope) may(action access.Action, o access.Object) bool {
@@ -49,16 +53,36 @@ func (s tenantScope) hasRole(role string) bool {
 	return strings.HasPrefix(role, s.name+"/") || s.may(access.Subscribe, access.Object{Role: role})
 }
 
+// hasJobName is false for a function that the tenant may call, but shares with others.
+func (s tenantScope) hasJobName(name string) bool {
+	return s.may(access.WriteJob, access.Object{Name: name + "*"})
+}
+
+// isPrivate reports whether all roles of a framework are one tenant's. Such a launcher holds nothing
+// of other tenants, and must not be able to block their removal.
+func (s tenantScope) isPrivate(roles []string) bool {
+	return len(roles) > 0 && slices.ContainsFunc(s.tenants, func(t tenantRow) bool {
+		return !slices.ContainsFunc(roles, func(role string) bool { return !strings.HasPrefix(role+"/", t.Name+"/") })
+	})
+}
+
 // remedy returns the command that deletes an item, and whether the item is the tenant's.
 func (s tenantScope) remedy(item work.Item) (command string, owned bool) {
 	o := access.Object{Name: item.Name}
+	runsAsTenant := s.hasRole(item.Role) || s.hasJobName(item.JobName)
 	switch item.Kind {
 	case "job":
 		return "meros jobs delete", s.may(access.WriteJob, o)
 	case "batch":
-		return "meros batch cancel and forget", s.may(access.WriteJob, o) || s.hasRole(item.Role)
+		hasID := item.Launcher == jobclient.BuiltIn && s.may(access.WriteJob, o) // a program's IDs belong to nobody
+		return "meros batch cancel and forget", runsAsTenant || hasID
+	case "schedule":
+		mayHaveSet := item.Role == "" && s.may(access.WriteJob, o)
+		return "meros batch schedules delete", runsAsTenant || mayHaveSet || s.hasJobName(item.Name)
+	case "pause":
+		return "meros batch resume", runsAsTenant
 	case "object":
-		return "meros delete", s.may(access.WriteObject, o) || strings.HasPrefix(path.Base(item.Name), s.name+"-")
+		return "meros delete", s.may(access.WriteObject, o)
 	}
 	return "meros apps delete", s.may(access.WriteApp, o)
 }
@@ -78,6 +102,19 @@ func (h holdings) add(kind, remedy, name string) {
 	h[kind] = holding{remedy, append(h[kind].Names, name)}
 }
 
+// addOwned adds those of some items that are a tenant's.
+func (h holdings) addOwned(s tenantScope, items []work.Item) {
+	for _, item := range items {
+		switch command, owned := s.remedy(item); {
+		case !owned:
+		case item.Launcher == "" || item.Launcher == jobclient.BuiltIn:
+			h.add(item.Kind, command, item.Name)
+		default:
+			h.add(item.Kind+" in "+item.Launcher, command+" --launcher "+cmdutil.ShellWord(item.Launcher), item.Name)
+		}
+	}
+}
+
 func (h holdings) print(out io.Writer) {
 	for _, kind := range slices.Sorted(maps.Keys(h)) {
 		names := h[kind].Names
@@ -92,7 +129,7 @@ func (h holdings) print(out io.Writer) {
 // checkEmpty prints the tenant's work and data, and fails if it has any or if that is not known.
 func (r *tenantRemoval) checkEmpty(ctx context.Context) error {
 	found := holdings{}
-	for _, find := range []func(context.Context, holdings) error{r.findReserved, r.findDefined, r.findRunning} {
+	for _, find := range []func(context.Context, holdings) error{r.findReserved, r.findDefined, r.findQueued, r.findRunning} {
 		if err := find(ctx, found); err != nil {
 			return fmt.Errorf("cannot tell whether tenant %s has work or data: %w", r.name, err)
 		}
@@ -112,11 +149,7 @@ func (r *tenantRemoval) findDefined(ctx context.Context, found holdings) error {
 	if err != nil {
 		return err
 	}
-	for _, item := range items {
-		if command, owned := r.remedy(item); owned {
-			found.add(item.Kind, command, item.Name)
-		}
-	}
+	found.addOwned(r.tenantScope, items)
 	secrets, err := r.client.Secrets(ctx)
 	for _, s := range secrets {
 		if r.may(access.WriteSecret, access.Object{Name: s.Name}) {
@@ -124,6 +157,16 @@ func (r *tenantRemoval) findDefined(ctx context.Context, found holdings) error {
 		}
 	}
 	return unlessUnsupported(err)
+}
+
+func (r *tenantRemoval) findQueued(_ context.Context, found holdings) error {
+	launchers, err := r.catalog.Launchers(r.isPrivate)
+	if err != nil {
+		return err
+	}
+	items, err := r.catalog.Queued(launchers)
+	found.addOwned(r.tenantScope, items)
+	return err
 }
 
 func (r *tenantRemoval) findRunning(ctx context.Context, found holdings) error {
@@ -135,8 +178,13 @@ func (r *tenantRemoval) findRunning(ctx context.Context, found holdings) error {
 	if err != nil {
 		return err
 	}
+	launchers, err := r.catalog.Launchers(r.isPrivate)
+	if err != nil {
+		return err
+	}
 	for _, f := range frameworks {
-		owned := !access.SharesTasks(f.Name) && slices.ContainsFunc(f.Roles, r.hasRole)
+		shared := access.SharesTasks(f.Name) || slices.Contains(launchers, f.Name) && f.Principal != r.name
+		owned := !shared && slices.ContainsFunc(f.Roles, r.hasRole)
 		if slices.Contains(kinds, f.Name) { // a shared controller has every tenant's role
 			owned = f.Principal == r.name && r.catalog.KindOwner(f.Name) == r.name
 		}

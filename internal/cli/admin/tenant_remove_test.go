@@ -41,6 +41,9 @@ func TestTenantRules_RemovalUndoesAddition(t *testing.T) {
 func TestTenantScope(t *testing.T) {
 	p := policyWithTenants(t, "a", "aa")
 	p.Rules[ruleNamed(p, "tenant a")].Apps = []string{"/legacy"}
+	p.Rules[ruleNamed(p, "tenant a")].Jobs = []string{"a-*", "shared"}
+	require.NoError(t, giveKind(p, "build", "aa"))
+	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return r.Name == "objects of cache for a" })
 	scope, err := scopeOf(p, "a")
 	require.NoError(t, err)
 	for item, want := range map[work.Item]bool{
@@ -53,10 +56,21 @@ func TestTenantScope(t *testing.T) {
 		{Kind: "batch", Name: "x", Role: "*"}:   false,
 		{Kind: "object", Name: "cache/a-x"}:     true,
 		{Kind: "object", Name: "cache/aa-x"}:    false,
+		{Kind: "object", Name: "build/a-suite"}: false,
+
+		{Kind: "batch", Name: "a-1", Launcher: access.BatchName}:          true,
+		{Kind: "batch", Name: "a-1", JobName: "shared", Launcher: "work"}: false,
+		{Kind: "schedule", Name: "x", Role: "a"}:                          true,
+		{Kind: "schedule", Name: "shared", JobName: "shared"}:             true,
+		{Kind: "schedule", Name: "shared", JobName: "shared", Role: "aa"}: false,
+		{Kind: "pause", Name: "a-x", JobName: "a-x"}:                      true,
+		{Kind: "pause", Name: "shared", JobName: "shared"}:                false,
 	} {
 		_, owned := scope.remedy(item)
 		assert.Equal(t, want, owned, "%v", item)
 	}
+	assert.True(t, scope.isPrivate([]string{"aa", "aa/ci"}))
+	assert.False(t, scope.isPrivate([]string{"aa", "a"}))
 }
 
 func TestTenantRules_UnfinishedRemovalWithAFurtherRole(t *testing.T) {

@@ -16,12 +16,14 @@ import (
 	"github.com/meros-project/meros/master/client"
 )
 
-// An Item is an app, a pod, a Chronos job, a batch job or an object.
+// An Item is an app, a pod, a Chronos job, an object, or what a launcher stores.
 type Item struct {
-	Kind  string `json:"kind"` // app, pod, job, batch or object
+	Kind  string `json:"kind"` // app, pod, job, object, batch, schedule or pause
 	Name  string `json:"name"` // of an object, KIND/NAME
 	State string `json:"state"`
-	Role  string `json:"-"` // of a batch job
+
+	// These fields are for a launcher's items. Launchers of earlier releases list no roles.
+	Launcher, JobName, Role string `json:"-"`
 }
 
 // A Catalog lists the work that is defined in a cluster.
@@ -38,8 +40,8 @@ func CatalogCommand(use, short string, run func(*cobra.Command, *client.Client, 
 	})
 }
 
-// Items returns all that the caller may see. It fails if a registered framework does not answer,
-// other than a tenant's own controller.
+// Items returns all that the caller may see outside launchers. It fails if a registered framework does
+// not answer, other than a tenant's own controller.
 func (c Catalog) Items() ([]Item, error) {
 	items, failures := c.session.definedWork(c.cmd, 0)
 	return items, errors.Join(failures...)
@@ -49,7 +51,7 @@ func (c Catalog) Items() ([]Item, error) {
 func (c Catalog) Kinds() ([]string, error) { return c.session.kinds(c.cmd.Context()) }
 
 // definedWork asks Marathon, Chronos, the masters' launcher and the controllers. One that the cluster
-// does not have is no failure.
+// does not have is no failure. A batchLimit of 0 leaves the launcher out.
 func (s *restSession) definedWork(cmd *cobra.Command, batchLimit int) (items []Item, failures []error) {
 	ctx := cmd.Context()
 	kinds, err := s.kinds(ctx)
@@ -66,7 +68,9 @@ func (s *restSession) definedWork(cmd *cobra.Command, batchLimit int) (items []I
 	}
 	ask("Marathon", s.appItems)
 	ask("Chronos", s.jobItems)
-	ask("the launcher of batch jobs", func(ctx context.Context) ([]Item, error) { return s.batchItems(ctx, batchLimit, cmd.ErrOrStderr()) })
+	if batchLimit > 0 {
+		ask("the launcher of batch jobs", func(ctx context.Context) ([]Item, error) { return s.batchItems(ctx, batchLimit, cmd.ErrOrStderr()) })
+	}
 	for _, kind := range kinds {
 		ask("the controller of "+kind, func(ctx context.Context) ([]Item, error) { return Catalog{cmd, s}.objectsOrWarning(ctx, kind) })
 	}
@@ -122,7 +126,7 @@ func (s *restSession) batchItems(ctx context.Context, limit int, notices io.Writ
 	}
 	jobs, err := newestBatchJobs(ctx, jobclient.New(api.do), limit, notices)
 	for _, j := range jobs {
-		items = append(items, Item{Kind: kindBatch, Name: j.ID, State: string(j.State), Role: j.Role})
+		items = append(items, Item{Kind: kindBatch, Name: j.ID, State: string(j.State)})
 	}
 	return items, err
 }

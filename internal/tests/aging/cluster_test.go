@@ -107,7 +107,9 @@ func (c *cluster) startMaster(name, address, token string) (*node, *launcher.Lau
 	cfg.Master = master.Config{Network: c.network, Batch: batch.New(), Providers: map[string]pool.Provider{"cloud": &c.cloud}}
 	n, err := c.startNode(name, address, token, cfg)
 	require.NoError(c.t, err)
-	queue, err := launcher.New(launcher.Config{Store: store.InCluster(), KeepFor: day, KeepFailedFor: day})
+	jobs := launcher.Config{Store: store.InCluster(), KeepFor: day, KeepFailedFor: day}
+	jobs.Core.JoinRoles = true
+	queue, err := launcher.New(jobs)
 	require.NoError(c.t, err)
 	objects, err := controller.New(prepare, controller.Config{MaxTasks: maxControllerTasks})
 	require.NoError(c.t, err)

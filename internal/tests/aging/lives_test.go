@@ -5,6 +5,7 @@ package aging
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
@@ -52,8 +54,14 @@ func (c *cluster) liveTenant(name string) {
 	}
 	c.certifyTask(c.permanent[0])
 	if strings.HasPrefix(name, "early") { // the job's name has the tenant's, and a leader keeps the metrics of 100 names
+		c.setSchedule(name+"-night", name)
 		c.script(name, `
 			submit --wait --id NAME-job -- job
+			batch pause NAME-job`)
+		c.checkRemovalNamesAll(name)
+		c.script(name, `
+			batch schedules delete NAME-night
+			batch resume NAME-job
 			batch forget NAME-job`)
 	}
 	c.script(name, `
@@ -72,7 +80,28 @@ func (c *cluster) liveTenant(name string) {
 		secret delete NAME/key
 		context use admin
 		context delete member`)
+	c.refusedForSchedule("tenant remove --ignore-absent-slaves "+name, name)
 	c.retry("tenant remove --ignore-absent-slaves " + name)
+	c.refusedForSchedule("tenant add "+name, name)
+}
+
+// refusedForSchedule runs a command while a program's schedule, which has no owner, uses a role.
+func (c *cluster) refusedForSchedule(line, role string) {
+	task := command("", "job")
+	task.Role = role
+	assert.NoError(c.t, c.queue.SetPeriodic(c.t.Context(), job.Periodic{Name: "left", Cron: "@yearly", Task: task}))
+	refusal, err := c.try("", line)
+	assert.Error(c.t, err, line)
+	assert.Contains(c.t, refusal, "(meros batch schedules delete --launcher queue): left")
+	c.run("batch schedules delete --launcher queue left")
+}
+
+func (c *cluster) setSchedule(name, role string) {
+	masters, err := meros.NewClient(c.master.Node)
+	require.NoError(c.t, err)
+	defer masters.Close()
+	spec := job.PeriodicSpec{Cron: "@yearly", Job: &job.Spec{Name: name, Command: "job", Role: role}}
+	assert.NoError(c.t, masters.Do(c.t.Context(), http.MethodPut, "/service/meros-batch/v1/periodic/"+name, spec, nil))
 }
 
 func (c *cluster) liveRole(name string) {

@@ -145,8 +145,8 @@ func (j *record) nextAttempt() time.Time {
 // summary returns a job as a list shows it.
 func (q *Queue) summary(j *record) job.Job {
 	o := j.opts()
-	v := job.Job{ID: j.id, Number: j.number(), Name: j.name(), State: j.state.public(), Labels: labelMap(o.labels), Parent: o.parent,
-		Children: q.childCounts(j), Submitted: timeOf(j.submitted), NextAttempt: j.nextAttempt()}
+	v := job.Job{ID: j.id, Number: j.number(), Name: j.name(), Role: j.role(), State: j.state.public(), Labels: labelMap(o.labels),
+		Parent: o.parent, Children: q.childCounts(j), Submitted: timeOf(j.submitted), NextAttempt: j.nextAttempt()}
 	if o.array != nil {
 		v.Array = new(job.Array(*o.array))
 	}
@@ -211,7 +211,7 @@ func (q *Queue) list(query *job.Query) *Details {
 		v := q.summary(j)
 		v.Error = envelope.Truncate(v.Error, MaxListedText)
 		page.Jobs = append(page.Jobs, v)
-		bytes += len(v.ID) + len(v.Name) + len(v.Parent) + len(v.Error)
+		bytes += len(v.ID) + len(v.Name) + len(v.Role) + len(v.Parent) + len(v.Error)
 		if v.Array != nil {
 			bytes += len(v.Array.Indices)
 		}
@@ -288,7 +288,7 @@ func (j *record) describeSpec(v *job.Job) {
 	}
 	t := s.member(0)
 	v.Members = j.memberIDs()
-	v.Role, v.Resources, v.Input = t.Role, j.resources(s).String(), inputOf(&t.Task, j.data.bytes())
+	v.Resources, v.Input = j.resources(s).String(), inputOf(&t.Task, j.data.bytes())
 	switch c := t.Task.Command; {
 	case isFunction(t):
 		v.Function = j.name()
