@@ -81,6 +81,8 @@ func TestAccessOfEveryRoute(t *testing.T) {
 		{route: "GET /files/browse", query: "?path=" + sandbox, allowed: owners},
 		{route: "GET /volumes", allowed: readers},
 		{route: "GET /volumes/archive", query: "?role=db&id=v", allowed: "operator"}, {route: "PUT /volumes/archive", query: "?role=db&id=v", allowed: "operator"},
+		{route: "GET /volumes/trash/archive", query: "?entry=e", allowed: "operator"}, {route: "DELETE /volumes/trash", query: "?entry=e", allowed: "operator"},
+		{route: "POST /volumes/trash/recover", query: "?entry=e&role=db&id=v", allowed: "operator"},
 		{route: "POST " + SessionPath, kind: SessionType, body: session.String(), allowed: owners},
 	}
 	for _, path := range []string{"read", "download", "follow"} {

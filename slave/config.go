@@ -282,6 +282,10 @@ type Config struct {
 	// much is free. It counts for at most DiskHeadroom, and at most a quarter of the disk. Defaults
 	// to 256 MiB; negative means no minimum.
 	MinFreeDisk int64
+	// KeepDeletedVolumes is how long the content of a destroyed or overwritten volume can be recovered,
+	// in the slave's running time. It is erased sooner if less than DiskHeadroom is free. Defaults to
+	// 24 h; negative means that it is erased at once.
+	KeepDeletedVolumes time.Duration
 	// CollectEvery is how often the slave checks for sandboxes to delete. Defaults to 1 min.
 	CollectEvery time.Duration
 	// CompactBytes is the size below which the journal is not rewritten. Defaults to 16 MiB.
@@ -475,6 +479,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MaxSandboxes == 0 {
 		c.MaxSandboxes = 100_000
+	}
+	if c.KeepDeletedVolumes == 0 {
+		c.KeepDeletedVolumes = 24 * time.Hour
 	}
 	if c.DiskHeadroom == 0 {
 		c.DiskHeadroom = 0.1

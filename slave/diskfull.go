@@ -47,16 +47,29 @@ func (s *Slave) reportSpace(d workdir.Space) {
 type spaceNeed struct {
 	bytes uint64
 	share float64
+	// allocated means that the space may never be written to, so the volumes' trash counts as free.
+	allocated bool
+}
+
+func (n spaceNeed) bytesOn(d workdir.Space) uint64 {
+	return cmp.Or(n.bytes, min(lowSpace, d.Share(n.share))) + minFreeBytes
 }
 
 func (n spaceNeed) metBy(d workdir.Space) bool {
-	want := cmp.Or(n.bytes, min(lowSpace, d.Share(n.share)))
-	return d.Total == 0 || d.Free >= want+minFreeBytes && !d.NoInodes
+	return d.Total == 0 || d.Free >= n.bytesOn(d) && !d.NoInodes
+}
+
+func (s *Slave) hasRoom(need spaceNeed) bool {
+	d := s.collector.space(s.workDir.Path)
+	if need.allocated && !need.metBy(d) {
+		d.Free += s.volumes.TrashBytes()
+	}
+	return need.metBy(d)
 }
 
 // launchNeed is the space for a container's sandbox: its disk without persistent volumes.
 func launchNeed(rs resource.Resources) spaceNeed {
-	need := spaceNeed{share: 0.5}
+	need := spaceNeed{share: 0.5, allocated: true}
 	for i := range rs {
 		if r := &rs[i]; r.Name == resource.Disk && r.Volume == nil {
 			need.bytes += uint64(r.Scalar.Float() * (1 << 20))
@@ -65,11 +78,11 @@ func launchNeed(rs resource.Resources) spaceNeed {
 	return need
 }
 
-// makeRoom deletes the sandboxes of ended tasks, oldest first and whatever their age, until need
-// is met or none is left. It costs one system call when there is room.
+// makeRoom purges the volumes' trash and then deletes the sandboxes of ended tasks, oldest first and
+// whatever their age, until need is met or none is left. It costs one system call when there is room.
 func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
 	c := &s.collector
-	if need.metBy(c.space(s.workDir.Path)) {
+	if s.hasRoom(need) {
 		return
 	}
 	select {
@@ -79,14 +92,20 @@ func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
 	}
 	c.reclaiming.Lock()
 	defer c.reclaiming.Unlock()
-	s.emptyTrash(ctx)
+	s.eraseDeleted(ctx)
 	s.fileStore.EmptyCache()
+	if need.allocated {
+		s.volumes.PurgeForSpace(ctx, 0)
+	} else {
+		s.volumes.PurgeForSpace(ctx, need.bytesOn(c.space(s.workDir.Path)))
+	}
+
 	var all []unusedSandbox
 	s.eachUnused(ctx, func(u unusedSandbox) { all = append(all, u) })
 	sortOldestFirst(all)
 	deleted := 0
 	for _, u := range all {
-		if ctx.Err() != nil || need.metBy(c.space(s.workDir.Path)) {
+		if ctx.Err() != nil || s.hasRoom(need) {
 			break
 		}
 		gone, err := s.deleteSandbox(ctx, u.path)

@@ -16,6 +16,7 @@ func (s *Slave) duties() []func(context.Context) {
 		func(ctx context.Context) { s.running.run(ctx, s.cfg.Logger) },
 		s.watchCertificate,
 		s.watchSpace,
+		s.volumes.WatchTrash,
 		s.watchWrites,
 		s.probeDisk,
 		s.network.WatchFirewall,

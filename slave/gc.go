@@ -55,8 +55,10 @@ func (s *Slave) runCollector(ctx context.Context) {
 	defer t.Stop()
 	for {
 		s.collector.reclaiming.Lock()
-		s.emptyTrash(ctx)
+		s.eraseDeleted(ctx)
 		s.collector.reclaiming.Unlock()
+		s.volumes.SweepTrash(ctx)
+		s.volumes.PurgeForSpace(ctx, 0)
 		s.collectOnce(ctx)
 		s.collectImages()
 		select {
@@ -68,16 +70,15 @@ func (s *Slave) runCollector(ctx context.Context) {
 	}
 }
 
-// Deletion is slow, so sandboxes and volumes are first renamed into trash directories, which
+// Deletion is slow, so sandboxes and volumes are first renamed into directories that
 // other users cannot read.
 func (s *Slave) deletedSandboxes() string { return filepath.Join(s.workDir.Path, "slaves", ".deleted") }
 
-// emptyTrash empties the trash directories, including entries of earlier runs.
-func (s *Slave) emptyTrash(ctx context.Context) {
-	for _, dir := range []string{s.volumes.Trash(), s.deletedSandboxes()} {
-		if err := disk.Empty(ctx, dir); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("failed to remove deleted sandboxes or volumes; will retry", "err", err)
-		}
+// eraseDeleted empties those directories, including what earlier runs have left.
+func (s *Slave) eraseDeleted(ctx context.Context) {
+	s.volumes.Erase(ctx)
+	if err := disk.Empty(ctx, s.deletedSandboxes()); err != nil && ctx.Err() == nil {
+		s.cfg.Logger.Warn("failed to remove deleted sandboxes; will retry", "err", err)
 	}
 }
 
@@ -94,6 +95,10 @@ func (s *Slave) currentSandboxAge() time.Duration {
 	usage, err := s.collector.usage(s.workDir.Path)
 	if err != nil {
 		s.cfg.Logger.Warn("failed to read the disk usage", "err", err)
+	}
+	if trash := s.volumes.TrashBytes(); trash > 0 { // it gives way first, so it shortens no sandbox's life
+		d := s.collector.space(s.workDir.Path)
+		usage = max(d.InodeUsage, usage-float64(trash)/float64(d.Used+d.Free))
 	}
 	age := s.cfg.sandboxAge(usage)
 	if age == 0 {

@@ -156,13 +156,13 @@ func TestWhatASlaveWasDeletingWhenItWasStoppedIsDeletedByTheNext(t *testing.T) {
 	outside := filepath.Join(l.workDir.Path, "outside")
 	require.NoError(t, os.Mkdir(outside, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(outside, "file"), nil, 0o644))
-	for _, dir := range []string{l.deletedSandboxes(), l.volumes.Trash()} {
+	for _, dir := range []string{l.deletedSandboxes(), filepath.Join(l.workDir.Path, "volumes/deleted")} {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, "1/a/b"), 0o755))
 		require.NoError(t, os.Symlink(outside, filepath.Join(dir, "1/a/link")))
 		require.NoError(t, os.Symlink(filepath.Join(outside, "file"), filepath.Join(dir, "1/a/b/link")))
 	}
-	l.emptyTrash(t.Context())
-	for _, dir := range []string{l.deletedSandboxes(), l.volumes.Trash()} {
+	l.eraseDeleted(t.Context())
+	for _, dir := range []string{l.deletedSandboxes(), filepath.Join(l.workDir.Path, "volumes/deleted")} {
 		left, err := os.ReadDir(dir)
 		require.NoError(t, err)
 		require.Empty(t, left)
@@ -293,7 +293,7 @@ func TestAVolumeOutlivesEverythingUntilItIsDestroyed(t *testing.T) {
 	require.Equal(t, "kept\n", string(b))
 
 	operate("destroy", 2, offer.OperationDestroy)
-	testenv.Eventually(t, "its data are gone from the disk", func() bool {
+	testenv.Eventually(t, "its directory is gone", func() bool {
 		return len(globbed(filepath.Join(dir, "volumes/roles/db/*")))+len(globbed(filepath.Join(dir, "volumes/deleted/*"))) == 0
 	})
 	require.FileExists(t, filepath.Join(outside, "file"), "links in it are not followed")

@@ -42,6 +42,10 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 		"GET /state":              needs(access.ViewCluster, shown),
 		"GET /version":            needs(access.ViewCluster, shown),
 
+		"GET /volumes/trash/archive":  s.whileRunning(s.volumes.SaveEntryHandler()),
+		"POST /volumes/trash/recover": s.whileRunning(s.volumes.RecoverHandler()),
+		"DELETE /volumes/trash":       s.whileRunning(s.volumes.PurgeHandler()),
+
 		"POST " + SessionPath:         s.serveSession,
 		"POST " + slavehttp.AgentPath: s.newAgentHandler(source).ServeHTTP,
 		slavehttp.ExecutorPath:        s.executorAPI.handler.ServeHTTP,

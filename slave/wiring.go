@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
+	"time"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/files"
@@ -72,6 +73,10 @@ func (s *Slave) newVolumes() *volumes.Set {
 		Space:    s.space,
 		Collect:  s.collector.wake,
 		Launches: &s.live.deleting,
+		Keep:     max(0, s.cfg.KeepDeletedVolumes),
+		Headroom: max(0, s.cfg.DiskHeadroom),
+		Now:      func() time.Time { return s.collector.now() },
+		Cutoff:   s.running.cutoff,
 	})
 }
 

@@ -200,7 +200,7 @@ var rooms = []room{
 	{path: "internal/api/jobclient", ours: []string{"internal/api/recovery", "internal/base/poolnames", "offer/...", "master/client", "framework/launcher/core", "framework/launcher/job"}},
 	{path: "master/console", ours: []string{"master", "internal/api/console/..."}},
 	{path: "master/client", ours: []string{"internal/api/recovery", "internal/base/jobvars", "internal/api/tunnel", "internal/auth/ca", "internal/proto/files", "master/pool", "offer/...", "election", "isolation", "isolation/stream", "internal/core/message", "internal/proto/transport"}},
-	{path: "slave/internal/...", ours: []string{"slave/internal/...", "offer", "offer/resource", "offer/access", "election", "isolation/...",
+	{path: "slave/internal/...", ours: []string{"slave/internal/...", "offer", "offer/resource", "offer/access", "election", "isolation/...", "internal/storage/integrity",
 		"internal/base/...", "internal/core/message", "internal/core/slavecore", "internal/storage/history", "internal/storage/volumetar",
 		"internal/proto/files", "internal/proto/transport", "internal/proto/wire", "internal/host/firewall", "internal/host/services",
 		"internal/api/slavehttp"}},

@@ -3,8 +3,12 @@ package volumes
 import (
 	"context"
 	"fmt"
+	"io/fs"
+	"math"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,7 +31,9 @@ var errNoView = reply.Error(http.StatusServiceUnavailable, "the slave is not run
 
 // A volumeCopy is a save or a restore in progress.
 type volumeCopy struct {
+	volume   *resource.Resource
 	dir      string
+	before   fs.FileInfo  // of dir, when a restore began
 	size     int64        // of the volume, in bytes
 	user     offer.TaskID // a task that had the volume when the copy began
 	restore  bool
@@ -109,6 +115,7 @@ func isVolume(r *resource.Resource, role, id string) bool {
 
 // ServeList answers with the volumes that the caller may copy, or with the one that the parameter
 // "id" names. The bytes in a volume's files are left out if there was no time to add them up.
+// The parameter "trash" adds the entries of the trash, or the one that it names.
 func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 	type row struct {
 		ID    string       `json:"id"`
@@ -142,7 +149,30 @@ func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 		}
 		rows = append(rows, out)
 	}
-	reply.JSON(w, map[string]any{"volumes": rows, "keeps_attributes": volumetar.KeepsAttributes})
+
+	answer := map[string]any{"volumes": rows, "keeps_attributes": volumetar.KeepsAttributes}
+	if s.env.Keep > 0 {
+		answer["trash_seconds"] = int64(math.Ceil(s.env.Keep.Seconds()))
+		answer["trash_room"] = s.spareBytes(s.env.Space()) + int64(s.TrashBytes())
+	}
+	if r.URL.Query().Has("trash") {
+		answer["trash"] = s.listTrash(r.Context(), r.URL.Query().Get("trash"))
+	}
+	reply.JSON(w, answer)
+}
+
+// checkParameters refuses a parameter that would be ignored, such as one that asks for a dry run.
+func checkParameters(r *http.Request, allowed ...string) error {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return reply.Error(http.StatusBadRequest, fmt.Sprintf("query: %.200v", err))
+	}
+	for name, values := range query {
+		if !slices.Contains(allowed, name) || len(values) > 1 {
+			return reply.Error(http.StatusBadRequest, fmt.Sprintf("parameter %.40q: is unknown or repeated (allowed once each: %s)", name, strings.Join(allowed, ", ")))
+		}
+	}
+	return nil
 }
 
 // SaveHandler serves a volume as a tar archive.
@@ -166,13 +196,13 @@ func (s *Set) copiesVolume(serve func(http.ResponseWriter, *http.Request, *volum
 		}
 		defer release()
 		missing := reply.Error(http.StatusNotFound, fmt.Sprintf("volume %.255q of role %.255q is not on this slave", id, role))
-		dir, err := s.Dir(&resource.Resource{Reservations: []resource.Reservation{{Role: role}}, Volume: &resource.Volume{ID: id}})
+		dir, err := s.dirOf(role, id)
 		if err != nil {
 			reply.Fail(w, missing)
 			return
 		}
 		// Watch for launches before asking the core, so that none falls between the two.
-		c := &volumeCopy{dir: dir, restore: r.Method == http.MethodPut}
+		c := &volumeCopy{dir: dir, restore: r.Method == http.MethodPut || r.Method == http.MethodPost}
 		if !s.copies.add(c) {
 			reply.Fail(w, reply.Error(http.StatusConflict, "another restore of this volume is in progress"))
 			return
@@ -188,8 +218,9 @@ func (s *Set) copiesVolume(serve func(http.ResponseWriter, *http.Request, *volum
 			reply.Fail(w, missing)
 			return
 		}
-		volume := &v.Slave.Resources[n]
-		c.size, c.user = int64(volume.Scalar/1000)<<20+int64(volume.Scalar%1000)<<20/1000, volumeUser(v, volume)
+		c.volume = &v.Slave.Resources[n]
+		c.size = sizeInBytes(c.volume.Scalar)
+		c.user = volumeUser(v, c.volume)
 		if c.user != "" && (c.restore || r.URL.Query().Has("idle")) {
 			err = reply.Error(http.StatusConflict, fmt.Sprintf("task %s uses the volume", c.user))
 		} else {

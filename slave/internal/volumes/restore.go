@@ -3,7 +3,6 @@ package volumes
 import (
 	"archive/tar"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"os/user"
@@ -12,10 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/storage/volumetar"
 	"github.com/meros-project/meros/isolation/unpack"
-	"github.com/meros-project/meros/slave/internal/reply"
 )
 
 func (s *Set) incomingVolumes() string { return filepath.Join(s.env.WorkDir(), "volumes", "incoming") }
@@ -24,58 +21,45 @@ func (s *Set) incomingVolumes() string { return filepath.Join(s.env.WorkDir(), "
 // can reach it, and takes the volume's place in one step once it is on disk. With the parameter
 // "numeric-owner" the names of owners are ignored.
 func (s *Set) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
-	refuse := func(status int, err error) error {
-		return reply.Error(status, fmt.Sprintf("the volume is unchanged: %v", err))
+	if err := checkParameters(r, "role", "id", "numeric-owner", "idle"); err != nil {
+		return err
 	}
-	var before os.FileInfo
 	var incoming string
-	err := errors.Join(MakeDir(c.dir), os.MkdirAll(s.incomingVolumes(), 0o700))
-	if err == nil {
-		before, err = os.Lstat(c.dir)
-	}
+	err := errors.Join(c.noteDir(), os.MkdirAll(s.incomingVolumes(), 0o700))
 	if err == nil {
 		incoming, err = os.MkdirTemp(s.incomingVolumes(), "")
 	}
 	if err != nil {
-		return refuse(http.StatusInternalServerError, err)
+		return errUnchanged(http.StatusInternalServerError, err)
 	}
 	defer func() {
-		_ = s.discardVolume(incoming) // otherwise at the next start
+		_ = s.discard(incoming) // otherwise at the next start
 		s.env.Collect()
 	}()
+
 	conn, fresh := patientConn{w, r}, filepath.Join(incoming, "volume")
 	var omitted volumetar.Omitted
 	if err := s.unpackVolume(conn, fresh, c.size, &omitted); err != nil {
-		return refuse(http.StatusUnprocessableEntity, err)
+		return errUnchanged(http.StatusUnprocessableEntity, err)
 	}
 	_ = conn.extend(time.Time{}) // the disk may take long
 	if err := errors.Join(syncTree(fresh), conn.extend(time.Now().Add(volumeSilence))); err != nil {
-		return refuse(http.StatusInternalServerError, err)
+		return errUnchanged(http.StatusInternalServerError, err)
 	}
-	s.env.Launches.Lock() // no container is given the volume meanwhile
-	if now, gone := os.Lstat(c.dir); gone != nil || !os.SameFile(before, now) {
-		err = errors.New("it was deleted meanwhile")
-	} else if c.launched.Load() {
-		err = errors.New("a task has started on it meanwhile")
-	} else {
-		err = replaceDir(fresh, c.dir)
-	}
-	s.env.Launches.Unlock()
-	if err != nil {
-		return refuse(http.StatusConflict, err)
-	}
-	// A move destroys the source after this answer. The parents may be as new as the volume.
-	for dir := filepath.Dir(c.dir); len(dir) > len(s.env.WorkDir()); dir = filepath.Dir(dir) {
-		if err := osfile.SyncDir(dir); err != nil {
-			return reply.Error(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", err))
-		}
-	}
-	s.full.forget(time.Now(), c.dir)
+
 	if warning := omitted.Warning(); warning != "" {
 		w.Header().Set("Meros-Warning", warning)
 	}
-	reply.JSON(w, struct{}{})
-	return nil
+	return s.replaceContent(conn, c, fresh, "")
+}
+
+// noteDir creates the volume's directory if it is missing, and remembers which one it is.
+func (c *volumeCopy) noteDir() error {
+	err := MakeDir(c.dir)
+	if err == nil {
+		c.before, err = os.Lstat(c.dir)
+	}
+	return err
 }
 
 func (s *Set) unpackVolume(conn patientConn, dir string, size int64, omitted *volumetar.Omitted) error {
@@ -92,6 +76,7 @@ func (s *Set) unpackVolume(conn patientConn, dir string, size int64, omitted *vo
 		written += n
 		if written > checked {
 			checked = written + 4<<20
+			s.PurgeForSpace(conn.r.Context(), 0)
 			if space, minFree := s.env.Space(); space.Usable() < minFree {
 				return errors.New("the slave's disk is full: a restore needs room beside the old data")
 			}

@@ -1,6 +1,7 @@
 // Package volumes keeps the directories of persistent volumes. It creates, destroys, saves and
 // restores them, decides who may copy one and which accounts reach it, objects to operations that
-// would harm its content, and reports one that is nearly full.
+// would harm its content, and reports one that is nearly full. Destroyed and replaced content waits
+// in a trash (trash.go) until its age or a lack of space purges it (trash_purge.go).
 package volumes
 
 import (
@@ -19,6 +20,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/duty"
@@ -35,10 +37,18 @@ type Env struct {
 	View func(context.Context) *slavecore.View
 	// Space returns the room on the disk, and how many bytes of it must stay free.
 	Space func() (space workdir.Space, minFree uint64)
-	// Collect has the Trash emptied soon.
+	// Collect has SweepTrash and Erase called soon.
 	Collect func()
 	// While Launches is locked, no container is given a volume.
 	Launches sync.Locker
+
+	// Keep is how long the trash keeps an entry; zero for no trash.
+	Keep time.Duration
+	// Headroom is the share of the disk that the trash leaves free.
+	Headroom float64
+	// Now dates an entry, and Cutoff returns the date before which one has reached an age.
+	Now    func() time.Time
+	Cutoff func(age time.Duration) time.Time
 }
 
 // A Set is the persistent volumes of a slave. It is safe for concurrent use.
@@ -46,21 +56,37 @@ type Set struct {
 	env    Env
 	copies volumeCopies
 	full   fullVolumes
+	trash  trash
+
+	purging sync.Mutex // so that one shortage purges no more than it needs
+	erasing sync.Mutex
 }
 
 // New returns a Set, and does no I/O.
 func New(env Env) *Set {
-	return &Set{env: env, full: fullVolumes{report: env.Report.PassingProblem}}
+	return &Set{env: env, full: fullVolumes{report: env.Report.PassingProblem},
+		trash: trash{entries: map[string]*entry{}, added: make(chan struct{}, 1)}}
 }
 
-// Recover discards what the slave's last run has left, given the records of its journal.
+// Recover loads the trash and discards what the slave's last run has left, given the records of its journal.
 func (s *Set) Recover(records []slavecore.Record) {
-	s.Apply(nil, destroyedVolumes(records))  // that run may have ended before it had deleted them
-	_ = s.discardVolume(s.incomingVolumes()) // or in the middle of a restore
+	s.loadTrash()
+	s.Apply(nil, destroyedVolumes(records)) // that run may have ended before it had deleted them
+	_ = s.discard(s.incomingVolumes())      // or in the middle of a restore
 }
 
-// Trash returns the directory to which destroyed volumes are moved.
-func (s *Set) Trash() string { return filepath.Join(s.env.WorkDir(), "volumes", "deleted") }
+func (s *Set) discardedDir() string { return filepath.Join(s.env.WorkDir(), "volumes", "deleted") }
+
+// Erase deletes the directories that were discarded, including those of earlier runs.
+func (s *Set) Erase(ctx context.Context) {
+	s.erasing.Lock()
+	defer s.erasing.Unlock()
+	if err := disk.Empty(ctx, s.discardedDir()); err != nil && ctx.Err() == nil {
+		s.env.Log.Warn("failed to remove deleted volumes; will retry", "err", err)
+	}
+}
+
+func sizeInBytes(mib resource.Scalar) int64 { return int64(mib/1000)<<20 + int64(mib%1000)<<20/1000 }
 
 // Borrowed returns the volume of its role that a container mounts without holding it.
 func Borrowed(spec *isolation.Spec, v offer.Volume) *resource.Resource {
@@ -69,16 +95,16 @@ func Borrowed(spec *isolation.Spec, v offer.Volume) *resource.Resource {
 }
 
 // Dir returns the directory of a persistent volume.
-func (s *Set) Dir(r *resource.Resource) (string, error) {
-	id := r.Volume.ID
+func (s *Set) Dir(r *resource.Resource) (string, error) { return s.dirOf(r.Role(), r.Volume.ID) }
+
+func (s *Set) dirOf(role, id string) (string, error) {
 	if id == "" || id == "." || id == ".." || strings.ContainsAny(id, "/\\\x00") {
 		return "", fmt.Errorf("id %q is not a file name", id)
 	}
-	role := url.PathEscape(r.Role())
 	if role == "." || role == ".." {
-		return "", fmt.Errorf("role %q is not a file name", r.Role())
+		return "", fmt.Errorf("role %q is not a file name", role)
 	}
-	return filepath.Join(s.env.WorkDir(), "volumes", "roles", role, id), nil
+	return filepath.Join(s.env.WorkDir(), "volumes", "roles", url.PathEscape(role), id), nil
 }
 
 // MakeDir creates the directory of a volume, unless it exists.
@@ -124,7 +150,7 @@ func (s *Set) Apply(create, destroy resource.Resources) {
 			continue
 		}
 		// Rename it now, so that a new volume with the same ID is empty.
-		if err := s.discardVolume(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := s.destroyVolume(&r, dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.env.Log.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)
 		}
 	}
@@ -133,16 +159,27 @@ func (s *Set) Apply(create, destroy resource.Resources) {
 	}
 }
 
-// discardVolume moves a directory to the trash, which the collector empties.
-func (s *Set) discardVolume(dir string) error {
+func (s *Set) destroyVolume(r *resource.Resource, dir string) error {
+	s.full.forget(time.Now(), dir)
+	if s.worthKeeping(dir) {
+		err := s.moveToTrash(r, dir)
+		if !workdir.IsDiskFull(err) {
+			return err
+		}
+		s.env.Log.Warn("the disk is too full for the trash; erasing a destroyed volume", "volume", r.Volume.ID, "role", r.Role(), "err", err)
+	}
+	return s.discard(dir)
+}
+
+// discard moves a directory to where Erase deletes it, which is slow.
+func (s *Set) discard(dir string) error {
 	if _, err := os.Lstat(dir); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(s.Trash(), 0o700); err != nil {
+	if err := os.MkdirAll(s.discardedDir(), 0o700); err != nil {
 		return err
 	}
-	s.full.forget(time.Now(), dir)
-	return workdir.MoveDir(dir, filepath.Join(s.Trash(), fmt.Sprint(time.Now().UnixNano())))
+	return workdir.MoveDir(dir, filepath.Join(s.discardedDir(), fmt.Sprint(time.Now().UnixNano())))
 }
 
 // destroyedVolumes returns the volumes that the journal records as destroyed and not created again.

@@ -20,8 +20,10 @@ func IsDiskFull(err error) bool {
 // Space is what an ordinary user can write to a disk. A disk of unknown size has Total zero.
 type Space struct {
 	Free, Total uint64
-	NoInodes    bool // few are left
-	OutOfInodes bool // too few for a sandbox
+	Used        uint64  // with Free, it is Total less the blocks that are reserved for root
+	InodeUsage  float64 // the share of the inodes that is used
+	NoInodes    bool    // few are left
+	OutOfInodes bool    // too few for a sandbox
 }
 
 // Usable returns the free bytes, or zero if no sandbox can be created.

@@ -25,10 +25,14 @@ func usedShare(st *unix.Statfs_t) (share float64) {
 	if all := used + float64(st.Bavail); all > 0 { // without the blocks that are reserved for root
 		share = used / all
 	}
-	if st.Files > 0 { // some file systems have no limit
-		share = max(share, 1-float64(st.Ffree)/float64(st.Files))
+	return max(share, inodeUsage(st))
+}
+
+func inodeUsage(st *unix.Statfs_t) float64 {
+	if st.Files == 0 { // some file systems have no limit
+		return 0
 	}
-	return share
+	return 1 - float64(st.Ffree)/float64(st.Files)
 }
 
 // SpaceOf returns the space on the disk of dir.
@@ -38,6 +42,7 @@ func SpaceOf(dir string) Space {
 		return Space{}
 	}
 	return Space{Free: st.Bavail * uint64(st.Bsize), Total: st.Blocks * uint64(st.Bsize), NoInodes: lacksInodes(&st),
+		Used: (st.Blocks - st.Bfree) * uint64(st.Bsize), InodeUsage: inodeUsage(&st),
 		OutOfInodes: st.Files > 0 && st.Ffree < minFreeInodes/4}
 }
 

@@ -32,7 +32,8 @@ import (
 //	slaves/.deleted/...                           and those that are being deleted
 //	volumes/roles/ROLE/VOLUME                     persistent volumes,
 //	volumes/incoming/...                          those that are being restored,
-//	volumes/deleted/...                           and those that were destroyed
+//	volumes/trash/ENTRY/{entry.json,data}         their destroyed or replaced content, while it is kept
+//	volumes/deleted/...                           and while it is erased
 //	gpus/...                                      which task has which GPU
 //	run/...                                       supervisors and sockets, as far as they are not in memory
 type Dir struct {
@@ -94,7 +95,7 @@ func (d *Dir) tightenModes() {
 		}
 	}
 	const framework = "slaves/[^.]*/frameworks/*"
-	tighten(0o700, "meta", "images", "fetched", "gpus", "slaves/.deleted", "volumes/incoming", "volumes/deleted")
+	tighten(0o700, "meta", "images", "fetched", "gpus", "slaves/.deleted", "volumes/incoming", "volumes/deleted", "volumes/trash")
 	tighten(0o711, ".", "volumes", "volumes/roles", "slaves", "slaves/*", "slaves/[^.]*/frameworks", framework, framework+"/*")
 	tighten(0o755, "discovery")
 	tighten(0o644, "lock", "discovery/*.*")
