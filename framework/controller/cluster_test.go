@@ -170,6 +170,9 @@ func TestHTTP(t *testing.T) {
 	expect([][3]string{
 		{"GET v1/objects/a", "", `^200.*"id":"script~a~k~\w+","state":"waiting".*"why":"\w`},
 		{"GET metrics/prometheus", "", `controller_tasks 1\n`},
+		{"DELETE v1/objects/a?wipe=", "", `^400.*wipe`},
+		{"DELETE v1/objects/a?dry_run=true&force", "", `^200`},
+		{"GET v1/objects/a", "", `^200`},
 		{"DELETE v1/objects/a", "", `^202.*"deleting":true`},
 		{"DELETE v1/objects/b", "", `^404`},
 	}...)

@@ -44,10 +44,11 @@ func newHandler(c *client, in *instance, checker *access.Checker) http.Handler {
 	mux.Handle("GET /v1/objects", a.route(access.ViewObject, a.get, "watch", "label", "prefix", "owner"))
 	mux.Handle("GET /v1/objects/{name}", a.route(access.ViewObject, a.get, "watch"))
 	mux.Handle("PUT /v1/objects/{name}", a.route(access.WriteObject, a.put, "dry_run"))
-	mux.Handle("DELETE /v1/objects/{name}", a.route(access.WriteObject, a.delete, "wipe", "force"))
+	mux.Handle("DELETE /v1/objects/{name}", a.route(access.WriteObject, a.delete, "wipe", "force", "dry_run"))
 	mux.Handle("PUT /v1/objects/{name}/values/{input}", a.route(access.WriteObject, a.putValue))
 	mux.Handle("POST /v1/objects/{name}/events/{input}", a.route(access.WriteObject, a.postEvent))
 	mux.Handle("POST /v1/objects/{name}/adopt/{volumes}", a.route(access.WriteObject, a.adopt))
+	mux.Handle("POST /v1/objects/{name}/hold/{volumes}", a.route(access.WriteObject, a.hold))
 	mux.HandleFunc("GET /metrics", a.metrics)
 	mux.HandleFunc("GET /metrics/prometheus", a.metrics)
 	mux.HandleFunc("GET /ping", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, struct{}{}) })
@@ -230,8 +231,31 @@ func (a *api) put(x exchange) error {
 }
 
 func (a *api) delete(x exchange) error {
-	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Delete, Name: x.name, Wipe: x.flags["wipe"], Force: x.flags["force"]})
-	return x.finish(http.StatusAccepted, reply.Object, err)
+	// A bare "wipe" is true, but "wipe=" is what an unset variable leaves.
+	for parameter := range strings.SplitSeq(strings.ToLower(x.r.URL.RawQuery), "&") {
+		if parameter == "wipe=" {
+			return badRequest(`wipe "": is not valid (allowed: true, false)`)
+		}
+	}
+	q := core.Request{Verb: core.Delete, Name: x.name, Wipe: x.flags["wipe"], Force: x.flags["force"], DryRun: x.flags["dry_run"]}
+	reply, err := a.client.call(x.ctx, q)
+	if err != nil || q.DryRun {
+		return x.finish(http.StatusOK, reply.Object, err)
+	}
+
+	p, _ := access.PrincipalFrom(x.ctx)
+	a.in.log.Info("deleting an object", "kind", a.in.core.Kind, "object", x.name, "volumes", reply.Object.Volumes,
+		"caller", p.Name, "from", x.r.RemoteAddr)
+	return x.finish(http.StatusAccepted, reply.Object, nil)
+}
+
+func (a *api) hold(x exchange) error {
+	q := core.Request{Verb: core.Hold, Name: x.name, Volumes: x.r.PathValue("volumes")}
+	if err := x.decodeBody(&q.Hold); err != nil {
+		return err
+	}
+	reply, err := a.client.call(x.ctx, q)
+	return x.finish(http.StatusOK, map[string]bool{"stopped": reply.Stopped}, err)
 }
 
 func (a *api) adopt(x exchange) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -117,6 +118,34 @@ func TestVolumes_StayUntilWiped(t *testing.T) {
 	s.remove("a", DeleteOptions{Wipe: true})
 	s.Run(time.Minute)
 	require.Equal(t, []string{"epoch"}, slices.Collect(maps.Keys(s.entries())), "slaves have confirmed both wipes")
+}
+
+// The task returns to its volumes however the hold ends, even if it is never retried otherwise.
+func TestVolumes_HoldStopsTheTask(t *testing.T) {
+	s := simulate(t, 1, scriptKind())
+	s.apply("a", script{Keys: keys(1), Volume: true, Command: "serve"})
+	s.await("a", tally{Ready: 1})
+	volume := s.f.Processes()[0].Task.Resources.Volumes()[0].Volume.ID
+	hold := func(h kindapi.Hold) core.Reply {
+		return s.do(core.Request{Verb: core.Hold, Name: "a", Volumes: strings.TrimSuffix(volume, ".0"), Hold: h})
+	}
+	release := func() { hold(kindapi.Hold{Token: "mine", Release: true}) }
+	expire := func() { s.Run(30 * time.Second) }
+
+	for i, end := range []func(){release, expire, s.restart} {
+		require.False(t, hold(kindapi.Hold{Token: "mine"}).Stopped)
+		for range 3 {
+			s.Run(20 * time.Second)
+			require.True(t, hold(kindapi.Hold{Token: "mine"}).Stopped)
+		}
+		require.ErrorContains(t, hold(kindapi.Hold{Token: "other", Release: true}).Err, "another command")
+		require.Len(t, s.f.Processes(), i+1)
+
+		end()
+		s.Until(20*time.Second, func() bool { return len(s.f.Processes()) == i+2 })
+		s.await("a", tally{Ready: 1})
+		require.Equal(t, volume, s.f.Processes()[i+1].Task.Resources.Volumes()[0].Volume.ID)
+	}
 }
 
 // The next object of a name may have another owner. Its slave still has the old volume when it is created.

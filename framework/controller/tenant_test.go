@@ -80,7 +80,7 @@ func TestTenants(t *testing.T) {
 	testenv.Eventually(t, "the owner sees it", func() bool { return strings.Contains(ask("alice", "GET /tasks"), "script~a-1~k~") })
 	require.Contains(t, ask("alice", "GET /tasks"), `"role":"a"`)
 	require.Contains(t, ask("alice", "GET v1/objects"), `"owner":"alice"`)
-	for _, request := range []string{"GET v1/objects/a-1", "GET v1/objects/a-1?watch", "PUT v1/objects/a-1", "DELETE v1/objects/a-1", "GET metrics",
+	for _, request := range []string{"GET v1/objects/a-1", "GET v1/objects/a-1?watch", "PUT v1/objects/a-1", "DELETE v1/objects/a-1", "POST v1/objects/a-1/hold/x", "GET metrics",
 		"PUT v1/objects/a-1/values/load", "POST v1/objects/a-1/events/idle"} {
 		require.Regexp(t, "^403", ask("bob", request), request)
 	}

@@ -111,3 +111,9 @@ type Error struct {
 	Error  string       `json:"error"`
 	Reason offer.Reason `json:"reason"`
 }
+
+// A Hold begins, renews or releases a hold on a task's volumes.
+type Hold struct {
+	Token   string `json:"token"`
+	Release bool   `json:"release,omitempty"`
+}

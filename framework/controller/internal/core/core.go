@@ -92,6 +92,7 @@ type object struct {
 	findings *findings                                // of the last list of volumes, until they are applied
 	orphans  []*inventory.Set                         // volumes with its name, but without a record
 	strays   ordered.Map[offer.TaskID, offer.SlaveID] // see noteStray
+	holds    map[offer.TaskID]hold
 
 	queued   bool
 	busy     bool                     // a commit is in flight

@@ -28,6 +28,7 @@ const (
 	Get     Verb = "get"
 	Changes Verb = "changes" // of the object Name, or of all objects, since Cursor
 	Adopt   Verb = "adopt"   // the orphaned Volumes
+	Hold    Verb = "hold"    // the Volumes
 
 	SetValue  Verb = "value"
 	SendEvent Verb = "event"
@@ -37,7 +38,7 @@ const (
 
 // Writes reports whether a verb is one that changes an object.
 func (v Verb) Writes() bool {
-	return slices.Contains([]Verb{Apply, ApplyWithMetadata, Delete, SetValue, SendEvent, Adopt}, v)
+	return slices.Contains([]Verb{Apply, ApplyWithMetadata, Delete, SetValue, SendEvent, Adopt, Hold}, v)
 }
 
 // A Caller is a principal. The zero value is the program itself, which is not checked.
@@ -75,7 +76,8 @@ type Request struct {
 	UID    string `json:",omitempty"`
 
 	Wipe, Force bool
-	Volumes     string `json:",omitempty"` // the ID of the task that they were made for
+	Volumes     string       `json:",omitempty"` // the ID of the task that they were made for
+	Hold        kindapi.Hold `json:",omitzero"`
 
 	// Input names a value or an event. EventID defaults to ID.
 	Input, EventID string          `json:",omitempty"`
@@ -93,6 +95,7 @@ const UnknownVerb = "the leading instance does not know the request"
 type Reply struct {
 	Err *offer.Refusal
 	kindapi.Applied
+	Stopped bool `json:",omitempty"` // no task has the held volumes
 
 	Events []kindapi.Event
 	Cursor Cursor
@@ -153,6 +156,8 @@ func (c *Core) serveWrite(o *object, ask Asked) {
 		c.effect(Answer{ask.Token, Reply{Err: err}, true})
 	case verb == SetValue || verb == SendEvent:
 		c.receiveInput(o, ask)
+	case verb == Hold:
+		c.effect(Answer{ask.Token, c.serveHold(o, &ask.Request), true})
 	case verb == Adopt:
 		c.serveAdoption(o, ask)
 	default:

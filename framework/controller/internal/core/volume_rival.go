@@ -53,10 +53,10 @@ func (o *object) outranking(t *task, record taskRecord) taskRecord {
 
 // volumesInDoubt reports whether a task must not start on its recorded volumes now.
 func (c *Core) volumesInDoubt(o *object, t *task) bool {
-	return t.VolumeRole != "" && (c.survey.restored || o.newestRival(t) != nil)
+	return t.VolumeRole != "" && (c.survey.restored || c.volumesHeld(o, t) || o.newestRival(t) != nil)
 }
 
-// recall takes a waiting task back from the launcher. It is parked once it has ended.
+// recall takes a task back from the launcher. It is parked once it has ended.
 func (c *Core) recall(t *task) {
 	if !t.recalled {
 		t.recalled = true

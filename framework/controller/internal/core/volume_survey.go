@@ -185,7 +185,7 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 	if t.Progress.Home != "" { // a slave may return with a rival
 		c.survey.poll.Want(c.now.Add(inventory.Urgent))
 	}
-	if !t.parked || o.newestRival(t) != nil {
+	if !t.parked || c.volumesHeld(o, t) || o.newestRival(t) != nil {
 		return
 	}
 	switch orphans := o.orphansOf(t); {
