@@ -21,7 +21,7 @@ var withoutJSON = map[string]string{
 	"only confirms what its exit status says": "acl remove, batch pause, batch resume, ca retire, ca revoke, ca rotate, context delete, " +
 		"context set, context use, deactivate, delete, drain, gone, jobs delete, pool delete, reactivate, resume, " +
 		"secret delete, slurm install, teardown, tenant allow, " +
-		"volumes ack, volumes adopt, volumes delete, weight",
+		"volumes ack, volumes adopt, volumes delete, volumes purge, weight",
 }
 
 // eachCommand visits the commands that a user can run, with their paths below meros.

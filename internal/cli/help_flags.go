@@ -36,7 +36,7 @@ var flagTopics = []struct{ title, patterns string }{
 	{"Networking", "network publish bridge discovery* dns* local-port-*"},
 	{"Isolation", "isolation *-enforce *-path host-volumes *user-namespace* shared-tmp cgroup-* allow-root-tasks " +
 		"task-capabilities task-devices task-disk task-locked-mem task-processes task-user total-task-mem"},
-	{"Sandboxes", "*sandbox* output-* disk-* min-free-disk"},
+	{"Sandboxes", "*sandbox* output-* disk-* min-free-disk keep-deleted-volumes"},
 	{"Notifications", "mail-* slack-* http-notification-*"},
 	{"Security", "tls-* insecure join-token oidc-* audit-* allow-* access-* secret-* secrets"},
 }

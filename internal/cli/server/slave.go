@@ -56,6 +56,7 @@ type slaveFlags struct {
 	maxSandboxes   int
 	headroom       float64
 	minFreeDisk    int64
+	keepDeleted    time.Duration
 	fetchFiles     []string
 	fetchAllow     []string
 	fetchCache     int64
@@ -120,7 +121,8 @@ limits, with at least one cpu.`,
 	f.idle.add(cmd, false)
 	flags.DurationVar(&f.sandboxAge, "sandbox-age", 7*24*time.Hour, "how long an ended task's sandbox is kept on an empty disk; shorter as the disk fills")
 	flags.IntVar(&f.maxSandboxes, "max-sandboxes", 100_000, "`number` of ended tasks' sandboxes that are kept; beyond it the oldest tenth is deleted")
-	flags.Float64Var(&f.headroom, "disk-headroom", 0.1, "`share` of the disk to keep free by deleting ended tasks' sandboxes; 0 for none")
+	flags.Float64Var(&f.headroom, "disk-headroom", 0.1, "`share` of the disk to keep free by purging the volumes' trash and ended tasks' sandboxes; 0 for none")
+	flags.DurationVar(&f.keepDeleted, "keep-deleted-volumes", 24*time.Hour, "how long deleted or replaced data of volumes can be recovered, while the disk has room; 0 erases them at once")
 	flags.Int64Var(&f.minFreeDisk, "min-free-disk", 256, "`MB` of free disk below which the slave takes no new work, capped by --disk-headroom; 0 for no minimum")
 	flags.StringSliceVar(&f.fetchFiles, "fetch-files", nil, "`directory` that tasks' file:// URIs may read; repeatable; none by default")
 	flags.StringSliceVar(&f.fetchAllow, "fetch-allow", nil, "address `range`, as in 127.0.0.0/8, that tasks' URIs and their redirects may reach although it is\nloopback, link-local or cloud metadata; repeatable; none by default")
@@ -186,6 +188,8 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 		return cmdutil.BadFlag("disk-headroom", fmt.Sprint(f.headroom), "must be at most 1, and not below 0")
 	case f.minFreeDisk < 0 || f.minFreeDisk > 1<<30:
 		return cmdutil.BadFlag("min-free-disk", strconv.FormatInt(f.minFreeDisk, 10), "must be 0 or more, and at most 1073741824")
+	case f.keepDeleted < 0:
+		return cmdutil.BadFlag("keep-deleted-volumes", f.keepDeleted.String(), "must be 0 or more, as in 24h")
 	case f.sandboxAge <= 0:
 		return cmdutil.BadFlag("sandbox-age", f.sandboxAge.String(), "must be more than zero, as in 168h")
 	case f.maxSandboxes <= 0:
@@ -200,6 +204,10 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 	cfg.MinFreeDisk = f.minFreeDisk << 20
 	if f.minFreeDisk == 0 {
 		cfg.MinFreeDisk = -1
+	}
+	cfg.KeepDeletedVolumes = f.keepDeleted
+	if f.keepDeleted == 0 {
+		cfg.KeepDeletedVolumes = -1
 	}
 	if f.headroom == 0 {
 		cfg.DiskHeadroom = -1

@@ -169,7 +169,8 @@ func newDelete() *cobra.Command {
 	f := &deleteFlags{}
 	cmd := objectCommand("delete KIND NAME", "Delete an object of a controller, and stop its tasks", nil, f.run)
 	cmd.Long = `Delete an object of a controller, and wait until its tasks have ended and it is gone. Neither the kind
-nor the name may be abbreviated. An object that has persistent volumes is deleted only with --wipe.`
+nor the name may be abbreviated. An object that has persistent volumes is deleted only with --wipe.
+Their data then wait in the trash: apply the object again, and use meros volumes recover.`
 	cmd.Example = "  meros delete cache sessions"
 	checkArgs := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -182,8 +183,22 @@ nor the name may be abbreviated. An object that has persistent volumes is delete
 	cmd.Flags().BoolVar(&f.force, "force", false, "skip the kind's finalizer, and remove the object before its tasks have ended")
 	cmd.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait until the object is gone")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "fail if the object is not gone after this long; the deletion continues; by default no limit")
-	cmdutil.AddYes(cmd)
+	addConfirmationFlags(cmd)
 	return cmd
+}
+
+// nameObjectVolumes names an object's volumes by their keys, and in full if the masters list them.
+func nameObjectVolumes(cmd *cobra.Command, s *restSession, o *kindapi.Object) string {
+	names := fmt.Sprintf("the volumes of its keys %q", o.Volumes)
+	if s.master == nil {
+		return names
+	}
+	for _, v := range surveyVolumes(cmd, s.master).volumes {
+		if v.ownerOfKind(kindObject) == o.Kind+"/"+o.Name {
+			names += ", " + v.String()
+		}
+	}
+	return names
 }
 
 func (f *deleteFlags) run(cmd *cobra.Command, s *restSession, args []string) error {
@@ -197,16 +212,22 @@ func (f *deleteFlags) run(cmd *cobra.Command, s *restSession, args []string) err
 	}
 	id := "object " + kind + "/" + name
 	what := fmt.Sprintf("This deletes %s and stops its tasks (%d)", id, o.TaskCount)
-	if f.wipe {
-		what += ", and destroys its volumes"
+	var destroyed string
+	if f.wipe && len(o.Volumes) > 0 {
+		destroyed = nameObjectVolumes(cmd, s, o) + "; " + cmdutil.VolumeWayBack
+		what += ", and destroys " + destroyed
 	} else if len(o.Volumes) > 0 && !o.Deleting {
 		return fmt.Errorf("%s has persistent volumes; --wipe deletes it with their data", id)
 	}
-	if err := cmdutil.Confirm(cmd, what); err != nil {
+	if goOn, err := confirmDestruction(cmd, id, id, what); !goOn {
 		return err
 	}
+
 	if err := api.do(cmd.Context(), http.MethodDelete, fmt.Sprintf("/v1/objects/%s?wipe=%v&force=%v", name, f.wipe, f.force), nil, nil); err != nil {
 		return err
+	}
+	if destroyed != "" {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "deleting %s destroys %s", id, destroyed)
 	}
 	if f.detach {
 		cmdutil.PrintLine(cmd.OutOrStdout(), "%s: is being deleted", id)

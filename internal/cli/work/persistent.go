@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,21 +45,24 @@ type volume struct {
 	set  *marathonapi.Volumes // nil unless Marathon has it
 	n    int                  // its number in set
 
-	controller *restAPI // nil unless it is a controller's
+	controller *restAPI    // nil unless it is a controller's
+	entry      *trashEntry // nil unless save was given an entry of the trash
 }
 
 // A volumeList is the volumes that the caller may see.
 type volumeList struct {
-	cmd      *cobra.Command
-	master   *client.Client
-	marathon marathonapi.Client
-	volumes  []*volume
-	unasked  error // why Marathon, which runs, did not answer
+	cmd       *cobra.Command
+	master    *client.Client
+	marathon  marathonapi.Client
+	volumes   []*volume
+	connected []client.Slave // those with an HTTP address
+	unasked   error          // why Marathon, which runs, did not answer
 }
 
 func newVolumes() *cobra.Command {
-	cmd := restCommand("volumes", "List, save, restore, move, adopt and delete persistent volumes", []string{marathonName}, listVolumes)
+	cmd := restCommand("volumes", "List, save, restore, move, adopt, delete and recover persistent volumes", []string{marathonName}, listVolumes)
 	cmdutil.AddJSON(cmd)
+	cmd.Flags().Bool("trash", false, "list only the deleted data that slaves still keep, which --json otherwise leaves out")
 	ack := apiCommand("ack APP", "Acknowledge that an app has restarted on empty volumes", marathonName, func(cmd *cobra.Command, api *restAPI, args []string) error {
 		app, err := findApp(cmd.Context(), api, args[0])
 		if err == nil {
@@ -71,7 +73,7 @@ func newVolumes() *cobra.Command {
 		}
 		return err
 	})
-	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeAdopt(), newVolumeDelete(), ack)
+	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeAdopt(), newVolumeDelete(), newVolumeRecover(), newVolumePurge(), ack)
 	return cmd
 }
 
@@ -102,6 +104,9 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 	for _, row := range answer.Slaves {
 		_, row.Address, _ = strings.Cut(row.PID, "@")
 		hosts[row.ID] = row.Slave
+		if row.State == "connected" && row.Address != "" {
+			inv.connected = append(inv.connected, row.Slave)
+		}
 		for _, r := range row.Full.Volumes() {
 			if row.State == "gone" {
 				break
@@ -165,15 +170,22 @@ type slaveVolumes struct {
 		Bytes          *int64
 	}
 	KeepsAttributes bool `json:"keeps_attributes"`
+
+	Trash        []trashEntry
+	TrashSeconds int64 `json:"trash_seconds"` // zero if it has no trash
+	TrashRoom    int64 `json:"trash_room"`    // bytes that may be written before the last entry is purged
 }
 
-// askSlave returns all volumes of a slave, or the one with an ID.
-func (inv *volumeList) askSlave(ctx context.Context, s client.Slave, id string) (answer slaveVolumes, err error) {
+// noVolume is no volume's ID, so a slave that is asked for it measures none.
+const noVolume = "."
+
+// askSlave returns the part of a slave's list that the query selects.
+func (inv *volumeList) askSlave(ctx context.Context, s client.Slave, query url.Values) (answer slaveVolumes, err error) {
 	node, err := inv.connect(s)
 	if err != nil {
 		return answer, err
 	}
-	err = node.Do(ctx, http.MethodGet, "/volumes?id="+url.QueryEscape(id), nil, &answer)
+	err = node.Do(ctx, http.MethodGet, "/volumes?"+query.Encode(), nil, &answer)
 	if errors.Is(err, client.ErrNotFound) {
 		err = fmt.Errorf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", s.Hostname)
 	} else if err != nil {
@@ -184,7 +196,7 @@ func (inv *volumeList) askSlave(ctx context.Context, s client.Slave, id string) 
 
 // measure asks a slave for the use of its volumes, or of the one with an ID.
 func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) error {
-	answer, err := inv.askSlave(ctx, s, id)
+	answer, err := inv.askSlave(ctx, s, url.Values{"id": {id}})
 	if err != nil {
 		return err
 	}
@@ -208,40 +220,54 @@ func listVolumes(cmd *cobra.Command, s *restSession, _ []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := silence.Limit(cmd.Context(), 10*time.Second)
-	defer cancel()
-	var asking sync.WaitGroup
-	asked, slots, failures := map[offer.SlaveID]bool{}, make(chan struct{}, 64), make([]error, len(inv.volumes))
-	for i, v := range inv.volumes {
+	if onlyTrash, _ := cmd.Flags().GetBool("trash"); onlyTrash {
+		return printTrash(cmd, inv.findTrash(""))
+	}
+
+	var hosts []client.Slave
+	asked := map[offer.SlaveID]bool{}
+	for _, v := range inv.volumes {
 		if !asked[v.Slave] && v.host.State != "gone" {
 			asked[v.Slave] = true
-			slots <- struct{}{}
-			asking.Go(func() {
-				failures[i] = inv.measure(ctx, v.host, "")
-				<-slots
-			})
+			hosts = append(hosts, v.host)
 		}
 	}
-	asking.Wait()
+	failures := askSlaves(cmd.Context(), hosts, func(ctx context.Context, s client.Slave) error { return inv.measure(ctx, s, "") })
 	for _, err := range append(failures, inv.unasked) {
 		if err != nil {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s", cmdutil.OneLine(err))
 		}
 	}
-	return cmdutil.PrintList(cmd, inv.volumes, "ID\tOWNER\tPATH\tSLAVE\tSIZE\tUSED\tGENERATION\tSTATE", func(v *volume) []string {
-		used := "-"
-		if v.Bytes != nil {
-			used = byteSize(*v.Bytes)
-		}
-		return []string{v.ID, cmdutil.OrDash(v.Owner), cmdutil.OrDash(v.Path), v.Hostname, fmt.Sprint(v.Size, " MiB"), used, v.describeGeneration(), v.State}
+
+	err = cmdutil.PrintList(cmd, inv.volumes, "ID\tOWNER\tPATH\tSLAVE\tSIZE\tUSED\tGENERATION\tSTATE", func(v *volume) []string {
+		return []string{v.ID, cmdutil.OrDash(v.Owner), cmdutil.OrDash(v.Path), cmdutil.OrDash(v.Hostname), fmt.Sprint(v.Size, " MiB"), usedBytes(v.Bytes), v.describeGeneration(), v.State}
 	})
+	if err != nil || cmdutil.WantsJSON(cmd) {
+		return err
+	}
+	entries := inv.findTrash("")
+	if len(entries) == 0 {
+		return nil
+	}
+	fmt.Fprintln(cmd.OutOrStdout())
+	return printTrash(cmd, entries)
+}
+
+func usedBytes(n *int64) string {
+	if n == nil {
+		return "-"
+	}
+	return byteSize(*n)
 }
 
 func (v *volume) String() string {
+	if v.entry != nil {
+		return v.entry.String()
+	}
 	if v.Owner == "" {
 		return fmt.Sprintf("volume %s (%v MiB on %s)", v.ID, v.Size, v.Hostname)
 	}
-	return fmt.Sprintf("volume %s of %s (%v MiB on %s)", v.ID, v.Owner, v.Size, v.Hostname)
+	return fmt.Sprintf("volume %s of %s (%v MiB on %s)", v.ID, v.Owner, v.Size, cmp.Or(v.Hostname, "no slave"))
 }
 
 // surveyVolumes asks the master and the frameworks, for a command made by cmdutil.ClientCommand.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net/url"
 	"os"
 
 	"github.com/meros-project/meros/internal/storage/volumetar"
@@ -81,7 +82,7 @@ func openArchive(ctx context.Context, in io.Reader) (io.Reader, error) {
 
 // keepsAttributes asks a slave whether it saves and restores extended attributes.
 func (inv *volumeList) keepsAttributes(s client.Slave) (bool, error) {
-	answer, err := inv.askSlave(inv.cmd.Context(), s, ".") // no volume has this ID, so none is measured
+	answer, err := inv.askSlave(inv.cmd.Context(), s, url.Values{"id": {noVolume}})
 	return answer.KeepsAttributes, err
 }
 

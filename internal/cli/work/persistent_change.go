@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,7 @@ import (
 var afterInterruption = map[string]string{
 	"save":    "no whole archive was written",
 	"restore": "the volume keeps its old data, unless all of the archive had been sent",
+	"recover": "no data are lost; meros volumes shows whether the entry is still in the trash",
 	"move":    "no data are lost; meros volumes shows where they are",
 	"adopt":   "meros volumes shows whether the volume is still orphaned",
 	"delete":  "meros volumes shows whether the volume is still there",
@@ -35,7 +37,15 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 			return err
 		}
 		v, named, err := inv.find(args[0], whole)
+		if err != nil && cmd.Name() == "save" && strings.HasPrefix(args[0], "trash-") {
+			var e *trashEntry
+			if e, err = inv.findEntry(args[0]); err == nil {
+				v = &volume{ID: e.ID, Role: e.Role, Bytes: e.Bytes, host: e.host, entry: e}
+			}
+		}
 		switch {
+		case err != nil && cmd.Name() == "recover":
+			return fmt.Errorf("%w; VOLUME receives the data, so apply a deleted app or object again first", err)
 		case err != nil:
 			return err
 		case inv.unasked != nil && (cmd.Name() != "save" || cmd.Flags().Changed("stop")):
@@ -81,7 +91,7 @@ func printVolumeCopy(cmd *cobra.Command, id string, host client.Slave, copied in
 func newVolumeSave() *cobra.Command {
 	var stop bool
 	const long = `Write a volume to FILE as a tar archive; - is standard output. The files of a running database do
-not fit together: use --stop, or the database's own backup.`
+not fit together: use --stop, or the database's own backup. An operator may also name an entry of the trash.`
 	cmd := volumeCommand("save VOLUME FILE", "Write a volume as a tar archive", long, false, func(inv *volumeList, v *volume, _ string, args []string) error {
 		out, errs := inv.cmd.OutOrStdout(), inv.cmd.ErrOrStderr()
 		switch {
@@ -141,32 +151,12 @@ not fit together: use --stop, or the database's own backup.`
 }
 
 func newVolumeRestore() *cobra.Command {
-	var to string
 	const long = `Replace a volume's content with the tar archive in FILE, which may be gzipped; - is standard input.
 The archive is checked first, and then the instance stops until the restore is over. If the volume's slave
-is gone, a new volume is created on another. A restore that fails leaves the old data whole.`
+is gone, a new volume is created on another. A restore that fails leaves the old data whole. After one
+that succeeds they are in the trash, for meros volumes recover.`
 	cmd := volumeCommand("restore VOLUME FILE", "Replace a volume's content with a tar archive", long, false, func(inv *volumeList, v *volume, named string, args []string) (err error) {
-		gone := v.host.State == "gone" || v.State == "lost" && v.disk.Empty()
-		first := marathonapi.VolumeRequest{Target: gone}
-		switch {
-		case to != "" && !gone && v.host.State != "connected":
-			return fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
-		case to != "" && !gone:
-			return cmdutil.BadFlag("to", to, "is only for a volume whose slave is gone; use meros volumes move")
-		case to != "":
-			host, err := inv.master.FindSlave(inv.cmd.Context(), to)
-			if err == nil {
-				err = inv.checkTarget(host)
-			}
-			if err != nil {
-				return cmdutil.WithHint(err, "meros slaves")
-			}
-			first.Slave = host.ID
-		case !gone:
-			if err = inv.checkReach(v); err != nil && v.host.State != "connected" {
-				return fmt.Errorf("%w; if it will not come back, run meros gone %s first", err, v.Slave)
-			}
-		}
+		first, err := inv.planRestore(v)
 		if err != nil {
 			return err
 		}
@@ -182,48 +172,97 @@ is gone, a new volume is created on another. A restore that fails leaves the old
 			}
 			in = f
 		}
-		if err := cmdutil.ConfirmDeletion(inv.cmd, args[0], named, fmt.Sprintf("This replaces all data of %v", v)); err != nil {
-			return err
-		}
 		saved, err := inv.openBackup(in, v)
 		if err != nil {
 			return fmt.Errorf("nothing was changed: FILE %.200q: %w", args[1], err)
 		}
-		if !gone {
-			if err := inv.checkRestore(v.host, v, saved); err != nil {
-				return err
-			}
+
+		incoming := v.sizeInBytes() // the most that a pipe can bring
+		if saved.summary != nil {
+			incoming = saved.summary.Data
 		}
-		return inv.withHold(v, first, func(ctx context.Context, h *volumeHold) (err error) {
-			host, id := v.host, v.ID
-			if err = h.stop(ctx); err == nil && gone {
-				if host, err = h.awaitTarget(ctx); err != nil && host.ID != "" {
-					err = fmt.Errorf("%w, or choose another slave with --to", err)
-				}
-				if err == nil {
-					err = inv.checkRestore(host, v, saved)
-				}
-				id = fmt.Sprint(h.Target, ".", v.n)
-			}
-			archive := inv.progress(saved, "restoring", saved.size)
-			if err == nil {
-				err = inv.upload(ctx, host, v.Role, id, archive)
-			}
-			if err == nil {
-				err = h.finish(marathonapi.VolumeRequest{Filled: []int{v.n}, Restored: true, Gone: gone})
-			}
-			if err == nil {
-				cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "restored volume %s on %s: %s", id, host.Hostname, byteSize(archive.done.Load()))
-				err = printVolumeCopy(inv.cmd, id, host, archive.done.Load())
-			}
+		what := fmt.Sprintf("This replaces all data of %v; %s", v, inv.wayBack(v, incoming))
+		if goOn, err := confirmDestruction(inv.cmd, args[0], named, what); !goOn {
 			return err
+		}
+
+		check := func(host client.Slave) error { return inv.checkRestore(host, v, saved) }
+		return inv.fillVolume(v, first, check, func(ctx context.Context, host client.Slave, id string) (int64, string, error) {
+			archive := inv.progress(saved, "restoring", saved.size)
+			err := inv.upload(ctx, host, v.Role, id, archive)
+			return archive.done.Load(), byteSize(archive.done.Load()), err
 		})
 	})
-	cmd.Flags().StringVar(&to, "to", "", "the `slave` for the new volume, if the old one's is gone; by default any that fits")
+	cmd.Flags().String("to", "", "the `slave` for the new volume, if the old one's is gone; by default any that fits")
 	cmdutil.AddJSON(cmd)
 	addTargetFlags(cmd)
-	cmdutil.AddYes(cmd)
+	addConfirmationFlags(cmd)
 	return cmd
+}
+
+// planRestore returns the hold for replacing v's content. It has a target if v no longer exists.
+func (inv *volumeList) planRestore(v *volume) (first marathonapi.VolumeRequest, err error) {
+	to, _ := inv.cmd.Flags().GetString("to")
+	gone := v.host.State == "gone" || v.State == "lost" && v.disk.Empty()
+	first.Target = gone
+	switch {
+	case to != "" && !gone && v.host.State != "connected":
+		return first, fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
+	case to != "" && !gone:
+		return first, cmdutil.BadFlag("to", to, "is only for a volume whose slave is gone; use meros volumes move")
+	case to != "":
+		host, err := inv.master.FindSlave(inv.cmd.Context(), to)
+		if err == nil {
+			err = inv.checkTarget(host)
+		}
+		if err != nil {
+			return first, cmdutil.WithHint(err, "meros slaves")
+		}
+		first.Slave = host.ID
+	case !gone:
+		if err = inv.checkReach(v); err != nil && v.host.State != "connected" {
+			return first, fmt.Errorf("%w; if it will not come back, run meros gone %s first", err, v.Slave)
+		}
+	}
+	return first, err
+}
+
+// A volumeWriter replaces the content of a volume. It returns the bytes that it has copied, and a
+// description of the new content.
+type volumeWriter func(ctx context.Context, host client.Slave, id string) (int64, string, error)
+
+// fillVolume stops v's instance, writes v or the hold's target, and lets the instance start on that.
+// check may refuse the slave.
+func (inv *volumeList) fillVolume(v *volume, first marathonapi.VolumeRequest, check func(client.Slave) error, write volumeWriter) error {
+	if !first.Target {
+		if err := check(v.host); err != nil {
+			return err
+		}
+	}
+	return inv.withHold(v, first, func(ctx context.Context, h *volumeHold) (err error) {
+		host, id := v.host, v.ID
+		if err = h.stop(ctx); err == nil && first.Target {
+			if host, err = h.awaitTarget(ctx); err == nil {
+				err = check(host)
+			} else if host.ID != "" || first.Slave != "" {
+				err = fmt.Errorf("%w, or choose another slave with --to", err)
+			}
+			id = fmt.Sprint(h.Target, ".", v.n)
+		}
+		if err != nil {
+			return err
+		}
+
+		copied, content, err := write(ctx, host, id)
+		if err != nil {
+			return err
+		}
+		if err := h.finish(marathonapi.VolumeRequest{Filled: []int{v.n}, Restored: true, Gone: first.Target}); err != nil {
+			return err
+		}
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "restored volume %s on %s: %s", id, host.Hostname, content)
+		return printVolumeCopy(inv.cmd, id, host, copied)
+	})
 }
 
 func newVolumeMove() *cobra.Command {
@@ -300,18 +339,21 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 
 func newVolumeDelete() *cobra.Command {
 	const long = `Destroy a volume and its data. For a Marathon app this destroys all volumes of the instance, which
-restarts on empty ones.`
+restarts on empty ones. The data wait in the trash, for meros volumes recover or meros volumes purge.`
 	cmd := volumeCommand("delete VOLUME", "Destroy a volume and its data", long, true, func(inv *volumeList, v *volume, named string, args []string) error {
-		what := fmt.Sprintf("This destroys %v", v)
+		what := v.String()
 		if v.set != nil && len(v.set.Paths) > 1 {
 			what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.set.Paths)
 		}
 		if v.set != nil && v.host.State != "connected" && v.host.State != "gone" {
 			return fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
 		}
-		if err := cmdutil.ConfirmDeletion(inv.cmd, args[0], named, what); err != nil {
+		what += "; " + inv.wayBack(v, 0)
+		if goOn, err := confirmDestruction(inv.cmd, args[0], named, "This destroys "+what); !goOn {
 			return err
 		}
+
+		v.controller = nil // no hold: an object's volume is deleted only while no task has it
 		return inv.withHold(v, marathonapi.VolumeRequest{}, func(ctx context.Context, h *volumeHold) error {
 			err := h.stop(ctx)
 			if err == nil && v.set != nil {
@@ -320,12 +362,12 @@ restarts on empty ones.`
 				err = inv.destroy(ctx, v)
 			}
 			if err == nil {
-				cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "deleted %v", v)
+				cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "deleted %s", what)
 			}
 			return err
 		})
 	})
-	cmdutil.AddYes(cmd)
+	addConfirmationFlags(cmd)
 	return cmd
 }
 

@@ -21,13 +21,15 @@ import (
 	"github.com/meros-project/meros/master/client"
 )
 
-// archive sends a request for a volume's archive, and returns a successful response.
-func (inv *volumeList) archive(ctx context.Context, method string, s client.Slave, query url.Values, body io.Reader) (*http.Response, error) {
+const archivePath = "/volumes/archive"
+
+// request sends a slave a request, once, and returns a successful response.
+func (inv *volumeList) request(ctx context.Context, method string, s client.Slave, path string, query url.Values, body io.Reader) (*http.Response, error) {
 	node, err := inv.connect(s)
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, method, "/volumes/archive?"+query.Encode(), body)
+	req, err := http.NewRequestWithContext(ctx, method, path+"?"+query.Encode(), body)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +55,7 @@ func (inv *volumeList) checkReach(v *volume) error {
 	if err := inv.measure(inv.cmd.Context(), v.host, v.ID); err != nil {
 		return err
 	}
-	resp, err := inv.archive(inv.cmd.Context(), http.MethodHead, v.host, url.Values{"role": {v.Role}, "id": {v.ID}}, nil)
+	resp, err := inv.request(inv.cmd.Context(), http.MethodHead, v.host, archivePath, url.Values{"role": {v.Role}, "id": {v.ID}}, nil)
 	if err == nil {
 		return resp.Body.Close()
 	}
@@ -83,11 +85,14 @@ func (s savedVolume) Read(b []byte) (int, error) {
 
 // download with idle fails if a task has the volume at any time meanwhile.
 func (inv *volumeList) download(ctx context.Context, v *volume, id string, idle bool) (savedVolume, error) {
+	if v.entry != nil {
+		return inv.downloadEntry(ctx, v.entry)
+	}
 	query := url.Values{"role": {v.Role}, "id": {id}}
 	if idle {
 		query.Set("idle", "true")
 	}
-	resp, err := inv.archive(ctx, http.MethodGet, v.host, query, nil)
+	resp, err := inv.request(ctx, http.MethodGet, v.host, archivePath, query, nil)
 	return savedVolume{resp}, err
 }
 
@@ -106,9 +111,10 @@ func (inv *volumeList) upload(ctx context.Context, to client.Slave, role, id str
 	if numeric, _ := inv.cmd.Flags().GetBool("numeric-owner"); numeric {
 		query.Set("numeric-owner", "true")
 	}
-	resp, err := inv.archive(ctx, http.MethodPut, to, query, body)
+	resp, err := inv.request(ctx, http.MethodPut, to, archivePath, query, body)
 	if err == nil {
 		inv.printWarning(resp.Header)
+		inv.printReplaced(resp.Header, id)
 		return resp.Body.Close()
 	}
 	if _, refused := errors.AsType[*client.Error](err); !refused && sent.Load() {

@@ -1,19 +1,23 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -21,23 +25,26 @@ const (
 	targetWait  = time.Minute     // for a slave with room
 )
 
-// A volumeHold keeps Marathon from starting an instance while its volumes are copied or deleted.
+// A volumeHold keeps Marathon or a controller from starting an instance while its volumes are copied or deleted.
 type volumeHold struct {
 	*volumeList
 	v     *volume
-	token string
+	token string // empty if nothing is held
 	marathonapi.Hold
 }
 
-// withHold calls do while it holds v. The context ends if the hold is lost. A volume that is not
-// Marathon's has no hold: its slave refuses what a running task would be harmed by.
+// withHold calls do while it holds v. The context ends if the hold is lost. A volume of another
+// framework has no hold: its slave refuses what a running task would be harmed by.
 func (inv *volumeList) withHold(v *volume, first marathonapi.VolumeRequest, do func(context.Context, *volumeHold) error) (err error) {
-	h := &volumeHold{volumeList: inv, v: v, token: rand.Text()}
+	h := &volumeHold{volumeList: inv, v: v}
 	ctx, cancel := context.WithCancelCause(inv.cmd.Context())
 	defer cancel(nil)
-	if v.set == nil {
+	usedByObject := v.controller != nil && v.State == "in-use"
+	idleOfObject := v.controller != nil && v.State == "idle"
+	if v.set == nil && !usedByObject && !idleOfObject {
 		return do(ctx, h)
 	}
+	h.token = rand.Text()
 	var renewing sync.WaitGroup
 	defer func() {
 		if err != nil && ctx.Err() != nil {
@@ -50,7 +57,13 @@ func (inv *volumeList) withHold(v *volume, first marathonapi.VolumeRequest, do f
 		_, _ = h.send(last, marathonapi.VolumeRequest{Action: "release"}) // otherwise it runs out
 	}()
 	first.Action = "hold"
-	if h.Hold, err = h.send(ctx, first); err != nil {
+	h.Hold, err = h.send(ctx, first)
+	switch {
+	case err != nil && idleOfObject: // as from a controller that is too old for holds
+		return do(ctx, &volumeHold{volumeList: inv, v: v})
+	case err != nil && usedByObject:
+		return fmt.Errorf("task %s uses the volume, and its controller did not stop it: %w", v.Owner, err)
+	case err != nil:
 		return err
 	}
 	renewing.Go(func() {
@@ -64,18 +77,24 @@ func (inv *volumeList) withHold(v *volume, first marathonapi.VolumeRequest, do f
 	return do(ctx, h)
 }
 
-func (h *volumeHold) send(ctx context.Context, q marathonapi.VolumeRequest) (marathonapi.Hold, error) {
+func (h *volumeHold) send(ctx context.Context, q marathonapi.VolumeRequest) (held marathonapi.Hold, err error) {
+	if h.v.set == nil {
+		_, name, _, _ := kindapi.ParseTaskID(offer.TaskID(h.v.task()))
+		path := "/v1/objects/" + url.PathEscape(name) + "/hold/" + url.PathEscape(h.v.task())
+		err = h.v.controller.do(ctx, http.MethodPost, path, kindapi.Hold{Token: h.token, Release: q.Action == "release"}, &held)
+		return held, err
+	}
 	q.ID, q.Token = h.v.set.ID, h.token
 	return h.marathon.ChangeVolumes(ctx, h.v.set.App, q)
 }
 
 // stop ends the instance, and waits until its volumes are free.
 func (h *volumeHold) stop(ctx context.Context) (err error) {
-	if h.v.set == nil || h.Stopped {
+	if h.token == "" || h.Stopped {
 		return nil
 	}
-	if h.v.set.State == "in-use" {
-		cmdutil.PrintNotice(h.cmd.ErrOrStderr(), "stopping the instance of %s on %s", h.v.Owner, h.v.Hostname)
+	if h.v.State == "in-use" {
+		cmdutil.PrintNotice(h.cmd.ErrOrStderr(), "stopping the instance of %s on %s", cmp.Or(h.v.ownerOfKind(""), h.v.Owner), h.v.Hostname)
 	}
 	for {
 		if h.Hold, err = h.send(ctx, marathonapi.VolumeRequest{Action: "renew", Stop: true}); err != nil || h.Stopped {

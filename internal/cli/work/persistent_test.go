@@ -115,6 +115,16 @@ func TestVolumes_RefusesASlaveThatDropsAttributes(t *testing.T) {
 	}
 }
 
+func TestVolumes_WarnsOfASlaveWithoutATrash(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{{"restore", "/db", "-"}, {"delete", "/db"}} {
+		out, err := onVolumes(t.Context(), "connected", nil, append(args, "--dry-run")...)
+		require.NoError(t, err)
+		require.Regexp(t, `(?s)slave old keeps no deleted data.*volume v\.0 of /db.*nothing was changed\)\n$`, out)
+		require.NotContains(t, out, "recover")
+	}
+}
+
 func TestVolumes_AckSaysWhatItDid(t *testing.T) {
 	t.Parallel()
 	out, err := onVolumes(t.Context(), "connected", nil, "ack", "/db")

@@ -23,6 +23,7 @@ func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
 		`--cgroup-root "../x": must be a path relative to the cgroup mount point`: {"--cgroup-root", "../x"},
 		`--task-processes "-1": must be zero or more`:                             {"--task-processes", "-1"},
 		`--task-disk "-1": must be 0 or more`:                                     {"--task-disk", "-1"},
+		`--keep-deleted-volumes "-1s": must be 0 or more`:                         {"--keep-deleted-volumes", "-1s"},
 		`--min-free-disk "-1": must be 0 or more`:                                 {"--min-free-disk", "-1"},
 		`--total-task-mem "-2": must be from 1`:                                   {"--total-task-mem", "-2"},
 		`--disk-headroom "1.5": must be at most 1`:                                {"--disk-headroom", "1.5"},

@@ -1,0 +1,128 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+// maxEntriesOffered is how many entries a recovery without an ENTRY suggests.
+const maxEntriesOffered = 10
+
+func newVolumeRecover() *cobra.Command {
+	const long = `Give deleted or replaced data back to an app or an object; if that was deleted, apply it again first.
+ENTRY is a whole ID from the trash, as meros volumes lists it. Without it, a lost volume gets its own
+data back, and for any other volume the entries of its owner are listed. Only operators may.
+
+The instance stops meanwhile, and the volume's present content goes to the trash. On the entry's own
+slave this is a rename, which needs no room. To another slave the data are copied, and the entry stays.`
+	cmd := volumeCommand("recover VOLUME [ENTRY]", "Bring a volume's data back from the trash", long, false, recoverVolume)
+	cmd.Flags().String("to", "", "the `slave` for the new volume, if the old one is lost; by default the entry's")
+	cmdutil.AddJSON(cmd)
+	addTargetFlags(cmd)
+	addConfirmationFlags(cmd)
+	return cmd
+}
+
+func recoverVolume(inv *volumeList, v *volume, named string, args []string) error {
+	e, err := inv.chooseEntry(v, args[1:])
+	switch {
+	case err != nil:
+		return err
+	case e.Role != "" && e.Role != v.Role:
+		return fmt.Errorf("%v has the role %q (allowed: the volume's, %q); copy it with meros volumes save %s FILE and meros volumes restore %s FILE",
+			e, e.Role, v.Role, e.ID, v.ID)
+	case e.Size > v.Size && e.Bytes != nil && *e.Bytes > v.sizeInBytes():
+		return fmt.Errorf("%v does not fit into %v; raise its size to %v MiB first", e, v, e.Size)
+	}
+	first, err := inv.planRestore(v)
+	if err != nil {
+		return err
+	}
+	if first.Target {
+		first.Slave = cmp.Or(first.Slave, e.Slave)
+	}
+
+	var incoming int64
+	if !first.Target && v.Slave != e.Slave {
+		incoming = *cmp.Or(e.Bytes, new(v.sizeInBytes()))
+	}
+	what := fmt.Sprintf("This replaces all data of %v with %v; %s", v, e, inv.wayBack(v, incoming))
+	if goOn, err := confirmDestruction(inv.cmd, args[0], named, what); !goOn {
+		return err
+	}
+
+	check := func(host client.Slave) error {
+		if host.ID == e.Slave {
+			return nil
+		}
+		return cmp.Or(inv.checkAttributes(e.host), inv.checkAttributes(host))
+	}
+	return inv.fillVolume(v, first, check, func(ctx context.Context, host client.Slave, id string) (int64, string, error) {
+		copied, err := inv.transferEntry(ctx, e, host, v.Role, id)
+		return copied, e.String(), err
+	})
+}
+
+// chooseEntry returns the named entry. Without a name it chooses only where no data are replaced.
+func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, error) {
+	if len(names) > 0 {
+		return inv.findEntry(names[0])
+	}
+	entries := slices.DeleteFunc(inv.findTrash(""), func(e *trashEntry) bool {
+		sameOwner := e.Owner != "" && e.Owner == ownerOfVolume(v.ID) && e.Path == v.Path
+		return e.Role != v.Role || e.Volume != v.ID && !sameOwner
+	})
+	deleted := slices.DeleteFunc(slices.Clone(entries), func(e *trashEntry) bool { return e.Reason != "deleted" })
+	own := slices.IndexFunc(deleted, func(e *trashEntry) bool { return e.Volume == v.ID })
+	switch {
+	case len(entries) == 0:
+		return nil, fmt.Errorf("found no entry for %v; only operators see the trash, and meros volumes lists all of it", v)
+	case v.State == "lost" && (own >= 0 || len(deleted) == 1):
+		return deleted[max(own, 0)], nil
+	}
+
+	for _, e := range entries[:min(len(entries), maxEntriesOffered)] {
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "for %v, run: meros volumes recover %s %s", e, v.ID, e.ID)
+	}
+	return nil, cmdutil.Usagef("recover: nothing was changed: name the ENTRY for %v", v)
+}
+
+// transferEntry makes an entry the content of a volume that no task has.
+func (inv *volumeList) transferEntry(ctx context.Context, e *trashEntry, to client.Slave, role, id string) (copied int64, err error) {
+	if to.ID == e.Slave {
+		resp, err := inv.request(ctx, http.MethodPost, to, "/volumes/trash/recover", url.Values{"entry": {e.ID}, "role": {role}, "id": {id}}, nil)
+		if err != nil {
+			return 0, err
+		}
+		inv.printReplaced(resp.Header, id)
+		return 0, resp.Body.Close()
+	}
+
+	archive, err := inv.downloadEntry(ctx, e)
+	if err != nil {
+		return 0, err
+	}
+	defer archive.Body.Close()
+	counted := inv.progress(archive, "copying from "+e.Hostname, e.Bytes)
+	if err := inv.upload(ctx, to, role, id, counted); err != nil {
+		return 0, err
+	}
+	inv.printWarning(archive.Trailer)
+	return counted.done.Load(), nil
+}
+
+// printReplaced names the entry that has a volume's former content, if the slave has made one.
+func (inv *volumeList) printReplaced(h http.Header, id string) {
+	if entry := h.Get("Meros-Trash-Entry"); entry != "" {
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "the replaced data are in the trash while the disk has room; an operator brings them back with: meros volumes recover %s %s", id, entry)
+	}
+}
