@@ -85,6 +85,10 @@ func (r *tenantRemoval) run(ctx context.Context, name string) (err error) {
 	if err := r.checkEmpty(ctx); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
+	trash, err := r.catalog.NameTrash(r.hasRole) // it is no obstacle: a later tenant of the name cannot read it
+	if err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
 	if err := cmdutil.Confirm(r.cmd, "This removes the tenant "+name+", and revokes its members' tokens and certificates"); err != nil {
 		return err
 	}
@@ -100,7 +104,7 @@ func (r *tenantRemoval) run(ctx context.Context, name string) (err error) {
 		return fmt.Errorf("%w; its members have lost their rights: run this again to finish, or keep the tenant with %s", err, addAgain)
 	}
 	cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "to add it again, with new logins: %s", addAgain)
-	result := map[string]any{"name": name, "revoked": r.revoked}
+	result := map[string]any{"name": name, "revoked": r.revoked, "trash": trash}
 	return cmdutil.PrintResult(r.cmd, result, "tenant %s removed; tokens and certificates revoked: %d", name, len(r.revoked))
 }
 

@@ -101,6 +101,22 @@ func (inv *volumeList) findEntry(id string) (*trashEntry, error) {
 	return nil, fmt.Errorf("entry %.200q: is in no connected slave's trash (allowed: a whole ID, as meros volumes lists it for operators)", id)
 }
 
+// NameTrash prints the trash entries of some roles, and returns their IDs.
+func (c Catalog) NameTrash(hasRole func(string) bool) ([]string, error) {
+	inv, err := findVolumes(c.cmd.Context(), c.cmd, c.session)
+	if err != nil {
+		return nil, err
+	}
+	ids := []string{}
+	for _, e := range inv.findTrash("") {
+		if hasRole(e.Role) {
+			cmdutil.PrintNotice(c.cmd.ErrOrStderr(), "the trash keeps %v until it expires, or an operator purges it", e)
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids, nil
+}
+
 func printTrash(cmd *cobra.Command, entries []*trashEntry) error {
 	return cmdutil.PrintList(cmd, entries, "TRASH ENTRY\tOWNER\tPATH\tSLAVE\tUSED\tREASON\tSINCE\tVOLUME", func(e *trashEntry) []string {
 		return []string{e.ID, cmdutil.OrDash(e.Owner), cmdutil.OrDash(e.Path), e.Hostname, usedBytes(e.Bytes), e.Reason,

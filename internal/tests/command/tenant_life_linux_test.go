@@ -70,12 +70,14 @@ func startTenantLife(t *testing.T) *tenantLife {
 	return l
 }
 
-func (l *tenantLife) succeeds(u cliUser, args ...string) {
+func (l *tenantLife) succeeds(u cliUser, args ...string) (out string) {
 	l.t.Helper()
 	require.EventuallyWithT(l.t, func(t *assert.CollectT) {
-		_, err := u.try(args...)
+		var err error
+		out, err = u.try(args...)
 		assert.NoError(t, err)
 	}, testenv.Timeout, 300*time.Millisecond)
+	return out
 }
 
 func (l *tenantLife) appCommands() {
@@ -222,7 +224,14 @@ func (l *tenantLife) removal() {
 	for _, line := range []string{"apps delete /team-a/db", "jobs delete team-a-night", "batch forget held", "secret delete team-a/key"} {
 		l.a.must(strings.Fields(line)...)
 	}
-	l.succeeds(admin, "tenant", "remove", "team-a")
+	var entry string
+	testenv.Eventually(t, "its volume is in the trash", func() bool {
+		entry = regexp.MustCompile(`trash-\w+`).FindString(admin.must("volumes"))
+		return entry != ""
+	})
+	assert.NotContains(t, l.a.must("volumes"), entry)
+	l.a.fails("for operators", "volumes", "save", entry, "-")
+	assert.Contains(t, l.succeeds(admin, "tenant", "remove", "team-a", "--json"), entry)
 	assert.NotContains(t, admin.must("acl", "show")+admin.must("tenant", "list"), "team-a")
 	testenv.Eventually(t, "its role leaves the list", func() bool { return !strings.Contains(admin.must("roles"), "team-a") })
 	assert.Regexp(t, `team-a +none +none`, admin.must("quota", "team-a"))
