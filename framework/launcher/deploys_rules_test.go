@@ -38,6 +38,7 @@ func (d *deployment) noteDivergence(call string, remaining []workflows.Statement
 
 // checkSafety holds at any time.
 func (d *deployment) checkSafety() {
+	d.checkQueues()
 	for _, j := range d.list(jobs.Filter{TopLevel: true}) {
 		// These two edits are bugs even with a single build, where they are ordinary errors.
 		panics, misreads := d.diverged[j.ID] == workflows.Panic, d.diverged[j.ID] == workflows.ChangeResult

@@ -53,6 +53,7 @@ func newFleet(t *testing.T, n int, cfg launcher.Config, cluster frameworktest.Co
 		x.f = append(x.f, x.Start(framework.Config{Name: "jobs", StandBy: true}, x.l[i]))
 		x.Until(time.Minute, func() bool { return x.l[0].Session() != nil })
 	}
+	t.Cleanup(x.checkQueues)
 	return x
 }
 
@@ -89,6 +90,12 @@ func (x *fleet) await(a *answer) *answer {
 	x.Until(time.Hour, func() bool { return a.count > 0 })
 	require.Equal(x.t, 1, a.count)
 	return a
+}
+
+func (x *fleet) checkQueues() {
+	for _, l := range x.l {
+		require.NoError(x.t, l.CheckQueue())
+	}
 }
 
 func (x *fleet) call(i int, r launcher.Request) *answer {

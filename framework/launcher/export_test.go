@@ -8,3 +8,13 @@ func (l *Launcher) SendAdmin(op queue.Admin, done func(queue.Answer, error)) {
 		done(queue.Answer{}, err)
 	}
 }
+
+// CheckQueue returns the broken invariants of the queue, if this instance leads.
+func (l *Launcher) CheckQueue() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if ld := l.leader(); ld.serving() {
+		return ld.queue.(*queue.Queue).Check()
+	}
+	return nil
+}

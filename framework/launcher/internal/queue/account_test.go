@@ -21,36 +21,6 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// checkAccount is part of check.
-func (w *world) checkAccount() {
-	var want account
-	templates := map[*template]usage{}
-	for _, j := range w.q.jobs {
-		// A success is not counted again when a failed descendant comes or goes.
-		u := w.q.usageOf(j)
-		differs := u.isOpen() != j.usage.isOpen() || j.state != succeeded && u != j.usage
-		if j.settled() && !j.deleting && differs {
-			w.t.Fatalf("%s is counted for usage %d instead of %d", j.id, j.usage, u)
-		}
-		if j.usage == uncounted {
-			continue
-		}
-		want[j.usage] += int64(j.footprint)
-		if u, seen := templates[j.template]; j.template != nil && (!seen || j.usage < u) {
-			templates[j.template] = j.usage
-		}
-	}
-	for t, u := range templates {
-		want[u] += int64(t.footprint)
-	}
-	require.Equal(w.t, want, w.q.account)
-	var named int64
-	for _, t := range w.q.index.names.Values() {
-		named += t.memory
-	}
-	require.Equal(w.t, want.open(), named)
-}
-
 // endAll ends the attempts that run now.
 func (w *world) endAll(state offer.State, data []byte) {
 	for _, id := range slices.Sorted(maps.Keys(w.running)) {

@@ -62,25 +62,6 @@ func (w *world) finishFetch() {
 	w.step(Fetched{page.List})
 }
 
-// checkValues is part of check.
-func (w *world) checkValues() {
-	var hot, inputs int64
-	for _, j := range w.q.jobs {
-		hot += int64(j.weight)
-		if j.offered {
-			inputs += int64(j.carried)
-		}
-		if j.isCold() && (j.placed || j.launched()) {
-			w.t.Fatalf("%s is dispatched without its input", j.id)
-		}
-		if j.entering && len(w.q.values.wanted)+len(w.q.values.inFlight) == 0 {
-			w.t.Fatalf("%s waits for a value that nothing fetches", j.id)
-		}
-	}
-	require.Equal(w.t, hot, w.q.values.hot)
-	require.Equal(w.t, inputs, w.q.dispatch.inputs)
-}
-
 // checkStoredInputs fails if a stored job that may still run has lost its largeValue.
 func (w *world) checkStoredInputs() {
 	for key, value := range w.store {

@@ -87,4 +87,5 @@
 //	hold_survey.go         what a held or paused queue shows of jobs that have ended since the save
 //	load.go, restore.go    taking over; waiting for slaves after a snapshot was restored
 //	jobless.go             running tasks whose jobs a restore has lost
+//	check.go               the invariants, for tests
 package queue

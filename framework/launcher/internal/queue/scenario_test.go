@@ -94,6 +94,19 @@ func (p *player) task(id string) core.Task {
 	return t
 }
 
+func (p *player) spec(id string) Spec {
+	t := p.task(id)
+	if p.args["group"] == "" {
+		return Spec{Task: &t}
+	}
+	g := &core.Group{ID: id, After: t.After, AfterAny: t.AfterAny, AfterFailure: t.AfterFailure, Start: t.Start, Retry: t.Retry,
+		Limit: t.Limit, Array: t.Array}
+	for i := range p.number("group") {
+		g.Tasks = append(g.Tasks, script(fmt.Sprint(id, "-", i), 0))
+	}
+	return Spec{Group: g}
+}
+
 func (p *player) query() job.Query {
 	q := job.Query{Limit: p.number("limit"), Cursor: p.args["cursor"], OldestFirst: p.args["order"] != "newest",
 		Filter: job.Filter{Names: p.list("name"), Parent: p.args["parent"], TopLevel: p.args["top"] != "", Steps: p.args["steps"] != ""}}
@@ -127,7 +140,7 @@ func (p *player) play(fields []string) {
 	}
 	var specs []Spec
 	for each := range strings.SplitSeq(id, ",") {
-		specs = append(specs, Spec{Task: new(p.task(each))})
+		specs = append(specs, p.spec(each))
 	}
 	switch verb {
 	case "start":
@@ -137,7 +150,15 @@ func (p *player) play(fields []string) {
 		p.lead()
 	case "takeover": // [clock=how far the new leader's is ahead]
 		p.now = p.now.Add(p.duration("clock"))
+		clear(p.callers)
 		p.lead()
+	case "save":
+		p.saved = maps.Clone(p.store)
+	case "restore":
+		clear(p.callers)
+		p.restore()
+	case "lose":
+		p.report(offer.TaskID(id), offer.Gone, nil)
 	case "store":
 		p.slowStore, p.storeFull = id == "slow", id == "full"
 		p.limit = p.number("limit")

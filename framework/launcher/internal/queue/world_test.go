@@ -30,6 +30,8 @@ type world struct {
 	out        strings.Builder
 
 	store     map[string][]byte
+	saved     map[string][]byte // a snapshot of it
+	epoch     uint64
 	inFlight  *Commit
 	slowStore bool // commits wait for finishCommit
 	limit     int  // if not zero, commits that leave more bytes than this are refused
@@ -66,7 +68,7 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	w := &world{t: t, start: start, now: start, store: map[string][]byte{}, running: map[offer.TaskID]offer.Task{}, total: 100}
+	w := &world{t: t, start: start, now: start, store: map[string][]byte{}, running: map[offer.TaskID]offer.Task{}, total: 100, epoch: 1}
 	w.cfg = Config{Core: core.Config{MaxTasks: 2_000_000}, KeepFor: time.Hour, KeepFailedFor: 7 * time.Hour, KeepAtLeast: time.Minute,
 		KeepCount: 100_000, KeepBytes: 64 << 20, ErrFull: errors.New("the store is full"),
 		ErrMemory: errors.New("memory is low"), ErrDisk: errors.New("disk space is low"),
@@ -89,10 +91,18 @@ func (w *world) lead() {
 	w.fetching = nil
 	w.q, w.cpus = New(w.cfg), w.total-len(w.running)
 	w.c, _ = core.New(core.Config{Gather: -1, RetryUnstarted: true})
-	effects, err := w.q.LoadOutline(w.now, w.outline(), 1, nil)
+	effects, err := w.q.LoadOutline(w.now, w.outline(), w.epoch, nil)
 	require.NoError(w.t, err)
 	w.perform(effects)
 	w.settle()
+}
+
+// restore goes back to the snapshot. The slave has lost its tasks.
+func (w *world) restore() {
+	w.store, w.unacked = maps.Clone(w.saved), nil
+	clear(w.running)
+	w.epoch += 1 << 32
+	w.lead()
 }
 
 func (w *world) step(ev Event) { w.perform(w.q.Step(w.now, ev, nil)) }
@@ -135,6 +145,8 @@ func (w *world) perform(effects []Effect) {
 			for _, id := range slices.Sorted(maps.Keys(w.running)) {
 				w.stepCore(core.Updated{Status: offer.Status{TaskID: id, SlaveID: "s", State: offer.Running}})
 			}
+		case CollectReports:
+			w.later(func() { w.step(Reported{}) })
 		case Message:
 			w.sayPage(e)
 		case Signal:
@@ -379,65 +391,7 @@ func suspension(t testing.TB, children ...core.Task) []byte {
 	return r.Encode()
 }
 
-// check recomputes what the queue counts.
 func (w *world) check() {
-	q, t := w.q, w.t
-	var counts [stateCount]int
-	slots, tokens, offered, refs, open := map[*limitKey]int{}, map[*limitKey]int{}, map[*class]int{}, map[*template]int{}, 0
-	places := map[*limitKey]int{}
-	for _, j := range q.jobs {
-		counts[j.state]++
-		refs[j.template]++
-		if j.opts().parent != "" && q.parentOf(j) == nil {
-			t.Fatalf("%s has outlived its parent", j.id)
-		}
-		if !j.settled() {
-			open += j.template.size
-		}
-		if j.slot {
-			slots[q.keyOf(j)]++
-		}
-		if j.entered {
-			places[q.keyOf(j)]++
-		}
-		if !j.settled() && j.opts().parent == "" && !j.finished() {
-			require.Equal(t, int(chargeFor(j.id, j.data.len(), j.options))+q.familyBytes(j), int(j.charged), j.id)
-		}
-		if j.token {
-			tokens[q.keyOf(j)]++
-		}
-		if j.offered {
-			offered[j.class()]++
-		}
-		if j.heap != nil && j.heap.entries[j.heapPos].Value != j {
-			t.Fatalf("%s is not at its place in its heap", j.id)
-		}
-		idle := j.state == waiting || j.state == scheduled || j.state == backingOff
-		if idle && !j.finished() && !j.refused && j.heap == nil && !j.offered && !j.ending() && !j.extras().Held {
-			t.Fatalf("%s is %s, and nothing will wake it", j.id, j.state.public())
-		}
-		if j.settled() && j.list == nil && !j.deleting && !q.pinnedByParent(j) && !j.pinnedByDependent() && !q.pinnedByChildren(j) {
-			t.Fatalf("%s will never expire", j.id)
-		}
-	}
-	require.Equal(t, counts, q.index.all.counts)
-	require.Equal(t, open, q.open)
-	for _, named := range q.index.names.Values() {
-		require.Equal(t, amountsInRoles([]*term{named}, nil).stored, named.bytes)
-	}
-	for _, k := range q.limits.keys {
-		require.Equal(t, [2]int{slots[k], tokens[k]}, [2]int{k.slots, k.tokens}, k.limit.Key)
-		require.Nil(t, k.next(), k.limit.Key)
-		require.Equal(t, places[k], k.places, k.limit.Key)
-	}
-	for _, c := range q.dispatch.classes {
-		require.Equal(t, offered[c], c.offered)
-		require.False(t, c.ready.len() > 0 && c.offered == 0)
-	}
-	for _, template := range q.templates.byText {
-		require.Equal(t, refs[template], template.refs)
-	}
-	w.checkValues()
-	w.checkAccount()
-	require.NoError(t, w.c.Check())
+	require.NoError(w.t, w.q.Check())
+	require.NoError(w.t, w.c.Check())
 }
