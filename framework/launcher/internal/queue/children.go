@@ -153,10 +153,7 @@ func (q *Queue) childRefused(child *record) {
 	r.made = r.expanded
 	if !r.cancelled && !parent.launched() {
 		r.notBefore = q.now + int64(roomRetry)
-		if parent.offered {
-			q.place(core.Parked{ID: parent.id})
-		}
-		q.advance(parent)
+		q.reconsider(parent)
 	}
 }
 

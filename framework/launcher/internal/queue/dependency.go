@@ -37,10 +37,31 @@ func (n need) metBy(dep *record) bool {
 	return dep.settled()
 }
 
+// isMet reports whether a job has what it needs of its i-th dependency. A retry can undo an end or a
+// failure, so these are judged only until the job begins.
+func (j *record) isMet(i int, dep *record) bool {
+	n := j.need(i)
+	if n.metBy(dep) {
+		return true
+	}
+	hasMembers := j.run != nil && j.run.made > 0
+	return n != needSuccess && (j.begun() || hasMembers)
+}
+
+// blockDependents follows the retry of a job. Those that have not begun wait for it again.
+func (q *Queue) blockDependents(j *record) {
+	for _, next := range j.dependents {
+		next.satisfied = 0
+		if next.canStart() && q.isBlocked(next) {
+			q.reconsider(next)
+		}
+	}
+}
+
 // ruledOutBy reports whether a dependency has ended so that the job can never start.
 func (j *record) ruledOutBy(dep *record) bool {
 	for i, id := range j.opts().after {
-		if id == dep.id && dep.settled() && !j.need(i).metBy(dep) {
+		if id == dep.id && dep.settled() && !j.isMet(i, dep) {
 			return true
 		}
 	}

@@ -239,9 +239,6 @@ func (q *Queue) recall(name string) {
 		j.leaveHeap()
 	}
 	for _, j := range jobs {
-		if j.offered {
-			q.place(core.Parked{ID: j.id})
-		}
-		q.advance(j)
+		q.reconsider(j)
 	}
 }

@@ -278,14 +278,21 @@ func (q *Queue) answerResult(j *record, r *Request) {
 	q.answer(r, Answer{Result: j.result()}, nil)
 }
 
-// evict takes a parked job out of the placement core, which holds its input, if it is suspended or
+// unloadIfIdle takes a job out of the placement core, which holds its input, if it is suspended or
 // stalled, or backs off while memory is short. One with an attempt that may still return has to stay.
-func (q *Queue) evict(j *record) {
+func (q *Queue) unloadIfIdle(j *record) {
 	inputMustGo := q.cfg.HotBytes > 0 && q.values.hot > q.cfg.HotBytes && j.hasLargeInput()
 	short := inputMustGo || q.account.open() > q.bytesAt(evictMark)/2
 	idle := j.state == suspended || j.state == backingOff && short || q.isStalled(j)
 	mayReturn := slices.ContainsFunc(j.run.past, func(a attempt) bool { return mayStillRun(a.state, a.message) })
-	if idle && j.placed && !j.template.group && !mayReturn {
+	if idle && !j.template.group && !mayReturn {
+		q.unload(j)
+	}
+}
+
+// unload has the placement core forget a job that is outside its window and has no attempt.
+func (q *Queue) unload(j *record) {
+	if j.placed {
 		j.placed = false
 		q.place(core.Evicted{ID: j.id})
 	}

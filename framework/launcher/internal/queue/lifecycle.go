@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -115,9 +116,20 @@ func (q *Queue) advance(j *record) {
 	}
 }
 
+// canStart reports whether a job has no attempt, and is to get one.
+func (j *record) canStart() bool { return !j.settled() && !j.ending() && !j.refused && !j.launched() }
+
+// reconsider is advance for a job that the placement core may be placing.
+func (q *Queue) reconsider(j *record) {
+	if j.offered {
+		q.place(core.Parked{ID: j.id})
+	}
+	q.advance(j)
+}
+
 func (q *Queue) isBlocked(j *record) bool {
 	for after := j.opts().after; int(j.satisfied) < len(after); j.satisfied++ {
-		if !j.need(int(j.satisfied)).metBy(q.dependency(j, after[j.satisfied])) {
+		if !j.isMet(int(j.satisfied), q.dependency(j, after[j.satisfied])) {
 			return true
 		}
 	}
@@ -167,6 +179,7 @@ func (q *Queue) drop(j, dep *record) {
 	} else if dep.state != succeeded {
 		why = fmt.Sprintf("%s%.500s", droppedPrefix, r.Err())
 	}
+	q.unload(j) // it may have been in its window before the dependency was retried
 	q.finishUnlaunched(j, offer.Dropped, why)
 }
 

@@ -205,7 +205,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	}
 	q.advance(j)
 	q.awaitMemory(j, lacking)
-	q.evict(j)
+	q.unloadIfIdle(j)
 }
 
 // remember adds the latest attempt to the earlier ones.

@@ -65,10 +65,21 @@ func (j *record) ending() bool {
 	return !j.settled() && (j.finished() || j.run != nil && j.run.cancelled)
 }
 
+// mustEndBeforeRetry returns the job if it is ending, or a parent that would cancel it again, or nil.
+func (q *Queue) mustEndBeforeRetry(j *record) *record {
+	switch parent := q.parentOf(j); {
+	case j.ending():
+		return j
+	case parent != nil && parent.ending() && !parent.unwinding():
+		return parent
+	}
+	return nil
+}
+
 func (q *Queue) serveRetry(j *record, r *Request) {
-	if j.ending() {
+	if first := q.mustEndBeforeRetry(j); first != nil {
 		r.again = true
-		j.addWaiter(r)
+		first.addWaiter(r)
 		return
 	}
 	// A request that is sent again may have been carried out, and the job have succeeded since.
@@ -82,7 +93,7 @@ func (q *Queue) serveRetry(j *record, r *Request) {
 // retry runs a failed or cancelled job again, with its full count of retries, and likewise its members
 // or steps. A job that waits for a time stops waiting. It reports whether anything has changed.
 func (q *Queue) retry(j *record, allSteps bool) (changed bool, err error) {
-	if err := q.checkRetry(j); err != nil || j.ending() {
+	if err := q.checkRetry(j); err != nil || q.mustEndBeforeRetry(j) != nil {
 		return false, err
 	}
 	j.retryParked()
@@ -177,7 +188,9 @@ func (q *Queue) reopen(j *record, allSteps bool) {
 	q.setState(j, blocked)
 	q.register(j)
 	q.recountFamily(j)
+	q.childRetried(j)
 	q.write(j)
+	q.blockDependents(j)
 }
 
 // repairAll cancels or retries the next jobs that a filter selects. Retries go in the order of

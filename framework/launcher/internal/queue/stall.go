@@ -138,7 +138,7 @@ func (q *Queue) stallAttempt(j *record, o *core.Outcome, report *envelope.Report
 		q.park(j, o.Placed.Slave, fault)
 	}
 	q.advance(j)
-	q.evict(j)
+	q.unloadIfIdle(j)
 	q.write(j)
 	return true
 }

@@ -223,6 +223,22 @@ func (q *Queue) repeatCancellations(j *record) {
 	}
 }
 
+// childRetried precedes the write of the child. The parent's record must have the answer that the
+// child's end has given to a wait, and must not cancel the child again.
+func (q *Queue) childRetried(child *record) {
+	parent := q.parentOf(child)
+	if parent == nil || parent.finished() {
+		return
+	}
+	if f := parent.flow(); f != nil {
+		f.Cancel = slices.DeleteFunc(f.Cancel, func(key string) bool { return key == child.key() })
+		q.write(parent)
+	}
+	if parent.state == waiting && parent.canStart() && parent.history().suspended {
+		q.reconsider(parent)
+	}
+}
+
 // endFlow follows the end of a job. One that waits can fail while children run, whose results nobody
 // would read.
 func (q *Queue) endFlow(j *record) {
@@ -240,7 +256,7 @@ func (q *Queue) endFlow(j *record) {
 // wait timed out, it waits again, or it would only fail in the same way. A timeout that it has handled
 // is kept like a failed step, unless all is set.
 func (j *record) resetForRetry(all bool) {
-	if j.opts().limit.InProgress > 0 {
+	if x := j.extras(); j.opts().limit.InProgress+x.AfterAny+x.AfterFailure > 0 {
 		j.editExtra().Retried = j.run.attempts
 	}
 	if x := j.opts().extra; x != nil {

@@ -36,6 +36,7 @@ type world struct {
 	slowStore bool // commits wait for finishCommit
 	limit     int  // if not zero, commits that leave more bytes than this are refused
 	storeFull bool // commits that write are refused
+	wasFull   bool // and one was
 	oldStore  bool // commits that keep a prefix are refused
 	written   int  // bytes of the values in all commits
 
@@ -274,6 +275,7 @@ func (w *world) finishCommit() {
 	c := w.inFlight
 	w.inFlight = nil
 	if w.storeFull && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return !c.Delete }) {
+		w.wasFull = true
 		w.step(Committed{Full})
 		return
 	}
