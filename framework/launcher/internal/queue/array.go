@@ -22,8 +22,7 @@ const (
 	arrayAhead  = 1000
 	memberBytes = recordBytes + optionsBytes + tableBytes
 
-	idleStates         = openStates &^ (1 << running)
-	unsuccessfulStates = 1<<failed | 1<<cancelled
+	idleStates = openStates &^ (1 << running)
 )
 
 // advanceArray makes the next members of an array, and finishes it after the last one.
@@ -39,30 +38,29 @@ func (q *Queue) advanceArray(j *record) {
 	}
 	unmade := func() bool { return r.made < size && !r.cancelled && r.failure == "" }
 	tasks := j.template.size
-	var lacking memoryShortage
+	r.needs = 0
 	for unmade() && q.childrenOf(j.id).count(idleStates)*tasks < arrayAhead && q.hasRoom(tasks) {
 		if !q.childrenFit(j, memberBytes) {
-			lacking = memberBytes
+			r.needs = memberBytes
 			break
 		}
 		q.addMember(j)
 	}
-	switch unsuccessful := q.childrenOf(j.id).count(unsuccessfulStates); {
+	switch failures := q.childrenOf(j.id).count(unsuccessful); {
 	case q.openChildren(j) > 0:
 	case unmade():
 		r.notBefore = q.now + int64(roomRetry)
 		q.advance(j)
-		q.awaitMemory(j, lacking)
 	case r.failure != "":
 		q.finishUnlaunched(j, offer.Failed, r.failure)
-	case unsuccessful == 0 && r.made == size:
+	case failures == 0 && r.made == size:
 		q.finishUnlaunched(j, offer.Finished, "")
 	case r.cancelled:
 		q.finishUnlaunched(j, offer.Killed, "cancelled")
 	default:
-		first := q.childrenIn(j, unsuccessfulStates)[0]
+		first := q.childrenIn(j, unsuccessful)[0]
 		q.finishUnlaunched(j, offer.Failed,
-			fmt.Sprintf("%d of %d members did not succeed, such as: %.500v", unsuccessful, size, first.result().Err()))
+			fmt.Sprintf("%d of %d members did not succeed, such as: %.500v", failures, size, first.result().Err()))
 	}
 }
 

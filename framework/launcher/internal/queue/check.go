@@ -51,9 +51,10 @@ func (c *checker) checkJob(j *record) {
 	}
 
 	idle := j.state == waiting || j.state == scheduled || j.state == backingOff
-	linedUp := j.heap != nil || j.offered
-	awaitsOperator := j.extras().Held || q.hold.active
+	linedUp := j.heap != nil || j.wait == waitSlave
+	awaitsOperator := j.wait == waitRelease || q.hold.active
 	leaving := j.refused || j.ending()
+	c.forbid(!leaving && j.wait != noWait && j.state != waits[j.wait].state, j, "has a state that does not go with its wait")
 	c.forbid(idle && !linedUp && !awaitsOperator && !leaving, j, "has nothing that will wake it")
 	if j.opts().parent == "" && !j.finished() {
 		c.compare("bytes of "+j.id, int(j.charged), int(chargeFor(j.id, j.data.len(), j.options))+q.familyBytes(j))
@@ -112,7 +113,7 @@ func (c *checker) checkWindows() {
 	offered := map[*class]int{}
 	var inputs int64
 	for _, j := range c.jobs {
-		if j.offered {
+		if j.wait == waitSlave {
 			offered[j.class()]++
 			inputs += int64(j.carried)
 		}

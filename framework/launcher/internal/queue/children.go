@@ -152,8 +152,9 @@ func (q *Queue) childRefused(child *record) {
 	r := parent.run
 	r.made = r.expanded
 	if !r.cancelled && !parent.launched() {
-		r.notBefore = q.now + int64(roomRetry)
-		q.reconsider(parent)
+		r.notBefore, r.needs = q.now+int64(roomRetry), 0
+		q.retract(parent)
+		q.advance(parent)
 	}
 }
 

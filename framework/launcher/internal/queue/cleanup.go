@@ -171,7 +171,7 @@ func (q *Queue) unwind(j *record) bool {
 		q.endFlow(j)
 	}
 	if q.openChildren(j) > 0 || q.cancelOrphans(j) || q.startNextCleanup(j) {
-		q.setState(j, suspended)
+		q.advance(j)
 		return true
 	}
 	r.cancelled = !f.Failed

@@ -84,6 +84,10 @@ func (q *Queue) control(j *record, r *Request) {
 	q.answerWhenStored(r, nil)
 }
 
+func (j *record) isHeld() bool {
+	return j.options != nil && j.options.extra != nil && j.options.extra.Held
+}
+
 // setHeld holds or releases a job. The time on hold does not count as waiting.
 func (q *Queue) setHeld(j *record, held bool) {
 	x := j.editExtra()
@@ -93,27 +97,15 @@ func (q *Queue) setHeld(j *record, held bool) {
 	x.Held = held
 }
 
-// change takes the jobs that wait from behind their gates, edits all, and has those pass the gates again.
+// change edits jobs while they are in no line.
 func (q *Queue) change(jobs []*record, edit func(*record)) {
-	for _, j := range jobs { // or they would move up into the places that the others free
-		if q.awaitsLaunch(j) {
-			j.leaveHeap()
-		}
-	}
+	ready := q.withdraw(jobs)
 	for _, j := range jobs {
-		if j.offered {
-			q.place(core.Parked{ID: j.id})
-		}
-		if q.awaitsLaunch(j) {
-			q.withdraw(j)
-		}
 		edit(j)
 		q.write(j)
 	}
-	for _, j := range jobs {
-		if q.awaitsLaunch(j) {
-			q.advance(j)
-		}
+	for _, j := range ready {
+		q.advance(j)
 	}
 }
 

@@ -70,7 +70,7 @@ func (j *record) hasDefaultDeadline() bool {
 
 // awaitsSlave reports whether a job, or a step that it waits for, lacks only a slave that can run it.
 func (q *Queue) awaitsSlave(j *record) bool {
-	switch q.reason(j) {
+	switch j.reason() {
 	case job.ReasonResources, job.ReasonNoWorker, job.ReasonParked:
 		return true
 	}

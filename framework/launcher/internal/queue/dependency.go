@@ -53,7 +53,8 @@ func (q *Queue) blockDependents(j *record) {
 	for _, next := range j.dependents {
 		next.satisfied = 0
 		if next.canStart() && q.isBlocked(next) {
-			q.reconsider(next)
+			q.retract(next)
+			q.advance(next)
 		}
 	}
 }
@@ -71,7 +72,7 @@ func (j *record) ruledOutBy(dep *record) bool {
 // keeps reports whether a job needs the record of a dependency that has succeeded.
 func (j *record) keeps(dep *record) bool { return j.template.function || j.ruledOutBy(dep) }
 
-func (j *record) whyBlocked() string {
+func whyBlocked(_ *Queue, j *record) string {
 	i := int(j.satisfied)
 	return fmt.Sprintf("waits for %q to %s", j.options.after[i], [...]string{"succeed", "end", "fail"}[j.need(i)])
 }

@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"slices"
-
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/ordered"
@@ -57,50 +55,31 @@ func (q *Queue) leaveClass(shape uint64) {
 	}
 }
 
-// passGates takes a waiting job as far towards the placement core as it may go.
-func (q *Queue) passGates(j *record) {
-	if q.hold.active || j.extras().Held || q.holdIfPaused(j) || q.holdIfNoWorker(j) {
-		return
-	}
-	if k := q.keyOf(j); k != nil {
-		k.held[q.stageOf(j)].pushByPriority(j)
-		q.wakeKey(k)
-		return
-	}
-	q.enterClass(j)
+// pausedLine returns nil unless the job's name is paused.
+func (q *Queue) pausedLine(j *record) *heap {
+	line, _ := q.dispatch.paused.Get(j.template.name)
+	return line
 }
 
-func (q *Queue) holdIfPaused(j *record) bool {
-	held, paused := q.dispatch.paused.Get(j.template.name)
-	if paused {
-		held.pushByPriority(j)
-	}
-	return paused
-}
-
-func (q *Queue) enterClass(j *record) {
+// windowAdmits reports whether a job's window has room, and no other job comes first.
+func (q *Queue) windowAdmits(j *record) bool {
 	c := j.class()
-	c.ready.pushByPriority(j)
-	q.fillWindow(c)
+	return (c.ready.len() == 0 || c.ready.first() == j) && q.windowHasRoom(c)
 }
 
 func (q *Queue) fillWindow(c *class) {
-	for c.ready.len() > 0 {
-		size := q.cfg.Window
-		crowded := q.dispatch.offered >= sharedWindows*size || q.dispatch.bytes >= windowBytes
-		if crowded || q.load() > q.bytesAt(beginMark) {
-			size = max(size/smallWindows, 1)
-		}
-		if c.offered >= size || q.windowIsHeavy(c) {
-			return
-		}
-		j := c.ready.pop()
-		if q.holdIfMemoryIsLow(j) {
-			continue
-		}
-		q.countInWindow(j, 1)
-		q.enterCore(j)
+	for c.ready.len() > 0 && q.windowHasRoom(c) {
+		q.proceed(c.ready.first())
 	}
+}
+
+func (q *Queue) windowHasRoom(c *class) bool {
+	size := q.cfg.Window
+	crowded := q.dispatch.offered >= sharedWindows*size || q.dispatch.bytes >= windowBytes
+	if crowded || q.load() > q.bytesAt(beginMark) {
+		size = max(size/smallWindows, 1)
+	}
+	return c.offered < size && !q.windowIsHeavy(c)
 }
 
 // windowIsHeavy reports whether the inputs in a window take as much memory as it may have.
@@ -123,7 +102,7 @@ func (q *Queue) countInWindow(j *record, n int) {
 		d.bytes -= len(t.text)
 		delete(d.templates, t)
 	}
-	j.offered, j.entering = n > 0, false
+	j.entering = false
 	if n > 0 {
 		_, results := q.givenResults(j)
 		j.carried = int32(j.data.len() + results)
@@ -133,13 +112,6 @@ func (q *Queue) countInWindow(j *record, n int) {
 	c.inputs += input
 	d.inputs += input
 	d.offered += n
-}
-
-func (q *Queue) leaveWindow(j *record) {
-	if j.offered {
-		q.countInWindow(j, -1)
-		q.fillWindow(j.class())
-	}
 }
 
 // handOver gives a job to the placement core, with whatever its record says of earlier attempts.
@@ -172,7 +144,7 @@ func (q *Queue) handOver(j *record) {
 
 // resumeAttempt has the placement core adopt the attempt that a record says may be running.
 func (q *Queue) resumeAttempt(j *record) {
-	q.markRunning(j, false)
+	q.proceed(j)
 	if q.hold.active {
 		return
 	}
@@ -191,21 +163,6 @@ func (q *Queue) resumeAttempt(j *record) {
 	}
 }
 
-// markRunning takes a job out of wherever it waited. Launched says that its attempt is a new one.
-func (q *Queue) markRunning(j *record, launched bool) {
-	j.leaveHeap()
-	q.setState(j, running)
-	q.occupyKey(j, launched)
-	q.leaveWindow(j)
-}
-
-// withdraw takes a job out of wherever it waits, and frees its places in the window and under its key.
-func (q *Queue) withdraw(j *record) {
-	j.leaveHeap()
-	q.vacateKey(j)
-	q.leaveWindow(j)
-}
-
 // setPaused pauses or resumes the jobs of a name. Attempts that have begun go on.
 func (q *Queue) setPaused(name string, pause bool, share *Share) error {
 	held, paused := q.dispatch.paused.Get(name)
@@ -215,7 +172,7 @@ func (q *Queue) setPaused(name string, pause bool, share *Share) error {
 		q.dispatch.paused.Delete(name)
 		q.writeSetting(pausePrefix+name, nil)
 		for held.len() > 0 {
-			q.passGates(held.pop())
+			q.advance(held.pop())
 		}
 	case q.journal.full:
 		return q.cfg.ErrFull
@@ -230,15 +187,27 @@ func (q *Queue) setPaused(name string, pause bool, share *Share) error {
 	return nil
 }
 
-// recall takes the waiting jobs of a name that was just paused, or has no worker, back behind the first gate.
+// recall has the waiting jobs of a name line up again, after it was paused or has lost its workers.
 func (q *Queue) recall(name string) {
 	s := newSelector(&job.Filter{Names: []string{name}, States: []job.State{job.Waiting}})
 	jobs, _ := q.find(s, &job.Query{Limit: len(q.jobs) + 1, OldestFirst: true})
-	jobs = slices.DeleteFunc(jobs, func(j *record) bool { return j.finished() || j.refused || j.run != nil && j.run.cancelled })
-	for _, j := range jobs { // or they would move up into the places that the others free
-		j.leaveHeap()
+	for _, j := range q.withdraw(jobs) {
+		q.advance(j)
 	}
+}
+
+// withdraw takes those jobs out of their lines and windows that are ready for an attempt, and returns
+// them. The caller advances them.
+func (q *Queue) withdraw(jobs []*record) (ready []*record) {
 	for _, j := range jobs {
-		q.reconsider(j)
+		if j.state == waiting && j.canStart() {
+			j.leaveHeap() // or it would move up into a place that another frees
+			ready = append(ready, j)
+		}
 	}
+	for _, j := range ready {
+		q.retract(j)
+		q.moveTo(j, noWait)
+	}
+	return ready
 }

@@ -7,15 +7,13 @@
 //
 // # The life of a job
 //
-// A job is a record. It is scheduled or blocked until its start time and its dependencies allow it to
-// run. It then waits, and passes three gates in order: its name must not be paused, its key must be
-// below its limit, and its class must have room in the window. The window holds the only waiting jobs
-// that the placement core knows, so a backlog costs no more than its records. Jobs of a class fit the
-// same slaves, so one that fits nowhere holds up only its like.
+// A job is a record. Until its result is decided it has one wait, which nextWait chooses and moveTo
+// enters. Only the jobs in a window are known to the placement core, so a backlog costs no more than
+// its records. Each class of jobs that fit the same slaves has a window, so a job that fits nowhere
+// holds up only its like.
 //
-// The placement core reports outcomes. After an attempt that is followed by another, it parks the
-// task, and the job passes the gates again. A job whose result is decided is finished. It is settled
-// when that result is stored, and only then do callers, dependents and its parent learn of it.
+// The placement core reports outcomes. A job whose result is decided is finished. It is settled when
+// that result is stored, and only then do callers, dependents and its parent learn of it.
 //
 // # Invariants
 //
@@ -39,7 +37,8 @@
 //	share.go               a tenant's share of the store and of memory
 //	spec.go                what was submitted, and the templates that jobs share
 //	transfer.go            specs in messages between instances
-//	lifecycle.go           start times, dependencies, finishing and settling
+//	next_wait.go           why a job waits; wait_table.go has what users see of that
+//	lifecycle.go           starting, finishing and settling
 //	dependency.go          what a job needs of each dependency
 //	singleton.go           the dependencies that concurrent calls of sbatch miss
 //	saved_call.go          a job's part of a saved history
@@ -55,7 +54,7 @@
 //	files.go               inputs that are the outputs of other jobs
 //	child_input.go         a child that is started again with another input
 //	child_results.go       results that are read on demand, and the room that they take
-//	wait.go, signal.go     sleeps, waits for signals or the first child; named signals
+//	flow.go, signal.go     sleeps, waits for signals or the first child; named signals
 //	cleanup.go             the children that run when a job fails or is cancelled
 //	program.go, version.go which programs have written a call's history; counts by version
 //	failures.go            which failed calls and clean-ups are problems

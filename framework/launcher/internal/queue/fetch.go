@@ -95,7 +95,7 @@ func (q *Queue) setWeight(j *record, n int) {
 // isIdle reports whether a job's record is stored as it is, and its values are not about to be used.
 func (q *Queue) isIdle(j *record) bool {
 	beingWritten := j.position != 0 || j.commit == q.journal.commits && q.journal.inFlight != nil
-	dispatched := j.placed || j.offered || j.launched()
+	dispatched := j.placed || j.wait == waitSlave || j.launched()
 	return !beingWritten && !dispatched && !j.keepHot && !j.provisional
 }
 
@@ -283,7 +283,7 @@ func (q *Queue) answerResult(j *record, r *Request) {
 func (q *Queue) unloadIfIdle(j *record) {
 	inputMustGo := q.cfg.HotBytes > 0 && q.values.hot > q.cfg.HotBytes && j.hasLargeInput()
 	short := inputMustGo || q.account.open() > q.bytesAt(evictMark)/2
-	idle := j.state == suspended || j.state == backingOff && short || q.isStalled(j)
+	idle := j.state == suspended || j.state == backingOff && short || j.wait == waitBuild || j.wait == waitWorker
 	mayReturn := slices.ContainsFunc(j.run.past, func(a attempt) bool { return mayStillRun(a.state, a.message) })
 	if idle && !j.template.group && !mayReturn {
 		q.unload(j)

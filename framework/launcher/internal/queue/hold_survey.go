@@ -87,18 +87,15 @@ func (q *Queue) surveyAttempt(j *record, seen map[offer.TaskID]*offer.Status, la
 		}
 	}
 	if runs {
-		q.setState(j, running)
+		q.moveTo(j, waitAttempt)
 		return
 	}
 	q.hold.stopped[j.id] = why
-	q.setState(j, waiting) // endHold marks it as running again, until the placement core has its end
+	q.moveTo(j, waitResume) // endHold marks it as running again, until the placement core has its end
 	if why == whyVanished {
 		out.Vanished = append(out.Vanished, j.id)
 	}
 }
-
-// awaitsLaunch reports whether a job waits, and is not only shown so.
-func (q *Queue) awaitsLaunch(j *record) bool { return j.state == waiting && q.hold.stopped[j.id] == "" }
 
 // mayRun is false for TASK_UNKNOWN, as for every task of the original in a copy.
 func mayRun(state offer.State) bool { return !state.Terminal() && state != offer.Unknown }

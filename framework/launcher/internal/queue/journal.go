@@ -473,7 +473,7 @@ func (q *Queue) takeBack(j *record) {
 
 // discard forgets a refused job.
 func (q *Queue) discard(j *record) {
-	q.withdraw(j)
+	q.moveTo(j, noWait)
 	q.unregister(j)
 	q.remove(j)
 	q.unpinOthers(j)

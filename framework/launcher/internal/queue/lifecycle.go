@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -81,51 +80,8 @@ func (q *Queue) start(j *record) {
 	}
 }
 
-// advance puts a job without a live attempt where it has to wait next.
-func (q *Queue) advance(j *record) {
-	q.withdraw(j)
-	var notBefore int64
-	if j.run != nil {
-		notBefore = j.run.notBefore
-	}
-	switch start := j.opts().start; {
-	case q.isBlocked(j):
-		q.setState(j, blocked)
-	case start > q.now:
-		q.setState(j, scheduled)
-		q.timers.push(j, start)
-	case j.isParked() && !j.run.woken:
-		q.setState(j, backingOff)
-		j.run.stall.held.push(j, q.now)
-	case notBefore > q.now:
-		q.setState(j, backingOff)
-		q.timers.push(j, notBefore)
-	case j.isArray():
-		q.setState(j, running)
-		q.advanceArray(j)
-	case q.keepsWaiting(j):
-		q.setState(j, suspended)
-		if until := j.flow().Until; until != 0 {
-			q.timers.push(j, until)
-		}
-	case j.run != nil && j.run.suspended && q.openChildren(j) > 0:
-		q.setState(j, suspended)
-	default:
-		q.setState(j, waiting)
-		q.passGates(j)
-	}
-}
-
 // canStart reports whether a job has no attempt, and is to get one.
 func (j *record) canStart() bool { return !j.settled() && !j.ending() && !j.refused && !j.launched() }
-
-// reconsider is advance for a job that the placement core may be placing.
-func (q *Queue) reconsider(j *record) {
-	if j.offered {
-		q.place(core.Parked{ID: j.id})
-	}
-	q.advance(j)
-}
 
 func (q *Queue) isBlocked(j *record) bool {
 	for after := j.opts().after; int(j.satisfied) < len(after); j.satisfied++ {
@@ -212,7 +168,7 @@ func (j *record) setEnd(i int, e end) {
 
 // finish makes the job's result final, after its clean-ups. Nobody learns of it before it is stored.
 func (q *Queue) finish(j *record) {
-	q.withdraw(j)
+	q.moveTo(j, noWait)
 	q.unpark(j)
 	if q.unwind(j) {
 		return

@@ -94,8 +94,14 @@ func (k *limitKey) freePlace(j *record) {
 	}
 }
 
-func (k *limitKey) holds(j *record) bool {
-	return j.heap == &k.held[beginning] || j.heap == &k.held[starting] || j.heap == &k.held[resuming]
+// keyAdmits reports whether a job needs no slot, has one, or is the next to get one.
+func (q *Queue) keyAdmits(j *record) bool {
+	k := q.keyOf(j)
+	if k == nil || j.slot {
+		return true
+	}
+	line := k.next()
+	return line != nil && line.first() == j
 }
 
 type burst struct {
@@ -148,9 +154,9 @@ func (q *Queue) leaveKey(j *record) {
 	}
 }
 
-// occupyKey counts a job that runs. It may have no slot yet: its attempt began under another leader,
-// or just before it was recalled.
-func (q *Queue) occupyKey(j *record, launched bool) {
+// occupyKey gives a job its slot, and a token until its launch. A running job gets one beyond the limit:
+// its attempt began under another leader, or just before it was recalled.
+func (q *Queue) occupyKey(j *record) {
 	k := q.keyOf(j)
 	if k == nil {
 		return
@@ -160,20 +166,33 @@ func (q *Queue) occupyKey(j *record, launched bool) {
 		j.slot = true
 		k.slots++
 	}
-	if j.token {
-		j.token = false
+	k.setToken(j, !j.launched() && !j.resumes())
+	if j.launched() {
+		q.wakeKey(k)
+	}
+}
+
+func (k *limitKey) setToken(j *record, has bool) {
+	if has && !j.token {
+		k.tokens++
+	} else if j.token && !has {
 		k.tokens--
 	}
-	if launched && k.limit.Starts > 0 && !j.resumes() {
-		n := len(k.starts)
-		if n == 0 || q.now-k.starts[n-1].first >= int64(k.limit.Per)/burstsPerPeriod {
-			k.starts = append(k.starts, burst{first: q.now})
-		}
-		b := &k.starts[len(k.starts)-1]
-		b.last, b.count = q.now, b.count+1
-		q.markKeyDirty(k)
+	j.token = has
+}
+
+// countStart counts a launch against Limit.Starts.
+func (q *Queue) countStart(j *record) {
+	k := q.keyOf(j)
+	if k == nil || k.limit.Starts == 0 || j.resumes() {
+		return
 	}
-	q.wakeKey(k)
+	if n := len(k.starts); n == 0 || q.now-k.starts[n-1].first >= int64(k.limit.Per)/burstsPerPeriod {
+		k.starts = append(k.starts, burst{first: q.now})
+	}
+	b := &k.starts[len(k.starts)-1]
+	b.last, b.count = q.now, b.count+1
+	q.markKeyDirty(k)
 }
 
 func (q *Queue) vacateKey(j *record) {
@@ -182,10 +201,8 @@ func (q *Queue) vacateKey(j *record) {
 	}
 	k := q.keyOf(j)
 	k.slots--
-	if j.token {
-		k.tokens--
-	}
-	j.slot, j.token = false, false
+	j.slot = false
+	k.setToken(j, false)
 	if !j.begun() {
 		k.freePlace(j)
 	}
@@ -223,14 +240,7 @@ func (k *limitKey) next() (best *heap) {
 func (q *Queue) wakeKey(k *limitKey) {
 	k.starts = slices.DeleteFunc(k.starts, func(b burst) bool { return b.last+int64(k.limit.Per) <= q.now })
 	for h := k.next(); h != nil; h = k.next() {
-		j := h.pop()
-		q.takePlace(k, j)
-		j.slot, j.token = true, !j.resumes()
-		k.slots++
-		if j.token {
-			k.tokens++
-		}
-		q.enterClass(j)
+		q.proceed(h.first())
 	}
 	var due int64
 	if len(k.starts) > 0 {

@@ -71,7 +71,7 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 	}
 	for _, j := range open { // attempts that run take their places under the limits first
 		if j.launched() {
-			q.markRunning(j, false)
+			q.proceed(j)
 		}
 	}
 	q.beginHold(epoch)

@@ -34,20 +34,16 @@ func (l *lines) waiting() int {
 	return l.steps.len() + l.parents.len() + l.topLevel.len() + l.attempts.len()
 }
 
-func (l *lines) has(j *record) bool {
-	return j.heap == &l.steps || j.heap == &l.parents || j.heap == &l.topLevel || j.heap == &l.attempts
-}
-
 // need returns the bytes that a job in a line waits for.
 func (l *lines) need(j *record) int64 {
-	if j.heap == &l.parents {
+	if j.wait == waitRoom {
 		return int64(j.run.needs)
 	}
 	return beginBytes
 }
 
 // A memoryShortage is errNoRoom for children that need so many bytes.
-type memoryShortage int64
+type memoryShortage int32
 
 func (memoryShortage) Error() string { return "the queue has no memory for more jobs" }
 func (memoryShortage) Unwrap() error { return errNoRoom }
@@ -77,19 +73,22 @@ func (q *Queue) childrenFit(parent *record, bytes int64) bool {
 	return bytes <= q.roomBelow(reserveMark) && q.drawsOnReserve(parent)
 }
 
-// awaitMemory has a parent that backs off wait until its children fit. Its stored delay is for the
-// next leader.
-func (q *Queue) awaitMemory(parent *record, need memoryShortage) {
-	if need == 0 || parent.state != backingOff {
-		return
+// awaitMemory lines a job up. The stored delay of a parent is for the next leader.
+func (q *Queue) awaitMemory(j *record) {
+	l, top := &q.lines, q.topLevelOf(j)
+	if j.wait == waitRoom {
+		if l.holder == top { // another workflow may be able to end without more children
+			l.holder = nil
+		}
+		l.parents.push(j, int64(top.seq))
+	} else if line := q.memoryLine(j); line == &l.steps {
+		line.push(j, int64(top.seq))
+	} else {
+		line.pushByPriority(j)
 	}
-	l, top := &q.lines, q.topLevelOf(parent)
-	if l.holder == top { // another workflow may be able to end without more children
-		l.holder = nil
+	if j.slot {
+		l.slotted = append(l.slotted, j)
 	}
-	parent.run.needs = int32(need)
-	parent.leaveHeap()
-	l.parents.push(parent, int64(top.seq))
 }
 
 // awaitsEviction reports whether memory is nearly used up, and time alone will free some.
@@ -97,28 +96,19 @@ func (q *Queue) awaitsEviction() bool {
 	return q.roomBelow(handOverMark) < 0 && !q.retention.evictAt.IsZero()
 }
 
-// holdIfMemoryIsLow lines up a job in place of its next attempt.
-func (q *Queue) holdIfMemoryIsLow(j *record) bool {
-	if q.roomBelow(beginMark) >= 0 || q.withinCleanup(j) {
-		return false
-	}
-	l := &q.lines
-	switch {
+// memoryLine returns the line in which a job must wait for its next attempt, or nil.
+func (q *Queue) memoryLine(j *record) *heap {
+	switch l := &q.lines; {
+	case q.roomBelow(beginMark) >= 0 || q.withinCleanup(j):
 	case q.awaitsEviction():
-		l.attempts.pushByPriority(j)
+		return &l.attempts
 	case j.begun() || len(j.opts().after) > 0: // its end releases the records of its dependencies
-		return false
 	case j.opts().parent == "":
-		l.topLevel.pushByPriority(j)
-	case q.roomBelow(stepMark) >= 0 || q.drawsOnReserve(j):
-		return false
-	default:
-		l.steps.push(j, int64(q.topLevelOf(j).seq))
+		return &l.topLevel
+	case q.roomBelow(stepMark) < 0 && !q.drawsOnReserve(j):
+		return &l.steps
 	}
-	if j.slot {
-		l.slotted = append(l.slotted, j)
-	}
-	return true
+	return nil
 }
 
 // serveLines runs at the end of each step.
@@ -134,7 +124,7 @@ func (q *Queue) serveLines() {
 	q.assignReserve()
 	// A job that has begun may need the slot. Freeing it at once would recurse through a key's backlog.
 	for i := 0; i < len(l.slotted); i++ {
-		if j := l.slotted[i]; l.has(j) {
+		if j := l.slotted[i]; j.wait == waitMemory {
 			q.vacateKey(j)
 		}
 	}
@@ -173,7 +163,7 @@ func (q *Queue) handOutMemory() {
 }
 
 func (q *Queue) leaveLine(j *record) {
-	if j.heap == &q.lines.parents {
+	if j.wait == waitRoom {
 		j.run.notBefore = 0
 	}
 	q.lines.moved = q.clock
@@ -204,7 +194,7 @@ func (q *Queue) wakeFamily(j *record, room int64) int64 {
 		room = q.wakeFamily(child, room)
 	}
 	l := &q.lines
-	if j.heap == &l.steps || j.heap == &l.parents && l.need(j) <= room {
+	if j.canStart() && (j.wait == waitMemory && q.memoryLine(j) == nil || j.wait == waitRoom && l.need(j) <= room) {
 		room -= l.need(j)
 		q.leaveLine(j)
 	}

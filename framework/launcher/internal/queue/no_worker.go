@@ -34,7 +34,7 @@ func (q *Queue) noteServed(name string) {
 		inOrder.pushByPriority(s.held.pop())
 	}
 	for inOrder.len() > 0 {
-		q.passGates(inOrder.pop())
+		q.advance(inOrder.pop())
 	}
 }
 
@@ -112,22 +112,14 @@ func (q *Queue) missingWorker(j *record) *stall {
 	return s
 }
 
+// lacksWorker is false for a probe, also for an earlier one that still waits for its key or window.
 func (q *Queue) lacksWorker(j *record) bool {
 	s := q.missingWorker(j)
-	return s != nil && j.heap == &s.held
-}
-
-func (q *Queue) holdIfNoWorker(j *record) bool {
-	s := q.missingWorker(j)
-	if s == nil || s.probe == j {
+	if s == nil || s.probe == j || j.wait > waitWorker {
 		return false
 	}
 	refused := j.run != nil && j.run.missed == s
-	if !refused && !s.closed[j.template.shape] {
-		return false
-	}
-	s.held.push(j, q.now)
-	return true
+	return refused || s.closed[j.template.shape]
 }
 
 // probeForWorker sends the next call, or drops a stall that has none left.
@@ -135,7 +127,7 @@ func (q *Queue) probeForWorker(s *stall) {
 	switch {
 	case s.held.len() > 0:
 		s.probe = s.held.pop()
-		q.passGates(s.probe)
+		q.advance(s.probe)
 	case s.callsWithoutWorker() == 0:
 		q.dropStall(q.stalls.noWorker, s)
 	}

@@ -136,7 +136,10 @@ func (q *Queue) attemptBegan(j *record, i int, o *core.Outcome) {
 		}
 		q.countLaunch(j, o)
 		q.extendCleanup(j, time.Duration(q.now-j.since))
-		q.markRunning(j, o.Kind == core.Launching)
+		if o.Kind == core.Launching {
+			q.countStart(j)
+		}
+		q.proceed(j)
 		q.refillArrayOf(j)
 	}
 	r.at[i] = j.storedPlace(i, &o.Placed)
@@ -163,7 +166,7 @@ func (j *record) storedPlace(i int, at *core.Placed) core.Placed {
 	return out
 }
 
-// attemptEnded follows an attempt after which the placement core has parked the task for another.
+// attemptEnded follows an attempt after which the placement core keeps the task for another.
 func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report) {
 	r := j.run
 	q.shortenHistory(j)
@@ -186,13 +189,13 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	if r.cancelled { // the placement core has the kill, and its Ended follows
 		return
 	}
-	var lacking memoryShortage
+	r.needs = 0
 	if report != nil && report.Kind == envelope.Suspended {
-		q.withdraw(j) // a child may need the parent's place under a limit
+		q.moveTo(j, noWait) // a child may need the parent's place under a limit
 		switch err := q.suspendOrPark(j, o, report); {
 		case errors.Is(err, errNoRoom):
 			r.notBefore = q.now + int64(roomRetry)
-			lacking, _ = errors.AsType[memoryShortage](err)
+			r.needs, _ = errors.AsType[memoryShortage](err)
 		case err != nil:
 			r.failure = validText(err.Error())
 			q.place(core.Killed{ID: j.id})
@@ -204,7 +207,6 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 		q.endParking(j, o, report)
 	}
 	q.advance(j)
-	q.awaitMemory(j, lacking)
 	q.unloadIfIdle(j)
 }
 

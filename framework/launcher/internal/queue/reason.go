@@ -10,10 +10,10 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// reason returns the code for what why says, or for a job's failure. Only the placement core knows
-// whether a job that waits for resources is infeasible.
-func (q *Queue) reason(j *record) job.Reason {
-	switch k := q.keyOf(j); {
+// reason returns the code for a job's wait or end. Only the placement core knows whether a job that
+// waits for resources is infeasible.
+func (j *record) reason() job.Reason {
+	switch {
 	case j.state == failed:
 		return j.failureReason()
 	case j.state == succeeded:
@@ -22,27 +22,8 @@ func (q *Queue) reason(j *record) job.Reason {
 		return job.ReasonCancelled
 	case j.requeued():
 		return job.ReasonRequeued
-	case j.finished() || j.launched():
-		return ""
-	case j.extras().Held:
-		return job.ReasonHeld
-	case j.state == backingOff && j.isParked():
-		return job.ReasonParked
-	case q.lacksWorker(j):
-		return job.ReasonNoWorker
-	case q.lines.has(j):
-		return job.ReasonLimit
-	case j.state == suspended && j.waits() && len(j.flow().Wait.Any) == 0:
-		return job.ReasonWait
-	case j.state != waiting:
-		return [stateCount]job.Reason{scheduled: job.ReasonStartTime, blocked: job.ReasonDependency, backingOff: job.ReasonBackoff,
-			suspended: job.ReasonChildren}[j.state]
-	case j.offered || j.heap == &j.class().ready:
-		return job.ReasonResources
-	case k != nil && k.holds(j):
-		return job.ReasonLimit
 	}
-	return job.ReasonPaused
+	return waits[j.shownWait()].reason
 }
 
 func (j *record) failureReason() job.Reason {

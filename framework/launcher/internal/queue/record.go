@@ -69,8 +69,8 @@ type record struct {
 
 	heap    *heap
 	heapPos int32
-	placed  bool // the placement core has the task, perhaps parked
-	offered bool // it counts against the window of its class
+	placed  bool // the placement core has the task, perhaps outside its window
+	wait    wait // only moveTo changes it
 	slot    bool // it counts against Limit.Running of its key
 	token   bool // it counts against Limit.Starts, and is not launched yet
 
@@ -146,18 +146,18 @@ type run struct {
 	hash []byte
 
 	// These fields are not stored.
-	cold        *coldResult // in place of the Data of its end
-	made        int         // how many members of an array exist or did, whether stored or not
-	failedBytes int         // of its members that did not succeed
-	unreachable bool        // the latest status of the present attempt says so
-	needs       int32       // the bytes of the children for which it is in lines.parents
-	ran         bool        // the present attempt has reported TASK_RUNNING
-	woken       bool        // it is parked, and may make an attempt
-	counted     bool        // in Queue.versions
-	countedAs   int32       // the version there
-	stall       *stall      // nil unless it is parked
-	missed      *stall      // the last one in which a slave has lacked its function
-	failure     string      // why the job fails as soon as the placement core has let go of it
+	cold        *coldResult    // in place of the Data of its end
+	made        int            // how many members of an array exist or did, whether stored or not
+	failedBytes int            // of its members that did not succeed
+	unreachable bool           // the latest status of the present attempt says so
+	needs       memoryShortage // for its next children; it waits for that in place of notBefore
+	ran         bool           // the present attempt has reported TASK_RUNNING
+	woken       bool           // it is parked, and may make an attempt
+	counted     bool           // in Queue.versions
+	countedAs   int32          // the version there
+	stall       *stall         // nil unless it is parked
+	missed      *stall         // the last one in which a slave has lacked its function
+	failure     string         // why the job fails as soon as the placement core has let go of it
 }
 
 type progress struct {

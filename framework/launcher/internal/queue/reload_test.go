@@ -216,11 +216,11 @@ func (w *world) checkReload() {
 
 	for _, id := range slices.Sorted(maps.Keys(live.jobs)) {
 		a, b := live.jobs[id], loaded.jobs[id]
-		was, is := live.reason(a), loaded.reason(b)
+		was, is := a.reason(), b.reason()
 		sameState := a.state == b.state && a.ending() == b.ending()
 		inLine := func(r job.Reason) bool { return r == job.ReasonLimit || r == job.ReasonResources }
 		switch {
-		case sameState && was == is:
+		case sameState && was == is && (inLine(is) || is == job.ReasonBackoff || live.why(a) == loaded.why(b)):
 		case b.isParked() && a.state == waiting && b.state == backingOff: // a probe is not stored
 		case sameState && was == job.ReasonNoWorker && inLine(is): // nor is what probes have found
 		case sameState && inLine(was) && inLine(is) && live.keyOf(a) != nil: // nor which jobs of a key are in the window

@@ -32,9 +32,7 @@ func (q *Queue) cancel(j *record, policy *offer.KillPolicy) bool {
 	switch {
 	case !open:
 	case j.isArray():
-		j.leaveHeap()
-		q.setState(j, running)
-		q.advanceArray(j)
+		q.advance(j)
 	case j.placed:
 		j.leaveHeap()
 		q.place(core.Killed{ID: j.id, Policy: policy, Release: !q.precedesCleanup(j)})
@@ -51,8 +49,7 @@ func (q *Queue) finishCancelled(j *record) {
 	switch r := j.run; {
 	case q.openChildren(j) > 0:
 		r.at = nil
-		q.withdraw(j)
-		q.setState(j, suspended)
+		q.advance(j)
 	case len(r.ends) == 1 && r.ends[0].State != "":
 		q.finish(j)
 	default:
@@ -185,7 +182,7 @@ func (q *Queue) reopen(j *record, allSteps bool) {
 	j.resetForRetry(allSteps)
 	j.leaveList()
 	q.releaseUncleaned(j)
-	q.setState(j, blocked)
+	q.setState(j, blocked) // any open state
 	q.register(j)
 	q.recountFamily(j)
 	q.childRetried(j)

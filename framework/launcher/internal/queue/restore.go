@@ -142,8 +142,8 @@ func (q *Queue) endHold(statuses []offer.Status) {
 		}
 	}
 	for _, j := range open {
-		if j.state == waiting && !j.finished() {
-			q.passGates(j)
+		if j.wait == waitLauncher {
+			q.advance(j)
 		}
 	}
 	q.hold.noteEpoch()

@@ -156,9 +156,6 @@ func (q *Queue) noteStalled(j *record, message string) {
 	q.extendCleanup(j, envelope.CleanupDeadline)
 }
 
-// isStalled reports whether a stall holds the job.
-func (q *Queue) isStalled(j *record) bool { return j.isParked() && !j.run.woken || q.lacksWorker(j) }
-
 // Stalled is the effect that lists the functions with stalled calls, whenever that list changes.
 type Stalled struct{ Parked, NoWorker []StalledFunction }
 

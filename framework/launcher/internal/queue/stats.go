@@ -222,7 +222,7 @@ func (t *term) longestIn(s state, now time.Time, belongs func(*record) bool) tim
 		return 0
 	}
 	t.scan(&selector{states: 1 << s}, 0, true, func(j *record) bool {
-		held := s == waiting && j.extras().Held
+		held := s == waiting && j.isHeld()
 		if belongs(j) && !held && !j.isArray() {
 			earliest = min(earliest, j.since)
 		}

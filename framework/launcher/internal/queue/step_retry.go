@@ -146,7 +146,7 @@ func (q *Queue) markFailedSteps(j *record, all bool) bool {
 	}
 	s.All = all
 	s.StaleAttempt = j.run.attempts
-	if j.offered { // the placement core has the next attempt's envelope
+	if j.wait == waitSlave { // the placement core has the next attempt's envelope
 		s.StaleAttempt++
 	}
 	j.interruptForRestart()

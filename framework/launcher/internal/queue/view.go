@@ -150,7 +150,7 @@ func (q *Queue) summary(j *record) job.Job {
 	if o.array != nil {
 		v.Array = new(job.Array(*o.array))
 	}
-	v.Reason, v.Held = q.reason(j), j.extras().Held && !j.settled()
+	v.Reason, v.Held = j.reason(), j.isHeld() && !j.settled()
 	if j.template != nil {
 		v.Priority, v.Timeout = j.priority(), job.Duration(j.effectiveTimeout())
 	}
@@ -360,54 +360,12 @@ func (q *Queue) WhyOrTask(id string) (why string, task offer.TaskID) {
 	switch {
 	case j == nil:
 		return "", ""
-	case !j.offered:
+	case j.wait != waitSlave:
 		return q.why(j), ""
 	case j.template.group:
 		return "", offer.TaskID(j.memberIDs()[0])
 	}
 	return "", offer.TaskID(j.id)
-}
-
-func (q *Queue) why(j *record) string {
-	switch k := q.keyOf(j); {
-	case j.extras().Held && !j.finished() && !j.launched():
-		return "is held until it is released"
-	case j.finished() || j.state == running || j.offered:
-		return ""
-	case j.launched() && q.hold.stopped[j.id] != "":
-		return q.hold.stopped[j.id]
-	case q.lines.has(j):
-		return "waits until other jobs end, because the launcher is near its memory budget"
-	case j.state == blocked:
-		return j.whyBlocked()
-	case j.state == scheduled:
-		return "starts at " + j.nextAttempt().Format(time.RFC3339)
-	case j.state == backingOff && j.isParked():
-		return "is parked until another build can continue it: " + j.parking().Why
-	case q.lacksWorker(j):
-		return noWorkerText
-	case j.state == backingOff:
-		return "backs off until " + j.nextAttempt().Format(time.RFC3339)
-	case j.state == suspended && q.awaitsKilledSteps(j):
-		return "runs its clean-ups once its children have ended; a silent slave must confirm that, or be given up"
-	case j.state == suspended && j.unwinding():
-		return "runs its clean-ups"
-	case j.state == suspended && j.waits() && !j.ending():
-		return j.flow().why()
-	case j.state == suspended:
-		return fmt.Sprintf("waits for %d of its children", q.openChildren(j))
-	case q.hold.onHold:
-		return "waits because the cluster is on hold after a restore; see meros resume"
-	case q.hold.active:
-		return "waits for the launcher, which is paused or has been restored"
-	case k != nil && k.holds(j) && k.limit.Key[0] == 0:
-		return fmt.Sprintf("waits because %d members of its array may run at once", k.limit.Running)
-	case k != nil && k.holds(j):
-		return fmt.Sprintf("waits because the key %q is at its limit", k.limit.Key)
-	case j.heap == &j.class().ready:
-		return fmt.Sprintf("waits behind %d or more jobs like it, which wait for a slave", j.class().offered)
-	}
-	return fmt.Sprintf("waits because %q is paused", j.name())
 }
 
 func publicCounts(counts [stateCount]int) map[job.State]int {

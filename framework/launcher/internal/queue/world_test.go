@@ -147,7 +147,9 @@ func (w *world) perform(effects []Effect) {
 				w.stepCore(core.Updated{Status: offer.Status{TaskID: id, SlaveID: "s", State: offer.Running}})
 			}
 		case CollectReports:
-			w.later(func() { w.step(Reported{}) })
+			if w.saved != nil { // other tests report by themselves
+				w.later(func() { w.step(Reported{}) })
+			}
 		case Message:
 			w.sayPage(e)
 		case Signal:

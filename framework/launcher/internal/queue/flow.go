@@ -132,10 +132,10 @@ func (q *Queue) beginWait(j *record, w *envelope.Wait) error {
 	return nil
 }
 
-// keepsWaiting reports whether a job has a wait that is not over. It answers one that is.
-func (q *Queue) keepsWaiting(j *record) bool {
-	if !j.waits() {
-		return false
+// answerWait ends a function's sleep, or its wait for a signal or a child, if that is over.
+func (q *Queue) answerWait(j *record) {
+	if !j.waits() || j.ending() {
+		return
 	}
 	f := j.flow()
 	a := answer{ID: f.Wait.ID, Signal: f.Wait.Signal, Race: f.Wait.IsRace()}
@@ -143,13 +143,12 @@ func (q *Queue) keepsWaiting(j *record) bool {
 	if !answered && q.childrenOf(j.id).count(allStates) >= f.Children {
 		a.Child, a.Received = q.winner(j)
 		if a.Child == "" && a.Received == 0 && (f.Until == 0 || f.Until > q.now) {
-			return true
+			return
 		}
 		f.Answers = append(f.Answers, a)
 	}
 	j.dropWait()
 	j.history().suspended = false
-	return false
 }
 
 // winner returns the child or else the signal that came first, and before the wait's timeout. Times
@@ -235,7 +234,8 @@ func (q *Queue) childRetried(child *record) {
 		q.write(parent)
 	}
 	if parent.state == waiting && parent.canStart() && parent.history().suspended {
-		q.reconsider(parent)
+		q.retract(parent)
+		q.advance(parent)
 	}
 }
 

@@ -1,0 +1,152 @@
+package queue
+
+import "github.com/meros-project/meros/framework/launcher/core"
+
+// A wait is what an open job waits for. A new one needs a clause in nextWait and a row in waits. If its
+// jobs line up, moveTo names their heap. Whatever ends the wait calls advance.
+type wait uint8
+
+const (
+	noWait wait = iota // the job is between two waits, or finished
+	waitDependency
+	waitStartTime
+	waitRoom
+	waitBuild
+	waitBackoff
+	waitMembers
+	waitFirstChild
+	waitSignal
+	waitChildren
+	waitRelease
+	waitLauncher
+	waitName
+	waitWorker
+	waitKey
+	waitWindow // from here on the job has its key's slot
+	waitMemory
+	waitSlave // it is in its window
+	waitAttempt
+	waitResume // in place of waitAttempt; see survey
+	waitCount
+)
+
+// nextWait decides what an open job waits for, for a running and for a loading leader.
+func (q *Queue) nextWait(j *record) wait {
+	r := j.run
+	switch {
+	case j.launched():
+		return waitAttempt
+	case j.ending() && j.isArray():
+		return waitMembers
+	case j.ending():
+		return waitChildren
+
+	case q.isBlocked(j):
+		return waitDependency
+	case j.options != nil && j.options.start > q.now:
+		return waitStartTime
+	case r != nil && r.needs > 0 && r.notBefore != 0:
+		return waitRoom
+	case j.isParked() && !r.woken:
+		return waitBuild
+	case r != nil && r.notBefore > q.now:
+		return waitBackoff
+
+	case j.isArray():
+		return waitMembers
+	case j.waits() && len(j.flow().Wait.Any) > 0:
+		return waitFirstChild
+	case j.waits():
+		return waitSignal
+	case r != nil && r.suspended && q.openChildren(j) > 0:
+		return waitChildren
+
+	case j.isHeld():
+		return waitRelease
+	case q.hold.active:
+		return waitLauncher
+	case q.pausedLine(j) != nil:
+		return waitName
+	case q.lacksWorker(j):
+		return waitWorker
+	case !q.keyAdmits(j):
+		return waitKey
+	case !q.windowAdmits(j):
+		return waitWindow
+	case q.memoryLine(j) != nil:
+		return waitMemory
+	}
+	return waitSlave
+}
+
+// moveTo gives a job the state, the slot and the place in a line or a window that go with a wait.
+// Other jobs move up into what it frees.
+func (q *Queue) moveTo(j *record, w wait) {
+	leavesWindow := j.wait == waitSlave
+	j.leaveHeap()
+	j.wait = w
+	if w != noWait {
+		q.setState(j, waits[w].state)
+	}
+
+	if leavesWindow {
+		q.countInWindow(j, -1)
+	}
+	if w < waitWindow {
+		q.vacateKey(j)
+	} else {
+		q.occupyKey(j)
+	}
+	if leavesWindow {
+		q.fillWindow(j.class())
+	}
+
+	switch w {
+	case waitStartTime:
+		q.timers.push(j, j.options.start)
+	case waitRoom, waitMemory:
+		q.awaitMemory(j)
+	case waitBuild:
+		j.run.stall.held.push(j, q.now)
+	case waitBackoff:
+		q.timers.push(j, j.run.notBefore)
+	case waitMembers:
+		q.advanceArray(j)
+	case waitFirstChild, waitSignal:
+		if until := j.flow().Until; until != 0 {
+			q.timers.push(j, until)
+		}
+	case waitName:
+		q.pausedLine(j).pushByPriority(j)
+	case waitWorker:
+		q.missingWorker(j).held.push(j, q.now)
+	case waitKey:
+		k := q.keyOf(j)
+		k.held[q.stageOf(j)].pushByPriority(j)
+		q.wakeKey(k)
+	case waitWindow:
+		j.class().ready.pushByPriority(j)
+		q.fillWindow(j.class())
+	case waitSlave:
+		q.countInWindow(j, 1)
+		q.enterCore(j)
+	}
+}
+
+// advance has a job without a live attempt give up its places, and wait for whatever is next.
+func (q *Queue) advance(j *record) {
+	q.moveTo(j, noWait)
+	q.answerWait(j)
+	q.proceed(j)
+}
+
+// proceed is advance for a job that keeps its turn: the first in the line of a key or a window.
+func (q *Queue) proceed(j *record) { q.moveTo(j, q.nextWait(j)) }
+
+// retract ends the placement core's search for a slave for a job. It precedes an advance that no
+// outcome has caused.
+func (q *Queue) retract(j *record) {
+	if j.wait == waitSlave {
+		q.place(core.Parked{ID: j.id})
+	}
+}
