@@ -2,9 +2,8 @@ package ports
 
 import (
 	"io"
+	"math"
 	"net/netip"
-	"os"
-	"strconv"
 
 	"github.com/meros-project/meros/internal/base/procnet"
 )
@@ -28,14 +27,11 @@ func HeldBy(client, server netip.AddrPort, pids func() []int) bool {
 	if inode == 0 {
 		return false
 	}
-	want := "socket:[" + strconv.FormatUint(inode, 10) + "]"
 	for _, pid := range pids() {
-		dir := "/proc/" + strconv.Itoa(pid) + "/fd/"
-		descriptors, _ := os.ReadDir(dir) // the process may have ended
-		for _, fd := range descriptors {
-			if link, _ := os.Readlink(dir + fd.Name()); link == want {
-				return true
-			}
+		held := false
+		eachSocket(pid, math.MaxInt, func(open uint64) { held = held || open == inode })
+		if held {
+			return true
 		}
 	}
 	return false

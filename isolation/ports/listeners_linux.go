@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/base/procnet"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer/resource"
@@ -156,6 +157,11 @@ func file(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "
 
 // eachSocket calls f for the sockets among at most left descriptors of a process, and returns how many are left.
 func eachSocket(pid, left int, f func(inode uint64)) int {
+	procfs.AsOwner(pid, func() { left = eachVisibleSocket(pid, left, f) })
+	return left
+}
+
+func eachVisibleSocket(pid, left int, f func(inode uint64)) int {
 	dir, err := os.Open(file(pid, "fd"))
 	if err != nil {
 		return left // it has ended, or is not the slave's to look at

@@ -6,6 +6,8 @@ import (
 
 	"github.com/moby/sys/capability"
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/base/procfs"
 )
 
 // Capabilities are the capabilities of a task by number.
@@ -44,12 +46,8 @@ func CapabilityBits(names []string) (Capabilities, error) {
 
 // missingCapabilities returns the named capabilities that this process lacks, as in "CAP_CHOWN".
 func missingCapabilities(names ...string) (missing []string) {
-	var mine [2]unix.CapUserData
-	if unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &mine[0]) != nil {
-		return nil
-	}
 	for _, name := range names {
-		if c, _ := findCapability(name); mine[c/32].Effective&(1<<(c%32)) == 0 {
+		if c, _ := findCapability(name); procfs.Lacks(int(c)) {
 			missing = append(missing, "CAP_"+strings.ToUpper(name))
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/base/procfs"
 )
 
 var boot = sync.OnceValue(func() string {
@@ -109,7 +111,9 @@ func snapshot() table {
 
 // environment reports whether a process has an environment entry, and whether it shows any environment; one that has ended has nothing to hide.
 func environment(pid int, mark string) (has, shows bool) {
-	b, err := ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
+	var b []byte
+	var err error
+	procfs.AsOwner(pid, func() { b, err = ReadFile("/proc/" + strconv.Itoa(pid) + "/environ") })
 	if err != nil {
 		return false, true
 	}

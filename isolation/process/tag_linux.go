@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/base/procfs"
 )
 
 // A tag is a value of the soft RLIMIT_LOCKS, which Linux has not enforced since 2.4. Unlike a
@@ -56,7 +58,7 @@ func tagOf(pid int) uint64 {
 }
 
 // pidNamespaceOf names the PID namespace of a process. It is empty if that cannot be read.
-func pidNamespaceOf(pid int) string {
-	name, _ := os.Readlink("/proc/" + strconv.Itoa(pid) + "/ns/pid")
+func pidNamespaceOf(pid int) (name string) {
+	procfs.AsOwner(pid, func() { name, _ = os.Readlink("/proc/" + strconv.Itoa(pid) + "/ns/pid") })
 	return name
 }

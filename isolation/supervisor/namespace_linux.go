@@ -106,6 +106,8 @@ func (s *supervised) openNamespaces(pid int) (*namespaces, error) {
 	for _, name := range []string{"user", "pid", "net", "ipc", "uts", "cgroup", "mnt"} { // mnt last: it changes the root
 		f, err := openForeignNamespace(pid, name)
 		switch {
+		case s.Plan.Namespaces == nil && errors.Is(err, os.ErrPermission):
+			// Root lacks CAP_SYS_PTRACE. The task was started in the supervisor's namespaces.
 		case err != nil:
 			n.close()
 			return nil, err

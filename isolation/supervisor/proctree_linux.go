@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -66,7 +67,8 @@ func processTrees(roots []int) (ids []process.ID) {
 
 // hasVariable reports whether a process was started with the environment entry NAME=value.
 func hasVariable(pid int, entry string) bool {
-	environment, _ := process.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
+	var environment []byte
+	procfs.AsOwner(pid, func() { environment, _ = process.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ") })
 	return bytes.Contains(append([]byte{0}, environment...), []byte("\x00"+entry+"\x00"))
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/base/procnet"
 )
 
@@ -48,7 +49,11 @@ func processesOf(proc fs.FS, socket procnet.Owner) (runsTasks bool, outside []st
 }
 
 func anyHolds(proc fs.FS, pids []string, socket procnet.Owner) bool {
-	return slices.ContainsFunc(pids, func(pid string) bool { return holds(proc, pid, socket.Inode) })
+	return slices.ContainsFunc(pids, func(pid string) (held bool) {
+		number, _ := strconv.Atoi(pid)
+		procfs.AsOwner(number, func() { held = holds(proc, pid, socket.Inode) })
+		return held
+	})
 }
 
 // holds reports whether a process has a socket open. Only root can see another user's descriptors.

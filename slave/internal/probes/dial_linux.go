@@ -2,6 +2,7 @@ package probes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -10,13 +11,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/slave/internal/thread"
 )
 
 // dialWithin connects to an address in the network namespace of a process. A socket belongs to the
 // namespace of the thread that creates it, so a disposable thread enters a foreign namespace.
 func dialWithin(ctx context.Context, pid int, address string) (net.Conn, error) {
-	network, err := networkOf(pid)
+	var network *os.File
+	var err error
+	procfs.AsOwner(pid, func() { network, err = networkOf(pid) })
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errProbeNotRun, err)
 	}
@@ -36,7 +40,7 @@ func dialWithin(ctx context.Context, pid int, address string) (net.Conn, error) 
 }
 
 // networkOf opens the network namespace of a process, or returns nil if it is the slave's own. A
-// slave without root that cannot read the link assumes its own, since it could not enter another.
+// slave that can neither read the link nor enter another network assumes its own.
 func networkOf(pid int) (*os.File, error) {
 	path := "/proc/" + strconv.Itoa(pid) + "/ns/net"
 	theirs, err := os.Readlink(path)
@@ -48,7 +52,8 @@ func networkOf(pid int) (*os.File, error) {
 		}
 	}
 	if err != nil {
-		if os.Geteuid() != 0 {
+		limitedRoot := errors.Is(err, os.ErrPermission) && procfs.Lacks(unix.CAP_SYS_ADMIN)
+		if os.Geteuid() != 0 || limitedRoot {
 			return nil, nil
 		}
 		return nil, err

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package procfs
+
+// AsOwner calls read.
+func AsOwner(_ int, read func()) { read() }
