@@ -14,8 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -206,9 +204,7 @@ func (c *container) assign(attempt int, plan *isolation.Plan) (net.Conn, error) 
 	}
 	// A stopped supervisor must not block Close.
 	defer context.AfterFunc(c.r.ctx, func() { _ = conn.Close() })()
-	_, _, err = c.supervisor.control.WriteMsgUnix([]byte{0}, unix.UnixRights(int(far.Fd()), int(listener.Fd())), nil)
-	closeFiles(far, listener)
-	if err == nil {
+	if c.supervisor.handover.send(c.supervisor.control, far, listener) == nil {
 		_ = conn.SetWriteDeadline(time.Now().Add(c.r.claimTimeout))
 		if _, err := conn.Write(append(line, '\n')); err != nil {
 			_ = conn.Close()

@@ -4,7 +4,6 @@ package supervisor
 
 import (
 	"errors"
-	"io"
 	"net"
 	"os"
 	"slices"
@@ -45,6 +44,7 @@ type supervisorProcess struct {
 	process       *os.Process
 	id            process.ID
 	control       *net.UnixConn
+	handover      handover
 	userNamespace bool
 
 	gone   chan struct{} // closed when it has ended, or the pool has let it go
@@ -202,16 +202,15 @@ func (p *pool) start() (*supervisorProcess, error) {
 	return s, nil
 }
 
-// watch reaps a supervisor when it ends. A supervisor sends nothing on its control connection.
+// watch reaps a supervisor when it ends.
 func (p *pool) watch(s *supervisorProcess, log *os.File) {
 	defer close(s.gone)
-	_, _ = io.Copy(io.Discard, s.control)
+	s.handover.readConfirmations(s.control)
 	p.mu.Lock()
 	p.remove(s)
 	delete(p.watched, s)
 	detached := s.detached
 	p.mu.Unlock()
-	_ = s.control.Close()
 	if detached {
 		_ = s.process.Release()
 	} else {

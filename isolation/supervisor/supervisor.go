@@ -49,6 +49,7 @@ func runSupervisor() int {
 		if err != nil || n == 0 {
 			return 0
 		}
+		_, _ = control.Write([]byte{0}) // see handover
 		var files []*os.File
 		for _, fd := range parseRights(rights[:length]) {
 			files = append(files, os.NewFile(uintptr(fd), "socket"))
