@@ -368,9 +368,9 @@ func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
 	said := log.with("tasks are isolated by")
 	require.Len(t, said, 1)
 	require.Contains(t, said[0], `level=WARN msg="tasks are isolated by" isolators=process,`)
-	require.Contains(t, said[0], `disk,ports missing="cgroup: not available on this system: open `)
+	require.Regexp(t, `disk(,ports)? missing="cgroup: not available on this system: open `, said[0])
 	if namespace.Detect() != nil {
-		require.Contains(t, said[0], "; namespace: needs root, and the slave runs as user ")
+		require.Contains(t, said[0], "; namespace: ")
 	} else {
 		require.Contains(t, said[0], ",namespace,")
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/isolation/isolationtest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func usePlainOpen(t *testing.T, plain bool) {
@@ -19,7 +19,12 @@ func usePlainOpen(t *testing.T, plain bool) {
 }
 
 func TestWhatIsMountedIsNotLookedAtNorRemoved(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	probe := t.TempDir()
+	if err := syscall.Mount("probe", probe, "tmpfs", 0, ""); err != nil {
+		testenv.Require(t, fmt.Errorf("the right to mount: %w", err))
+	}
+	require.NoError(t, syscall.Unmount(probe, syscall.MNT_DETACH))
+
 	for _, plain := range []bool{false, true} {
 		t.Run(fmt.Sprint("without openat2: ", plain), func(t *testing.T) {
 			usePlainOpen(t, plain)

@@ -15,7 +15,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,6 +26,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
+	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -334,17 +334,12 @@ func TestARedirectToPlainTextIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "/plain: the server redirects from https to http, to http://"+s.Listener.Addr().String()+"/x")
 }
 
-// children are the fetchers that this process has.
+// children are the fetchers that this process has. It starts nothing else.
 func children(t *testing.T) (pids []int) {
-	dirs, err := filepath.Glob("/proc/[0-9]*")
+	own, err := process.Identify(os.Getpid())
 	require.NoError(t, err)
-	for _, dir := range dirs {
-		args, _ := os.ReadFile(filepath.Join(dir, "cmdline"))
-		status, _ := os.ReadFile(filepath.Join(dir, "status"))
-		if strings.TrimRight(string(args), "\x00") == roleName && strings.Contains(string(status), fmt.Sprintf("PPid:\t%d\n", os.Getpid())) {
-			pid, _ := strconv.Atoi(filepath.Base(dir))
-			pids = append(pids, pid)
-		}
+	for _, id := range process.Processes().Descendants(own) {
+		pids = append(pids, id.PID)
 	}
 	return pids
 }
@@ -378,8 +373,11 @@ func TestAFetcherIsConfined(t *testing.T) {
 	for _, l := range []string{"Max core file size        0  ", "Max open files            512 ", "Max cpu time              901 ", "Max file size             8589934592 "} {
 		require.Contains(t, limits, l)
 	}
-	environment := content(t, fmt.Sprintf("/proc/%d/environ", pids[0]))
-	require.NotContains(t, environment, "HOME=")
+	environment, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pids[0]))
+	if !os.IsPermission(err) { // a process that has changed its user shows it only to CAP_SYS_PTRACE
+		require.NoError(t, err)
+		require.NotContains(t, string(environment), "HOME=")
+	}
 	close(s.release)
 	require.NoError(t, <-result)
 }
@@ -436,7 +434,9 @@ func tryToBreakOut() int {
 // A slave that is killed takes its fetchers with it: the end of their stdin is their own.
 func TestAFetcherEndsWithItsSlave(t *testing.T) {
 	s := newBusy(t, 1)
-	cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{roleName}, Env: []string{roleVariable + "=" + roleName}}
+	program, err := self()
+	require.NoError(t, err)
+	cmd := &exec.Cmd{Path: program, Args: []string{roleName}, Env: []string{roleVariable + "=" + roleName}}
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())

@@ -45,8 +45,10 @@ func TestWhatIsMissingIsSaidInALine(t *testing.T) {
 		if err != nil { // the host forbids user namespaces
 			require.ErrorContains(t, err, "because it is not root and ")
 		}
+	case err != nil: // root in a container
+		require.ErrorContains(t, err, "namespace: not supported by this system: ")
+		require.Error(t, exec.Command("unshare", "--pid", "--fork", "--mount-proc", "true").Run(), "the host has namespaces")
 	default:
-		require.NoError(t, err)
 		before, err := os.Readlink("/proc/self/ns/mnt")
 		require.NoError(t, err)
 		require.NoError(t, Detect())

@@ -11,9 +11,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -188,12 +187,9 @@ func (b *bench) output(id, name string) string {
 }
 
 func (b *bench) supervisorOf(pid int) int {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	parent, err := process.Parent(pid)
 	require.NoError(b.t, err)
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	ppid, err := strconv.Atoi(fields[1])
-	require.NoError(b.t, err)
-	return ppid
+	return parent.PID
 }
 
 func TestACommandRunsAndItsExitStatusIsReported(t *testing.T) {
@@ -216,14 +212,19 @@ func TestACommandRunsAndItsExitStatusIsReported(t *testing.T) {
 func TestATaskSeesNothingOfTheSlave(t *testing.T) {
 	t.Setenv("SECRET_OF_THE_SLAVE", "x")
 	b := newBench(t)
-	b.r.Start(b.spec("a", `env; pwd; id -u; ls /proc/self/fd | tr '\n' ' '; echo; ulimit -c; ps -o sid= -p $$; echo $$; grep NoNewPrivs /proc/self/status`), false)
+	b.r.Start(b.spec("a", `env; pwd; id -u; ls /proc/self/fd | tr '\n' ' '; echo; ulimit -c; ps -o sid= -p $$; echo $$; grep NoNewPrivs /proc/self/status; true`), false)
 	b.started("a")
 	require.True(t, b.exited("a").Exit.Success())
 	out := b.output("a", "stdout")
 	require.NotContains(t, out, "SECRET_OF_THE_SLAVE")
 	require.NotContains(t, out, roleVariable)
 	require.Contains(t, out, "MESOS_TASK_ID=t-a\n")
-	require.Contains(t, out, "\n"+filepath.Join(b.base, "sandbox-a")+"\n")
+	sandbox, err := filepath.EvalSymlinks(filepath.Join(b.base, "sandbox-a"))
+	require.NoError(t, err)
+	require.Contains(t, out, "\n"+sandbox+"\n")
+	if runtime.GOOS != "linux" {
+		return // the rest is read from /proc
+	}
 	require.Contains(t, out, "\n0 1 2 3 \n", "no descriptor but the three, and the one that ls reads with")
 	require.Contains(t, out, "NoNewPrivs:\t1")
 	if os.Geteuid() == 0 {

@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
+	"github.com/meros-project/meros/isolation/namespace"
 )
 
 const root = "../../.."
@@ -195,7 +195,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 }
 
 // mayHaveImages reports whether tasks of this machine's slaves can have images.
-func mayHaveImages() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
+func mayHaveImages() bool { return os.Geteuid() == 0 && namespace.Detect() == nil }
 
 // hosts run the manual's commands for real hosts on loopback.
 type hosts struct {
