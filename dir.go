@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/taskdir"
 	"github.com/meros-project/meros/internal/host/founding"
 )
 
@@ -30,7 +31,7 @@ func openDir(c Config) (directory, error) {
 		return directory{path: path}, err
 	}
 	if !c.NoSlave && c.Slave.WorkDir == "" {
-		admitTasks(c.Dir)
+		taskdir.AdmitTasks(c.Dir)
 	}
 	f, err := lockDir(c.Dir)
 	switch {
@@ -40,18 +41,6 @@ func openDir(c Config) (directory, error) {
 		return directory{}, fmt.Errorf("meros: Config.Dir: %w", err)
 	}
 	return directory{path: c.Dir, lock: f}, nil
-}
-
-// admitTasks gives an empty directory of root, as from os.MkdirTemp, the mode of one that the node
-// creates. With files in it, the mode may be all that protects them; the slave then warns instead.
-func admitTasks(dir string) {
-	info, err := os.Lstat(dir)
-	if err != nil || info.Mode() != os.ModeDir|0o700 || os.Geteuid() != 0 {
-		return
-	}
-	if entries, err := os.ReadDir(dir); err == nil && len(entries) == 0 {
-		_ = os.Chmod(dir, 0o711)
-	}
 }
 
 func lockDir(path string) (*os.File, error) {

@@ -19,6 +19,7 @@ func (s *Slave) duties() []func(context.Context) {
 		s.volumes.WatchTrash,
 		s.watchWrites,
 		s.probeDisk,
+		s.watchClosedDirs,
 		s.network.WatchFirewall,
 		s.watchGPUs,
 		func(ctx context.Context) { s.lending.run(ctx, s.report) },

@@ -248,6 +248,7 @@ func (s *Slave) containerEvent(ctx context.Context, ev isolation.Event) {
 			s.reportLostResult(ev.Container, ev.Message)
 		}
 		s.addResult(&exited)
+		s.explainExecutorExit(&exited)
 		ev.Reason, ev.Message = exited.Reason, exited.Message // for the observer
 		if !exited.Yielded {
 			s.assignBlame(ctx, &ev)

@@ -155,6 +155,28 @@ func TestAnExecutorThatDiesTakesItsTasksWithIt(t *testing.T) {
 	s.stop()
 }
 
+func TestAnExecutorWithAMistypedCommandSaysWhy(t *testing.T) {
+	t.Parallel()
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolation: executorIsolation()})
+	<-s.Ready()
+
+	task := executorTask("t-1", "")
+	task.Executor.Command = &offer.Command{Shell: true, Value: `printf '%01000d\033\n' 0 >&2; my-excutor`}
+	m.send(executorLaunch(task))
+	st := m.state("t-1", offer.Dropped)
+	require.Equal(t, &offer.Exit{Code: 127}, st.Exit)
+	require.Regexp(t, `status 127; stderr: 0{1,200}\? .*my-excutor: .*not found$`, st.Message)
+
+	task = executorTask("t-2", "")
+	task.Executor.ID = "e-2"
+	task.Executor.Command = &offer.Command{Value: "/my-excutor"}
+	m.send(executorLaunch(task))
+	require.Contains(t, m.state("t-2", offer.Failed).Message, "/my-excutor: no such file")
+	s.stop()
+}
+
 // An executor that does not end a task whose time is over is ended with all of its tasks, where it is configured so.
 func TestAnExecutorThatDoesNotEndATaskInTimeIsEnded(t *testing.T) {
 	testenv.Integration(t)

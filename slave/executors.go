@@ -92,7 +92,6 @@ func (x *executorServer) open(s *Slave) error {
 	if err := workdir.MakeDirs(x.dir); err != nil {
 		return fmt.Errorf("slave: RuntimeDir: %w", err)
 	}
-	s.cfg.warnAboutClosedDirs()
 	x.path = filepath.Join(x.dir, executorSocket)
 	_ = os.Remove(x.path)
 	if x.ln, err = net.Listen("unix", x.path); err != nil {
@@ -102,20 +101,6 @@ func (x *executorServer) open(s *Slave) error {
 		return fmt.Errorf("slave: socket for executors: %w", errors.Join(err, x.ln.Close()))
 	}
 	return nil
-}
-
-// warnAboutClosedDirs names each directory that keeps tasks of other users from the socket.
-func (c Config) warnAboutClosedDirs() {
-	dir, err := filepath.EvalSymlinks(c.RuntimeDir)
-	if err != nil || os.Geteuid() != 0 {
-		return
-	}
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if info, err := os.Stat(dir); err == nil && info.Mode()&0o001 == 0 {
-			c.Logger.Warn("warm calls and custom executors will fail, because their users cannot pass through a directory; "+
-				"run chmod o+x on it, or choose a work directory outside it", "dir", dir)
-		}
-	}
 }
 
 // socketPathFor returns the socket's path as an executor sees it.

@@ -66,6 +66,10 @@ type Exited struct {
 	// Yielded means that a function has ended its attempt in order to run again later.
 	Yielded bool
 
+	// Stderr is the end of an executor's error output. SocketError says why the executor's user cannot
+	// reach the slave's socket, if so. Both are reported only if the executor never subscribed.
+	Stderr, SocketError string
+
 	Usage Usage // of the whole run
 }
 

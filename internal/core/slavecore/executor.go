@@ -397,12 +397,13 @@ func (c *Core) removeExecutor(e *executor, exit offer.Exit) {
 func (c *Core) endWithExecutor(t *task, ev Exited) {
 	e := t.exec
 	undelivered := t.phase == phaseQueued || t.phase == phaseLaunching
+	failedToStart := undelivered && !e.sentTasks && ev.Known && t.kill == nil && e.reason == offer.ReasonNone
 	var st *report
 	switch {
 	case t.kill != nil && (ev.Reason == offer.ReasonNone || ev.Reason == offer.ReasonDiskFailed):
 		st = c.report(t, c.killedState(t), t.kill.reason, cmp.Or(t.kill.text, "its executor ended"))
 	case e.reason == offer.ReasonExecutorRegistrationTimeout:
-		st = c.report(t, offer.Failed, e.reason, "its executor did not subscribe in time")
+		st = c.report(t, offer.Failed, e.reason, ev.withClues("its executor did not subscribe in time"))
 	case e.reason == offer.ReasonExecutorReregistrationTimeout:
 		st = c.report(t, offer.Gone, e.reason, "its executor did not come back in time")
 	case e.late != "" && ev.Reason == offer.ReasonNone:
@@ -422,6 +423,11 @@ func (c *Core) endWithExecutor(t *task, ev Exited) {
 	case ev.Reason != offer.ReasonNone:
 		st = c.report(t, offer.Failed, ev.Reason, ev.Message)
 		st.Limitation = ev.Limitation
+	case failedToStart && ev.SocketError != "":
+		st = c.report(t, offer.Failed, offer.ReasonContainerLaunchFailed, ev.withClues("its executor ended: "+ev.Exit.String()))
+	case failedToStart:
+		text := "its executor ended before it got the task: " + cmp.Or(ev.Message, ev.Exit.String())
+		st = c.report(t, offer.Dropped, offer.ReasonExecutorTerminated, ev.withClues(text))
 	case undelivered:
 		st = c.report(t, offer.Dropped, offer.ReasonExecutorTerminated, cmp.Or(ev.Message, "its executor ended before it got the task"))
 	case !ev.Known: // the supervisor was lost: not the task's failure
@@ -429,11 +435,22 @@ func (c *Core) endWithExecutor(t *task, ev Exited) {
 	default:
 		st = c.report(t, offer.Failed, offer.ReasonExecutorTerminated, cmp.Or(ev.Message, "its executor ended: "+ev.Exit.String()))
 	}
-	if ev.Known && !undelivered {
+	if ev.Known && !undelivered || failedToStart && !ev.Exit.Success() {
 		st.exit = ev.Exit
 		st.Exit = &st.exit
 	}
 	c.update(t, st, nil)
+}
+
+// withClues completes the message about an executor that never subscribed.
+func (ev *Exited) withClues(text string) string {
+	if ev.Stderr != "" {
+		text += "; stderr: " + ev.Stderr
+	}
+	if ev.SocketError != "" {
+		text += "; " + ev.SocketError
+	}
+	return text
 }
 
 func (c *Core) shutdownExecutor(m *message.ExecutorShutdown) {

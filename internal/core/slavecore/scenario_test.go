@@ -162,6 +162,8 @@ func (w *world) runSlave(cmd string, a args) bool {
 		w.step(ev)
 	case "exited":
 		ev := Exited{Container: w.conts[a.pos(0)], Known: !a.has("unknown"), Exit: offer.Exit{Code: a.num("code", 0), Signal: a.num("signal", 0)}}
+		ev.Stderr = a.str("stderr", "")
+		ev.SocketError = a.str("socket", "")
 		ev.Unsignalled, ev.Result = a.has("unsignalled"), []byte(a.str("result", ""))
 		ev.Yielded = a.has("yielded")
 		if a.has("evicted") {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/base/taskdir"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -48,6 +49,7 @@ func Open(ctx context.Context, dir string) (*Dir, error) {
 		return nil, fmt.Errorf("slave: WorkDir: %w", err)
 	}
 	// Tasks of other users must be able to reach their sandbox, but not to look around.
+	taskdir.AdmitTasks(dir)
 	if err := MakeDirs(dir); err != nil {
 		return nil, fmt.Errorf("slave: WorkDir: %w", err)
 	}
