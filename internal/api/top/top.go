@@ -71,14 +71,25 @@ type Missing struct {
 	Why      string        `json:"why"` // completes "the slave ..."
 }
 
-// Warnings says what the figures leave out.
+// Warnings says what the figures leave out. It gives each cause once.
 func (r *Result) Warnings() []string {
-	const named = 5
-	var lines []string
-	for _, s := range r.Missing[:min(len(r.Missing), named)] {
-		lines = append(lines, fmt.Sprintf("not measured: slave %s (%s) %s", s.Slave, s.Hostname, s.Why))
+	const maxCauses = 5
+	var causes []string
+	slaves := map[string][]string{}
+	for _, s := range r.Missing {
+		if slaves[s.Why] == nil {
+			causes = append(causes, s.Why)
+		}
+		slaves[s.Why] = append(slaves[s.Why], fmt.Sprintf("%s (%s)", s.Slave, s.Hostname))
 	}
-	if more := len(r.Missing) - named; more > 0 {
+
+	var lines []string
+	more := len(r.Missing)
+	for _, why := range causes[:min(len(causes), maxCauses)] {
+		lines = append(lines, describeMissing(slaves[why], why))
+		more -= len(slaves[why])
+	}
+	if more > 0 {
 		lines = append(lines, fmt.Sprintf("not measured: %d more slaves, which meros top --json names", more))
 	}
 	if r.Omitted > 0 {
@@ -86,6 +97,18 @@ func (r *Result) Warnings() []string {
 			r.Omitted, maxTasks, maxSlaves))
 	}
 	return lines
+}
+
+func describeMissing(slaves []string, why string) string {
+	const maxNamed = 5
+	line := fmt.Sprintf("not measured: slave %s %s", slaves[0], why)
+	if len(slaves) > 1 {
+		line += "; the same goes for " + strings.Join(slaves[1:min(len(slaves), maxNamed)], ", ")
+	}
+	if more := len(slaves) - maxNamed; more > 0 {
+		line += fmt.Sprintf(" and %d more, which meros top --json names", more)
+	}
+	return line
 }
 
 // A Cluster is the leader's state at one moment.

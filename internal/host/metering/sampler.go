@@ -26,7 +26,7 @@ const (
 
 // These complete "the slave ...".
 const (
-	noMeter = "has no cgroup isolator, so it cannot measure tasks"
+	noMeter = "cannot measure CPU and memory use, which needs Linux with writable cgroups, usually as root"
 	tooBusy = "is too busy to measure tasks"
 )
 
