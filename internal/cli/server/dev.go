@@ -30,6 +30,7 @@ type devFlags struct {
 	slaveListen string
 	marathon    string
 	chronos     string
+	console     string
 	demo        bool
 	workDir     string
 	resources   string
@@ -46,7 +47,8 @@ func newDev() *cobra.Command {
 		Use:   "dev",
 		Short: "Run a whole cluster in this terminal, to try things on",
 		Long: `Run a whole cluster in this terminal: a master with its web console, a slave, Marathon and Chronos.
-It listens on loopback only. Marathon or Chronos is left out if its default port is taken.
+It listens on loopback only, except for --insecure-console. Marathon or Chronos is left out if its
+default port is taken.
 Pools may use the provider local, which starts further slaves on this machine.
 
 With --demo, the cluster gets four more slaves, quotas, sample services and jobs, and three tenants
@@ -62,6 +64,8 @@ and sleep.`,
 	flags.StringVar(&f.slaveListen, "slave-listen", "127.0.0.1:5051", "`HOST:PORT` of the slave")
 	flags.StringVar(&f.marathon, "marathon", "127.0.0.1:8080", "`HOST:PORT` of Marathon's REST API, or none")
 	flags.StringVar(&f.chronos, "chronos", "127.0.0.1:4400", "`HOST:PORT` of Chronos' REST API, or none")
+	flags.StringVar(&f.console, "insecure-console", "", "further `HOST:PORT` of the console, as for a container's published port; "+
+		"whoever reaches it can run commands here; none by default")
 	flags.BoolVar(&f.demo, "demo", false, "fill the cluster with sample services, jobs and competing tenants")
 	flags.StringVar(&f.workDir, "work-dir", "", "`directory` to keep everything in; a temporary one by default, removed at the end")
 	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192, or file://PATH; those omitted are detected by default")
@@ -81,7 +85,8 @@ func checkLoopback(flag, address string) error {
 		return err
 	}
 	if cmdutil.MayListen(flag, address, false) != nil {
-		return cmdutil.BadFlag(flag, address, "must be a loopback address: meros dev talks plain text; for other machines start meros master and meros slave")
+		return cmdutil.BadFlag(flag, address, "must be a loopback address: meros dev talks plain text; "+
+			"for a container's published port use --insecure-console, and for other machines start meros master and meros slave")
 	}
 	return nil
 }
@@ -202,6 +207,9 @@ func (f *devFlags) greet(w io.Writer, address, dns, dir string, services devServ
 	var b strings.Builder
 	fmt.Fprintf(&b, "ready: master on %s, slave on %s, data in %s\n\n", address, f.slaveListen, dir)
 	fmt.Fprintf(&b, "  console   http://%s/ui/\n", address)
+	if inContainer() && f.console == "" {
+		fmt.Fprintf(&b, "            %s\n", publishHint)
+	}
 	for _, s := range services {
 		fmt.Fprintf(&b, "  %-9s %s\n", s.name, s.status)
 	}

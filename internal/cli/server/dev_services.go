@@ -36,7 +36,16 @@ func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, discovery
 	if f.demo {
 		roles = []string{demoServiceRole}
 	}
+
 	var started devServices
+	if f.console != "" {
+		console, err := publishConsole(f.console, n, log)
+		if err != nil {
+			return nil, err
+		}
+		started = append(started, console)
+	}
+
 	for _, s := range []struct {
 		name, address string
 		run           registered.Func
