@@ -213,6 +213,8 @@ func filterLacks(privileges bool) string {
 		return "no seccomp filter, because this system does not support it"
 	case privileges && unix.Geteuid() != 0:
 		return "no seccomp filter, which only root can impose on tasks that may gain privileges"
+	case privileges && len(missingCapabilities("sys_admin")) > 0:
+		return "no seccomp filter, which needs CAP_SYS_ADMIN for tasks that may gain privileges"
 	}
 	return ""
 }

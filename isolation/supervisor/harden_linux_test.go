@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
@@ -138,6 +139,9 @@ func TestCallsThatNoOrdinaryProgramNeedsAreDenied(t *testing.T) {
 	if os.Geteuid() != 0 {
 		configs = map[string]process.Config{"by default": {}}
 	}
+	if procfs.Lacks(unix.CAP_SYS_ADMIN) {
+		delete(configs, "of tasks that may gain privileges")
+	}
 	for name, cfg := range configs {
 		t.Run(name, func(t *testing.T) {
 			got := runCalls(t, cfg)
@@ -149,6 +153,9 @@ func TestCallsThatNoOrdinaryProgramNeedsAreDenied(t *testing.T) {
 				require.Equal(t, int(want), got[c.name], "%s: %v", c.name, syscall.Errno(got[c.name]))
 			}
 			for _, c := range fine {
+				if c.number == unix.SYS_UNSHARE && unix.Unshare(0) != nil {
+					continue // Docker's own filter denies it
+				}
 				require.Zero(t, got[c.name], "%s: %v", c.name, syscall.Errno(got[c.name]))
 			}
 		})
@@ -169,6 +176,9 @@ func TestCallsThatNoOrdinaryProgramNeedsAreDenied(t *testing.T) {
 }
 
 func TestTheFilterDeniesAndNotTheSystem(t *testing.T) {
+	if mode, _ := unix.PrctlRetInt(unix.PR_GET_SECCOMP, 0, 0, 0, 0); mode != 0 {
+		testenv.Require(t, errors.New("the test itself runs under a system call filter"))
+	}
 	t.Parallel()
 	got := runCalls(t, process.Config{AllowCalls: []string{process.AllCalls}})
 	for _, c := range tries {
@@ -246,7 +256,7 @@ func TestATaskHasNoCapabilities(t *testing.T) {
 			want = "0"
 		}
 		require.Equal(t, want, got["NoNewPrivs"])
-		if os.Geteuid() == 0 || !cfg.AllowPrivileges {
+		if !procfs.Lacks(unix.CAP_SYS_ADMIN) || !cfg.AllowPrivileges {
 			require.Equal(t, "2", got["Seccomp"])
 		}
 	}
