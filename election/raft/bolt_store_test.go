@@ -257,3 +257,23 @@ func TestOpenBolt_IgnoresASealThatAnEarlierReleaseKept(t *testing.T) {
 	require.Equal(t, uint64(3), term)
 	require.NoError(t, store.Close())
 }
+
+// raft-boltdb deletes under a moving cursor, which skips keys on pages that the same transaction has
+// changed (etcd-io/bbolt#146). Emptied pages have hidden the last key (#95).
+func TestLibrary_BoltDeletesWholeRanges(t *testing.T) {
+	t.Parallel()
+	s, err := openBolt(filepath.Join(t.TempDir(), logFile))
+	require.NoError(t, err)
+	defer s.Close()
+	var logs []*hraft.Log
+	for index := range uint64(1000) {
+		logs = append(logs, &hraft.Log{Index: index + 1, Term: 1, Data: make([]byte, 100)})
+	}
+	require.NoError(t, s.StoreLogs(logs))
+
+	require.NoError(t, s.lib.DeleteRange(1, 333))
+	require.NoError(t, s.lib.DeleteRange(667, 1000))
+	first, _ := s.lib.FirstIndex()
+	last, _ := s.lib.LastIndex()
+	require.Equal(t, []uint64{334, 666}, []uint64{first, last})
+}

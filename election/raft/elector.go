@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	hraft "github.com/hashicorp/raft"
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/internal/stall"
@@ -53,21 +54,21 @@ type Elector struct {
 	changed chan struct{}
 
 	// These fields are set before running is closed, and do not change afterwards.
-	env      election.Env
-	log      *slog.Logger
-	nodeID   string
-	raft     *hraft.Raft
-	guard    *rollbackGuard
-	health   *followerHealth
-	ownHello hello // sent in probes
+	env       election.Env
+	log       *slog.Logger
+	nodeID    string
+	raft      *hraft.Raft
+	guard     *rollbackGuard
+	transport *transport
+	health    *followerHealth
+	ownHello  hello // sent in probes
 
 	stall     stall.Record
 	flushes   stall.Flushes
 	reloading sync.Mutex // serializes reloadConfig
 	replacing sync.Mutex // held by Replace
 	catchUp   catchUpGoal
-	// transferTime is the least election timeout while a transfer needs that, as a time.Duration.
-	transferTime atomic.Int64
+	gate      proposalGate
 
 	spawnMu     sync.Mutex
 	spawnClosed bool           // spawn starts no more goroutines
@@ -164,6 +165,7 @@ type node struct {
 	stream     *stream
 	transport  *transport
 	fsm        *fsm
+	limitedLog hclog.Logger  // for lines that a loop may repeat
 	dataLoss   bool          // entries may be lost and no reign has begun since; owned by Run's goroutine
 	notify     chan bool     // the library's Config.NotifyCh
 	termStored chan struct{} // has a token when a term was stored

@@ -87,10 +87,9 @@ const maxTermLatency = 2 * time.Second
 // timeout shorter than an election, every candidate would give up before its votes arrive.
 func (e *Elector) electionTimeout(termLatency time.Duration) time.Duration {
 	forDisk := electionWrites * min(termLatency, maxTermLatency)
-	forTransfer := time.Duration(e.transferTime.Load())
 	// The library demands at least the heartbeat timeout, which triggerTimeoutCheck raises by a
 	// nanosecond.
-	return max(e.cfg.ElectionTimeout, forDisk, forTransfer) + time.Nanosecond
+	return max(e.cfg.ElectionTimeout, forDisk) + time.Nanosecond
 }
 
 // adaptElectionTimeout fits the timeout of the next election to the last write of the term.

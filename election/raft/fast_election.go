@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"syscall"
@@ -121,9 +122,8 @@ func (e *Elector) standAfterCrash(n *node) (done bool) {
 		return false
 	}
 	// This is the request of a leadership transfer, so the voters need not time out either.
-	request := &hraft.TimeoutNowRequest{RPCHeader: hraft.RPCHeader{ProtocolVersion: hraft.ProtocolVersionMax}}
 	select {
-	case n.transport.consume <- hraft.RPC{Command: request, RespChan: make(chan hraft.RPCResponse, 1)}:
+	case n.transport.consume <- hraft.RPC{Command: newStandRequest(), RespChan: make(chan hraft.RPCResponse, 1)}:
 		e.log.Warn("the leader's process has ended; starting an election", "leader", address)
 		return true
 	default: // the library is busy, and the request could be stale by the time that it is read
@@ -181,7 +181,7 @@ func (e *Elector) probeVoters(ctx context.Context) []hello {
 }
 
 // transferToBest hands the leadership to a voter that answers and whose disk has not stalled lately.
-// The library, which chooses if there is none, looks only at the logs.
+// If there is none, it takes the voter with the longest log.
 func (e *Elector) transferToBest(ctx context.Context) error {
 	var best hello
 	for _, peer := range e.probeVoters(ctx) {
@@ -189,8 +189,28 @@ func (e *Elector) transferToBest(ctx context.Context) error {
 			best = peer
 		}
 	}
-	if best.Node != "" {
-		return e.transferTo(ctx, best.Node)
+	if best.Node == "" {
+		best.Node = e.voterWithLongestLog()
 	}
-	return e.transferLeadership(ctx, (*hraft.Raft).LeadershipTransfer)
+
+	t, err := e.newTransfer(best.Node)
+	if err != nil {
+		return err
+	}
+	if err := t.handOver(ctx); err != nil {
+		return fmt.Errorf("raft: transfer leadership to master %s: %w", best.Node, err)
+	}
+	return nil
+}
+
+// voterWithLongestLog returns the follower that has confirmed most of this leader's log.
+func (e *Elector) voterWithLongestLog() (id string) {
+	var longest uint64
+	for _, s := range e.servers() {
+		eligible := s.Suffrage == hraft.Voter && string(s.ID) != e.nodeID
+		if stored := e.health.lag.storedBy(s.ID, e.raft.CurrentTerm()); eligible && stored >= longest {
+			id, longest = string(s.ID), stored
+		}
+	}
+	return id
 }

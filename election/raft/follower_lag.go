@@ -24,6 +24,7 @@ type followerLag struct {
 // A lap ends when a follower has stored the entry goal. The next one begins at once.
 type lap struct {
 	stored, goal uint64
+	absent       bool // its next answer begins a lap
 	began        time.Time
 	previous     time.Duration // how long the last one took
 	lateSince    time.Time     // the start of the first of the latest late laps; zero if the last was in time
@@ -40,8 +41,8 @@ func (f *followerLag) record(id hraft.ServerID, term, stored, leaderLast uint64)
 		return
 	}
 	l, known := f.laps[id]
-	if !known {
-		l = lap{goal: leaderLast, began: time.Now()}
+	if !known || l.absent {
+		l = lap{stored: l.stored, goal: leaderLast, began: time.Now()}
 	}
 	l.stored = max(l.stored, stored)
 	if l.stored >= l.goal {
@@ -54,11 +55,13 @@ func (f *followerLag) record(id hraft.ServerID, term, stored, leaderLast uint64)
 	f.laps[id] = l
 }
 
-// forget drops a follower that does not answer, so that its absence does not count as lag.
+// forget ends the lap of a follower that does not answer, so that its absence does not count as lag.
 func (f *followerLag) forget(id hraft.ServerID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.laps, id)
+	if l, known := f.laps[id]; known {
+		f.laps[id] = lap{stored: l.stored, absent: true}
+	}
 }
 
 func (l lap) since() time.Time {
@@ -66,6 +69,16 @@ func (l lap) since() time.Time {
 		return l.began
 	}
 	return l.lateSince
+}
+
+// storedBy returns the last entry that a follower has confirmed in a term, or 0.
+func (f *followerLag) storedBy(id hraft.ServerID, term uint64) uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if term != f.term {
+		return 0
+	}
+	return f.laps[id].stored
 }
 
 // lagOf returns a follower's present lap, and how far it is behind.

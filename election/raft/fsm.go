@@ -86,6 +86,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	counted := &countingReader{Reader: r}
 	err := f.sm.Restore(counted)
+	if err == nil {
+		err = discardUnmatchedLog(f.log, r)
+	}
 	f.sizes.sinceSnapshot = 0
 	f.sizes.snapshotBytes.Store(counted.bytes)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -49,6 +50,9 @@ type memNet struct {
 	dialed    sync.Map // every *memConn that a dial has returned
 	lines     sync.Map // a *delayline.Stream for each address that is far away
 	rejected  sync.Map // the links, as in cut, on which a dial is refused
+
+	// bulkRate, unless 0, is the bytes that one write delivers in a second. Heartbeats pass at once.
+	bulkRate atomic.Int32
 }
 
 func newMemNet() *memNet {
@@ -160,7 +164,16 @@ func (c *memConn) Write(p []byte) (int, error) {
 	if change != nil {
 		p = change(p)
 	}
-	return c.Conn.Write(p)
+
+	sent := 0
+	for rate := int(c.net.bulkRate.Load()); rate > 0 && len(p)-sent > rate; sent += rate {
+		if n, err := c.Conn.Write(p[sent : sent+rate]); err != nil {
+			return sent + n, err
+		}
+		time.Sleep(time.Second)
+	}
+	n, err := c.Conn.Write(p[sent:])
+	return sent + n, err
 }
 
 // A ledger is a state machine that keeps every entry and counts the openings. The cluster is called by who opened the first reign.

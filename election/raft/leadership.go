@@ -25,8 +25,8 @@ type leaderLoop struct {
 	openingInFlight bool    // the library has not answered an opening entry yet
 	opened          chan openingResult
 	retry           *time.Timer // triggers reconcileTerm
-	resignedUntil   time.Time   // no reign begins before this time in resignedTerm
-	resignedTerm    uint64      // the Raft term of the last resignation
+	pausedUntil     time.Time   // no opening entry is proposed before this time in pausedTerm
+	pausedTerm      uint64      // the Raft term of the last resignation or opening entry
 }
 
 // An openingResult is the result of proposing an opening entry.
@@ -73,14 +73,20 @@ func (l *leaderLoop) reconcileTerm() {
 		l.endedTerms = append(l.endedTerms, t)
 		l.term = nil
 		if resigned {
-			l.resignedUntil, l.resignedTerm = time.Now().Add(resignPause), t.raftTerm
-			l.retry.Reset(resignPause)
+			l.pausedUntil, l.pausedTerm = time.Now().Add(resignPause), t.raftTerm
 		}
 	}
 	l.endedTerms = unfinishedTerms(l.endedTerms)
-	if leads && !l.openingInFlight && (raftTerm != l.resignedTerm || !time.Now().Before(l.resignedUntil)) {
-		l.proposeOpening(r)
+
+	if !leads || l.openingInFlight {
+		return
 	}
+	if pause := time.Until(l.pausedUntil); pause > 0 && raftTerm == l.pausedTerm {
+		l.retry.Reset(pause)
+		return
+	}
+	l.pausedUntil, l.pausedTerm = time.Now().Add(openingPause), raftTerm
+	l.proposeOpening(r)
 }
 
 // publishLeader publishes the leader under its address in the configuration, because one that has
@@ -120,6 +126,7 @@ func (l *leaderLoop) proposeOpening(r *hraft.Raft) {
 	}
 	entry := newEntry(propose())
 	l.openingInFlight = l.e.spawn(func() {
+		l.e.gate.await(nil)
 		if err := l.e.moveSelf(r); err != nil {
 			l.opened <- openingResult{err: err}
 			return
@@ -139,8 +146,7 @@ func (l *leaderLoop) proposeOpening(r *hraft.Raft) {
 func (l *leaderLoop) beginTerm(o openingResult) {
 	l.openingInFlight = false
 	if o.err != nil {
-		l.e.log.Info("failed to commit the new leader's first entry", "err", o.err)
-		l.retry.Reset(openingPause)
+		l.n.limitedLog.Info("failed to commit the new leader's first entry", "err", o.err)
 		return
 	}
 	if l.n.dataLoss { // the AfterLoss entry is committed, so every later leader has it

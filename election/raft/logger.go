@@ -15,46 +15,49 @@ import (
 // An hcLogger passes the library's log to slog. Its errors become warnings, because nearly all of
 // them say that a peer did not answer.
 type hcLogger struct {
-	l        *slog.Logger
-	name     string
-	args     []any
-	warnings *warningFilter
+	l       *slog.Logger
+	name    string
+	args    []any
+	repeats *repeatFilter
 }
 
 func newHCLogger(l *slog.Logger) hclog.Logger {
-	return hcLogger{l: l, name: "raft", warnings: &warningFilter{at: map[string]time.Time{}}}
+	return hcLogger{l: l, name: "raft", repeats: &repeatFilter{}}
 }
 
-// A warningFilter remembers recent warnings. The library repeats some several times a second while
-// a peer is down.
-type warningFilter struct {
-	mu sync.Mutex
-	at map[string]time.Time
+// A repeatFilter counts recent lines. The library repeats some several times a second while a peer
+// is down.
+type repeatFilter struct {
+	mu     sync.Mutex
+	since  time.Time
+	counts map[string]int // by message, and by message and subject
 }
 
 const (
-	repeatInterval = 30 * time.Second // between two warnings of one kind about one peer
-	maxRecent      = 256
+	repeatInterval = 30 * time.Second
+	maxRepeats     = maxPeers // of one message in an interval
 )
 
-// isRepeat reports whether the same warning was logged within repeatInterval, and records it if
-// not.
-func (r *warningFilter) isRepeat(msg string, args []any) bool {
-	key := msg
-	if len(args) > 1 { // the first value names the peer
-		key = fmt.Sprint(msg, args[1])
+// allow reports whether a line may be logged, and counts it. A warning is logged once in an interval
+// for each subject, which is its first value.
+func (r *repeatFilter) allow(level slog.Level, msg string, args []any) bool {
+	subject := msg + "\x00"
+	if len(args) > 1 && level == slog.LevelWarn {
+		subject += fmt.Sprint(args[1])
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := time.Now()
-	if now.Sub(r.at[key]) < repeatInterval {
-		return true
+	if time.Since(r.since) >= repeatInterval {
+		r.since, r.counts = time.Now(), map[string]int{}
 	}
-	if len(r.at) >= maxRecent {
-		clear(r.at)
+	warned := level == slog.LevelWarn && r.counts[subject] > 0
+	if warned || r.counts[msg] >= maxRepeats {
+		return false
 	}
-	r.at[key] = now
-	return false
+	r.counts[msg]++
+	r.counts[subject]++
+	return true
 }
 
 func (h hcLogger) Log(level hclog.Level, msg string, args ...any) {
@@ -64,11 +67,11 @@ func (h hcLogger) Log(level hclog.Level, msg string, args ...any) {
 		to = slog.LevelInfo
 	case hclog.Warn, hclog.Error:
 		to = slog.LevelWarn
-		if h.warnings.isRepeat(msg, args) {
-			to = slog.LevelDebug
-		}
 	case hclog.Off:
 		return
+	}
+	if to > slog.LevelDebug && !h.repeats.allow(to, msg, args) {
+		to = slog.LevelDebug
 	}
 	if !h.l.Enabled(context.Background(), to) {
 		return
@@ -99,7 +102,7 @@ func (h hcLogger) ImpliedArgs() []any { return h.args }
 func (h hcLogger) Name() string       { return h.name }
 
 func (h hcLogger) With(args ...any) hclog.Logger {
-	return hcLogger{l: h.l.With(args...), name: h.name, args: append(h.args[:len(h.args):len(h.args)], args...), warnings: h.warnings}
+	return hcLogger{l: h.l.With(args...), name: h.name, args: append(h.args[:len(h.args):len(h.args)], args...), repeats: h.repeats}
 }
 
 func (h hcLogger) Named(name string) hclog.Logger      { return h.ResetNamed(h.name + "." + name) }

@@ -14,12 +14,14 @@ func TestLogger_RepeatedWarnings(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	l := newHCLogger(slog.New(slog.NewTextHandler(&out, nil)))
-	for range 100 {
+	for port := range 100 {
+		l.Warn("connection refused", "from", port)
 		l.Error("failed to heartbeat to", "peer", "m-1", "error", "refused")
 		l.Error("failed to heartbeat to", "peer", "m-2", "error", "refused")
 		l.Info("entering follower state")
 	}
+	require.Equal(t, maxRepeats, strings.Count(out.String(), "connection refused"))
 	require.Equal(t, 1, strings.Count(out.String(), "peer=m-1"))
 	require.Equal(t, 1, strings.Count(out.String(), "peer=m-2"))
-	require.Equal(t, 100, strings.Count(out.String(), "entering follower state"))
+	require.Equal(t, maxRepeats, strings.Count(out.String(), "entering follower state"))
 }

@@ -28,6 +28,9 @@ func (e *Elector) library() (*hraft.Raft, error) {
 // awaitFuture calls ask and waits for the future that it returns, or until ctx ends. It translates
 // the library's errors. The request is not cancelled with ctx, so it may still take effect.
 func (e *Elector) awaitFuture(ctx context.Context, ask func() hraft.Future) error {
+	if !e.gate.await(ctx.Done()) {
+		return ctx.Err()
+	}
 	done := make(chan error, 1)
 	if !e.spawn(func() { done <- ask().Error() }) {
 		return election.ErrDeposed
@@ -35,7 +38,7 @@ func (e *Elector) awaitFuture(ctx context.Context, ask func() hraft.Future) erro
 	select {
 	case err := <-done:
 		switch {
-		case errors.Is(err, hraft.ErrNotLeader), errors.Is(err, hraft.ErrRaftShutdown), errors.Is(err, hraft.ErrLeadershipTransferInProgress):
+		case errors.Is(err, hraft.ErrNotLeader), errors.Is(err, hraft.ErrRaftShutdown):
 			return election.ErrDeposed
 		case errors.Is(err, hraft.ErrLeadershipLost):
 			return election.ErrUnknown

@@ -3,6 +3,7 @@ package raft
 import (
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/meros-project/meros/internal/base/msgpackhead"
 )
@@ -241,7 +242,11 @@ func (s *scanner) endValue() {
 	s.body = -s.body
 }
 
-// A scannedConn closes itself at the first byte that its scanner refuses.
+// maxSnapshotSilence bounds a pause within a snapshot. The library reads it without a deadline, and
+// neither votes nor appends meanwhile.
+const maxSnapshotSilence = 15 * time.Second
+
+// A scannedConn closes itself at the first byte that its scanner refuses, and when a snapshot stalls.
 type scannedConn struct {
 	net.Conn
 	scan    scanner
@@ -249,6 +254,9 @@ type scannedConn struct {
 }
 
 func (c *scannedConn) Read(p []byte) (int, error) {
+	if inSnapshot := c.scan.body > 0; inSnapshot {
+		defer time.AfterFunc(maxSnapshotSilence, func() { _ = c.Conn.Close() }).Stop()
+	}
 	n, err := c.Conn.Read(p)
 	if scanErr := c.scan.feed(p[:n]); scanErr != nil {
 		_ = c.Conn.Close()

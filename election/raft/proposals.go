@@ -37,7 +37,6 @@ type term struct {
 
 	unansweredMu sync.Mutex
 	unanswered   map[*inFlight]struct{}
-	abandoned    bool // abandon was called
 
 	finished atomic.Bool // every result was delivered
 }
@@ -132,21 +131,11 @@ func (t *term) submitLoop() {
 		t.queue = nil
 		t.mu.Unlock()
 		for _, p := range queue {
-			select {
-			case <-t.ended:
-				p.done(0, nil, election.ErrDeposed)
-				continue
-			default:
-			}
 			f := &inFlight{done: p.done, size: int64(len(p.entry.Data))}
-			t.unansweredMu.Lock()
-			if t.abandoned {
-				t.unansweredMu.Unlock()
+			if !t.admit(f) {
 				p.done(0, nil, election.ErrDeposed)
 				continue
 			}
-			t.unanswered[f] = struct{}{}
-			t.unansweredMu.Unlock()
 			f.future = t.e.raft.ApplyLog(p.entry, 0)
 			t.bytesInFlight.Add(f.size)
 			t.submitted <- f
@@ -160,12 +149,31 @@ func (t *term) submitLoop() {
 	}
 }
 
+// admit waits out a leadership transfer and records f as unanswered, unless the reign has ended.
+func (t *term) admit(f *inFlight) bool {
+	if !t.e.gate.enter(t.ended) {
+		return false
+	}
+
+	t.unansweredMu.Lock()
+	defer t.unansweredMu.Unlock()
+	select {
+	case <-t.ended: // abandon ends the reign before it takes the lock
+		t.e.gate.leave()
+		return false
+	default:
+		t.unanswered[f] = struct{}{}
+		return true
+	}
+}
+
 // collectLoop delivers the result of each submitted proposal. ErrDeposed promises that the entry is
 // not in the log, so every doubtful case is ErrUnknown.
 func (t *term) collectLoop() {
 	defer t.finished.Store(true)
 	for f := range t.submitted {
 		err := f.future.Error()
+		t.e.gate.leave()
 		t.bytesInFlight.Add(-f.size)
 		select {
 		case t.collected <- struct{}{}:
@@ -177,8 +185,7 @@ func (t *term) collectLoop() {
 		switch {
 		case err != nil && f.future.Index() > 0: // it was in the log
 			f.done(0, nil, election.ErrUnknown)
-		case errors.Is(err, hraft.ErrNotLeader), errors.Is(err, hraft.ErrEnqueueTimeout), errors.Is(err, hraft.ErrRaftShutdown),
-			errors.Is(err, hraft.ErrLeadershipTransferInProgress):
+		case errors.Is(err, hraft.ErrNotLeader), errors.Is(err, hraft.ErrEnqueueTimeout), errors.Is(err, hraft.ErrRaftShutdown):
 			f.done(0, nil, election.ErrDeposed)
 		case err != nil:
 			f.done(0, nil, election.ErrUnknown)
@@ -207,7 +214,6 @@ func (t *term) takeUnanswered(f *inFlight) bool {
 func (t *term) abandon() {
 	t.end()
 	t.unansweredMu.Lock()
-	t.abandoned = true
 	left := t.unanswered
 	t.unanswered = map[*inFlight]struct{}{}
 	t.unansweredMu.Unlock()

@@ -162,11 +162,11 @@ func TestProblems_SlowDisk(t *testing.T) {
 
 // needSnapshot cuts the far follower off until the leader's log no longer reaches back to it.
 func (c farCluster) needSnapshot() {
-	c.net.set(true, addrs(c.far), addrs(c.head, c.near))
+	c.net.set(true, addrs(c.head, c.near), addrs(c.far))
 	c.write(time.Millisecond, 20, 10<<10)
 	require.NoError(c.t, c.head.TakeSnapshot(c.t.Context()))
 	time.Sleep(2 * ioTimeout) // for the requests that are under way
-	c.net.set(false, addrs(c.far), addrs(c.head, c.near))
+	c.net.set(false, addrs(c.head, c.near), addrs(c.far))
 }
 
 func shortLog(c *Config) { c.TrailingLogs = 2 }
@@ -176,12 +176,7 @@ func TestFarFollower_SnapshotGetsLongerUntilItArrives(t *testing.T) {
 	withFarFollower(t, delayline.Link{}, func(t *testing.T, c farCluster) {
 		c.net.lines.Clear() // a line would still deliver what the leader has given up
 		c.needSnapshot()
-		c.net.tamper(func(p []byte) []byte {
-			if len(p) > 1<<10 { // only the snapshot's bytes, so that heartbeats pass
-				time.Sleep(time.Duration(len(p)) * time.Second / 4096)
-			}
-			return p
-		})
+		c.net.bulkRate.Store(4096)
 		failing := "master-snapshot-failing " + c.far.addr
 		var listed bool
 		for end := time.Now().Add(5 * time.Minute); c.far.state.text() != c.head.state.text(); time.Sleep(time.Second) {
@@ -211,7 +206,7 @@ func TestProblems_SlowLinkOfAnIdleCluster(t *testing.T) {
 	})
 }
 
-// The library gives up on a transfer after an election timeout, while the election goes on.
+// The election takes longer than its timeout.
 func TestTransfer_OverASlowLink(t *testing.T) {
 	withFarFollower(t, delayline.Link{Delay: 300 * time.Millisecond}, func(t *testing.T, c farCluster) {
 		time.Sleep(10 * time.Second)
@@ -222,7 +217,7 @@ func TestTransfer_OverASlowLink(t *testing.T) {
 	})
 }
 
-// The library allows one election timeout for the successor to catch up, and that takes two round trips.
+// The successor needs two round trips to catch up, which is more than an election timeout.
 func TestTransfer_OverASlowLinkWhileWritesGoOn(t *testing.T) {
 	withFarFollower(t, delayline.Link{Delay: 400 * time.Millisecond}, func(t *testing.T, c farCluster) {
 		time.Sleep(20 * time.Second)
@@ -258,4 +253,32 @@ func TestProblems_SlowDiskOfALeaderThatWritesLittle(t *testing.T) {
 		require.Equal(t, []string{"master-disk-slow"}, codesOf(m.Problems()))
 		w.close()
 	})
+}
+
+// A follower of an earlier release loops after one lost answer. Its disk and its link are not blamed.
+func TestProblems_SnapshotLoop(t *testing.T) {
+	withFarFollower(t, delayline.Link{}, func(t *testing.T, c farCluster) {
+		c.net.lines.Clear()
+		c.net.tamper(func(p []byte) []byte {
+			c.far.transport.snapshots.highest.Store(0) // turns alignEntries off
+			return p
+		})
+		c.needSnapshot()
+		time.Sleep(30 * time.Second)
+		release := c.far.disk.hang()
+		_, err := propose(c.term, "answered too late")
+		require.NoError(t, err)
+		time.Sleep(ioTimeout + time.Second)
+		release()
+
+		time.Sleep(20 * time.Second)
+		require.Equal(t, []string{"master-snapshot-failing " + c.far.addr}, codesOf(c.head.Problems()))
+		require.Contains(t, c.head.Problems()[0].Advice, "Upgrade it")
+		require.Less(t, strings.Count(c.far.log.String(), "Installed remote snapshot"), 30)
+
+		c.net.tamper(nil)
+		c.settle("answered too late", c.nodes...)
+		time.Sleep(time.Second)
+		require.Empty(t, c.head.Problems())
+	}, shortLog, func(c *Config) { c.SnapshotInterval = time.Hour }) // its own snapshot would turn alignEntries on
 }

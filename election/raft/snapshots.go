@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	hraft "github.com/hashicorp/raft"
@@ -35,6 +36,9 @@ type snapshotStore struct {
 	dir     string
 	newest  uint64      // index of the newest snapshot when the store was opened, or 0
 	damaged func(error) // stops the elector
+
+	// highest is at least the index of each snapshot, finished or not.
+	highest atomic.Uint64
 }
 
 func openSnapshots(dir string, logger hclog.Logger, damaged func(error)) (*snapshotStore, error) {
@@ -56,6 +60,7 @@ func openSnapshots(dir string, logger hclog.Logger, damaged func(error)) (*snaps
 			return nil, err
 		}
 	}
+	s.highest.Store(s.newest)
 	return s, nil
 }
 
@@ -77,6 +82,9 @@ func removeUnfinishedSnapshots(dir string) error {
 // Create implements hraft.SnapshotStore.
 func (s *snapshotStore) Create(version hraft.SnapshotVersion, index, term uint64, c hraft.Configuration, configured uint64,
 	t hraft.Transport) (hraft.SnapshotSink, error) {
+	for seen := s.highest.Load(); seen < index; seen = s.highest.Load() {
+		s.highest.CompareAndSwap(seen, index)
+	}
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configured, t)
 	if err != nil {
 		return nil, err
@@ -98,7 +106,16 @@ func (s *snapshotStore) Open(id string) (*hraft.SnapshotMeta, io.ReadCloser, err
 		}
 		return nil, nil, errors.Join(why, err)
 	}
-	return meta, state, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return meta, openedSnapshot{state, position{Term: meta.Term, Index: meta.Index}}, nil
+}
+
+// An openedSnapshot is a snapshot's state, and the last entry that it covers.
+type openedSnapshot struct {
+	io.ReadCloser
+	last position
 }
 
 type sealingSink struct {

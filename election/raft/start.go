@@ -29,6 +29,7 @@ func IsNew(dir string) bool {
 // library. peers is the first configuration, and proposal is nil without Config.Meet.
 func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, proposal *bootstrapProposal) error {
 	logger := newHCLogger(e.log)
+	n.limitedLog = logger
 	snaps, err := openSnapshots(n.dataDir.Dir, logger, e.fail)
 	if err != nil {
 		return err
@@ -46,6 +47,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, pro
 	}}
 	conf := e.libraryConfig(n, logger)
 	store := fencingStore{asyncStore: n.async, fence: func() { _ = n.stream.Close() }}
+	votes := &voteStore{StableStore: store, candidateFirst: tested}
 	log := &logCache{LogStore: store}
 	n.fsm = e.newFSM(&current, log)
 	atStart, err := e.checkLog(n, snaps)
@@ -96,12 +98,12 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, pro
 	})
 	n.transport = &transport{
 		NetworkTransport: inner, library: &current, startTerm: atStart.Term, maxJump: e.cfg.MaxTermJump, substituteCandidates: tested,
-		handshaker: hs, waitDurable: n.async.waitDurable, fatal: e.fail, log: log,
+		handshaker: hs, waitDurable: n.async.waitDurable, fatal: e.fail, log: log, snapshots: snaps, votes: votes,
 		mayShorten: tested, preVoteWait: 2 * e.cfg.ElectionTimeout, closing: n.stream.ctx.Done(),
 	}
 	n.transport.start()
-	e.health = &n.transport.health
-	r, err := startLibrary(conf, n, log, store, snaps)
+	e.transport, e.health = n.transport, &n.transport.health
+	r, err := startLibrary(conf, n, log, votes, snaps)
 	if err != nil {
 		_ = n.transport.Close()
 		n.stream.tasks.Wait()

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/internal/base/retry"
@@ -34,8 +35,8 @@ type stream struct {
 	handshaker  *handshaker
 	finder      *memberFinder // set before the first Dial, or nil
 	maxSnapshot int64
-	log         *slog.Logger
-	onRejected  func(error) // called when a peer reports this node as rolled back or expelled
+	log         hclog.Logger // limits repeats
+	onRejected  func(error)  // called when a peer reports this node as rolled back or expelled
 
 	ctx            context.Context
 	cancel         context.CancelFunc
@@ -54,7 +55,7 @@ func newStream(self string, l net.Listener, dial func(context.Context, string) (
 	maxSnapshot int64, log *slog.Logger, onRejected func(error)) *stream {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &stream{
-		self: hraft.ServerAddress(self), listener: l, dialer: dial, handshaker: hs, maxSnapshot: maxSnapshot, log: log, onRejected: onRejected,
+		self: hraft.ServerAddress(self), listener: l, dialer: dial, handshaker: hs, maxSnapshot: maxSnapshot, log: newHCLogger(log), onRejected: onRejected,
 		ctx: ctx, cancel: cancel, accepted: make(chan net.Conn), handshakeSlots: make(chan struct{}, maxHandshakes),
 		conns: map[net.Conn]struct{}{}, inbound: map[string]int{}, hungUp: make(chan struct{}, 1),
 	}

@@ -2,8 +2,9 @@ package raft
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"sync"
+	"slices"
 	"time"
 
 	hraft "github.com/hashicorp/raft"
@@ -12,145 +13,185 @@ import (
 	"github.com/meros-project/meros/internal/base/retry"
 )
 
+// This file transfers the leadership as in section 3.10 of Ongaro's dissertation. The library's own
+// transfer is never used: after a few attempts at a dead master it can refuse every write until the
+// process restarts (hashicorp/raft#696).
+
 const (
 	// maxTransferWait outlasts the library's pause of up to 10 s in replicating to a master that was away.
 	maxTransferWait = 15 * time.Second
-	maxTransferPoll = 200 * time.Millisecond
+	maxTransferPoll = 50 * time.Millisecond
+	// lostAnswerWait is how long a successor may take to stand although the request seems to have failed.
+	lostAnswerWait = 200 * time.Millisecond
 	// transferRoundTrips covers the entries on their way, the last ones, and a new connection for them.
 	transferRoundTrips = 6
 )
 
+var errSuccessorSilent = errors.New("it does not answer")
+
 // Transfer implements election.Transferer. The master must have a vote. If its log is behind, this
 // one goes on leading while it catches up, and gives up the transfer after 15 s. The election may take
-// as long again.
+// as long again. Proposals wait while the master is asked to take over, and go on if it does not.
 func (e *Elector) Transfer(ctx context.Context, id string) error {
-	if err := e.awaitLogOf(ctx, id); err != nil {
-		return fmt.Errorf("raft: transfer leadership to master %s: %w", id, err)
-	}
-	return e.transferTo(ctx, id)
-}
-
-// awaitLogOf waits until a master has the entries that this leader has now. The library would wait
-// too, but refuses all proposals meanwhile, which ends the reign.
-func (e *Elector) awaitLogOf(ctx context.Context, id string) error {
-	r, err := e.library()
-	if err != nil {
+	t, err := e.newTransfer(id)
+	if err != nil || id == e.nodeID {
 		return err
 	}
-	address := memberAddresses(r)[id]
-	if address == "" || id == e.nodeID {
-		return nil
-	}
-	wanted := r.LastIndex()
-	deadline := time.After(maxTransferWait)
-	backoff := retry.Backoff{First: time.Millisecond, Max: maxTransferPoll}
-	for r.State() == hraft.Leader {
-		peer, err := e.probe(ctx, address)
-		known := err == nil && peer.Node == id && peer.At.Index > 0
-		if !known || peer.At.Index >= wanted { // a slow link may fail the probe, and still serve
-			return ctx.Err()
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-deadline:
-			return fmt.Errorf("its log is still %d entries behind after %v", wanted-peer.At.Index, maxTransferWait)
-		case <-time.After(backoff.Next()):
-		}
-	}
-	return election.ErrDeposed
-}
 
-func (e *Elector) transferTo(ctx context.Context, id string) error {
-	r, err := e.library()
-	if err != nil {
-		return err
-	}
-	if r.State() != hraft.Leader {
-		return election.ErrDeposed
-	}
-	for _, s := range e.servers() {
-		if string(s.ID) != id {
-			continue
+	for _, step := range []func(context.Context) error{t.awaitCatchUp, t.handOver, t.awaitElection} {
+		if err := step(ctx); err != nil {
+			return fmt.Errorf("raft: transfer leadership to master %s at %s: %w; meros status shows who leads now", id, t.to.Address, err)
 		}
-		if s.Suffrage != hraft.Voter {
-			return fmt.Errorf("raft: transfer leadership to master %s: it has no vote", id)
-		}
-		if id == e.nodeID {
-			return nil
-		}
-		return e.transferToVoter(ctx, r, s)
-	}
-	return fmt.Errorf("raft: transfer leadership to master %q: it is not in the configuration", id)
-}
-
-// transferToVoter raises the election timeout for a slow link, because the library gives the successor
-// only that long to catch up. Afterwards adaptElectionTimeout lowers it again.
-func (e *Elector) transferToVoter(ctx context.Context, r *hraft.Raft, s hraft.Server) error {
-	needed := min(transferRoundTrips*e.health.delay.roundTrip(s.ID), maxTransferWait)
-	e.transferTime.Store(int64(needed))
-	defer e.transferTime.Store(0)
-	e.reloadConfig(r, func(c *hraft.ReloadableConfig) { c.ElectionTimeout = max(c.ElectionTimeout, needed) })
-
-	term := r.CurrentTerm()
-	err := e.transferLeadership(ctx, func(r *hraft.Raft) hraft.Future { return r.LeadershipTransferToServer(s.ID, s.Address) })
-	if err == nil || e.takesOver(ctx, r, s.ID, term) {
-		return nil
-	}
-	return fmt.Errorf("%w; meros status shows who leads now, and whether %s lags", err, s.Address)
-}
-
-// takesOver awaits the outcome of a transfer that began in a term, and reports whether the successor
-// leads. The library gives up after one election timeout, but on a slow link its request may still be
-// on its way, or the election may go on.
-func (e *Elector) takesOver(ctx context.Context, r *hraft.Raft, successor hraft.ServerID, term uint64) bool {
-	for {
-		select {
-		case <-ctx.Done():
-		case <-time.After(maxTransferPoll):
-		}
-		sameTerm := r.CurrentTerm() == term // read first: the leader is cleared before the term rises
-		_, leader := r.LeaderWithID()
-		if leader == successor {
-			return true
-		}
-		undecided := sameTerm || leader == ""
-		stopped := ctx.Err() != nil || r.State() == hraft.Shutdown
-		if !undecided || stopped || !e.health.asked.mayStand(successor) {
-			return false
-		}
-	}
-}
-
-// standRequests has when followers were asked to stand for election, unless that request has failed.
-type standRequests struct {
-	sentAt sync.Map // time.Time by hraft.ServerID
-}
-
-// track records a request that send makes.
-func (s *standRequests) track(id hraft.ServerID, send func() error) error {
-	now := time.Now()
-	s.sentAt.Store(id, now)
-	err := send()
-	if err != nil {
-		s.sentAt.CompareAndDelete(id, now)
-	}
-	return err
-}
-
-// mayStand reports whether a request may still take effect.
-func (s *standRequests) mayStand(id hraft.ServerID) bool {
-	at, asked := s.sentAt.Load(id)
-	return asked && time.Since(at.(time.Time)) < maxTransferWait
-}
-
-func (e *Elector) transferLeadership(ctx context.Context, begin func(*hraft.Raft) hraft.Future) error {
-	r, err := e.library()
-	if err != nil {
-		return err
-	}
-	if err := e.awaitFuture(ctx, func() hraft.Future { return begin(r) }); err != nil {
-		return fmt.Errorf("raft: transfer leadership: %w", err)
 	}
 	return nil
+}
+
+// A transfer is one attempt to pass the leadership of a Raft term to a voter.
+type transfer struct {
+	e    *Elector
+	to   hraft.Server
+	term uint64
+}
+
+func (e *Elector) newTransfer(id string) (*transfer, error) {
+	r, err := e.library()
+	if err != nil {
+		return nil, err
+	}
+	term, servers := r.CurrentTerm(), latestServers(r)
+	i := slices.IndexFunc(servers, func(s hraft.Server) bool { return string(s.ID) == id })
+
+	switch {
+	case r.State() != hraft.Leader:
+		return nil, election.ErrDeposed
+	case i < 0:
+		return nil, fmt.Errorf("raft: transfer leadership to master %q: it is not in the configuration", id)
+	case servers[i].Suffrage != hraft.Voter:
+		return nil, fmt.Errorf("raft: transfer leadership to master %s: it has no vote", id)
+	}
+	return &transfer{e: e, to: servers[i], term: term}, nil
+}
+
+func (t *transfer) deposed() bool {
+	return t.e.raft.State() != hraft.Leader || t.e.raft.CurrentTerm() != t.term
+}
+
+func (t *transfer) successorHas(index uint64) bool {
+	return t.e.health.lag.storedBy(t.to.ID, t.term) >= index
+}
+
+// successorIsGone also probes, because heartbeats take a while to find a master that has restarted.
+func (t *transfer) successorIsGone(ctx context.Context) bool {
+	if !t.e.health.silentLongerThan(t.e.cfg.unresponsiveAfter(), t.to.ID, t.term) {
+		return false
+	}
+	peer, err := probePeer(ctx, t.e.env.Dial, string(t.to.Address), t.e.ownHello)
+	return err != nil || peer.Node != string(t.to.ID)
+}
+
+// awaitCatchUp waits until the successor has the entries that this leader has now. Proposals go on.
+func (t *transfer) awaitCatchUp(ctx context.Context) error {
+	wanted, gone := t.e.raft.LastIndex(), false
+	inTime := pollUntil(ctx, maxTransferWait, func() bool {
+		gone = t.successorIsGone(ctx)
+		return gone || t.deposed() || t.successorHas(wanted)
+	})
+
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case gone:
+		return errSuccessorSilent
+	case !inTime:
+		return fmt.Errorf("its log is still behind after %v", maxTransferWait)
+	}
+	return nil
+}
+
+// handOver holds proposals back until the successor has the whole log, and asks it to stand for
+// election. It returns nil once this master has stopped leading.
+func (t *transfer) handOver(ctx context.Context) error {
+	e := t.e
+	release, ok := e.gate.hold()
+	if !ok {
+		return errors.New("another transfer is in progress")
+	}
+	defer release()
+
+	forLink := min(transferRoundTrips*e.health.delay.roundTrip(t.to.ID), maxTransferWait)
+	limit := max(e.raft.ReloadableConfig().ElectionTimeout, forLink)
+	pollUntil(ctx, limit, func() bool {
+		drained := e.gate.inFlight.Load() == 0 && t.successorHas(e.raft.LastIndex())
+		return drained || t.deposed()
+	})
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case t.deposed():
+		return election.ErrDeposed
+	case !t.successorHas(e.raft.LastIndex()):
+		return fmt.Errorf("it has not confirmed the last entries within %v", limit.Round(time.Millisecond))
+	case !slices.Contains(e.servers(), t.to):
+		return errors.New("its membership has changed")
+	}
+
+	defer time.AfterFunc(limit, release).Stop() // the request may hang for much longer
+	return t.askToStand(ctx)
+}
+
+func (t *transfer) askToStand(ctx context.Context) error {
+	failed := make(chan error, 1)
+	ask := func() {
+		if err := t.e.transport.TimeoutNow(t.to.ID, t.to.Address, newStandRequest(), new(hraft.TimeoutNowResponse)); err != nil {
+			failed <- err
+		}
+	}
+	t.e.spawn(func() { t.e.transport.done.Go(ask) }) // a shutdown waits for it only after closing its connection
+	pollUntil(ctx, maxTransferWait, func() bool { return t.deposed() || len(failed) > 0 })
+
+	switch {
+	case pollUntil(ctx, lostAnswerWait, t.deposed):
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case len(failed) > 0:
+		return fmt.Errorf("%w: %w", errSuccessorSilent, <-failed)
+	}
+	return fmt.Errorf("it has not stood for election within %v", maxTransferWait)
+}
+
+func newStandRequest() *hraft.TimeoutNowRequest {
+	return &hraft.TimeoutNowRequest{RPCHeader: hraft.RPCHeader{ProtocolVersion: hraft.ProtocolVersionMax}}
+}
+
+// awaitElection returns an error unless the successor is the next leader.
+func (t *transfer) awaitElection(ctx context.Context) error {
+	var leader hraft.ServerID
+	pollUntil(ctx, maxTransferWait, func() bool {
+		_, leader = t.e.raft.LeaderWithID()
+		return leader != "" || t.e.raft.State() == hraft.Shutdown
+	})
+
+	switch {
+	case leader == t.to.ID:
+		return nil
+	case leader != "":
+		return fmt.Errorf("master %s has won the election", leader)
+	case ctx.Err() != nil:
+		return ctx.Err()
+	}
+	return errors.New("no master has won the election yet")
+}
+
+// pollUntil reports whether done became true within limit, and before ctx ended.
+func pollUntil(ctx context.Context, limit time.Duration, done func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	backoff := retry.Backoff{First: time.Millisecond, Max: maxTransferPoll}
+	for !done() {
+		if !backoff.Wait(ctx) {
+			return done()
+		}
+	}
+	return true
 }

@@ -71,3 +71,28 @@ func TestTransfer_FailsIfTheSuccessorIsCutOff(t *testing.T) {
 		w.close()
 	})
 }
+
+// The successor is dead, or dies just then. Writes wait at most, and the reign goes on
+// (hashicorp/raft#696).
+func TestTransfer_FailuresRefuseNoWrite(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, 3)
+		defer w.close()
+		leader, term := w.leader(w.nodes...)
+		time.Sleep(time.Second)
+		dead := w.others(leader)[0]
+		w.net.set(true, addrs(leader), addrs(dead))
+
+		for range 4 {
+			transferred := make(chan error, 1)
+			go func() { transferred <- leader.Transfer(t.Context(), dead.nodeID) }()
+			synctest.Wait()
+			began := time.Now()
+			_, err := propose(term, "x")
+			require.NoError(t, err)
+			require.Less(t, time.Since(began), 2*time.Second)
+			require.ErrorContains(t, <-transferred, "does not answer")
+		}
+	})
+}

@@ -23,6 +23,7 @@ var errStalled = errors.New("raft: heartbeat withheld because this master's disk
 //   - The rollback guard records the progress that peers confirm.
 //   - A large request goes in parts; see append_parts.go.
 //   - A snapshot that has timed out gets longer; see snapshot_send.go.
+//   - A request that overlaps this node's snapshot is accepted; see snapshot_receive.go.
 //   - A candidate that became a voter while this node was away can get its vote.
 //
 // Embedding keeps the library's optional interfaces, above all WithPreVote.
@@ -35,6 +36,8 @@ type transport struct {
 	mayShorten           bool                        // see appendInParts
 	links                sync.Map                    // *followerLink by hraft.ServerID
 	log                  *logCache                   // resolves placeholders
+	snapshots            *snapshotStore
+	votes                *voteStore
 	maxJump              uint64
 	handshaker           *handshaker
 	waitDurable          func(index uint64) error // see asyncStore.waitDurable
@@ -68,14 +71,25 @@ func (t *transport) forwardRequests() {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if t.admitRequest(rpc) {
-				t.noteCandidate(rpc)
-				t.substituteCandidateID(rpc)
-				t.enqueue(rpc)
+				t.forward(rpc)
 			}
 		case <-t.stop:
 			return
 		}
 	}
+}
+
+func (t *transport) forward(rpc hraft.RPC) {
+	switch req := rpc.Command.(type) {
+	case *hraft.InstallSnapshotRequest:
+		t.done.Go(func() { t.receiveSnapshot(rpc, req) })
+		return
+	case *hraft.AppendEntriesRequest:
+		t.alignEntries(req)
+	}
+	t.noteCandidate(rpc)
+	t.substituteCandidateID(rpc)
+	t.enqueue(rpc)
 }
 
 // enqueue hands a request to the library's main goroutine.
@@ -131,31 +145,30 @@ func (t *transport) Consumer() <-chan hraft.RPC { return t.consume }
 // goroutine, so that a follower answers heartbeats while its disk is busy. It takes no lock, and
 // would undo a term that the main goroutine is storing. A heartbeat that changes the node's term or
 // state therefore goes to the main goroutine.
-//
-// The check is not atomic with the handler. If this goroutine pauses between them while the node
-// becomes a candidate and wins a pre-vote, the term can still go back in memory. It never does on
-// the disk; see raiseTerm.
 func (t *transport) SetHeartbeatHandler(handle func(hraft.RPC)) {
 	if handle == nil {
 		t.NetworkTransport.SetHeartbeatHandler(nil)
 		return
 	}
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc hraft.RPC) {
-		switch {
-		case !t.admitRequest(rpc):
-		case t.followsSender(rpc):
-			handle(rpc)
-		default:
+		if !t.admitRequest(rpc) {
+			return
+		}
+		term, follows := t.followsSender(rpc)
+		if !follows || !t.votes.duringTerm(term, func() { handle(rpc) }) {
 			t.enqueue(rpc)
 		}
 	})
 }
 
 // followsSender reports whether this node is a follower in the term of a heartbeat.
-func (t *transport) followsSender(heartbeat hraft.RPC) bool {
+func (t *transport) followsSender(heartbeat hraft.RPC) (term uint64, follows bool) {
 	r := t.library.Load()
 	request, ok := heartbeat.Command.(*hraft.AppendEntriesRequest)
-	return ok && r != nil && r.State() == hraft.Follower && r.CurrentTerm() == request.Term
+	if !ok || r == nil {
+		return 0, false
+	}
+	return request.Term, r.State() == hraft.Follower && r.CurrentTerm() == request.Term
 }
 
 // AppendEntriesPipeline refuses, so that every response passes through AppendEntries.
@@ -204,6 +217,8 @@ func (t *transport) appendOnce(id hraft.ServerID, target hraft.ServerAddress, ar
 			*resp = hraft.AppendEntriesResponse{}
 			return err
 		}
+	}
+	if resp.Success && !isHeartbeat {
 		t.health.snapshots.caughtUp(id) // perhaps under another leader
 	}
 	progress := position{Term: resp.Term}
@@ -253,7 +268,7 @@ func (t *transport) RequestPreVote(id hraft.ServerID, target hraft.ServerAddress
 
 func (t *transport) TimeoutNow(id hraft.ServerID, target hraft.ServerAddress, args *hraft.TimeoutNowRequest,
 	resp *hraft.TimeoutNowResponse) error {
-	return t.health.asked.track(id, func() error { return t.NetworkTransport.TimeoutNow(id, peerTarget(id, target), args, resp) })
+	return t.NetworkTransport.TimeoutNow(id, peerTarget(id, target), args, resp)
 }
 
 // Close stops the forwarding, and closes the library's transport and the stream below it.
