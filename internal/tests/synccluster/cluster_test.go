@@ -2,6 +2,7 @@ package synccluster
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -36,6 +37,7 @@ type cluster struct {
 	random    *rand.Rand
 	network   *network
 	addresses []string // of masters
+	writes    int
 
 	slaves     []*process
 	runners    []*isolationtest.Runner
@@ -55,12 +57,18 @@ const (
 	jobs       = 80 // of each framework
 )
 
-func newCluster(t *testing.T, seed uint64) *cluster {
+// newMasters starts a cluster without slaves and frameworks.
+func newMasters(t *testing.T, seed uint64) *cluster {
 	c := &cluster{t: t, random: rand.New(rand.NewPCG(seed, 0x74696572)), network: newNetwork(), starts: map[offer.TaskID]int{}, reigns: map[uint64]int{}}
 	c.Cluster = synccluster.New(t, c.network.Network, synccluster.MemoryDir)
 	c.Raft = raft.Config{SnapshotThreshold: 64, SnapshotInterval: 10 * time.Second, TrailingLogs: 16}
 	c.NewMaster = c.newMaster
 	c.addresses = c.StartAll()
+	return c
+}
+
+func newCluster(t *testing.T, seed uint64) *cluster {
+	c := newMasters(t, seed)
 	for i := range slaves {
 		c.slaves = append(c.slaves, &process{name: fmt.Sprintf("s%d", i+1)})
 		c.work = append(c.work, synccluster.MemoryDir(t))
@@ -77,6 +85,7 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 
 func (c *cluster) newMaster(i int, cfg master.Config) (*master.Master, error) {
 	cfg.Network = c.network.from(synccluster.Host(i))
+	cfg.Logger = slog.New(&boundedLog{t: c.t, host: synccluster.Host(i)})
 	cfg.Hooks.Elected = func(reign uint64) { c.elected(i, reign) }
 	return master.New(cfg)
 }

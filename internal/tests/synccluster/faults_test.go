@@ -22,7 +22,7 @@ func (c *cluster) aWhile() time.Duration {
 func (c *cluster) strike() {
 	c.faults++
 	names := c.names()
-	switch c.random.IntN(8) {
+	switch c.random.IntN(10) {
 	case 0: // the leader hands over and stops
 		if l := c.Leaders(); len(l) > 0 {
 			c.restartMaster(l[0], false)
@@ -62,6 +62,8 @@ func (c *cluster) strike() {
 		name := names[c.random.IntN(len(names))]
 		c.network.delay(name, c.between(time.Millisecond, 2*time.Second))
 		time.AfterFunc(c.aWhile(), func() { c.network.delay(name, 0) })
+	default:
+		masterMoves[c.random.IntN(len(masterMoves))](c)
 	}
 }
 
@@ -86,6 +88,7 @@ func (c *cluster) restartMaster(i int, dies bool) {
 
 // heal ends all faults.
 func (c *cluster) heal() {
+	c.network.loseAnswer("", false, nil)
 	names := c.names()
 	for i, a := range names {
 		c.network.delay(a, 0)

@@ -1,7 +1,9 @@
 package synccluster
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -16,6 +18,39 @@ type network struct {
 	reads atomic.Int64 // on all connections
 	mu    sync.Mutex
 	slow  map[string]time.Duration
+	loss  loss
+}
+
+// A loss is an answer that will not arrive.
+type loss struct {
+	address  string
+	requests []string // a word of each request to address that is still to come; the last one's answer is lost
+	silently bool     // the connection stays open
+	done     chan struct{}
+}
+
+// loseAnswer replaces the planned loss. The channel is closed when the last request is sent.
+func (n *network) loseAnswer(address string, silently bool, requests []string) <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.loss = loss{address, requests, silently, make(chan struct{})}
+	return n.loss.done
+}
+
+// lossOf returns the loss that strikes a request's answer, or nil.
+func (n *network) lossOf(address string, request []byte) *loss {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.loss
+	if l.address != address || len(l.requests) == 0 || !bytes.Contains(request, []byte(l.requests[0])) {
+		return nil
+	}
+	n.loss.requests = l.requests[1:]
+	if len(n.loss.requests) > 0 {
+		return nil
+	}
+	close(l.done)
+	return &l
 }
 
 func newNetwork() *network {
@@ -78,11 +113,25 @@ func (l *listener) Accept() (net.Conn, error) {
 type conn struct {
 	net.Conn
 	host *host
+	loss atomic.Pointer[loss]
+}
+
+func (c *conn) Write(b []byte) (int, error) {
+	if l := c.host.network.lossOf(c.RemoteAddr().String(), b); l != nil {
+		c.loss.Store(l)
+	}
+	return c.Conn.Write(b)
 }
 
 // Read hands over what it has read when the host's delay has passed.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	if l := c.loss.Load(); l != nil {
+		if l.silently {
+			_, _ = io.Copy(io.Discard, c.Conn) // until the caller's deadline
+		}
+		return 0, io.ErrUnexpectedEOF
+	}
 	c.host.network.reads.Add(1)
 	if d := c.host.network.delayOf(c.host.name); d > 0 && err == nil {
 		time.Sleep(d)

@@ -22,7 +22,10 @@ var (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestRealShellsKeepTheirPromisesUnderFaults(t *testing.T) {
+func TestRealShellsKeepTheirPromisesUnderFaults(t *testing.T) { forSeeds(t, runSeed) }
+
+// forSeeds runs a test in a bubble for each seed.
+func forSeeds(t *testing.T, run func(*testing.T, uint64)) {
 	count := 2
 	if testenv.Thorough(t) {
 		count = 12
@@ -31,7 +34,7 @@ func TestRealShellsKeepTheirPromisesUnderFaults(t *testing.T) {
 		seed := *firstSeed + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { runSeed(t, seed) })
+			synctest.Test(t, func(t *testing.T) { run(t, seed) })
 		})
 	}
 }
@@ -45,6 +48,7 @@ func runSeed(t *testing.T, seed uint64) {
 	}
 	c.heal()
 	calm := time.Now()
+	c.requireRecovery()
 	c.await("after trouble", time.Hour, func() string {
 		for _, p := range c.frameworks {
 			if why := p.unfinished(); why != "" {
