@@ -140,9 +140,13 @@ func (d *Detector) learn(p election.Peer, err error) {
 }
 
 func (d *Detector) run() {
+	var warned time.Time
 	for d.ctx.Err() == nil {
 		if err := d.live(); err != nil && !errors.Is(err, errSession) && d.ctx.Err() == nil {
-			d.cfg.Logger.Warn("failed to find the leader", "err", err)
+			if time.Since(warned) >= nextSilence {
+				warned = time.Now()
+				d.cfg.Logger.Warn("failed to find the leader", "err", err)
+			}
 			d.learn(election.Peer{}, err)
 		}
 		select {

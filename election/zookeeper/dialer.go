@@ -232,7 +232,15 @@ func (c *conn) Write(p []byte) (int, error) {
 		p = bytes.Clone(p)
 		binary.BigEndian.PutUint64(p[offset:], uint64(c.since))
 	}
-	return c.Conn.Write(p)
+
+	n, err := c.Conn.Write(p)
+	if err != nil && c.shaken() {
+		// The library would fail the request twice, and block for ever if it carried the credentials
+		// (go-zookeeper/zk#163). Its reader reports the closed connection instead.
+		_ = c.Close()
+		return len(p), nil
+	}
+	return n, err
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {

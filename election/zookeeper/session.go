@@ -23,6 +23,7 @@ const (
 	longestPause = 500 * time.Millisecond
 	firstSilence = 2 * time.Second  // before the log says that an ensemble does not answer
 	nextSilence  = 10 * time.Second // between two lines that say so
+	longSilence  = 30 * time.Second // beyond its timeout, before the log says that a session is not resumed
 	maxPacket    = 8 << 20
 	wantsSASL    = "unknown error: -124" // the library's words for a code that it does not know
 )
@@ -162,6 +163,8 @@ func (s *session) keep() {
 	case <-s.ended:
 		return
 	}
+	unanswered := time.AfterFunc(longSilence, s.warnUnanswered)
+	defer unanswered.Stop()
 	for {
 		timeout := s.timeout()
 		began := time.Now()
@@ -182,6 +185,7 @@ func (s *session) keep() {
 		pause := timeout / 6
 		if err == nil {
 			s.lease.Store(int64(began.Sub(s.base) + timeout*2/3))
+			unanswered.Reset(timeout + longSilence)
 		} else {
 			pause /= 8
 		}
@@ -191,6 +195,13 @@ func (s *session) keep() {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// warnUnanswered names the one cause that does not pass. A new session would be accepted, but only an
+// operator can decide to go on from older data.
+func (s *session) warnUnanswered() {
+	s.log.Warn("no server of the ensemble resumes the session; if the ensemble was rebuilt or restored from older data, restart this master",
+		"address", s.address.String(), "err", s.trouble())
 }
 
 // wait returns when a server has accepted the session.
