@@ -15,6 +15,7 @@ func (s *Slave) duties() []func(context.Context) {
 		s.runCollector,
 		func(ctx context.Context) { s.running.run(ctx, s.cfg.Logger) },
 		s.watchCertificate,
+		func(ctx context.Context) { watchGossip(ctx, s.cfg.Detector, s.masterAddress, s.report.SetProblem) },
 		s.watchSpace,
 		s.volumes.WatchTrash,
 		s.watchWrites,

@@ -77,6 +77,9 @@ func (d detector) Masters() (addresses []string) {
 	return addresses
 }
 
+// SeesMaster reports whether a master is alive in the gossip. A slave reports a problem if not.
+func (d detector) SeesMaster() bool { return d.g.table.hasLiveMaster() }
+
 // Detect implements election.Detector.
 func (d detector) Detect(ctx context.Context, previous election.Peer) (election.Peer, error) {
 	for {

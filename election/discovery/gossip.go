@@ -26,7 +26,7 @@ import (
 const (
 	joinPause    = 500 * time.Millisecond // before the second try; doubled up to joinPauseMax
 	joinPauseMax = 15 * time.Second
-	rejoinEvery  = 15 * time.Second        // for a member that finds itself alone
+	aloneEvery   = 15 * time.Second        // for a member that finds itself alone
 	leaveTimeout = 1500 * time.Millisecond // for each of two goodbyes, where those who should hear them leave as well
 	tcpTimeout   = 3 * time.Second
 	secondJoin   = 2 * time.Second // at most, after the first; see join
@@ -38,6 +38,7 @@ const (
 // A Gossip is one member. Its methods are safe for concurrent use.
 type Gossip struct {
 	cfg     Config
+	listen  func(*memberlist.Config) (sockets, error) // tests substitute a network in memory
 	table   *table
 	serf    *serfPeer // nil unless Config.Serf is set
 	ring    atomic.Pointer[ring]
@@ -67,7 +68,7 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	cfg = cfg.withDefaults()
 	g := &Gossip{cfg: cfg, table: newTable(cfg.Forget), ready: make(chan struct{}), joined: make(chan struct{}), met: make(chan struct{}), ended: make(chan struct{}),
-		wake: make(chan struct{}, 1), tags: maps.Clone(cfg.Tags)}
+		wake: make(chan struct{}, 1), tags: maps.Clone(cfg.Tags), listen: openSockets}
 	if g.tags == nil {
 		g.tags = map[string]string{}
 	}
@@ -108,6 +109,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	if g.serf != nil {
 		repeats.Go(func() { g.serf.forwardRelays(ctx, list) })
 	}
+	repeats.Go(func() { g.rejoin(ctx, list, conf.Transport) })
 	g.join(ctx, list)
 	repeats.Wait()
 	err = g.leave(list)
@@ -225,6 +227,7 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 	// intervals have passed: with 100 members within 8 s of its death, with 3 within 4 s. A member that stands still for as long as that
 	// is given up too, and is back as soon as it hears of it.
 	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = 800*time.Millisecond, 400*time.Millisecond, 3
+	c.DeadNodeReclaimTime = time.Second // a failed member may return at another address
 	c.GossipInterval = 100 * time.Millisecond
 	c.EnableCompression = false // it costs more than all the rest, and a packet is sent as one either way
 	c.UDPBufferSize -= labelOverhead + len(g.cfg.Cluster) + sealOverhead
@@ -250,10 +253,11 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 
 // create opens the sockets and starts the library.
 func (g *Gossip) create(conf *memberlist.Config) (*memberlist.Memberlist, error) {
-	t, err := newTransport(conf.BindAddr, conf.BindPort, g.cfg.label(), &g.ring, g.cfg.Logger, &g.quiet, conf.Logger)
+	inner, err := g.listen(conf)
 	if err != nil {
 		return nil, err
 	}
+	t := newTransport(inner, g.cfg.label(), &g.ring, g.cfg.Logger, &g.quiet)
 	conf.Transport, conf.BindPort = t, t.inner.GetAutoBindPort()
 	list, err := memberlist.Create(conf)
 	if err != nil {
@@ -283,10 +287,12 @@ func (g *Gossip) join(ctx context.Context, list *memberlist.Memberlist) {
 		return
 	}
 	backoff := retry.Backoff{First: joinPause, Max: joinPauseMax}
+	warnings := retry.Backoff{First: joinPauseMax, Max: 10 * time.Minute}
+	var nextWarning time.Time
 	first, second := true, false
 	strange := g.cfg.Join // have never answered
 	for {
-		wait := rejoinEvery
+		wait := aloneEvery
 		if all := first || second || list.NumMembers() < 2; all || len(strange) > 0 {
 			ask := strange
 			if all {
@@ -309,7 +315,8 @@ func (g *Gossip) join(ctx context.Context, list *memberlist.Memberlist) {
 				close(g.joined)
 			case n > 0:
 				second = false
-			case all:
+			case all && time.Now().After(nextWarning):
+				nextWarning = time.Now().Add(warnings.Next())
 				g.cfg.Logger.Warn("no gossip peer answers; check that one is running with the same cluster name and key",
 					"join", g.cfg.Join, "cluster", g.cfg.Cluster, "err", err)
 			}

@@ -56,6 +56,8 @@ const (
 	maxEvents   = 256  // queued for one watcher; beyond, it gets a Resync
 	maxDeparted = 1024 // listed that left or failed
 	maxMembers  = 1 << 14
+	// lostFor is how long a failed member is searched for, whatever Config.Forget is.
+	lostFor = 72 * time.Hour
 )
 
 // A table is what this member knows. The gossip library calls it under a lock of its own, so it never blocks.
@@ -64,6 +66,7 @@ type table struct {
 
 	mu       sync.Mutex
 	members  map[string]*entry
+	lost     []Member // failed and not back, the latest last; at most maxDeparted
 	changed  chan struct{}
 	watchers map[*Watcher]struct{}
 }
@@ -91,6 +94,7 @@ func (t *table) put(now time.Time, name, address string, meta []byte) {
 		kind = Joined
 		e = &entry{Member: Member{Name: name, State: Alive, Since: now}}
 		t.members[name] = e
+		t.stopSearching(name)
 	}
 	e.Address, e.Tags = address, tags
 	if e.intent == 0 {
@@ -110,6 +114,7 @@ func (t *table) intent(now time.Time, name string, at uint64, leaving bool) {
 	e.intent, e.leaving = at, leaving
 	if leaving && e.State == Failed {
 		e.State, e.Since = Left, now
+		t.stopSearching(name)
 		t.tell(Event{Kind: Gone, Member: e.Member})
 	}
 }
@@ -150,9 +155,36 @@ func (t *table) gone(now time.Time, name string) {
 	e.State, e.Since = Failed, now
 	if e.leaving {
 		e.State = Left
+	} else {
+		t.lost = append(t.lost, e.Member)
+		t.lost = t.lost[max(0, len(t.lost)-maxDeparted):]
 	}
 	t.tell(Event{Kind: Gone, Member: e.Member})
 	t.prune(now)
+}
+
+func (t *table) stopSearching(name string) {
+	t.lost = slices.DeleteFunc(t.lost, func(m Member) bool { return m.Name == name })
+}
+
+// lostMembers returns the failed members that may be beyond a partition. Their tags are shared.
+func (t *table) lostMembers(now time.Time) []Member {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lost = slices.DeleteFunc(t.lost, func(m Member) bool { return now.Sub(m.Since) > lostFor })
+	return slices.Clone(t.lost)
+}
+
+// hasLiveMaster copies nothing, because every slave asks regularly.
+func (t *table) hasLiveMaster() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.members {
+		if e.State == Alive && e.Tags[TagRole] == RoleMaster {
+			return true
+		}
+	}
+	return false
 }
 
 // prune forgets who departed long ago, and the first to depart when there are too many.

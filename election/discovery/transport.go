@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"log/slog"
 	"net"
 	"strings"
@@ -27,7 +26,7 @@ const (
 // library's own format, and lets nothing in that was not decrypted and read from end to end. The library itself runs without key and
 // label: its own ring of keys cannot lose a key while it is in use.
 type transport struct {
-	inner   *memberlist.NetTransport
+	inner   sockets
 	keys    *atomic.Pointer[ring]
 	label   string
 	log     *slog.Logger
@@ -49,22 +48,27 @@ type transport struct {
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
-// newTransport opens the sockets.
-func newTransport(ip string, port int, label string, keys *atomic.Pointer[ring], logger *slog.Logger, q *quiet, lines *log.Logger) (*transport, error) {
-	t := &transport{keys: keys, label: label, log: logger, quiet: q, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
-		stop: make(chan struct{}), closed: make(chan struct{}), reading: map[net.Conn]struct{}{}}
-	var err error
+// sockets are a member's TCP and UDP port.
+type sockets interface {
+	memberlist.NodeAwareTransport
+	GetAutoBindPort() int
+}
+
+func openSockets(c *memberlist.Config) (s sockets, err error) {
 	for range bindAttempts {
-		t.inner, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{ip}, BindPort: port, Logger: lines})
-		if err == nil || port != 0 || !strings.Contains(err.Error(), "address already in use") {
+		s, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{c.BindAddr}, BindPort: c.BindPort, Logger: c.Logger})
+		if err == nil || c.BindPort != 0 || !strings.Contains(err.Error(), "address already in use") {
 			break
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
+	return s, err
+}
+
+func newTransport(inner sockets, label string, keys *atomic.Pointer[ring], logger *slog.Logger, q *quiet) *transport {
+	t := &transport{inner: inner, keys: keys, label: label, log: logger, quiet: q, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
+		stop: make(chan struct{}), closed: make(chan struct{}), reading: map[net.Conn]struct{}{}}
 	t.done.Go(t.forward)
-	return t, nil
+	return t
 }
 
 // forward takes what arrives until the sockets are closed.
