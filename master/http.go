@@ -38,7 +38,7 @@ const (
 func (m *Master) newHandler() http.Handler {
 	anonymous, known := transport.NewLimit(maxAnswers, answersEach), newAnswerTurns()
 	apis := newFrameworkTunnels(m)
-	return m.withAuthentication(masterhttp.New(masterhttp.Source{
+	api := masterhttp.New(masterhttp.Source{
 		View: func(ctx context.Context) *mastercore.View {
 			ep := m.current.Load()
 			if ep == nil {
@@ -134,7 +134,8 @@ func (m *Master) newHandler() http.Handler {
 		Access:      m.accessSource(),
 		Problems:    m.problemSource(),
 		Forward:     m.forward,
-	}))
+	})
+	return m.withAuthentication(httpguard.LogDeletions(m.log, api))
 }
 
 // maxLinkCalls is how many calls of one HTTP scheduler, of up to 8 MiB each, are queued at a time.

@@ -263,6 +263,9 @@ func (ep *epoch) operate(ctx context.Context, principal string, call message.Ope
 	}
 	done := func(refusal *offer.Refusal) {
 		release()
+		if refusal == nil {
+			ep.m.logDestruction(ctx, call)
+		}
 		answer(refusal)
 	}
 	ep.mu.Lock()

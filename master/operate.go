@@ -178,3 +178,17 @@ func (m *Master) memberError(verb, id string, err error) error {
 	}
 	return fmt.Errorf("master: %s member %s: %w", verb, id, err)
 }
+
+// logDestruction records who has made a call that destroys data, also where no audit log is kept.
+func (m *Master) logDestruction(ctx context.Context, call message.Operate) {
+	caller, _ := access.PrincipalFrom(ctx)
+	log := m.log.With("caller", caller.String())
+	switch {
+	case call.Verb == message.VerbTeardown:
+		log.Info("removed a framework and its stored state on request", "framework", call.Framework)
+	case call.Verb == message.VerbDestroy:
+		log.Info("destroying volumes on request", "slave", call.Slave, "volumes", call.Resources.String())
+	case call.Verb == message.VerbMarkGone, call.Verb == message.VerbMarkGoneIfLost, call.Drain.MarkGone:
+		log.Info("giving up a slave and its volumes on request", "slave", call.Slave)
+	}
+}

@@ -84,11 +84,21 @@ func (s *Slave) newHandler() http.Handler {
 	}
 	mux.Handle("/slave(1)"+slavehttp.ExecutorPath, routes[slavehttp.ExecutorPath])
 	mux.Handle("POST /slave(1)"+slavehttp.AgentPath, routes["POST "+slavehttp.AgentPath])
-	handler := mesosjson.Below("/slave(1)", mux)
+	handler := refuseDryRuns(mesosjson.Below("/slave(1)", mux))
 	if s.cfg.MesosCompat {
 		return mesosjson.WithJSONP(handler)
 	}
 	return handler
+}
+
+func refuseDryRuns(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := httpguard.CheckDryRun(r, httpguard.PeekCall(r)); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (s *Slave) secureListener() bool {

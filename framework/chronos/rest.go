@@ -36,6 +36,10 @@ func (c *Chronos) Handler() http.Handler {
 	return httpaccess.Wrap(guard, c.cfg.Access, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// The server's write timeout may be shorter than the wait for a change.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(c.cfg.Patience + time.Minute))
+		if err := httpguard.CheckDryRun(r, httpguard.PeekBody(r)); err != nil {
+			refuse(w, r, &Error{Status: http.StatusBadRequest, Message: err.Error()})
+			return
+		}
 		if own(r.URL.Path) {
 			mux.ServeHTTP(w, r)
 			return
@@ -53,7 +57,7 @@ func (c *Chronos) Handler() http.Handler {
 				return
 			}
 		}
-		mux.ServeHTTP(w, r)
+		httpguard.LogDeletions(c.log, mux).ServeHTTP(w, r)
 	}))
 }
 

@@ -73,6 +73,11 @@ func (a *api) route(action access.Action, serve func(exchange) error, flags ...s
 		if x.flags, err = parseFlags(x.r, flags, &x.filter); err != nil {
 			return err
 		}
+		if x.r.Method == http.MethodDelete || strings.Contains(x.r.Pattern, "/adopt/") {
+			if err := httpguard.CheckNoBody(x.r); err != nil {
+				return badRequest("%v", err)
+			}
+		}
 		if x.name != "" {
 			if err := access.Check(x.ctx, action, a.in.policyObject(x.name)); err != nil {
 				return err
@@ -117,6 +122,9 @@ func parseFlags(r *http.Request, allowed []string, filter *Filter) (map[string]b
 			return nil, err
 		} else if filters {
 			continue
+		}
+		if _, twice := flags[name]; twice || len(slices.Compact(query[given])) > 1 {
+			return nil, badRequest("%s: has several values (allowed: one)", name)
 		}
 		if flags[name], err = strconv.ParseBool(cmp.Or(strings.ToLower(value), "true")); err != nil {
 			return nil, badRequest("%s %.40q: is not valid (allowed: true, false)", name, value)

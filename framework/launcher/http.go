@@ -49,33 +49,34 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"POST /v1/jobs":                   a.submit,
 		"GET /v1/jobs/{id}":               a.inspectWithFiles,
 		"GET /v1/jobs/{id}/history":       a.history,
-		"DELETE /v1/jobs/{id}":            a.change(l.Forget),
-		"POST /v1/jobs/{id}/retry":        a.retry,
-		"POST /v1/jobs/{id}/cancel":       a.change(l.Cancel),
+		"DELETE /v1/jobs/{id}":            noBody(a.change(l.Forget)),
+		"POST /v1/jobs/{id}/retry":        noBody(a.retry),
+		"POST /v1/jobs/{id}/cancel":       noBody(a.change(l.Cancel)),
 		"POST /v1/jobs/{id}/send":         a.sendSignal,
-		"POST /v1/jobs/{id}/hold":         a.change(l.Hold),
-		"POST /v1/jobs/{id}/release":      a.change(l.Release),
-		"POST /v1/jobs/{id}/requeue":      a.change(l.Requeue),
+		"POST /v1/jobs/{id}/hold":         noBody(a.change(l.Hold)),
+		"POST /v1/jobs/{id}/release":      noBody(a.change(l.Release)),
+		"POST /v1/jobs/{id}/requeue":      noBody(a.change(l.Requeue)),
 		"POST /v1/jobs/{id}/update":       changeWith(a, l.Update),
 		"POST /v1/jobs/{id}/signal":       changeWith(a, l.SignalProcess),
 		"POST " + job.OwnPath:             a.own,
-		"POST /v1/retry":                  a.changeAll(l.RetryAll),
-		"POST /v1/cancel":                 a.changeAll(l.CancelAll),
-		"POST /v1/names/{name}/pause":     a.changeName(a.pauseName),
-		"POST /v1/names/{name}/resume":    a.changeName(l.ResumeName),
-		"POST /v1/resume":                 a.resume,
+		"POST /v1/retry":                  noBody(a.changeAll(l.RetryAll)),
+		"POST /v1/cancel":                 noBody(a.cancelAll),
+		"POST /v1/names/{name}/pause":     noBody(a.changeName(a.pauseName)),
+		"POST /v1/names/{name}/resume":    noBody(a.changeName(l.ResumeName)),
+		"POST /v1/resume":                 noBody(a.resume),
 		"GET /v1/periodic":                a.periodics,
 		"PUT /v1/periodic/{name}":         a.setPeriodic,
-		"DELETE /v1/periodic/{name}":      a.changePeriodic(l.DeletePeriodic),
-		"POST /v1/periodic/{name}/pause":  a.changePeriodic(l.PausePeriodic),
-		"POST /v1/periodic/{name}/resume": a.changePeriodic(l.ResumePeriodic),
+		"DELETE /v1/periodic/{name}":      noBody(a.changePeriodic(l.DeletePeriodic)),
+		"POST /v1/periodic/{name}/pause":  noBody(a.changePeriodic(l.PausePeriodic)),
+		"POST /v1/periodic/{name}/resume": noBody(a.changePeriodic(l.ResumePeriodic)),
 		"GET /ping":                       func(*http.Request) (any, error) { return struct{}{}, nil },
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { a.serve(w, r, serve) })
 	}
 	mux.HandleFunc("GET /metrics", a.metrics)
 	refuse := func(w http.ResponseWriter, _ *http.Request, status int, why string) { writeError(w, status, why) }
-	return metrics.WithFigures(httpaccess.Wrap(httpguard.Config{Hosts: hosts, Refuse: refuse}, l.cfg.Access, mux), l.figures)
+	logged := httpguard.LogDeletions(l.log, mux)
+	return metrics.WithFigures(httpaccess.Wrap(httpguard.Config{Hosts: hosts, Refuse: refuse}, l.cfg.Access, logged), l.figures)
 }
 
 type api struct {
@@ -88,6 +89,11 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, serve func(*http.Req
 	if r.URL.Path != "/ping" && r.URL.Path != job.OwnPath && !httpaccess.Admit(w, r, access.ViewJob) {
 		return
 	}
+	if err := httpguard.CheckDryRun(r, nil); err != nil { // no route ignores a field of the body
+		writeError(w, http.StatusBadRequest, err.Error())
+		return
+	}
+
 	patience := httpPatience
 	if r.URL.Query().Has("wait") {
 		patience += maxLongPoll
@@ -171,6 +177,16 @@ func readBody(r *http.Request, v any) error {
 		return invalid("the body must be one JSON object")
 	}
 	return nil
+}
+
+// noBody refuses a body: a filter that was put there must not cancel every job.
+func noBody(serve func(*http.Request) (any, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		if err := httpguard.CheckNoBody(r); err != nil {
+			return nil, invalid("%v", err)
+		}
+		return serve(r)
+	}
 }
 
 // parseQuery reads the parameters of a list. An unknown one is refused: a misspelled filter must not
@@ -359,6 +375,14 @@ func (a *api) changeAll(do func(context.Context, job.Filter) (int, error)) func(
 	}
 }
 
+func (a *api) cancelAll(r *http.Request) (any, error) {
+	answer, err := a.changeAll(a.l.CancelAll)(r)
+	if err == nil {
+		httpguard.LogDeletion(a.l.log, r, "filter", r.URL.RawQuery)
+	}
+	return answer, err
+}
+
 func (a *api) changeName(do func(context.Context, string) error) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		name := r.PathValue("name")
@@ -384,6 +408,9 @@ func (a *api) pauseName(ctx context.Context, name string) error {
 }
 
 func (a *api) resume(r *http.Request) (any, error) {
+	if r.URL.Query().Has("name") {
+		return nil, invalid("parameter name: this route resumes the whole launcher (allowed: POST /v1/names/NAME/resume)")
+	}
 	if err := a.admitPause(r, ""); err != nil {
 		return nil, err
 	}

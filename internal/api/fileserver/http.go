@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/proto/files"
@@ -117,8 +118,10 @@ func (s *Server) routes() *http.ServeMux {
 			defer stop()
 			var answer any
 			c, err := s.callerOf(r)
-			switch {
+			switch slip := httpguard.CheckDryRun(r, httpguard.PeekCall(r)); {
 			case err != nil:
+			case slip != nil:
+				err = files.Errorf(http.StatusBadRequest, "%v", slip)
 			case who == writers && !c.writes:
 				err = files.Errorf(http.StatusForbidden, "only those who may run jobs or frameworks may store files")
 			case who == operators && !c.operator:
@@ -574,7 +577,14 @@ func (s *Server) renew(_ http.ResponseWriter, r *http.Request, c caller) (any, e
 }
 
 func (s *Server) collectNow(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {
-	text := cmp.Or(r.URL.Query().Get("unused_for"), "2h")
+	// The default must not stand in for a longer time that is misspelt or misplaced.
+	if err := httpguard.CheckNoBody(r); err != nil {
+		return nil, files.Errorf(http.StatusBadRequest, "%v", err)
+	}
+	text := "2h"
+	if r.URL.RawQuery != "" {
+		text = r.URL.Query().Get("unused_for")
+	}
 	unused, err := time.ParseDuration(text)
 	if err != nil || unused < 0 {
 		return nil, files.Errorf(http.StatusBadRequest, "unused_for %.40q (allowed: a duration such as 2h)", text)
@@ -582,5 +592,10 @@ func (s *Server) collectNow(_ http.ResponseWriter, r *http.Request, c caller) (a
 	if c.operator {
 		c.space = ""
 	}
-	return s.collect(r.Context(), c.space, unused, false)
+
+	collected, err := s.collect(r.Context(), c.space, unused, false)
+	if collected.Files > 0 {
+		httpguard.LogDeletion(s.cfg.Logger, r, "files", collected.Files)
+	}
+	return collected, err
 }

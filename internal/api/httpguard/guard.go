@@ -1,5 +1,5 @@
 // Package httpguard protects the HTTP interfaces of masters, slaves, Marathon and Chronos from web
-// pages, from slow or large requests, and from tasks on the same host.
+// pages, from slow or large requests, from tasks on the same host, and from their callers' slips.
 package httpguard
 
 import (

@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/proto/mesosjson"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -18,6 +20,8 @@ type route struct {
 	// scoped means that the object is in the request: serve checks the action itself, with access.Allow
 	// or through Source.Operate.
 	scoped bool
+	// relays means that a framework serves the request, which may have a dry run.
+	relays bool
 	// body limits the request body in bytes. Zero means maxBody, and ownLimit that serve does it.
 	body int64
 	// learnt says which peers must have returned to a new leader for the answer to be complete.
@@ -97,7 +101,19 @@ func (rt route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		access.WriteError(w, &access.Denial{Action: rt.action})
 		return
 	}
-	if rt.scoped || access.Allow(w, r, rt.action, access.Object{}) {
-		rt.serve(w, r)
+	if !rt.scoped && !access.Allow(w, r, rt.action, access.Object{}) {
+		return
 	}
+
+	if !reads && !rt.relays {
+		peek := httpguard.PeekBody
+		if rt.body == ownLimit {
+			peek = httpguard.PeekCall
+		}
+		if err := httpguard.CheckDryRun(r, peek(r)); err != nil {
+			fail(w, http.StatusBadRequest, offer.Refuse(offer.ReasonInvalidField, err.Error()))
+			return
+		}
+	}
+	rt.serve(w, r)
 }

@@ -26,7 +26,7 @@ func (h *handler) tunnelRoutes() []route {
 	}
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
 		routes = append(routes, route{pattern: method + " /frameworks/{id}/api/{path...}", action: access.UseService, scoped: true,
-			body: maxCallBody, serve: h.leading(relaying(h.s.Tunnels.Call))})
+			relays: true, body: maxCallBody, serve: h.leading(relaying(h.s.Tunnels.Call))})
 	}
 	return routes
 }

@@ -1,0 +1,44 @@
+package httpguard
+
+import (
+	"bytes"
+	"io"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestCheckDryRun(t *testing.T) {
+	for text, asks := range map[string]bool{
+		"dryRun": true, "dry_run=": true, "--dry-run=All": true, "a=1;DRYRN=1": true, "a=1?dry%5Frun=1": true, "dry=false&dry=true": true,
+		"dryRun=False": false, "dry_run=0": false, "dryer=1": false, "name=dryrun": false,
+	} {
+		assert.Equal(t, asks, CheckDryRun(httptest.NewRequest("DELETE", "/?"+text, nil), nil) != nil, text)
+		assert.Equal(t, asks, CheckDryRun(httptest.NewRequest("POST", "/", nil), []byte(text)) != nil, "the form %s", text)
+		assert.NoError(t, CheckDryRun(httptest.NewRequest("GET", "/?"+text, nil), nil))
+	}
+	for body, asks := range map[string]bool{
+		`{"a":[1],"dry_run":"true","cut`: true, `{"dryRun":false}`: false, `{"env":{"DRY_RUN":"1"},"cmd":"a&dryrun=1"}`: false,
+	} {
+		assert.Equal(t, asks, CheckDryRun(httptest.NewRequest("PUT", "/", nil), []byte(body)) != nil, body)
+	}
+}
+
+// The checks leave the body and its error to the route.
+func FuzzPeekBody(f *testing.F) {
+	f.Add([]byte(`{"dryRun":true}`))
+	f.Add([]byte(strings.Repeat("[", smallBody+1)))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		r := httptest.NewRequest("PUT", "/", io.MultiReader(bytes.NewReader(body), iotest.ErrReader(ErrBusy)))
+		if CheckDryRun(r, PeekBody(r)) != nil {
+			require.Error(t, CheckNoBody(r))
+		}
+		read, err := io.ReadAll(r.Body)
+		require.ErrorIs(t, err, ErrBusy)
+		require.Equal(t, string(body), string(read))
+	})
+}
