@@ -90,7 +90,7 @@ func (d *database) ask(verb core.Verb, id, body string) (result marathon.Result,
 	return result, err
 }
 
-func (d *database) Apply(s histories.Spec) {
+func (d *database) define(s histories.Spec) (core.Verb, string) {
 	verb, body := marathon.Put, `{"id": "/db", "role": "db", "instances": %d, "cmd": "serve %d", "cpus": 0.1, "mem": 32,
 		"container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": %d, "onLoss": "wait"}}]}%s}`
 	preference := `, "preferences": [["rack", "IS", %q]]`
@@ -105,7 +105,11 @@ func (d *database) Apply(s histories.Spec) {
 	if s.Rack != "" {
 		placement = fmt.Sprintf(preference, s.Rack)
 	}
-	body = fmt.Sprintf(body, s.Instances, s.Revision, s.Size, placement)
+	return verb, fmt.Sprintf(body, s.Instances, s.Revision, s.Size, placement)
+}
+
+func (d *database) Apply(s histories.Spec) {
+	verb, body := d.define(s)
 	if d.pod {
 		if _, err := d.ask(marathon.CreatePod, "", body); err == nil {
 			return
@@ -131,6 +135,32 @@ func (d *database) RollBack(to histories.Spec) {
 		_, _ = d.ask(marathon.Cancel, deployment.ID, "") // it may have finished
 	}
 	d.Apply(to)
+}
+
+func (d *database) DeployBesideFailure(s *histories.Spec, cancelAfter time.Duration) {
+	apps, pods := `{"id": "/web", "cmd": "new", "cpus": 1000, "upgradeStrategy": {"rollbackAfterSeconds": 60}}`, ""
+	if s != nil {
+		if _, body := d.define(*s); d.pod {
+			pods = body
+		} else {
+			apps += "," + body
+		}
+	}
+	_, err := d.ask(marathon.Put, "/web", `{"cmd": "old", "instances": 0}`)
+	require.NoError(d.t, err)
+	result, err := d.ask(marathon.PutGroup, "/", fmt.Sprintf(`{"apps": [%s], "pods": [%s]}`, apps, pods))
+	require.NoError(d.t, err)
+
+	if cancelAfter >= 0 {
+		d.c.Run(cancelAfter)
+		_, _ = d.ask(marathon.Cancel, result.Deployment, "") // a repetition is refused
+	}
+	d.c.Until(10*time.Minute, func() bool {
+		web, known := d.m.App("/web")
+		return known && web.Cmd == "old"
+	})
+	d.c.Run(30 * time.Second)
+	_, _ = d.ask(marathon.Delete, "/web", "")
 }
 
 // changeVolume returns nil unless the answer describes a hold.

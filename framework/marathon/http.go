@@ -88,6 +88,11 @@ func (m *Marathon) serve(w http.ResponseWriter, r *http.Request) {
 		reply(w, err.Status, err)
 		return
 	}
+	c := &call{m: m, w: w, r: r, path: path}
+	if err := c.checkDryRun(httpguard.PeekBody(r)); err != nil { // here, since the leader may be of an earlier release
+		c.fail(err)
+		return
+	}
 	if answer := m.own(path); answer != nil {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead && (path != "/logging" || r.Method != http.MethodPost) {
 			reply(w, 405, spec.Errorf(405, "%.20s is not a method of %s.", r.Method, path))
@@ -119,10 +124,10 @@ func (m *Marathon) serve(w http.ResponseWriter, r *http.Request) {
 		h.Set("X-Marathon-Leader", url)
 	}
 	if r.Method == http.MethodHead { // whoever asked gets no body in any case
-		r = r.Clone(r.Context())
-		r.Method = http.MethodGet
+		c.r = r.Clone(r.Context())
+		c.r.Method = http.MethodGet
 	}
-	c := &call{m: m, l: l, w: w, r: r}
+	c.l = l
 	if err := c.route(path); err != nil {
 		c.fail(err)
 	}
@@ -152,6 +157,9 @@ type call struct {
 	w http.ResponseWriter
 	r *http.Request
 
+	path            string   // without doubled and trailing slashes
+	known           []string // the parameters that the route has read
+	bodyRead        bool
 	hidesExtensions bool // see Config.StrictCompat
 }
 
@@ -215,14 +223,20 @@ func reply(w http.ResponseWriter, status int, body any) {
 	_ = e.Encode(body) // a client that has gone
 }
 
-// flag reads a parameter that is true or false; there without a value it is true.
+// flag reads a parameter that is true or false. A bare name is true. An empty value, as from an unset
+// variable, is the default, except where true is the safer reading.
 func (c *call) flag(name string, def bool) (bool, *spec.Error) {
+	c.known = append(c.known, name)
 	q := c.r.URL.Query()
 	if !q.Has(name) {
 		return def, nil
 	}
 	switch strings.ToLower(q.Get(name)) {
-	case "", "true":
+	case "":
+		bare := slices.Contains(strings.Split(c.r.URL.RawQuery, "&"), name)
+		safer := name == "dryRun" || name == "strict"
+		return def || bare || safer, nil
+	case "true":
 		return true, nil
 	case "false":
 		return false, nil
@@ -230,7 +244,14 @@ func (c *call) flag(name string, def bool) (bool, *spec.Error) {
 	return false, spec.Errorf(400, "The parameter %s is %.40q, must be true or false.", name, q.Get(name))
 }
 
-func (c *call) body() ([]byte, *spec.Error) { return readBody(c.r) }
+func (c *call) body() ([]byte, *spec.Error) {
+	c.bodyRead = true
+	b, err := readBody(c.r)
+	if err != nil {
+		return nil, err
+	}
+	return b, c.checkDryRun(b)
+}
 
 // bodyLimits allows texts as long as Linux does for one argument or variable.
 var bodyLimits = jsonlimit.Limits{Entries: 20_000, Total: 100_000, Text: 128 << 10,
@@ -278,8 +299,14 @@ func (c *call) do(r Request) (Result, *spec.Error) {
 	if c.hidesExtensions {
 		guardHiddenSettings(&r)
 	}
+	slips := c.findSlips(&r)
+	r.Doubt = c.describeSlips(slips)
+
 	result, bad := c.m.Call(c.r.Context(), r)
-	for _, w := range lenient.WarningHeaders(result.Warnings) {
+	if bad == nil && (c.r.Method == http.MethodDelete || r.Do == KillInstances) {
+		httpguard.LogDeletion(c.m.log, c.r)
+	}
+	for _, w := range lenient.WarningHeaders(append(slips, result.Warnings...)) {
 		c.w.Header().Add("Warning", w)
 	}
 	var e *spec.Error

@@ -279,6 +279,9 @@ func (c *call) kill(r Request, answer func(Result)) *spec.Error {
 	return nil
 }
 
+// noHost is a Request.Host that matches nothing.
+const noHost = "\x00"
+
 func (c *call) killAll(path string) *spec.Error {
 	id, err := c.id(path)
 	if err != nil {
@@ -287,7 +290,16 @@ func (c *call) killAll(path string) *spec.Error {
 	if err := c.method(http.MethodGet, http.MethodDelete); err != nil {
 		return err
 	}
-	return c.kill(Request{ID: id, Host: c.r.URL.Query().Get("host")}, func(r Result) { c.reply(200, map[string]any{"tasks": r.Tasks}) })
+	if err := c.checkNoBody(); err != nil {
+		return err
+	}
+
+	c.known = append(c.known, "host")
+	host := c.r.URL.Query().Get("host")
+	if host == "" && c.r.URL.Query().Has("host") {
+		host = noHost
+	}
+	return c.kill(Request{ID: id, Host: host}, func(r Result) { c.reply(200, map[string]any{"tasks": r.Tasks}) })
 }
 
 func (c *call) killOne(path, task string) *spec.Error {

@@ -49,7 +49,11 @@ func (c *call) groups(path string) *spec.Error {
 			if result.Steps == nil {
 				result.Steps = []core.Step{}
 			}
-			c.reply(200, map[string]any{"steps": result.Steps})
+			answer := map[string]any{"steps": result.Steps}
+			if len(result.Destroyed) > 0 && !c.hidesExtensions {
+				answer["destroyedVolumes"] = result.Destroyed
+			}
+			c.reply(200, answer)
 			return nil
 		}
 		return c.deployed(200, result, err)
@@ -57,6 +61,9 @@ func (c *call) groups(path string) *spec.Error {
 		result, err := c.withBody(Request{Do: PatchGroup, ID: id})
 		return c.deployed(200, result, err)
 	case http.MethodDelete:
+		if err := c.checkNoBody(); err != nil && id == "/" {
+			return err
+		}
 		result, err := c.do(Request{Do: DeleteGroup, ID: id})
 		return c.deployed(200, result, err)
 	}

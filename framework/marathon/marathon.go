@@ -311,7 +311,13 @@ func (m *Marathon) await(ctx context.Context, r Request) (Result, error) {
 		err    error
 	}
 	answers := make(chan answer, 1)
-	m.Do(r, func(result Result, err error) { answers <- answer{result, err} })
+	m.Do(r, func(result Result, err error) {
+		if len(result.Destroyed) > 0 && !r.DryRun { // also if the caller has stopped waiting
+			caller, _ := access.PrincipalFrom(ctx)
+			m.log.Info("destroying volumes on request", "volumes", result.Destroyed, "request", r.URI, "caller", caller.String(), "remote", r.Client)
+		}
+		answers <- answer{result, err}
+	})
 	select {
 	case a := <-answers:
 		return a.result, a.err

@@ -17,6 +17,8 @@ type draft struct {
 	restart map[string]bool // apps to restart even if they are unchanged
 	kill    []*instance
 	wipe    bool // destroy the killed instances' volumes too
+
+	placeholders []*idleVolume // see volume_revival.go
 }
 
 func (f *draft) ids() []string { return sortedKeys(f.apps) }
@@ -180,11 +182,14 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 	if err := c.findConflicts(h); err != nil {
 		return err
 	}
+	if err := h.noteDestruction(c.destroyedBy(f)); err != nil {
+		return err
+	}
 	if resizes := c.resizesOf(f); h.ask.Request.ReportResizes && len(resizes) > 0 {
 		c.effect(Answer{Ask: h.ask.Ask, Result: Result{Resizes: resizes}})
 		return nil
 	}
-	changes := c.planDeployment(h)
+	changes := append(c.planDeployment(h), c.planPlaceholders(f)...)
 	parts := len(changes) == 0 // kills alone need not be atomic
 	for _, i := range f.kill {
 		i.pendingKill = f
@@ -198,6 +203,7 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 	}
 	h.result.Version = f.version
 	if h.ask.Request.DryRun {
+		f.clearPendingKills()
 		if h.deployment != nil {
 			h.result.Steps = steps(h.deployment)
 		}
@@ -427,6 +433,7 @@ func (c *Core) applyChange(h *change) {
 			c.mustCommit(c.wipeIdleVolumes(a), true)
 		}
 	}
+	c.addPlaceholders(f)
 	for _, i := range f.kill {
 		if c.instances[i.id] == i {
 			i.wiped, i.terminating = i.wiped || f.wipe, true // as committed

@@ -13,11 +13,17 @@ import (
 // buildDraft translates a request into its draft. If done is true, there is nothing to commit.
 func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 	r, f := &h.ask.Request, h.draft
-	if r.ID != "" && r.Do != Cancel { // before an error can say what exists
+	namedByBody := r.Do == CreateGroup || r.Do == PutGroup || r.Do == PatchGroup
+	if r.ID != "" && r.Do != Cancel && !namedByBody { // before an error can say what exists
 		if err := h.claim(r.ID); err != nil {
 			return false, err
 		}
 	}
+	actsAtOnce := r.Do == Forgive || r.Do == ChangeVolumes || r.Do == Cancel && r.Force
+	if r.DryRun && actsAtOnce {
+		return false, spec.Errorf(400, "Nothing was changed: this request has no dry run.")
+	}
+
 	switch r.Do {
 	case Create, Put, Patch:
 		return false, c.putApp(h, r.ID, r.Body, r.Do)
@@ -214,11 +220,16 @@ func (c *Core) cancel(h *change) (done bool, err *spec.Error) {
 	}
 	r.Force = true // the deployment conflicts with its own rollback
 	for _, id := range d.ids() {
-		h.draft.set(id, nil)
+		target := noVersion
 		if a, ok := c.apps.Get(id); ok && d.From[id] != 0 {
-			if v := a.rollbackTarget(d.From[id]); v != nil {
-				h.draft.revert(id, v)
-			}
+			target = cmp.Or(a.rollbackTarget(d.From[id]), noVersion)
+		}
+		switch automatic := r.reason != ""; {
+		case target.def != nil:
+			h.draft.revert(id, target)
+		case automatic && c.latest(id).resident(): // it stays: only a request destroys data
+		default:
+			h.draft.set(id, nil)
 		}
 	}
 	return false, nil

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,21 +11,29 @@ import (
 // editGroup sets, changes or removes a group with everything in it.
 func (c *Core) editGroup(h *change) *spec.Error {
 	r, f := &h.ask.Request, h.draft
-	there := r.ID == "/" || c.isGroup(nil, r.ID)
 	if r.Do == DeleteGroup {
-		if !there {
+		if !c.isGroup(nil, r.ID) {
 			return noGroup(r.ID)
 		}
 		c.clearGroup(f, r.ID, nil)
 		return nil
 	}
+
 	g, err := h.reader.Group(r.ID, r.Body)
+	if err == nil {
+		r.ID = g.ID
+	}
+	if r.ID != "" { // before an error can say what exists
+		err = cmp.Or(h.claim(r.ID), err)
+	}
 	if err != nil {
 		return err
 	}
+
+	there := c.isGroup(nil, g.ID)
 	if r.Do == CreateGroup {
 		if c.latest(g.ID).def != nil || g.ID != "/" && c.isGroup(nil, g.ID) {
-			return h.exists("Group %s is already created. Use PUT to change this group.", g.ID)
+			return spec.Errorf(409, "Group %s is already created. Use PUT to change this group.", g.ID)
 		}
 	}
 	switch {

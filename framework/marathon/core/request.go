@@ -30,6 +30,9 @@ type Request struct {
 	ReportResizes bool
 	// Strict refuses fields of Body that would otherwise be ignored with a warning.
 	Strict bool
+	// Doubt says why the request may not be what its sender meant. A request with a doubt is
+	// refused if it would destroy a persistent volume.
+	Doubt string
 	// CheckServices has the effect of Config.CheckServices on this request.
 	CheckServices bool
 	// Client and URI identify the request in events.
@@ -88,6 +91,9 @@ type Result struct {
 	Resizes []Difference
 	// Warnings name the fields of the request that were ignored, or will not work as written.
 	Warnings []string
+	// Destroyed has the IDs of the persistent volumes that the request destroys, or would destroy
+	// without DryRun.
+	Destroyed []string
 	// Hold is set when ChangeVolumes has begun or renewed one.
 	Hold *Hold
 }

@@ -115,6 +115,9 @@ func (c *Core) finishHold(h *change, k *hold, q *volumeRequest) *spec.Error {
 	next := *old
 	var changes []Change
 	if k.target != nil {
+		if err := h.noteDestruction(a.volumeIDs(volumeHolder{idle: old})); err != nil {
+			return err
+		}
 		next = *k.target
 		next.Rank, next.Spare, next.Resumed = old.Rank, old.Spare, old.Resumed
 		next.Scale = old.Scale

@@ -93,7 +93,10 @@ func (c *Core) volumeProblems(a *app) []offer.Problem {
 			Message: fmt.Sprintf("has restarted %s on empty volumes: the data of %s were on %s, which is gone", what, l.Volume, l.Host),
 			Advice:  "Bring the data back with meros volumes restore VOLUME FILE, or accept the loss. Then run meros volumes ack " + a.id})
 	}
-	if n := slices.IndexFunc(a.idleVolumes, (*idleVolume).awaitsOperator); n >= 0 {
+	if h := c.neededVolume(a, (*idleVolume).isPlaceholder); h != nil {
+		out = append(out, placeholderProblem(h))
+	}
+	if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.awaitsOperator() && !h.isPlaceholder() }); n >= 0 {
 		h := a.idleVolumes[n]
 		out = append(out, offer.Problem{Code: "volume-awaits-operator", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id,
 			Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", h.volumeID(h.Empty[0])),
@@ -138,6 +141,9 @@ func (c *Core) volumeWait(a *app) string {
 		}
 		if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.discarding }); n >= 0 && a.failure == nil {
 			return fmt.Sprintf("slave %s has yet to confirm that unused volumes are empty", a.idleVolumes[n].Slave)
+		}
+		if h := c.neededVolume(a, (*idleVolume).isPlaceholder); h != nil {
+			return fmt.Sprintf("an instance's volumes were deleted: bring the data back with meros volumes recover %s, or start empty with meros volumes delete %[1]s", h.volumeID(0))
 		}
 		if id := c.lostVolume(a); id != "" {
 			return fmt.Sprintf("an instance has lost its volumes, and needs meros volumes restore %s FILE or meros volumes delete %[1]s", id)

@@ -52,7 +52,8 @@ func (c *Core) volumeHolders(a *app) (all []volumeHolder) {
 
 // worth is 1 if the volumes may hold data, and else 0.
 func (v volumeHolder) worth() int {
-	if i := v.instance; i != nil && i.reused == nil && i.started.IsZero() || v.idle != nil && v.idle.Unused {
+	neverStarted := v.instance != nil && v.instance.reused == nil && v.instance.started.IsZero()
+	if neverStarted || v.idle != nil && (v.idle.Unused || v.idle.isPlaceholder()) {
 		return 0
 	}
 	return 1

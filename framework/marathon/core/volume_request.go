@@ -194,6 +194,10 @@ func (c *Core) deleteVolumes(h *change, k *hold, q *volumeRequest) *spec.Error {
 	if old == nil || !k.stop {
 		return spec.Errorf(409, "The hold on %s is not ready: its instance must have stopped.", k.id)
 	}
+	if err := h.noteDestruction(k.app.volumeIDs(volumeHolder{idle: old})); err != nil {
+		return err
+	}
+
 	c.stopTimer(k.lease)
 	return c.commitVolumes(h, []Change{old.discarded(q.Gone)}, func(ok bool) {
 		if ok {
@@ -218,7 +222,7 @@ func (c *Core) commitVolumes(h *change, changes []Change, apply func(ok bool)) *
 		c.change = nil
 		apply(err == "")
 		if err == "" {
-			c.effect(Answer{Ask: h.ask.Ask})
+			c.effect(Answer{Ask: h.ask.Ask, Result: h.result})
 		} else {
 			c.refuse(h.ask, spec.Errorf(503, "Nothing was changed, since it could not be stored: %s", err))
 		}

@@ -164,7 +164,9 @@ func (c *Core) askForVolumes() {
 	include := func(h *idleVolume) {
 		s.records[h] = true
 		roles = append(roles, cmp.Or(h.Role, c.cfg.Roles[0]))
-		slaves = append(slaves, h.Slave)
+		if !h.isPlaceholder() {
+			slaves = append(slaves, h.Slave)
+		}
 	}
 	for _, a := range c.apps.Values() {
 		if a.survey == nil {

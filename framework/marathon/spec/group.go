@@ -2,6 +2,7 @@ package spec
 
 import (
 	"encoding/json"
+	"strings"
 )
 
 // GroupInfo is what a group says itself, beside what is in it.
@@ -25,7 +26,8 @@ type Group struct {
 // maxDepth bounds groups in groups.
 const maxDepth = 32
 
-// Group reads a group. The id is the one given, or with "" the one in the body.
+// Group reads a group. An id in the body is resolved against the one given, and must not lead out of
+// it. With "" the body must have one.
 func (r *Reader) Group(id string, body []byte) (*Group, *Error) {
 	c := checker{reader: r}
 	o, ok := c.open(body)
@@ -66,10 +68,10 @@ func (r *groupReader) full(o *object, path string) bool {
 
 func (r *groupReader) group(o *object, id, base string, depth int) *Group {
 	g := &Group{ID: id}
-	if id == "/" {
-		o.ignore("id")
-	} else {
+	if id == "" {
 		o.id("id", &g.ID, base)
+	} else {
+		g.ID = o.groupBelow(id)
 	}
 	if depth > maxDepth {
 		o.add(o.path, "is the %dth group in a group, must be at most %d deep", depth, maxDepth)
@@ -128,6 +130,29 @@ func (r *groupReader) group(o *object, id, base string, depth int) *Group {
 		g.Groups = append(g.Groups, sub)
 	})
 	return g
+}
+
+// groupBelow returns the group that a request to path is about.
+func (o *object) groupBelow(path string) string {
+	var id string
+	if !o.text("id", &id) || id == "" && path != "/" {
+		return path
+	}
+	// Clients such as meros apply send {"id": "blog"} to /blog, and do not mean /blog/blog.
+	if fromRoot, err := Canonical(id, "/"); err == nil && id[0] != '/' && strings.HasSuffix(path, fromRoot) {
+		return path
+	}
+
+	full, err := Canonical(id, path)
+	switch {
+	case err != nil:
+		o.add(o.path+"/id", "%v", err)
+	case !Under(full, path):
+		o.add(o.path+"/id", "is %s, must be the group %s of the path, or inside it", full, path)
+	default:
+		return full
+	}
+	return path
 }
 
 func (r *groupReader) check(err *Error, path string) {

@@ -25,6 +25,10 @@ var (
 	remove   = action{"delete", (*user).remove}
 	powerOff = action{"power off", (*user).powerOff}
 	await    = action{"wait for the slaves", func(u *user, _ int) { u.wait(3 * time.Minute) }}
+
+	failedApply   = action{"apply beside a failing app", (*user).applyBesideFailure}
+	failedRemoval = action{"delete beside a failing app", (*user).removeBesideFailure}
+
 	// Each history draws from about half of these groups, so that rare sequences come up.
 	groups = [][]action{
 		{scale, scale, {"change and scale", (*user).changeAndScale}},
@@ -73,6 +77,10 @@ var regressions = []history{
 	{{midway, 0, settle}, {remove, 0, settle}, {scale, 0, settle}, {restore, 2, settle}},
 	// The second snapshot is saved on hold.
 	{{save, 3, settle}, {onHold, 2, moment}, {save, 2, settle}, {restore, 1, settle}, {scale, 3, settle}},
+	// The automatic rollback of another app must keep a new database, and revert an old one.
+	{{failedApply, 0, settle}, {failedApply, 4, settle}, {failedApply, 3, settle}},
+	// A rollback or a cancel brings the database back, with or without its data.
+	{{scale, 3, settle}, {failedRemoval, 0, settle}, {failedRemoval, 1, settle}, {failedRemoval, 5, settle}},
 	// The slave with the newer copy returns late.
 	{{scale, 0, settle}, {save, 0, settle}, {twice, 0, settle},
 		{action{"power the database's slave off", (*user).powerOffHost}, 5, hurry}, {restore, 2, settle}},
@@ -109,6 +117,9 @@ func generate(seed uint64) history {
 		if random.IntN(2) == 0 {
 			actions = append(actions, group...)
 		}
+	}
+	if seed%3 == 0 {
+		actions = append(actions, failedApply, failedRemoval, remove)
 	}
 	pauses := []pause{settle, settle, hurry, hurry, moment, trouble}
 	h := make(history, length)

@@ -3,7 +3,7 @@
 //
 //   - An instance finds what it last wrote, or a problem says otherwise.
 //   - No instance starts on older data than a connected slave has, whatever a problem says.
-//   - No data are destroyed that the user did not ask to destroy.
+//   - A volume is destroyed only by a request that removes it, and never by an automatic rollback.
 //   - Once the faults have healed everything runs, if need be after the command that a problem names.
 //   - A new database starts on the rack that it prefers, and an old one stays with its data.
 //
@@ -66,6 +66,14 @@ type Mover interface {
 	// Hold stops a volume's instance, and returns the ID of a new volume; "" if that fails.
 	Hold(volume string, to offer.SlaveID) (target string)
 	Finish(volume string)
+}
+
+// A Deployer is a Subject whose requests can change several apps.
+type Deployer interface {
+	// DeployBesideFailure sends one request that applies a spec or, with nil, removes the database, and
+	// that begins a hopeless upgrade of another app. It cancels the deployment after cancelAfter, or
+	// for a negative time leaves it to the automatic rollback, and returns once it is reverted.
+	DeployBesideFailure(s *Spec, cancelAfter time.Duration)
 }
 
 // A Setup starts a framework in a new cluster, which it makes of t and cfg, and calls play.

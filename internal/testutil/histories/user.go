@@ -65,6 +65,11 @@ func (u *user) wait(d time.Duration) {
 
 // apply edits the definition, or creates one.
 func (u *user) apply(edit func(*Spec)) {
+	u.editWish(edit)
+	u.subject.Apply(u.wish.Spec)
+}
+
+func (u *user) editWish(edit func(*Spec)) {
 	w := &u.wish
 	if !w.defined {
 		*w = wish{defined: true, Spec: Spec{Instances: 1, Size: 100}}
@@ -74,7 +79,6 @@ func (u *user) apply(edit func(*Spec)) {
 		u.checker.vacancies += max(w.Instances-w.scale, 0)
 		w.scale = w.Instances
 	}
-	u.subject.Apply(w.Spec)
 }
 
 func (u *user) revise(s *Spec) {

@@ -1,0 +1,116 @@
+package marathon
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/api/httpguard"
+)
+
+// checkDryRun refuses a request for a dry run that would not be served as one.
+func (c *call) checkDryRun(body []byte) *spec.Error {
+	dry, _ := c.flag("dryRun", false) // any other value is refused below
+	putsGroup := c.r.Method == http.MethodPut && strings.HasPrefix(c.path+"/", "/v2/groups/")
+	if dry && putsGroup || strings.HasPrefix(c.path, "/v2/plan/") {
+		return nil
+	}
+	if err := httpguard.CheckDryRun(c.r, body); err != nil {
+		return spec.Errorf(400, "%v (allowed: PUT /v2/groups/ID?dryRun=true, and POST /v2/plan/apps, /pods or /groups/ID).", err)
+	}
+	return nil
+}
+
+// checkNoBody is for routes that act on everything unless their path or query limits them.
+func (c *call) checkNoBody() *spec.Error {
+	if err := httpguard.CheckNoBody(c.r); err != nil {
+		return spec.Errorf(400, "Nothing was changed: %v.", err)
+	}
+	return nil
+}
+
+// findSlips returns the signs that a request has a typing error or an unset variable. Marathon
+// tolerates them, and so do we unless a volume is at stake. The route must have read its parameters.
+func (c *call) findSlips(r *Request) []string {
+	slips := c.querySlips()
+	if !c.bodyRead && httpguard.CheckNoBody(c.r) != nil {
+		slips = append(slips, "the body is ignored and should be left out")
+	}
+
+	// After /v2/apps/ comes the ID, which may begin with a slash of its own.
+	parts := strings.SplitN(strings.TrimLeft(c.r.URL.Path, "/"), "/", 3)
+	if strings.Contains(parts[len(parts)-1], "//") {
+		slips = append(slips, "the ID in the path has an empty name")
+	}
+
+	endsEmpty := strings.HasSuffix(c.r.URL.Path, "/")
+	switch {
+	case r.Do == KillInstances && len(r.Instances) == 0 && endsEmpty:
+		slips = append(slips, "the task's ID is empty, which selects all tasks")
+	case r.Do == DeleteGroup && endsEmpty:
+		slips = append(slips, "the path ends in /, which selects all of the group "+r.ID)
+	case r.Do == PutGroup && mayLackGroupID(r.Body, endsEmpty):
+		slips = append(slips, fmt.Sprintf(`the group's ID may be missing: to replace %s, the body should have "id": %[1]q`, r.ID))
+	}
+	return slips
+}
+
+func (c *call) querySlips() (slips []string) {
+	if c.bodyRead { // meros apply sends it with every definition
+		c.known = append(c.known, "partialUpdate")
+	}
+	allowed := strings.Join(slices.Compact(slices.Sorted(slices.Values(c.known))), ", ")
+
+	query, err := url.ParseQuery(c.r.URL.RawQuery)
+	if err != nil {
+		slips = append(slips, fmt.Sprintf("a part of the query is ignored: %v", err))
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		switch {
+		case !slices.Contains(c.known, name):
+			slips = append(slips, fmt.Sprintf("the parameter %.40q is not known (allowed: %s)", name, allowed))
+		case len(slices.Compact(query[name])) > 1:
+			slips = append(slips, fmt.Sprintf("the parameter %s has several values, of which only the first counts", name))
+		}
+	}
+	return slips
+}
+
+// mayLackGroupID reports whether a body has no ID, although the path or an unknown field suggests one.
+func mayLackGroupID(body []byte, pathEndsEmpty bool) bool {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(bytes.TrimPrefix(body, []byte("\uFEFF")), &fields) // the core reports what is wrong
+	if id := string(fields["id"]); id != "" {
+		return id == `""` || id == "null"
+	}
+	for _, known := range []string{"apps", "pods", "groups", "dependencies", "enforceRole", "version", "scaleBy"} {
+		delete(fields, known)
+	}
+	return pathEndsEmpty || len(fields) > 0
+}
+
+// describeSlips returns Request.Doubt, with a request that does the same and has no slips.
+func (c *call) describeSlips(slips []string) string {
+	if len(slips) == 0 {
+		return ""
+	}
+	query := url.Values{}
+	for name, values := range c.r.URL.Query() {
+		if !slices.Contains(c.known, name) {
+			continue
+		}
+		if values[0] != "" {
+			query.Set(name, values[0])
+		} else if bare, _ := c.flag(name, false); bare {
+			query.Set(name, "true")
+		}
+	}
+	instead := url.URL{Path: c.path, RawQuery: query.Encode()}
+	return fmt.Sprintf("%s. Correct that or, to destroy all of these volumes, send %s %s", slips[0], c.r.Method, &instead)
+}
