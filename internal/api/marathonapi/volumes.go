@@ -2,7 +2,9 @@ package marathonapi
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/offer"
@@ -64,4 +66,19 @@ type Hold struct {
 func (c Client) ChangeVolumes(ctx context.Context, app string, q VolumeRequest) (h Hold, err error) {
 	err = c(ctx, http.MethodPost, "/v2/volumes"+strings.TrimPrefix(AppRef(app).path(), "/v2/apps"), q, &h)
 	return h, err
+}
+
+// DescribeVolumes names the volumes that are destroyed with an app or a pod.
+func DescribeVolumes(sets []Volumes, app string) (described []string) {
+	for _, set := range sets {
+		if set.App != app || set.State == "orphaned" {
+			continue
+		}
+		for n, path := range set.Paths {
+			if !slices.Contains(set.Empty, n) {
+				described = append(described, fmt.Sprintf("volume %s.%d (%s, %d MiB on slave %s)", set.ID, n, path, set.Sizes[n], set.Slave))
+			}
+		}
+	}
+	return described
 }

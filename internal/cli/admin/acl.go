@@ -162,7 +162,7 @@ func newACLSet() *cobra.Command {
 
 func newACLRemove() *cobra.Command {
 	cmd := cmdutil.ClientCommand("remove", "Remove the policy, so that the built-in rules apply", func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		if err := cmdutil.Confirm(cmd, "Every framework will be allowed every role and user"); err != nil {
+		if err := cmdutil.Confirm(cmd, "This deletes the policy, of which meros acl show prints a copy. Every framework will be allowed every role and user"); err != nil {
 			return err
 		}
 		if err := c.Do(cmd.Context(), http.MethodDelete, masterhttp.PolicyPath, nil, nil); err != nil {

@@ -2,9 +2,7 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -12,7 +10,6 @@ import (
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/work"
-	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
@@ -116,39 +113,4 @@ func newWeight() *cobra.Command {
 	})
 	cmd.Long = "Set a role's share relative to other roles. A role with weight 2 gets twice as much as one with the default weight of 1."
 	return cmd
-}
-
-func newTeardown() *cobra.Command {
-	cmd := cmdutil.ClientCommand("teardown FRAMEWORK", "Remove a framework and kill its tasks", func(cmd *cobra.Command, c *client.Client, args []string) error {
-		id, err := cmdutil.FrameworkID(cmd.Context(), c, args[0])
-		if errors.Is(err, client.ErrNotFound) {
-			return teardownUnseen(cmd, c, offer.FrameworkID(args[0]), err)
-		}
-		if err == nil {
-			f, _ := c.FindFramework(cmd.Context(), string(id)) // only for its name
-			err = confirmRemoval(cmd, args[0], string(id), f.Name, fmt.Sprintf("the tasks of framework %s are killed, and it can never come back", id))
-		}
-		if err != nil {
-			return err
-		}
-		return c.Teardown(cmd.Context(), id)
-	})
-	cmd.Long = "Remove a framework and kill its tasks. It can never register with the same id again. FRAMEWORK is an id or a name."
-	cmdutil.AddYes(cmd)
-	return cmd
-}
-
-// teardownUnseen asks the master to remove a framework that the caller's list lacks. It may be another
-// tenant's, and only the master can audit the attempt.
-func teardownUnseen(cmd *cobra.Command, c *client.Client, id offer.FrameworkID, notFound error) error {
-	if _, isID := registry.FrameworkNumber(id); isID { // anything else removes nothing
-		if err := cmdutil.Confirm(cmd, fmt.Sprintf("you see no framework %s; if there is one, its tasks are killed, and it can never come back", id)); err != nil {
-			return err
-		}
-	}
-	err := c.Teardown(cmd.Context(), id)
-	if e, ok := errors.AsType[*client.Error](err); ok && e.Status < http.StatusInternalServerError {
-		return notFound
-	}
-	return err
 }

@@ -32,7 +32,7 @@ Without a subcommand, list the secrets that you may use or change.`
 	cmdutil.AddJSON(cmd)
 	list := cmdutil.ClientCommand("list", "List the secrets that you may use or change", listSecrets)
 	cmdutil.AddJSON(list)
-	cmd.AddCommand(newSecretSet(), list, cmdutil.ClientCommand("delete NAME", "Delete a secret; running tasks keep its value",
+	cmd.AddCommand(newSecretSet(), list, cmdutil.ClientCommand("delete NAME", "Delete a secret for good; running tasks keep its value",
 		func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if err := offer.ValidateSecretName(args[0]); err != nil {
 				return &cmdutil.UsageError{Err: err}
@@ -41,6 +41,7 @@ Without a subcommand, list the secrets that you may use or change.`
 				return cmdutil.OrUpgrade(err)
 			}
 			cmdutil.PrintLine(cmd.OutOrStdout(), "deleted secret %s", args[0])
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "the masters keep no copy outside their backups; to undo this, run meros secret set %s", args[0])
 			if users := work.SecretUsers(cmd, c)[args[0]]; len(users) > 0 {
 				cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: it is used by %s, whose new tasks cannot start until you set it again", strings.Join(users, ", "))
 			}

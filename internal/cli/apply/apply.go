@@ -136,13 +136,9 @@ func (a *Applier) plan(ctx context.Context, d *definition) error {
 		d.changes = []Change{{ID: d.id, Before: answer.Before, After: answer.After}}
 	}
 	for i := range d.changes {
-		c := &d.changes[i]
-		c.complete(d.kind == kindJob)
-		if c.Action == actionRemove && !a.Prune && !a.DryRun {
-			a.problems = append(a.problems, d.problem("", "would remove %s, which it does not list (allowed: with --prune)", c.ID))
-		}
+		d.changes[i].complete(d.kind == kindJob)
 	}
-	return nil
+	return a.planRemovals(ctx, d)
 }
 
 // noteRefusal adds the problems that a server has found in d, or returns an error of another sort.

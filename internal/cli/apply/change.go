@@ -21,7 +21,8 @@ type Change struct {
 	ID          string                `json:"id"`
 	Action      string                `json:"action"`
 	Differences []jsondiff.Difference `json:"differences,omitempty"`
-	Fit         *Fit                  `json:"fit,omitempty"` // in a dry run
+	Fit         *Fit                  `json:"fit,omitempty"`      // in a dry run
+	Destroys    []string              `json:"destroys,omitempty"` // describes the volumes that are removed with it
 	Before      json.RawMessage       `json:"before,omitempty"`
 	After       json.RawMessage       `json:"after,omitempty"`
 }
@@ -64,6 +65,9 @@ func (c *Change) Lines(dryRun bool) []string {
 		for _, d := range c.Differences {
 			lines = append(lines, fmt.Sprintf("  %s", d))
 		}
+	}
+	for _, volume := range c.Destroys {
+		lines = append(lines, "  this destroys "+volume)
 	}
 	if c.Fit != nil {
 		lines = append(lines, "  "+c.Fit.Text)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +41,7 @@ the spec, not until its tasks are ready, and exits with status 1 if that keeps f
 	}
 	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "a `FILE` to apply, like an argument; may be repeated; by default only the arguments")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would change and whether it would fit, and change nothing")
-	cmd.Flags().BoolVar(&f.prune, "prune", false, "allow a group to remove the apps and pods that it no longer lists")
+	cmd.Flags().BoolVar(&f.prune, "prune", false, "allow a group to remove the apps and pods that it no longer lists, and to destroy their persistent volumes")
 	f.add(cmd)
 	cmdutil.AddJSON(cmd)
 	return cmd
@@ -81,6 +82,12 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 		err = a.EstimateFit(ctx, s.master)
 	} else {
 		started, err = a.Submit(ctx)
+	}
+	if destroyed := a.Destroyed(); len(destroyed) > 0 {
+		if err != nil && !f.dryRun {
+			warn("warning: the part that was applied may have destroyed " + strings.Join(destroyed, ", "))
+		}
+		defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", appWayBack)
 	}
 	if err == nil {
 		err = f.print(cmd, a.Changes())

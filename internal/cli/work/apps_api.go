@@ -35,6 +35,14 @@ type restSession struct {
 	opened []*client.Client
 }
 
+// sideSession is for a command that has no flags for the frameworks' addresses.
+func sideSession(cmd *cobra.Command, master *client.Client) *restSession {
+	s := &restSession{master: master, addresses: map[string]*string{marathonName: new(""), chronosName: new(""), controllerFlag: new("")}}
+	flags := cmd.Flags().Lookup("context").Value.(*cmdutil.ContextFlag).Target
+	s.flags.Token, s.flags.TokenFile = flags.Token, flags.TokenFile // a token goes only to a verified framework
+	return s
+}
+
 func (s *restSession) close() {
 	for _, c := range s.opened {
 		c.Close()

@@ -12,6 +12,8 @@ import (
 	"github.com/meros-project/meros/master/client"
 )
 
+const appWayBack = "to undo a deletion, apply the definition again and recover the data; " + cmdutil.VolumeWayBack
+
 func deleteApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (marathonapi.Time, error) {
 	what := fmt.Sprintf("This deletes the %s %s, with its %d running instances", app.Kind, app.ID, app.Running)
 	switch named, err := nameAppVolumes(cmd, app); {
@@ -31,15 +33,12 @@ func deleteApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (marat
 // nameAppVolumes prints the volumes that are destroyed with an app, and returns their number.
 func nameAppVolumes(cmd *cobra.Command, app *foundApp) (named int, err error) {
 	sets, _, err := app.marathon.Volumes(cmd.Context())
-	for _, set := range sets {
-		if set.App != app.ID || set.State == "orphaned" {
-			continue
-		}
-		for n, path := range set.Paths {
-			cmdutil.PrintNotice(cmd.ErrOrStderr(), "deleting %s destroys volume %s.%d (%s, %d MiB on slave %s)",
-				app.ID, set.ID, n, path, set.Sizes[n], set.Slave)
-			named++
-		}
+	volumes := marathonapi.DescribeVolumes(sets, app.ID)
+	for _, volume := range volumes {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "deleting %s destroys %s", app.ID, volume)
 	}
-	return named, err
+	if len(volumes) > 0 {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", appWayBack)
+	}
+	return len(volumes), err
 }

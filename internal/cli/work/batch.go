@@ -133,7 +133,7 @@ func newBatchCancel() *cobra.Command {
 		}
 		filter, err := f.filter("")
 		if err == nil {
-			err = cmdutil.Confirm(cmd, "This cancels every job that the flags select, and kills its tasks")
+			err = cmdutil.Confirm(cmd, "This cancels every job that the flags select, and kills its tasks; meros batch retry JOB runs one again")
 		}
 		if err != nil {
 			return err
@@ -231,7 +231,7 @@ func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) 
 		}
 		// A name stands for the newest job that has it, and after this command for the one before.
 		if !whole {
-			if err := cmdutil.ConfirmDeletion(cmd, typed, j.ID, "This deletes the record of job "+j.ID); err != nil {
+			if err := cmdutil.ConfirmDeletion(cmd, typed, j.ID, "This deletes the record and the result of job "+j.ID+" for good"); err != nil {
 				return err
 			}
 		}

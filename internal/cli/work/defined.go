@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -49,6 +50,28 @@ func (c Catalog) Items() ([]Item, error) {
 
 // Kinds returns the names of the controllers' frameworks.
 func (c Catalog) Kinds() ([]string, error) { return c.session.kinds(c.cmd.Context()) }
+
+// ItemsOf returns the work that one framework defines, of batch jobs only the newest. It returns none
+// for a framework that does not say so promptly.
+func ItemsOf(cmd *cobra.Command, master *client.Client, f client.Framework, batchLimit int) (items []Item) {
+	s := sideSession(cmd, master)
+	defer s.close()
+	ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+	defer cancel()
+
+	switch kinds, _ := s.kinds(ctx); {
+	case !f.Connected: // its name may lead to another framework
+	case f.Name == marathonName:
+		items, _ = s.appItems(ctx)
+	case f.Name == chronosName:
+		items, _ = s.jobItems(ctx)
+	case f.Name == jobclient.BuiltIn:
+		items, _ = s.batchItems(ctx, batchLimit, cmd.ErrOrStderr())
+	case slices.Contains(kinds, f.Name):
+		items, _ = s.objectsOf(ctx, f.Name)
+	}
+	return items
+}
 
 // definedWork asks Marathon, Chronos, the masters' launcher and the controllers. One that the cluster
 // does not have is no failure. A batchLimit of 0 leaves the launcher out.

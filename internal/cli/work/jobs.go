@@ -31,6 +31,7 @@ func newJobs() *cobra.Command {
 	cmd := restCommand("jobs", "List, run and delete Chronos' jobs, and show their history", []string{chronosName}, printJobs)
 	cmdutil.AddJSON(cmd)
 	remove := jobCommand("delete JOB", "Delete a job with its history, and kill its runs", func(cmd *cobra.Command, api *restAPI, job chronos.Job) error {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "deleting job %s removes its definition and its history; to define it again, apply its file", job.Name)
 		if err := cmdutil.ConfirmDeletion(cmd, cmd.Flags().Arg(0), job.Name, "This deletes the job "+job.Name+" and kills its runs"); err != nil {
 			return err
 		}

@@ -19,10 +19,8 @@ const secretUsersTimeout = 5 * time.Second
 // SecretUsers returns, by secret, the apps, pods and jobs that name it and that the caller may view.
 // It leaves out a framework that it does not find, and prints a notice for one that does not answer.
 func SecretUsers(cmd *cobra.Command, master *client.Client) map[string][]string {
-	s, users := &restSession{master: master}, map[string][]string{}
+	s, users := sideSession(cmd, master), map[string][]string{}
 	defer s.close()
-	flags := cmd.Flags().Lookup("context").Value.(*cmdutil.ContextFlag).Target
-	s.flags.Token, s.flags.TokenFile = flags.Token, flags.TokenFile // a token goes only to a verified framework
 	for _, list := range [][2]string{{marathonName, "/v2/apps"}, {marathonName, "/v2/pods"}, {chronosName, "/v1/scheduler/jobs"}} {
 		ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
 		var answer json.RawMessage
