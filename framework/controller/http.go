@@ -73,14 +73,15 @@ func (a *api) route(action access.Action, serve func(exchange) error, flags ...s
 		if x.flags, err = parseFlags(x.r, flags, &x.filter); err != nil {
 			return err
 		}
-		if x.r.Method == http.MethodDelete || strings.Contains(x.r.Pattern, "/adopt/") {
-			if err := httpguard.CheckNoBody(x.r); err != nil {
-				return badRequest("%v", err)
-			}
-		}
 		if x.name != "" {
 			if err := access.Check(x.ctx, action, a.in.policyObject(x.name)); err != nil {
 				return err
+			}
+		}
+		ignoresBody := x.r.Method == http.MethodDelete || strings.Contains(x.r.Pattern, "/adopt/")
+		if ignoresBody && !x.flags["dry_run"] {
+			if err := httpguard.CheckDryRun(x.r, httpguard.PeekBody(x.r)); err != nil {
+				return badRequest("%v", err)
 			}
 		}
 		if x.flags["watch"] {
