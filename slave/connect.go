@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"syscall"
@@ -17,18 +15,13 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/proto/transport/uplink"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
-// The pause between attempts to reach the leader is short, so that a new leader gets its slaves
-// back quickly, and jittered, because all slaves reconnect at once.
-const (
-	minPause = 20 * time.Millisecond
-	maxPause = 200 * time.Millisecond
-	// closeTimeout is how long the last messages may take to be written.
-	closeTimeout = 2 * time.Second
-)
+// closeTimeout is how long the last messages may take to be written.
+const closeTimeout = 2 * time.Second
 
 // A masterLink holds the connection to the master. Connections are numbered, so that a message for
 // an earlier one is dropped.
@@ -95,14 +88,14 @@ func (l *masterLink) finish() {
 
 // closeLink closes a connection to a master. Once the core has stopped it flushes first, since the
 // core's last messages cannot be sent again.
-func closeLink(conn *transport.Conn, stopped <-chan struct{}) {
+func closeLink(session *uplink.Session, stopped <-chan struct{}) {
 	select {
 	case <-stopped:
-		conn.CloseAfterFlush(closeTimeout)
-		<-conn.Done()
+		session.Conn.CloseAfterFlush(closeTimeout)
+		<-session.Conn.Done()
 	default:
-		_ = conn.Close()
 	}
+	session.Close()
 }
 
 // spareEvents pools the buffers for the events of one frame.
@@ -110,106 +103,60 @@ var spareEvents transport.Spare[slavecore.Event]
 
 // connect keeps a connection to the leader until ctx ends. An error ends the slave.
 func (s *Slave) connect(ctx context.Context) error {
-	pauses := 0
-	backoff := retry.Backoff{First: minPause, Max: maxPause}
-	var last election.Peer
-	var outage transport.Complaint
-	for ctx.Err() == nil {
-		leader, err := s.detector.Detect(ctx, election.Peer{})
-		if err == nil {
-			err = s.checkCluster(ctx, leader.Address)
+	return s.uplink.Run(ctx, func(ctx context.Context, leader election.Peer, failures int) (bool, error) {
+		if err := s.checkCluster(ctx, leader.Address); err != nil {
+			return false, err
 		}
-		if errors.Is(err, errOtherCluster) {
-			return err
-		}
-		if err == nil {
-			var answered bool
-			answered, err = s.followLeader(ctx, leader)
-			if answered {
-				pauses = 0
-				backoff.Reset()
-				outage.Over()
-			}
-		}
-		if pauses >= refusalsBeforeAsking && errors.Is(err, &offer.Refusal{Reason: offer.ReasonNotLeader}) {
+		answered, err := s.followLeader(ctx, leader)
+		turnedAway := !answered && errors.Is(err, &offer.Refusal{Reason: offer.ReasonNotLeader})
+		if turnedAway && failures >= refusalsBeforeAsking {
 			err = cmp.Or(s.checkLaterRestore(ctx, leader.Address), err)
 		}
-		if ctx.Err() != nil {
-			return nil
-		}
-		outage.Failed(s.cfg.Logger, "not connected to the leader", fmt.Sprint(err), "leader", leader.Address)
-		if leader != last { // it may have just been elected, and not be ready yet
-			pauses, last = 0, leader
-			backoff.Reset()
-		}
-		limit := backoff.Next()
-		switch {
-		case errors.Is(err, &offer.Refusal{Reason: offer.ReasonWrongCluster}):
-			limit = 50 * maxPause // retrying soon will not help
-		case errors.Is(err, &offer.Refusal{Reason: offer.ReasonOldReign}):
-			limit = 10 * maxPause
-		case errors.Is(err, &offer.Refusal{Reason: offer.ReasonInternal}):
-			limit = 1000 * maxPause // this slave may have crashed the master; spare the next one
-		}
-		pauses++
-		if wait := minPause/2 + rand.N(limit); limit > maxPause {
-			retry.Sleep(ctx, wait)
-		} else {
-			transport.BackOff(ctx, s.detector, leader, wait)
-		}
-	}
-	return nil
+		return answered, err
+	})
 }
 
 // followLeader connects to the leader and posts its messages to the core, until the connection ends
 // or the leader changes. answered reports whether the leader sent anything and the core did not
 // then refuse the connection.
 func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answered bool, err error) {
-	nc, err := s.dialer.DialLeader(ctx, s.detector, leader)
+	session, err := s.uplink.Connect(ctx, leader)
 	if err != nil {
 		return false, err
 	}
-	conn := transport.NewConn(nc, transport.ConnConfig{MaxQueueBytes: transport.UplinkQueueBytes, Shed: transport.ShedBestEffort})
-	if s.cfg.Advertise == "" && s.listener != nil && unreachableFromMaster(s.listener.Addr(), nc.LocalAddr(), nc.RemoteAddr()) {
+	conn := session.Conn
+	if s.cfg.Advertise == "" && s.listener != nil && unreachableFromMaster(s.listener.Addr(), conn.LocalAddr(), conn.RemoteAddr()) {
 		s.warnUnreachable.Do(func() {
 			s.cfg.Logger.Warn("the slave advertises an address that other hosts cannot reach, so logs and exec "+
 				"need a tunnel through the leader; to avoid that, set Listen or Advertise",
 				"address", s.listener.Addr(), "master", leader.Address)
 		})
 	}
+
 	n := s.master.set(conn)
 	watchCtx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(watchCtx, func() { conn.CloseAfterFlush(closeTimeout) })
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		if _, err := transport.Successor(watchCtx, s.detector, leader, conn); err == nil {
-			_ = conn.Close() // without a flush: the old leader may hang or be partitioned
-		}
-	})
-	wg.Go(func() { s.watchAddress(watchCtx, nc.LocalAddr(), conn) })
+	wg.Go(func() { s.watchAddress(watchCtx, conn.LocalAddr(), conn) })
 	defer wg.Wait()
 	defer cancel()
 	defer stop()
-	defer closeLink(conn, s.loop.Done())
-	if err := s.loop.Post(ctx, slavecore.Connected{Conn: n, Address: s.advertisedAddress(nc.LocalAddr()), IP: s.taskIP(nc.LocalAddr())}); err != nil {
+	defer closeLink(session, s.loop.Done())
+	if err := s.loop.Post(ctx, slavecore.Connected{Conn: n, Address: s.advertisedAddress(conn.LocalAddr()), IP: s.taskIP(conn.LocalAddr())}); err != nil {
 		return false, err
 	}
+
 	var envs []message.Envelope
 	var events []slavecore.Event
 	defer s.leader.Store(nil)
 	suspends := newSuspendWatch(process.Clock)
 	for {
-		if envs, err = conn.Receive(envs); err != nil {
+		if envs, err = session.Receive(envs); err != nil {
 			break
 		}
 		if err = suspends.check(envs); err != nil {
 			break
 		}
-		if l := leaderOf(envs); l != nil {
-			err = offer.Refuse(offer.ReasonNotLeader, "slave: "+leader.Address+" does not lead")
-			break
-		}
-		s.contact.record(envs)
 		s.skew.check(time.Now(), envs, s.report.SetProblem)
 		if !answered {
 			answered = true
@@ -219,9 +166,6 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 		events = spareEvents.Room(events, len(envs))
 		guard := s.volumes.NewGuard()
 		for _, env := range envs {
-			if m, ok := env.Message.(*message.SlaveRegistered); ok && m.PingLimit > 0 {
-				conn.ExpectWithin(m.PingLimit)
-			}
 			if m, ok := env.Message.(*message.UseQuery); ok {
 				queueUseQuery(s.sampler, conn, env, m)
 				continue
@@ -242,6 +186,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 		}
 		envs, events = transport.Envelopes.Emptied(envs), spareEvents.Emptied(events)
 	}
+
 	refusal := s.master.unset()
 	if ctx.Err() != nil {
 		return answered, err
@@ -306,14 +251,4 @@ func (s *Slave) watchAddress(ctx context.Context, local net.Addr, conn *transpor
 			return
 		}
 	}
-}
-
-// leaderOf returns the redirect that a non-leading master sends, if envs has one.
-func leaderOf(envs []message.Envelope) *message.Leader {
-	for _, e := range envs {
-		if l, ok := e.Message.(*message.Leader); ok {
-			return l
-		}
-	}
-	return nil
 }

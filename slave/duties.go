@@ -36,7 +36,7 @@ func (s *Slave) duties() []func(context.Context) {
 		s.history.Maintain,
 		s.functionLogs.Run,
 		s.history.AnswerQueries,
-		s.reportReach,
+		func(ctx context.Context) { s.uplink.WatchMasters(ctx, s.ID) },
 		func(ctx context.Context) { reclaim.Watch(ctx, s.cfg.ReclaimNotice, s.cfg.Logger, s.report) },
 	}
 }

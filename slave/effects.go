@@ -173,7 +173,7 @@ func (s *Slave) noteRegistration() {
 	}
 	id := s.core.SlaveID()
 	s.id.Store(id)
-	s.restrictToCluster(s.core.Cluster())
+	s.uplink.RestrictTo(s.core.Cluster())
 	select {
 	case <-s.ready:
 	default:

@@ -2,7 +2,6 @@ package slave
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/proto/transport/uplink"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -84,9 +84,6 @@ func (s *Slave) askMaster(ctx context.Context, address string) (message.Envelope
 	}
 }
 
-// errOtherCluster marks a master that a new slave must not register with. Retrying cannot help.
-var errOtherCluster = errors.New("slave: wrong cluster")
-
 // checkCluster holds a slave that has never registered to Config.Cluster and Config.ClusterName.
 // Afterwards the core accepts only the cluster in the journal.
 func (s *Slave) checkCluster(ctx context.Context, address string) error {
@@ -97,7 +94,7 @@ func (s *Slave) checkCluster(ctx context.Context, address string) error {
 	answer, err := s.askMaster(ctx, address)
 	id := answer.Cluster
 	refuse := func(is, want string) error {
-		return fmt.Errorf("%w: %w", errOtherCluster, offer.Refuse(offer.ReasonWrongCluster,
+		return fmt.Errorf("%w: %w", uplink.ErrOtherCluster, offer.Refuse(offer.ReasonWrongCluster,
 			fmt.Sprintf("master %s is of cluster %.200q (allowed: %q)", address, is, want)))
 	}
 	switch {

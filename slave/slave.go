@@ -13,13 +13,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/proto/transport/uplink"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/gpu"
 	"github.com/meros-project/meros/isolation/image"
@@ -66,9 +66,7 @@ type Slave struct {
 	metering          sync.Mutex
 	listener          net.Listener
 	port              string // the port of a wildcard listener, if Advertise is empty
-	detector          election.Detector
-	contact           leaderContact
-	ownDetector       *transport.AddressDetector // detector, if the slave created it
+	uplink            *uplink.Link
 	dialer            transport.Dialer
 	master            masterLink
 	executors         executorServer
@@ -225,14 +223,10 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 	if s.listener != nil {
 		closers = append(closers, func() { _ = s.listener.Close() })
 	}
-	s.dialer = transport.Dialer{Network: s.cfg.Network, TLS: s.cfg.TLS, Domain: s.cfg.TLSDomain, Insecure: s.cfg.Insecure}
-	s.detector = s.cfg.Detector
-	own := transport.Leaders(s.cfg.Detector, s.cfg.Masters, s.dialer, s.cfg.Logger)
-	if own != nil {
-		s.detector, s.ownDetector = own, own
-		s.dialer.Network = own.Network()
-		closers = append(closers, func() { _ = own.Close() })
-	}
+	dialer := transport.Dialer{Network: s.cfg.Network, TLS: s.cfg.TLS, Domain: s.cfg.TLSDomain, Insecure: s.cfg.Insecure}
+	s.uplink = uplink.New(s.cfg.Detector, s.cfg.Masters, dialer, s.cfg.Logger)
+	s.dialer = s.uplink.Dialer
+	closers = append(closers, s.uplink.Close)
 	if err := s.openNetwork(ctx); err != nil {
 		return closers, err
 	}
@@ -250,15 +244,8 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 	if err != nil {
 		return closers, err
 	}
-	s.restrictToCluster(cmp.Or(s.core.Cluster(), s.cfg.Cluster))
+	s.uplink.RestrictTo(cmp.Or(s.core.Cluster(), s.cfg.Cluster))
 	return closers, nil
-}
-
-// restrictToCluster limits the search for the leader to one cluster.
-func (s *Slave) restrictToCluster(cluster offer.ClusterID) {
-	if s.ownDetector != nil {
-		s.ownDetector.Belong(string(cluster))
-	}
 }
 
 func (s *Slave) listen(ctx context.Context) (net.Listener, error) {

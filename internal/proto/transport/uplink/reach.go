@@ -1,4 +1,4 @@
-package slave
+package uplink
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer"
 )
 
 // leaderContact is what the slave last heard from a leader.
@@ -43,26 +44,26 @@ func (c *leaderContact) missedPing() (missed bool, masters message.Masters) {
 	return time.Since(c.at) > c.masters.PingInterval*7/6, *c.masters
 }
 
-// reportReach reports to every master while the leader is silent or asks for it. The masters count
+// WatchMasters reports to every master while the leader is silent or asks for it. The masters count
 // the reports, and the leader hands over to one that more slaves reach. The leader gets reports too,
 // so that a slave which is merely too busy to read its pings is no evidence against it.
-func (s *Slave) reportReach(ctx context.Context) {
-	poller := transport.Poller{Dialer: s.dialer}
+func (l *Link) WatchMasters(ctx context.Context, id func() offer.SlaveID) {
+	poller := transport.Poller{Dialer: l.Dialer}
 	defer poller.Stop()
 	for retry.Sleep(ctx, transport.PollTimeout); ctx.Err() == nil; retry.Sleep(ctx, transport.PollInterval) {
-		missed, masters := s.contact.missedPing()
-		if !missed && !masters.Survey || s.ID() == "" {
+		missed, masters := l.contact.missedPing()
+		if !missed && !masters.Survey || id() == "" {
 			poller.Stop()
 			continue
 		}
-		if missed && s.ownDetector != nil {
+		if missed && l.own != nil {
 			// No other master could tell this slave of a new leader.
-			masters.Addresses = s.ownDetector.Addresses()
+			masters.Addresses = l.own.Addresses()
 		}
-		poller.Ask(ctx, masters.Addresses, message.Watch{Slave: s.ID()})
+		poller.Ask(ctx, masters.Addresses, message.Watch{Slave: id()})
 		if missed { // makes the detector leave a master that is cut off too
 			limited, cancel := context.WithTimeout(ctx, transport.PollInterval)
-			_, _ = s.detector.Detect(limited, election.Peer{})
+			_, _ = l.detector.Detect(limited, election.Peer{})
 			cancel()
 		}
 	}
