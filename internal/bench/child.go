@@ -92,7 +92,13 @@ func childMain() int {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // until the parent is gone, or wants us to end
+		for asked := bufio.NewScanner(os.Stdin); asked.Scan(); { // until the parent is gone, or wants us to end
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.GC() // empties the pools
+			runtime.ReadMemStats(&stats)
+			say("memory", stats.HeapAlloc+stats.StackInuse)
+		}
 		cancel()
 	}()
 	if spec.Alone {
@@ -155,7 +161,7 @@ type children struct {
 // A childNews is one line of a child.
 type childNews struct {
 	child int
-	what  string // elected, deposed, or ended with err
+	what  string // elected, deposed, ended with err, or memory with its bytes in reign
 	reign uint64
 	at    time.Time
 	err   error
@@ -257,19 +263,33 @@ func (c *children) bury(i int) {
 
 // await waits for the next election, and counts it.
 func (c *children) await(ctx context.Context) (childNews, error) {
+	return c.awaitNews(ctx, "elected")
+}
+
+func (c *children) awaitNews(ctx context.Context, what string) (childNews, error) {
 	for {
 		select {
 		case n := <-c.news:
 			if err := c.count(n); err != nil {
 				return n, err
 			}
-			if n.what == "elected" {
+			if n.what == what {
 				return n, nil
 			}
 		case <-ctx.Done():
-			return childNews{}, fmt.Errorf("no leader: %w", context.Cause(ctx))
+			return childNews{}, fmt.Errorf("no master has said %q: %w", what, context.Cause(ctx))
 		}
 	}
+}
+
+// liveMemory returns the bytes of child i's heap and stacks after a collection.
+func (c *children) liveMemory(ctx context.Context, i int) (int64, error) {
+	_, err := fmt.Fprintln(c.procs[i])
+	if err != nil {
+		return 0, err
+	}
+	n, err := c.awaitNews(ctx, "memory")
+	return int64(n.reign), err
 }
 
 // poll counts the elections that have come since, without waiting.

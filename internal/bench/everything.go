@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,13 +23,14 @@ func everythingBenchmark() benchmark {
 		what: "an election, a drain of a tenth and the loss of a rack with everything on, at two sizes: how the cost grows for ten times " +
 			"the slaves, and the leader's longest step",
 		goals: []goal{{key: "message_growth", most: true, limit: maxGrowth}, {key: "cpu_growth", most: true, limit: maxGrowth},
-			{key: "election_cpu_s", most: true, limit: 3}},
+			{key: "handshakes_per_slave", most: true, limit: 0.3}, {key: "follower_kb_per_slave", most: true, limit: 30}, {key: "unreachable", most: true}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			var o everythingOptions
 			fs.StringVar(&o.sizes, "slaves", "1000,10000", "light slaves: one size, or two to compare")
 			fs.IntVar(&o.instances, "instances", 10, "instances of open apps for each slave")
 			fs.IntVar(&o.rack, "rack", 40, "slaves that are lost")
 			fs.IntVar(&o.events, "events", 3, "how many of the events are played: the election, the drain, the loss")
+			fs.BoolVar(&o.restart, "restart", false, "cause the election by killing and restarting all masters")
 			fs.DurationVar(&o.ping, "ping", 15*time.Second, "ping interval, the same at both sizes so that a loss takes as long")
 			fs.DurationVar(&o.limit, "limit", 10*time.Minute, "how long one phase may take")
 			return o.run
@@ -39,6 +41,7 @@ func everythingBenchmark() benchmark {
 type everythingOptions struct {
 	sizes                   string
 	instances, rack, events int
+	restart                 bool
 	ping, limit             time.Duration
 }
 
@@ -47,6 +50,9 @@ type phaseCost struct {
 	took, cpu         time.Duration // by the clock; the leader's processor time
 	longest           time.Duration // step since the election, by the clock: it includes waiting for a core
 	messages, entries int64         // from and to slaves; endpoints, ports, guards and the like to them
+	handshakes        float64       // at the leader, for each slave
+	unreachable       float64       // slaves that any master has marked so
+	followerKB        float64       // for each slave, before any event
 }
 
 func (o *everythingOptions) run(ctx context.Context, r *report) error {
@@ -82,6 +88,12 @@ func (o *everythingOptions) run(ctx context.Context, r *report) error {
 	} else {
 		r.goals = r.goals[2:]
 	}
+	if o.restart { // no connection survives
+		r.goals = slices.DeleteFunc(r.goals, func(g goal) bool { return g.key == "handshakes_per_slave" })
+	}
+	r.set("handshakes_per_slave", last[0].handshakes)
+	r.set("follower_kb_per_slave", last[0].followerKB)
+	r.set("unreachable", last[0].unreachable)
 	r.set("election_s", last[0].took.Seconds())
 	r.set("election_cpu_s", last[0].cpu.Seconds())
 	r.set("longest_step_ms", milliseconds(last[len(last)-1].longest))
@@ -99,14 +111,15 @@ func (o *everythingOptions) play(ctx context.Context, r *report, n int) (costs [
 	events := []struct {
 		name  string
 		cause func(context.Context) error
-	}{{"election", w.killLeader}, {"drain", w.drainTenth}, {"rack", w.loseRack}}
+	}{{"election", w.causeElection}, {"drain", w.drainTenth}, {"rack", w.loseRack}}
 	for _, event := range events[:o.events] {
 		p, err := w.measure(ctx, event.cause)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", event.name, err)
 		}
-		r.print("%6d slaves, %-8s %6.1f s, %8d messages, %9d entries; leader: %6.2f s of CPU, longest step %4.0f ms",
-			n, event.name, p.took.Seconds(), p.messages, p.entries, p.cpu.Seconds(), milliseconds(p.longest))
+		r.print("%6d slaves, %-8s %6.1f s, %8d messages, %9d entries; leader: %6.2f s of CPU, longest step %4.0f ms, "+
+			"%.2f handshakes a slave, %.0f unreachable",
+			n, event.name, p.took.Seconds(), p.messages, p.entries, p.cpu.Seconds(), milliseconds(p.longest), p.handshakes, p.unreachable)
 		costs = append(costs, p)
 	}
 	r.print("%6d slaves, jobs submitted: %d; elections that nobody caused: %d", n, w.jobs.Load(), w.masters.elections-w.elections)
@@ -115,44 +128,72 @@ func (o *everythingOptions) play(ctx context.Context, r *report, n int) (costs [
 
 // measure causes an event, and waits until the cluster has got over it.
 func (w *everything) measure(ctx context.Context, cause func(context.Context) error) (p phaseCost, err error) {
-	before := make([]masterReading, len(w.masters.procs))
-	for i, child := range w.masters.procs {
-		if child == nil {
-			continue
-		}
-		if before[i], err = w.read(ctx, i); err != nil {
-			return p, err
-		}
+	before, err := w.readMasters(ctx)
+	if err != nil {
+		return p, err
 	}
-	began, messages, entries := time.Now(), w.traffic.messages.Load(), w.traffic.entries.Load()
+	began, earlier := time.Now(), w.fleet()
+
 	if err := cause(ctx); err != nil {
 		return p, err
 	}
 	if err := w.settle(ctx); err != nil {
 		return p, err
 	}
-	leader := w.masters.last.child
-	after, err := w.read(ctx, leader)
-	return phaseCost{took: time.Since(began), cpu: after.cpu - before[leader].cpu, longest: after.longest,
-		messages: w.traffic.messages.Load() - messages, entries: w.traffic.entries.Load() - entries}, err
+
+	took, now := time.Since(began), w.fleet()
+	after, err := w.readMasters(ctx)
+	leader, address := w.masters.procs[w.masters.last.child], w.masters.specs[w.masters.last.child].Listen
+	p = phaseCost{took: took, cpu: after[leader].cpu - before[leader].cpu, longest: after[leader].longest,
+		messages: now.messages - earlier.messages, entries: now.entries - earlier.entries,
+		handshakes: float64(now.handshakes[address]-earlier.handshakes[address]) / float64(w.slaves),
+		followerKB: float64(w.followerBytes) / 1000 / float64(w.slaves)}
+	for master, reading := range after {
+		p.unreachable += reading.unreachable - before[master].unreachable
+	}
+	return p, err
 }
 
-func (w *everything) killLeader(ctx context.Context) error {
-	victim := w.masters.last.child
-	if _, err := w.masters.kill(victim); err != nil {
-		return err
+// readMasters has a reading for each process, so a master that restarts begins at zero.
+func (w *everything) readMasters(ctx context.Context) (readings map[*child]masterReading, err error) {
+	readings = map[*child]masterReading{}
+	for i, child := range w.masters.procs {
+		if child != nil && err == nil {
+			readings[child], err = w.read(ctx, i)
+		}
 	}
-	w.masters.bury(victim)
+	return readings, err
+}
+
+// causeElection kills the leader, or kills and restarts all masters.
+func (w *everything) causeElection(ctx context.Context) error {
+	victims := []int{w.masters.last.child}
+	if w.options.restart {
+		victims = []int{0, 1, 2}
+	}
+	for _, victim := range victims {
+		if _, err := w.masters.kill(victim); err != nil {
+			return err
+		}
+	}
+	for _, victim := range victims {
+		w.masters.bury(victim)
+		if !w.options.restart {
+			continue
+		}
+		if err := w.masters.start(victim); err != nil {
+			return err
+		}
+	}
+
 	w.elections = w.masters.elections + 1
-	leader, err := w.masters.await(ctx)
-	if err != nil {
-		return err
-	}
 	return w.await(ctx, func() string {
-		for _, s := range w.fleet.members {
-			if s.serving.compared.Load() < leader.reign {
-				return fmt.Sprintf("slave %d has no summary from the new leader", s.n)
-			}
+		if w.masters.elections < w.elections {
+			return "no master leads"
+		}
+		behind := slices.DeleteFunc(w.fleet().slaves, func(s slaveState) bool { return s.Compared >= w.masters.last.reign })
+		if len(behind) > 0 {
+			return fmt.Sprintf("%d slaves have no summary from the leader of reign %d", len(behind), w.masters.last.reign)
 		}
 		return ""
 	})
@@ -160,9 +201,10 @@ func (w *everything) killLeader(ctx context.Context) error {
 
 // drainTenth drains a tenth of the slaves with private tasks, and a tenth of the others.
 func (w *everything) drainTenth(ctx context.Context) error {
+	slaves := w.fleet().slaves
 	for _, s := range w.choose(w.slaves / 10) {
 		w.drained[s] = true
-		if err := w.retry(ctx, func() error { return w.operator.Drain(ctx, w.fleet.idOf(s), offer.Drain{MaxGrace: -1}) }); err != nil {
+		if err := w.retry(ctx, func() error { return w.operator.Drain(ctx, slaves[s].ID, offer.Drain{MaxGrace: -1}) }); err != nil {
 			return err
 		}
 	}
@@ -172,24 +214,26 @@ func (w *everything) drainTenth(ctx context.Context) error {
 func (w *everything) loseRack(context.Context) error {
 	for _, s := range w.choose(w.options.rack) {
 		w.lost[s] = true
-		s.stop()
+		if _, err := fmt.Fprintln(w.shards[s/shardSize], s); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // choose returns n slaves that are in use, of which a tenth have private tasks.
-func (w *everything) choose(n int) (chosen []*lightSlave) {
-	var private, others []*lightSlave
-	for _, s := range w.fleet.members {
+func (w *everything) choose(n int) (chosen []int) {
+	var private, others []int
+	for s, state := range w.fleet().slaves {
 		switch {
 		case w.drained[s] || w.lost[s]:
-		case s.serving.admits.Load() >= 0:
+		case state.Admits >= 0:
 			private = append(private, s)
 		default:
 			others = append(others, s)
 		}
 	}
-	spread := func(from []*lightSlave, n int) {
+	spread := func(from []int, n int) {
 		for i := range n {
 			chosen = append(chosen, from[i*len(from)/n])
 		}
@@ -204,15 +248,15 @@ func (w *everything) choose(n int) (chosen []*lightSlave) {
 func (w *everything) settle(ctx context.Context) error {
 	return w.await(ctx, func() string {
 		running, peers := 0, w.slaves-len(w.lost)-1
-		for _, s := range w.fleet.members {
-			services, admits := int(s.serving.services.Load()), int(s.serving.admits.Load())
+		for s, state := range w.fleet().slaves {
+			services, admits := state.Services, state.Admits
 			switch {
 			case w.lost[s]:
 				continue
 			case w.drained[s] && services > 0:
-				return fmt.Sprintf("slave %d is not drained", s.n)
+				return fmt.Sprintf("slave %d is not drained", s)
 			case admits >= 0 && admits != peers:
-				return fmt.Sprintf("slave %d admits %d of %d others", s.n, admits, peers)
+				return fmt.Sprintf("slave %d admits %d of %d others", s, admits, peers)
 			}
 			running += services
 		}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/controller"
@@ -25,15 +26,16 @@ import (
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// everything is three masters as processes, with TLS, a policy and the console. This process has the
-// light slaves and the real frameworks, whose stores are in the cluster. All work grows with the
-// number of slaves.
+// everything is three masters as processes, with TLS, a policy and the console. The light slaves are in
+// further processes. This one has the real frameworks, whose stores are in the cluster. All work grows
+// with the number of slaves.
 type everything struct {
 	options *everythingOptions
 	report  *report
@@ -42,7 +44,8 @@ type everything struct {
 	dir       string
 	masters   *children
 	elections int // that were expected
-	fleet     *fleet
+	shards    []*harness.Piped
+	detector  *transport.AddressDetector
 	operator  *client.Client
 	http      *http.Client
 	framework framework.Config
@@ -51,14 +54,17 @@ type everything struct {
 	parts sync.WaitGroup
 
 	services      int // endless tasks that should run
-	drained, lost map[*lightSlave]bool
-	traffic       traffic
+	drained, lost map[int]bool
+	followerBytes int64 // that the slaves cost
 	jobs          atomic.Int64
+
+	mu       sync.Mutex
+	reported fleetState
 }
 
 func (w *everything) start(ctx context.Context) error {
 	began := time.Now()
-	w.drained, w.lost = map[*lightSlave]bool{}, map[*lightSlave]bool{}
+	w.drained, w.lost = map[int]bool{}, map[int]bool{}
 	for _, start := range []func(context.Context) error{w.startMasters, w.startSlaves, w.startMarathon, w.startController, w.settle,
 		w.startChronos, w.startQueue, w.startObservers} {
 		if err := start(ctx); err != nil {
@@ -72,8 +78,8 @@ func (w *everything) start(ctx context.Context) error {
 func (w *everything) close() error {
 	w.fail(nil)
 	w.parts.Wait()
-	if w.fleet != nil {
-		w.fleet.stop()
+	if w.detector != nil {
+		_ = w.detector.Close()
 	}
 	if w.operator != nil {
 		w.operator.Close()
@@ -125,6 +131,7 @@ func (w *everything) startMasters(ctx context.Context) (err error) {
 	}
 	w.framework = framework.Config{Masters: w.masters.addresses(), TLS: tenant, TLSDomain: tlsDomain, StandBy: true,
 		FailoverTimeout: offer.NoFailoverTimeout, Logger: w.report.logger()}
+	w.detector = transport.Addresses(w.masters.addresses(), transport.Dialer{TLS: admin, Domain: tlsDomain}, nil)
 	w.http = &http.Client{Transport: &http.Transport{TLSClientConfig: admin}}
 	if w.operator, err = client.New(client.Config{Masters: w.masters.addresses(), TLS: admin, TLSDomain: tlsDomain}); err != nil {
 		return err
@@ -143,22 +150,6 @@ func (w *everything) startMasters(ctx context.Context) (err error) {
 // the instances of ten slaves.
 func (w *everything) privateApps() int { return max(w.slaves/100, 1) }
 func (w *everything) openApps() int    { return w.slaves / 10 }
-
-func (w *everything) startSlaves(ctx context.Context) error {
-	config, err := loadCertificate(w.dir, "slave")
-	if err != nil {
-		return err
-	}
-	w.fleet = newFleet(fleetConfig{masters: w.masters.addresses(), slaves: w.slaves, seed: 1, spread: time.Duration(w.slaves) * time.Millisecond,
-		resources: resource.Must("cpus:32;mem:65536;disk:65536;ports:[31000-32000]"), dialer: transport.Dialer{TLS: config, Domain: tlsDomain, Timeout: 30 * time.Second}})
-	for n, s := range w.fleet.members {
-		s.serving = newServingSlave(n, []string{fmt.Sprint("db-", n%w.privateApps()), fmt.Sprint("web-", n%w.openApps())}, &w.traffic)
-	}
-	w.fleet.start(ctx)
-	ctx, cancel := context.WithTimeout(ctx, w.options.limit)
-	defer cancel()
-	return w.fleet.awaitRegistered(ctx, 1)
-}
 
 func (w *everything) configFor(role string) framework.Config {
 	cfg := w.framework
@@ -275,8 +266,8 @@ func (w *everything) startObservers(ctx context.Context) error {
 		w.every(ctx, 15*time.Second, func() { _, _ = w.scrape(ctx, address) })
 	}
 	w.every(ctx, time.Second, func() {
-		if address, _, err := w.fleet.compass.next(ctx, -1, time.Second); err == nil {
-			_ = watchPage(ctx, w.http, "https://"+address+"/ui/", &refreshes) // it ends with its master
+		if leader, err := w.detector.Detect(ctx, election.Peer{}); err == nil {
+			_ = watchPage(ctx, w.http, "https://"+leader.Address+"/ui/", &refreshes) // it ends with its master
 		}
 	})
 	return w.await(ctx, func() string {
@@ -288,10 +279,17 @@ func (w *everything) startObservers(ctx context.Context) error {
 }
 
 // A masterReading is what one master has spent so far.
-type masterReading struct{ cpu, longest time.Duration }
+type masterReading struct {
+	cpu, longest time.Duration
+	unreachable  float64 // slaves that it has marked so
+}
 
 func (w *everything) read(ctx context.Context, master int) (masterReading, error) {
-	m, errScrape := w.scrape(ctx, w.masters.specs[master].Listen)
+	var m masterReading
+	errScrape := w.retry(ctx, func() (err error) {
+		m, err = w.scrape(ctx, w.masters.specs[master].Listen)
+		return err
+	})
 	cpu, errCPU := processCPU(w.masters.procs[master].Pid())
 	m.cpu = cpu
 	return m, errors.Join(errScrape, errCPU)
@@ -306,12 +304,15 @@ func (w *everything) scrape(ctx context.Context, address string) (m masterReadin
 	if answer.StatusCode != http.StatusOK {
 		return m, fmt.Errorf("read the metrics of %s: %s", address, answer.Status)
 	}
-	wanted := map[string]*time.Duration{"meros_master_busy_longest_seconds": &m.longest}
 	lines := bufio.NewScanner(answer.Body)
 	for lines.Scan() {
-		name, value, _ := strings.Cut(lines.Text(), " ")
-		if seconds, err := strconv.ParseFloat(value, 64); err == nil && wanted[name] != nil {
-			*wanted[name] = time.Duration(seconds * float64(time.Second))
+		line := lines.Text()
+		value, _ := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64) // zero in a comment
+		switch {
+		case strings.HasPrefix(line, "meros_master_busy_longest_seconds "):
+			m.longest = time.Duration(value * float64(time.Second))
+		case strings.Contains(line, `="slave unreachable"`):
+			m.unreachable += value
 		}
 	}
 	return m, lines.Err()

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,24 +17,32 @@ import (
 
 // A servingSlave is the part of a light slave that runs tasks, follows names and filters. Endless
 // tasks run until they are killed, and others end at once. It has no kernel and no disk, so it
-// confirms a guard as soon as it gets it. Only its atomic fields are for other goroutines.
+// confirms a guard as soon as it gets it.
 type servingSlave struct {
-	n       int
-	ip      string
-	follows []string
-	traffic *traffic
+	n        int
+	ip       string
+	follows  []string
+	traffic  *traffic
+	stop     context.CancelFunc
+	admitted func() // called at the first registration
 
-	id       offer.SlaveID
-	conn     *transport.Conn
-	tasks    map[offer.TaskID]*servingTask
-	serial   uint64
-	draining *offer.Drain
-	ports    map[uint16]message.ServicePort
-	filter   lightFilter
+	mu         sync.Mutex // taken by state, register and take
+	id         offer.SlaveID
+	conn       *transport.Conn
+	welcomedOn *transport.Conn
+	tasks      map[offer.TaskID]*servingTask
+	serial     uint64
+	draining   *offer.Drain
+	ports      map[uint16]message.ServicePort
+	filter     lightFilter
+	services   int    // endless tasks that run
+	compared   uint64 // the reign of its last summary
+}
 
-	services atomic.Int32  // endless tasks that run
-	admits   atomic.Int32  // slaves that have confirmed its guard; -1 without private tasks
-	compared atomic.Uint64 // the reign of its last summary
+func (s *servingSlave) state() slaveState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slaveState{ID: s.id, Services: s.services, Admits: int(s.filter.admits()), Compared: s.compared}
 }
 
 // traffic counts what all slaves receive and send.
@@ -45,10 +55,8 @@ type servingTask struct {
 }
 
 func newServingSlave(n int, follows []string, t *traffic) *servingSlave {
-	s := &servingSlave{n: n, ip: fmt.Sprintf("127.1.%d.%d", n>>8, n&255), follows: follows, traffic: t,
+	return &servingSlave{n: n, ip: fmt.Sprintf("127.1.%d.%d", n>>8, n&255), follows: follows, traffic: t,
 		tasks: map[offer.TaskID]*servingTask{}, ports: map[uint16]message.ServicePort{}, filter: newLightFilter()}
-	s.admits.Store(-1)
-	return s
 }
 
 // send ignores errors, because the next Receive fails too.
@@ -57,8 +65,9 @@ func (s *servingSlave) send(m message.Message) {
 	_ = s.conn.Send(message.Envelope{Message: m})
 }
 
-// register is called with each new connection.
 func (s *servingSlave) register(conn *transport.Conn, nonce offer.UUID, info offer.Slave) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.conn = conn
 	program := &message.Program{Features: message.AllFeatures &^ message.FeatureUse}
 	if info.ID == "" {
@@ -73,6 +82,8 @@ func (s *servingSlave) register(conn *transport.Conn, nonce offer.UUID, info off
 }
 
 func (s *servingSlave) take(e *message.Envelope) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.traffic.messages.Add(1)
 	switch m := e.Message.(type) {
 	case *message.SlaveRegistered:
@@ -111,7 +122,15 @@ func (s *servingSlave) take(e *message.Envelope) {
 }
 
 func (s *servingSlave) welcomed(m *message.SlaveRegistered) {
+	if s.welcomedOn == s.conn { // the answer to a repeated registration
+		return
+	}
+	s.welcomedOn = s.conn
+
 	resume := s.id != ""
+	if !resume {
+		s.admitted()
+	}
 	s.id = m.ID
 	s.send(&message.FollowServices{Run: lightRun, Resume: resume})
 	s.send(&message.FollowServices{Begin: true, Follow: s.follows, HeldPorts: message.DigestOfPorts(slices.Collect(maps.Values(s.ports)))})
@@ -132,7 +151,7 @@ func (s *servingSlave) launch(t *servingTask) {
 	s.tasks[t.Task.ID], t.Latest = t, offer.Running
 	s.report(t)
 	if t.Task.Endless {
-		s.services.Add(1)
+		s.services++
 	}
 	if t.Task.Discovery != nil {
 		t.Service = &message.ServiceState{IP: s.ip, Up: true}
@@ -145,7 +164,7 @@ func (s *servingSlave) end(t *servingTask, state offer.State, reason offer.Reaso
 		return
 	}
 	if t.Task.Endless {
-		s.services.Add(-1)
+		s.services--
 	}
 	t.Latest, t.reason = state, reason
 	if t.acknowledged {
@@ -196,7 +215,6 @@ func (s *servingSlave) reportGuard() {
 		}
 	}
 	if s.filter.setPorts(s.ip, ports) {
-		s.admits.Store(s.filter.admits())
 		s.send(&message.FollowServices{Guard: new(s.filter.guard)})
 	}
 }
@@ -219,8 +237,7 @@ func (s *servingSlave) update(m *message.Services, reign uint64) {
 	if answer := s.filter.update(m, s.ip); answer != nil {
 		s.send(answer)
 	}
-	s.admits.Store(s.filter.admits())
 	if m.Summary != nil {
-		s.compared.Store(reign)
+		s.compared = reign
 	}
 }

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"time"
 
@@ -23,7 +21,7 @@ type fleetConfig struct {
 	masters   []string
 	slaves    int
 	resources resource.Resources // of each
-	spread    time.Duration      // slaves come to a new leader at random moments within it, as real ones do
+	spread    time.Duration      // slaves come to a new leader at random moments within it
 	seed      uint64
 	// executing runs what the master launches: Running at once, and Finished as soon as Running is acknowledged.
 	executing bool
@@ -33,8 +31,6 @@ type fleetConfig struct {
 	histories []*history.Store
 	// use may be nil.
 	use *fleetUse
-	// dialer defaults to plain text. Its Timeout replaces answerTimeout.
-	dialer transport.Dialer
 }
 
 // A fleet is many light slaves: each is one connection that speaks the slave's side of the protocol, with none of the journal, the
@@ -44,7 +40,6 @@ type fleet struct {
 	compass *compass
 	members []*lightSlave
 	wg      sync.WaitGroup
-	dialing chan struct{}
 
 	mu         sync.Mutex
 	cancel     context.CancelFunc
@@ -61,9 +56,6 @@ type lightSlave struct {
 	seen  int // of the compass
 	rnd   *rand.Rand
 
-	serving *servingSlave      // may be set before the fleet starts; see there
-	stop    context.CancelFunc // ends this slave alone
-
 	id     offer.SlaveID // of f.mu, as what follows
 	frames []byte        // the re-registration
 	reign  uint64        // of the last welcome
@@ -74,8 +66,7 @@ type lightSlave struct {
 }
 
 func newFleet(cfg fleetConfig) *fleet {
-	f := &fleet{cfg: cfg, compass: newCompass(cfg.masters, cfg.dialer), registered: map[uint64]int{}, changed: make(chan struct{}),
-		dialing: make(chan struct{}, maxHandshakes)}
+	f := &fleet{cfg: cfg, compass: newCompass(cfg.masters), registered: map[uint64]int{}, changed: make(chan struct{})}
 	for i := range cfg.slaves {
 		s := &lightSlave{f: f, n: i, rnd: rand.New(rand.NewPCG(cfg.seed, uint64(i)))}
 		binary.BigEndian.PutUint64(s.nonce[:], cfg.seed)
@@ -90,21 +81,13 @@ func (f *fleet) start(ctx context.Context) {
 	ctx, f.cancel = context.WithCancel(ctx)
 	f.wg.Go(func() { f.compass.run(ctx) })
 	for _, s := range f.members {
-		var own context.Context
-		own, s.stop = context.WithCancel(ctx)
-		f.wg.Go(func() { s.run(own) })
+		f.wg.Go(func() { s.run(ctx) })
 	}
 }
 
 func (f *fleet) stop() {
 	f.cancel()
 	f.wg.Wait()
-}
-
-func (f *fleet) idOf(s *lightSlave) offer.SlaveID {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return s.id
 }
 
 // awaitRegistered waits until every slave has been welcomed in this reign, or a later one.
@@ -198,28 +181,16 @@ func (s *lightSlave) pause(ctx context.Context, spread time.Duration) bool {
 	}
 }
 
-// maxHandshakes keeps the slaves' side of TLS, which real slaves do on their own machines, from
-// taking so long that the master gives up on all of them.
-const maxHandshakes = 32
-
-func (f *fleet) dial(ctx context.Context, address string) (net.Conn, error) {
-	if f.cfg.dialer.TLS != nil {
-		f.dialing <- struct{}{}
-		defer func() { <-f.dialing }()
-	}
-	return f.cfg.dialer.Dial(ctx, address, transport.Node)
-}
-
 // serve registers with the master at address and stays until the connection ends. Early says that it did not lead yet.
 func (s *lightSlave) serve(ctx context.Context, address string) (early bool) {
-	nc, err := s.f.dial(ctx, address)
+	nc, err := transport.Dialer{}.Dial(ctx, address, transport.Node)
 	if err != nil {
 		return false
 	}
 	s.f.mu.Lock()
 	frames := s.frames
 	s.f.mu.Unlock()
-	if frames != nil && s.serving == nil {
+	if frames != nil {
 		if _, err := nc.Write(frames); err != nil {
 			_ = nc.Close()
 			return false
@@ -229,11 +200,9 @@ func (s *lightSlave) serve(ctx context.Context, address string) (early bool) {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	unanswered := time.AfterFunc(cmp.Or(s.f.cfg.dialer.Timeout, answerTimeout), func() { _ = conn.Close() })
+	unanswered := time.AfterFunc(answerTimeout, func() { _ = conn.Close() })
 	defer unanswered.Stop()
-	if s.serving != nil {
-		s.serving.register(conn, s.nonce, s.f.describe(s.n, s.id))
-	} else if frames == nil {
+	if frames == nil {
 		if err := conn.Send(message.Envelope{Message: &message.SlaveRegister{Nonce: s.nonce, Slave: s.f.describe(s.n, ""),
 			History: s.f.cfg.histories != nil}}); err != nil {
 			return false
@@ -262,9 +231,6 @@ func (f *fleet) describe(n int, id offer.SlaveID) offer.Slave {
 
 // take answers one message; false ends the connection.
 func (s *lightSlave) take(conn *transport.Conn, e *message.Envelope) bool {
-	if s.serving != nil {
-		s.serving.take(e)
-	}
 	switch m := e.Message.(type) {
 	case *message.SlaveRegistered:
 		if s.id == "" { // only this goroutine sets it

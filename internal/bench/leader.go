@@ -19,8 +19,8 @@ type compass struct {
 	changed chan struct{}
 }
 
-func newCompass(masters []string, dialer transport.Dialer) *compass {
-	return &compass{detector: transport.Addresses(masters, dialer, nil), changed: make(chan struct{})}
+func newCompass(masters []string) *compass {
+	return &compass{detector: transport.Addresses(masters, transport.Dialer{}, nil), changed: make(chan struct{})}
 }
 
 // run follows the leader until ctx ends. While somebody is lost it asks anew, because the leader may be the same master again.

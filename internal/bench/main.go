@@ -60,6 +60,12 @@ func asChild() {
 		os.Exit(gossipMain())
 	case os.Getenv(slaveVariable) != "":
 		os.Exit(slaveMain())
+	case os.Getenv(shardVariable) != "":
+		if err := runShard(); err != nil {
+			fmt.Fprintln(os.Stderr, "bench: slaves:", err)
+			os.Exit(1)
+		}
+		os.Exit(0)
 	}
 }
 
