@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,6 +48,7 @@ func (id *Identity) followTrust(ctx context.Context) error {
 	leaf := id.Leaf()
 	isMaster := id.Seal() != nil
 	first := rand.IntN(1 << 10)
+	backwards := rand.IntN(2) == 0 // so that the nodes of a dead master do not all move to the same one
 	for next := first; ; {
 		if renewed := id.Leaf(); renewed != leaf {
 			leaf = renewed
@@ -54,6 +56,9 @@ func (id *Identity) followTrust(ctx context.Context) error {
 		}
 		known, _ := id.State()
 		masters := id.Masters()
+		if backwards {
+			slices.Reverse(masters)
+		}
 		after := known.Version
 		if isMaster && next < first+len(masters) {
 			after = 0 // answered at once
