@@ -46,6 +46,7 @@ type conn struct {
 	claim   atomic.Pointer[nodeClaim]       // who the peer has said that it is
 	pinged  atomic.Pointer[time.Time]       // of the first ping since the peer last sent anything
 	report  atomic.Pointer[slaveReport]     // the latest
+	posting atomic.Bool                     // the reader waits for the event loop
 	use     atomic.Value                    // see useLink
 	history atomic.Pointer[history.Link]    // nil unless the peer is a slave that keeps a history
 	mu      sync.Mutex
@@ -263,6 +264,8 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 	if len(events) == 0 {
 		return nil
 	}
+	c.posting.Store(true)
+	defer c.posting.Store(false)
 	return c.epoch.loop.PostAll(ctx, events)
 }
 

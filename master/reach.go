@@ -23,7 +23,8 @@ type slaveReport struct {
 	at time.Time
 }
 
-// withMasters adds the list of masters to a slave's pings and to the answer to its registration.
+// withMasters adds the list of masters to a slave's pings and to the answer to its registration. The
+// answer also says whether there is a policy, which spares the slave a connection to ask.
 func (m *Master) withMasters(c *conn, msg message.Message) message.Message {
 	switch msg := msg.(type) {
 	case *message.Ping:
@@ -34,11 +35,11 @@ func (m *Master) withMasters(c *conn, msg message.Message) message.Message {
 			return &out
 		}
 	case *message.SlaveRegistered:
-		if masters := m.reach.Masters(msg.PingLimit); masters != nil {
-			out := *msg
-			out.Masters = masters
-			return &out
-		}
+		out := *msg
+		out.Masters = m.reach.Masters(msg.PingLimit)
+		out.PolicyKnown = true
+		out.PolicyEnforced = m.cfg.Authorizer != nil || m.storedPolicy().table.Enforced()
+		return &out
 	}
 	return msg
 }
@@ -50,10 +51,15 @@ func (m *Master) answerPoll(ctx context.Context, c *conn, w *message.Watch) {
 		access.Can(m.accessContext(ctx, c.peer, "register"), access.RegisterSlave, access.Object{Name: r.Slave.Hostname, Slave: w.Slave}) {
 		c.report.Store(&slaveReport{r.Slave.ID, time.Now()})
 	}
-	leader, epoch := m.leaderMessage()
+	var evidence *message.Reach
 	if w.Reach {
-		leader.Reach = m.reach.Answer()
+		evidence = m.reach.Answer()
 	}
+
+	m.leaderMu.Lock() // a stale answer after a broadcast would look like a redirect
+	defer m.leaderMu.Unlock()
+	leader, epoch := m.leaderMessage()
+	leader.Reach = evidence
 	m.sendLeader(c, leader, epoch)
 }
 
@@ -66,6 +72,9 @@ func (m *Master) countSlaves() int {
 	for c := range m.conns {
 		if r := c.report.Load(); r != nil && reach.IsFresh(r.at) {
 			reporting[r.id] = true
+		}
+		if claim := c.claim.Load(); claim != nil && claim.kind == "slave" && c.posting.Load() {
+			reporting[offer.SlaveID(claim.id)] = true // its reports wait unread
 		}
 		if id, at := c.slave.Load(), c.pinged.Load(); id != nil && (at == nil || time.Since(*at) < pongTimeout) {
 			pinged = append(pinged, *id)

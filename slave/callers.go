@@ -43,10 +43,14 @@ func (s *Slave) initCallers() {
 
 func (s *Slave) wantsCertificates() bool { return s.secureListener() && s.cfg.TLS.ClientCAs != nil }
 
-// learnPolicy finds out whether the cluster has a policy. If it has none, logs stay readable while
-// no master answers.
-func (s *Slave) learnPolicy(ctx context.Context) {
-	if s.wantsCertificates() {
+// learnPolicy records whether the cluster has a policy, and asks a leader that has not said so. If it
+// has none, logs stay readable while no master answers.
+func (s *Slave) learnPolicy(ctx context.Context, enforced, known bool) {
+	switch {
+	case !s.wantsCertificates():
+	case known:
+		s.callers.review.SetEnforced(enforced)
+	default:
 		s.callers.review.Refresh(ctx)
 	}
 }

@@ -142,7 +142,8 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 	defer cancel()
 	defer stop()
 	defer closeLink(session, s.loop.Done())
-	if err := s.loop.Post(ctx, slavecore.Connected{Conn: n, Address: s.advertisedAddress(conn.LocalAddr()), IP: s.taskIP(conn.LocalAddr())}); err != nil {
+	connected := slavecore.Connected{Conn: n, Address: s.advertisedAddress(conn.LocalAddr()), IP: s.taskIP(conn.LocalAddr()), Grace: s.uplink.Spread()}
+	if err := s.loop.Post(ctx, connected); err != nil {
 		return false, err
 	}
 
@@ -161,7 +162,8 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 		if !answered {
 			answered = true
 			s.leader.Store(&leader.Address)
-			wg.Go(func() { s.learnPolicy(watchCtx) })
+			enforced, known := uplink.PolicyIn(envs)
+			wg.Go(func() { s.learnPolicy(watchCtx, enforced, known) })
 		}
 		events = spareEvents.Room(events, len(envs))
 		guard := s.volumes.NewGuard()

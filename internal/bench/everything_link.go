@@ -43,23 +43,18 @@ func (s *servingSlave) follow(ctx context.Context, link *uplink.Link, leader ele
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	context.AfterFunc(ctx, session.Close)
+	context.AfterFunc(ctx, func() { _ = session.Conn.Close() })
 	registering, stopRegistering := context.WithCancel(ctx)
 	defer stopRegistering()
-	wg.Go(func() { s.keepRegistering(registering, session) })
+	wg.Go(func() { s.keepRegistering(registering, session, link.Spread()) })
 
 	for {
 		envs, err := session.Receive(nil)
 		if err != nil {
 			return answered, err
 		}
-		if !answered {
-			wg.Go(func() {
-				review.New(review.Config{Certificates: true, Masters: func(context.Context) []string { return []string{leader.Address} },
-					Dial: func(ctx context.Context, address string) (net.Conn, error) {
-						return link.Dialer.Dial(ctx, address, transport.HTTP)
-					}}).Refresh(ctx)
-			})
+		if _, known := uplink.PolicyIn(envs); !answered && !known {
+			wg.Go(func() { askForPolicy(ctx, link.Dialer, leader.Address) })
 		}
 		answered = true
 		for i := range envs {
@@ -79,8 +74,18 @@ func (s *servingSlave) follow(ctx context.Context, link *uplink.Link, leader ele
 	}
 }
 
+func askForPolicy(ctx context.Context, dialer transport.Dialer, leader string) {
+	review.New(review.Config{
+		Certificates: true,
+		Masters:      func(context.Context) []string { return []string{leader} },
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return dialer.Dial(ctx, address, transport.HTTP)
+		},
+	}).Refresh(ctx)
+}
+
 // keepRegistering repeats an unanswered registration at the times at which slavecore does.
-func (s *servingSlave) keepRegistering(ctx context.Context, session *uplink.Session) {
+func (s *servingSlave) keepRegistering(ctx context.Context, session *uplink.Session, grace time.Duration) {
 	var nonce offer.UUID
 	binary.BigEndian.PutUint64(nonce[:], uint64(s.n)+1)
 	info := offer.Slave{ID: s.state().ID, Hostname: fmt.Sprintf("node-%05d", s.n), Version: "bench",
@@ -88,9 +93,9 @@ func (s *servingSlave) keepRegistering(ctx context.Context, session *uplink.Sess
 
 	for attempt := range registerAttempts {
 		s.register(session.Conn, nonce, info)
-		if wait := time.Second << attempt; !retry.Sleep(ctx, wait+rand.N(wait)) {
+		if wait := time.Second << attempt; !retry.Sleep(ctx, grace+wait+rand.N(wait)) {
 			return
 		}
 	}
-	session.Close()
+	_ = session.Conn.Close()
 }

@@ -96,6 +96,24 @@ func (c *Client) Refresh(ctx context.Context) {
 	_, _ = c.lookUp(ctx, Question{})
 }
 
+// SetEnforced is Refresh for a server to which the leader has said whether there is a policy.
+func (c *Client) SetEnforced(isEnforced bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.setMode(isEnforced)
+}
+
+func (c *Client) setMode(isEnforced bool) {
+	now := open
+	if isEnforced {
+		now = enforced
+	}
+	if now != c.mode {
+		clear(c.answers) // or an outage would bring back what was allowed before the policy
+	}
+	c.mode = now
+}
+
 // Authenticate implements access.Authenticator.
 func (c *Client) Authenticate(r *http.Request) (access.Principal, error) {
 	if r.URL.Path == "/health" || r.URL.Path == "/ping" {
@@ -228,14 +246,7 @@ func (c *Client) remember(key [sha256.Size]byte, a *answer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if a.Invalid == "" {
-		now := open
-		if a.Custom || a.table.Enforced() {
-			now = enforced
-		}
-		if now != c.mode {
-			clear(c.answers) // or an outage would bring back what was allowed before the policy
-		}
-		c.mode = now
+		c.setMode(a.Custom || a.table.Enforced())
 	}
 	for k := range c.answers {
 		if len(c.answers) < maxAnswers {

@@ -109,3 +109,16 @@ func TestWithoutAPolicyNoMasterIsNeeded(t *testing.T) {
 		require.Equal(t, 401, x.status(here, ""))
 	})
 }
+
+func TestSetEnforced_DecidesDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	request := httptest.NewRequest("GET", "/files/read", nil)
+	c := review.New(review.Config{Certificates: true, Masters: func(context.Context) []string { return nil }})
+	c.SetEnforced(false)
+	_, err := c.Authenticate(request)
+	require.NoError(t, err)
+
+	c.SetEnforced(true)
+	_, err = c.Authenticate(request)
+	require.ErrorIs(t, err, access.ErrUnavailable)
+}

@@ -9,6 +9,9 @@ type Masters struct {
 	PingInterval time.Duration
 	// Survey asks the slave to report although it reaches the leader.
 	Survey bool
+	// Spread is the time over which slaves spread their dials after a failure. It is zero in a small
+	// cluster, and from an older master.
+	Spread time.Duration
 }
 
 // Reach is a master's evidence for a hand-over of the leadership.

@@ -139,6 +139,10 @@ type SlaveRegistered struct {
 	Masters   *Masters      // as in Ping
 	Digests   bool          // the master sends a Summary, and understands the answers
 	Lending   bool          // the master understands loans; set only for a Program with Lends
+
+	// PolicyEnforced says that a policy or a custom authorizer decides access. The master's shell sets
+	// it. An older master leaves PolicyKnown false, and must be asked.
+	PolicyKnown, PolicyEnforced bool
 }
 
 // SlaveRefused turns a slave away. With Shutdown it must kill its tasks and stop for good; without, it may try again later.

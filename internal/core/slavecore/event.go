@@ -17,6 +17,8 @@ type Connected struct {
 	Conn    uint64
 	Address string // that others reach this slave at now; empty: the same as before
 	IP      string // at which other hosts reach the tasks' ports; empty if unknown
+	// Grace is added to the wait before a registration is repeated, for a master with many slaves.
+	Grace time.Duration
 }
 
 // Disconnected says that the connection has ended.

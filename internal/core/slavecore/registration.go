@@ -23,6 +23,7 @@ type registration struct {
 	endings    []message.Message // ends to send once the registration in flight is accepted
 	services   bool              // the master has service discovery
 	ip         string            // Connected.IP
+	grace      time.Duration     // Connected.Grace
 }
 
 func (c *Core) connected(ev Connected) {
@@ -33,6 +34,7 @@ func (c *Core) connected(ev Connected) {
 	c.unlink()
 	r.conn, r.linked, r.attempts = ev.Conn, true, 0
 	r.ip = ev.IP
+	r.grace = ev.Grace
 	c.slave.Address = cmp.Or(ev.Address, c.slave.Address)
 	c.dropUnleased()
 	c.timers.arm(&r.ping, c.now.Add(c.cfg.PingTimeout))
@@ -81,7 +83,7 @@ func (c *Core) register() {
 		c.reregister()
 	}
 	wait := c.cfg.RegisterBackoff << min(r.attempts, 16)
-	c.timers.arm(&r.timer, c.now.Add(c.jitter(min(wait, c.cfg.RegisterBackoffMax))))
+	c.timers.arm(&r.timer, c.now.Add(r.grace+c.jitter(min(wait, c.cfg.RegisterBackoffMax))))
 }
 
 func (c *Core) registerAgain() {

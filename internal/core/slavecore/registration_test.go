@@ -136,3 +136,13 @@ func TestPreemptionDetails(t *testing.T) {
 	require.Equal(t, task, tasks[0].Task)
 	require.Equal(t, 3*time.Second, tasks[0].Elapsed)
 }
+
+func TestRegistration_IsNotRepeatedWithinTheGrace(t *testing.T) {
+	w := registered(t, func(*Config) {})
+	w.core.Step(w.now, Connected{Conn: 2, Grace: 5 * time.Second}, nil)
+
+	w.core.Step(w.now.Add(5*time.Second), Tick{}, nil)
+	require.Equal(t, 1, w.core.registration.attempts)
+	w.core.Step(w.now.Add(7*time.Second), Tick{}, nil)
+	require.Equal(t, 2, w.core.registration.attempts)
+}

@@ -38,6 +38,7 @@ type AddressDetector struct {
 	masters func() []string
 	hearsay bool // the addresses are no better than those who say that they are masters
 	dialer  Dialer
+	pool    *Pool
 	logger  *slog.Logger
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -91,11 +92,16 @@ func newDetector(masters func() []string, d Dialer, logger *slog.Logger) *Addres
 		logger = slog.New(slog.DiscardHandler)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	return &AddressDetector{
-		masters: masters, dialer: d, logger: logger, ctx: ctx, stop: cancel,
+	a := &AddressDetector{
+		masters: masters, dialer: d, pool: NewPool(d), logger: logger, ctx: ctx, stop: cancel,
 		poke: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
+	a.pool.detector = a
+	return a
 }
+
+// Pool returns the detector's connections, which close with it.
+func (a *AddressDetector) Pool() *Pool { return a.pool }
 
 // Detect returns the leader as soon as it differs from previous. With the zero Peer it returns who leads by an answer not older than a
 // moment: call it so after a failed or lost connection, with a pause, because masters notice a leader's death later than its peers do. While
@@ -168,6 +174,7 @@ func (a *AddressDetector) Close() error {
 	a.mu.Unlock()
 	a.stop()
 	a.wg.Wait()
+	a.pool.Close()
 	return nil
 }
 
@@ -230,7 +237,7 @@ func (a *AddressDetector) run() {
 			next++
 			addr, err = c.addr, c.err
 			if err == nil {
-				answered, err = a.watch(c, search.abandon)
+				answered, err = a.watch(c.watch, search.abandon)
 			}
 		}
 		a.forget()
@@ -285,65 +292,62 @@ var (
 	errLeads  = errors.New("it is the leader; watching a follower instead")
 )
 
-// news is what a master has said.
-type news struct {
-	known bool // who leads
-	leads bool // itself
-}
-
 // watch listens to one master until it fails, or until another should be asked. It calls found whenever
 // the master names a leader, and answered says that it has.
-func (a *AddressDetector) watch(c contact, found func()) (answered bool, err error) {
-	conn := c.conn
-	said := make(chan news)
-	ended := make(chan struct{})
-	a.wg.Go(func() { defer close(ended); a.listen(c, said) })
-	defer func() {
-		_ = conn.Close()
-		for {
-			select {
-			case <-said:
-			case <-ended:
-				return
-			}
-		}
-	}()
+func (a *AddressDetector) watch(w *watch, found func()) (answered bool, err error) {
+	defer w.release()
 	timer := time.NewTimer(askTimeout)
 	defer timer.Stop()
 	var asked time.Time // zero unless an answer is due
-	timeout := answerTimeout(c.roundTrip)
-	ask := func() error {
+	timeout := askTimeout
+	ask := func() {
 		asked = time.Now()
 		timer.Reset(timeout)
-		return conn.Send(watchMessage)
+		w.askAgain()
 	}
+	said := watchStatus{changed: make(chan struct{})}
+	close(said.changed)        // the first answer is there
 	var leave <-chan time.Time // set while it leads
 	for {
 		select {
 		case <-a.ctx.Done():
 			return answered, a.ctx.Err()
-		case <-ended:
-			return answered, conn.Err()
-		case n := <-said:
+		case <-said.changed:
+			before := said
+			said = w.status()
+			if said.err != nil {
+				return answered, said.err
+			}
+			repeated := before.leader != nil && *before.leader == *said.leader && before.reign == said.reign
+			if repeated && asked.IsZero() { // answers to a slave's reports must not restart the timer
+				continue
+			}
+			if err := a.learn(w.addr, string(said.cluster), said.leader); err != nil {
+				return answered, err
+			}
+
+			roundTrip := said.roundTrip
 			if !asked.IsZero() {
-				timeout = answerTimeout(time.Since(asked))
+				roundTrip = max(roundTrip, time.Since(asked))
 				asked = time.Time{}
 			}
-			if n.known {
+			timeout = answerTimeout(roundTrip)
+			known, leads := said.leader.Known, said.reign > 0
+			if known {
 				answered = true
 				found()
 			}
-			if n.leads && a.vain == 0 && len(a.masters()) > 1 {
-				timer.Reset(checkLeader)
+			if leads && a.vain == 0 && len(a.masters()) > 1 {
+				timer.Reset(checkLeader + a.pool.Spread())
 			} else {
 				timer.Reset(lostFor)
 			}
 			switch {
-			case n.leads && leave == nil:
+			case leads && leave == nil:
 				leave = time.After((shortStay + rand.N(longStay-shortStay)) << min(a.vain, 6))
-			case !n.leads:
+			case !leads:
 				leave = nil
-				if n.known {
+				if known {
 					a.vain = 0
 				}
 			}
@@ -355,9 +359,7 @@ func (a *AddressDetector) watch(c contact, found func()) (answered bool, err err
 			leave = time.After(longStay)
 		case <-a.poke:
 			if _, stale := a.somebodyWaits(); stale && asked.IsZero() {
-				if err := ask(); err != nil {
-					return answered, err
-				}
+				ask()
 			}
 		case <-timer.C:
 			lost, _ := a.somebodyWaits()
@@ -367,28 +369,9 @@ func (a *AddressDetector) watch(c contact, found func()) (answered bool, err err
 			case lost:
 				return false, errors.New("it knows no leader")
 			case leave != nil && a.vain == 0 && len(a.masters()) > 1: // if it hangs, only the others know its successor
-				if err := ask(); err != nil {
-					return answered, err
-				}
+				ask()
 			default:
 				timer.Reset(lostFor)
-			}
-		}
-	}
-}
-
-var watchMessage = message.Envelope{Message: &message.Watch{}}
-
-// listen takes in what the master says.
-func (a *AddressDetector) listen(c contact, said chan<- news) {
-	for envs, err := c.first, error(nil); err == nil; envs, err = c.conn.Receive(nil) {
-		for _, e := range envs {
-			if l, ok := e.Message.(*message.Leader); ok {
-				if err := a.learn(c.addr, string(e.Cluster), l); err != nil {
-					_ = c.conn.Close()
-					return
-				}
-				said <- news{known: l.Known, leads: e.Reign > 0}
 			}
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/ca"
-	"github.com/meros-project/meros/internal/core/message"
 )
 
 // This file reaches masters at addresses that are not their own, as through NAT or a forwarded port.
@@ -161,13 +160,12 @@ func explainUnlisted(err error, isListed bool) error {
 
 // leadsAt reports whether the master at an address is the leader that advertises another one.
 func (n detourNetwork) leadsAt(ctx context.Context, leader, via string) bool {
-	c := n.detector.dialer.contact(ctx, via)
-	if c.err != nil {
+	pool := NewPool(n.detector.dialer) // a new connection shows where the address leads now
+	defer pool.Close()
+	w, err := pool.acquire(ctx, via, 0)
+	if err != nil {
 		return false
 	}
-	defer c.conn.Close()
-	return slices.ContainsFunc(c.first, func(e message.Envelope) bool {
-		l, ok := e.Message.(*message.Leader)
-		return ok && e.Reign > 0 && l.Address == leader
-	})
+	answer := w.status()
+	return answer.reign > 0 && answer.leader.Address == leader
 }

@@ -20,16 +20,24 @@ func (c *Conn) ExpectWithin(limit time.Duration) { c.look.Store(int64(max(limit/
 
 // DialLeader connects to the leader, but gives up when the detector names another one.
 func (d Dialer) DialLeader(ctx context.Context, detector election.Detector, leader election.Peer) (net.Conn, error) {
+	ctx, stop := WhileLeads(ctx, detector, leader)
+	defer stop()
+	return d.Dial(ctx, leader.Address, Node)
+}
+
+// WhileLeads returns a context that ends when the detector names another leader. Call stop when done.
+func WhileLeads(ctx context.Context, detector election.Detector, leader election.Peer) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
 	wg.Go(func() {
 		if _, err := detector.Detect(ctx, leader); err == nil {
 			cancel()
 		}
 	})
-	return d.Dial(ctx, leader.Address, Node)
+	return ctx, func() {
+		cancel()
+		wg.Wait()
+	}
 }
 
 // BackOff waits before the next attempt to reach a leader, but not after another one is known.

@@ -6,45 +6,15 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/dial"
-	"github.com/meros-project/meros/internal/base/silence"
-	"github.com/meros-project/meros/internal/core/message"
 )
 
 var errLate = fmt.Errorf("no answer in %s", askTimeout)
 
 // A contact is a watch that a master has answered, or the reason why it has not.
 type contact struct {
-	addr      string
-	conn      *Conn
-	first     []message.Envelope // the answer
-	roundTrip time.Duration
-	err       error
-}
-
-// contact opens a watch on a master. The caller closes its connection.
-func (d Dialer) contact(ctx context.Context, addr string) contact {
-	ctx, cancel := silence.Limit(ctx, dial.Timeout)
-	defer cancel()
-	nc, err := d.Dial(ctx, addr, Node)
-	if err != nil {
-		return contact{addr: addr, err: err}
-	}
-	c := contact{addr: addr, conn: NewConn(nc, ConnConfig{MaxQueueBytes: 1 << 10})}
-	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	asked := time.Now()
-	if err = c.conn.Send(watchMessage); err == nil {
-		c.first, err = c.conn.Receive(nil)
-	}
-	if !stop() {
-		err = context.Cause(ctx)
-	}
-	if err != nil {
-		_ = c.conn.Close()
-		return contact{addr: addr, err: err}
-	}
-	c.roundTrip = time.Since(asked)
-	silence.Progress(ctx)
-	return c
+	addr  string
+	watch *watch
+	err   error
 }
 
 // answerTimeout is how long a master may take to answer, if it last took roundTrip.
@@ -71,12 +41,12 @@ func (s *search) ask(addr string) contact {
 		s.pending[addr] = cancel
 		contacts := s.contacts
 		a.wg.Go(func() {
-			c := a.dialer.contact(ctx, addr)
+			w, err := a.pool.acquire(ctx, addr, 0)
 			select {
-			case contacts <- c:
+			case contacts <- contact{addr, w, err}:
 			case <-ctx.Done():
-				if c.err == nil {
-					_ = c.conn.Close()
+				if err == nil {
+					w.release()
 				}
 			}
 		})

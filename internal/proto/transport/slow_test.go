@@ -93,6 +93,13 @@ func TestAddressDetector_ReachesTheLeader(t *testing.T) {
 				defer nc.Close()
 				require.Equal(t, "a:1", nc.RemoteAddr().String())
 				require.Equal(t, c.via, detector.Route(leader.Address))
+
+				detector.Pool().Keep([]string{leader.Address})
+				detector.Pool().Open([]string{leader.Address}) // behind NAT, a standby's dial hangs
+				uplink, err := detector.Pool().Promote(t.Context(), leader.Address)
+				require.NoError(t, err)
+				defer uplink.Close()
+				require.Equal(t, "a:1", uplink.Conn.RemoteAddr().String())
 			})
 		})
 	}

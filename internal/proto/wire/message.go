@@ -200,7 +200,7 @@ func slaveMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToSlave(t *[256]kind[message.Message]) {
-	t[message.KindSlaveRegistered] = msg(fields(7, func(c *codec, v *message.SlaveRegistered) {
+	t[message.KindSlaveRegistered] = msg(fields(9, func(c *codec, v *message.SlaveRegistered) {
 		text(c, &v.ID)
 		list(c, &v.Reconcile, (*codec).taskRef)
 		signed(c, &v.PingLimit)
@@ -208,6 +208,8 @@ func masterToSlave(t *[256]kind[message.Message]) {
 		optional(c, &v.Masters, (*codec).masters)
 		c.flag(&v.Digests)
 		c.flag(&v.Lending)
+		c.flag(&v.PolicyKnown)
+		c.flag(&v.PolicyEnforced)
 	}))
 	t[message.KindSlaveRefused] = msg(fields(3, func(c *codec, v *message.SlaveRefused) {
 		number(c, &v.Reason)

@@ -3,10 +3,11 @@ package wire
 import "github.com/meros-project/meros/internal/core/message"
 
 func (c *codec) masters(v *message.Masters) {
-	o := c.open(3)
+	o := c.open(4)
 	list(c, &v.Addresses, text[string])
 	signed(c, &v.PingInterval)
 	c.flag(&v.Survey)
+	signed(c, &v.Spread)
 	c.shut(o)
 }
 

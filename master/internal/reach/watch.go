@@ -41,6 +41,7 @@ type Watch struct {
 	env          Env
 	masters      atomic.Pointer[message.Masters] // for the slaves; nil without a second voter
 	pingInterval atomic.Int64                    // the core's, as of its last ping
+	roleChanged  time.Time                       // when it last began or ceased to lead; only Run uses it
 
 	mu      sync.Mutex
 	own     message.Reach          // has no counts unless it leads or the leader asks
@@ -72,7 +73,20 @@ func (s *Watch) Masters(pingLimit time.Duration) *message.Masters {
 	}
 	out := *known
 	out.PingInterval = time.Duration(s.pingInterval.Load())
+	out.Spread = min(out.Spread, 2*out.PingInterval)
 	return &out
+}
+
+// A master takes smallFleet slaves at once. For each further one, slaves spread their dials over about
+// the processor time of a handshake and a registration.
+const (
+	smallFleet     = 100
+	spreadPerSlave = 3 * time.Millisecond
+	maxSpread      = 30 * time.Second
+)
+
+func spreadFor(slaves int) time.Duration {
+	return min(time.Duration(max(slaves-smallFleet, 0))*spreadPerSlave, maxSpread)
 }
 
 // Answer returns this master's evidence to a leader that asks for it.
@@ -102,6 +116,7 @@ func (s *Watch) Run(ctx context.Context) {
 		changed := s.env.LeaderChanged()
 		if now := s.env.Leads(); now != leading {
 			leading = now
+			s.roleChanged = time.Now()
 			poller.Stop() // the question changes
 		}
 		poll, heir := s.weighReach(ctx, leading)
@@ -150,11 +165,16 @@ func (s *Watch) weighReach(ctx context.Context, leading bool) (poll []string, he
 		s.own.Slaves = s.env.SlavesReached()
 		needed = needed || tenthMore(s.env.Registry().SlaveCount(), s.own.Slaves)
 	}
+
+	spread := spreadFor(s.env.Registry().SlaveCount())
+	if time.Since(s.roleChanged) < spread { // slaves are still on their way to this leader
+		rivals = nil
+	}
 	heir, survey := s.judge.step(time.Now(), s.own, rivals, len(poll)+1, time.Duration(s.pingInterval.Load()))
 	if len(poll) == 0 {
 		s.masters.Store(nil)
 	} else {
-		s.masters.Store(&message.Masters{Addresses: append(poll, s.env.Address()), Survey: survey})
+		s.masters.Store(&message.Masters{Addresses: append(poll, s.env.Address()), Survey: survey, Spread: spread})
 	}
 	if !needed {
 		clear(s.answers)

@@ -33,6 +33,7 @@ type Link struct {
 
 	detector election.Detector
 	own      *transport.AddressDetector // detector, unless that is the user's
+	pool     *transport.Pool
 	log      *slog.Logger
 	contact  leaderContact
 }
@@ -43,6 +44,9 @@ func New(given election.Detector, masters []string, dialer transport.Dialer, log
 	if l.own != nil {
 		l.detector = l.own
 		l.Dialer.Network = l.own.Network()
+		l.pool = l.own.Pool()
+	} else {
+		l.pool = transport.NewPool(dialer)
 	}
 	return l
 }
@@ -54,11 +58,15 @@ func (l *Link) RestrictTo(cluster offer.ClusterID) {
 	}
 }
 
-// Close ends the search for the leader, and waits for its goroutines.
+// Spread returns how long a new leader may take to answer, because all slaves come at once.
+func (l *Link) Spread() time.Duration { return l.pool.Spread() }
+
+// Close closes the connections, and waits for their goroutines. Close any Session first.
 func (l *Link) Close() {
 	if l.own != nil {
 		_ = l.own.Close()
 	}
+	l.pool.Close()
 }
 
 // An Attempt serves one Session, after a number of attempts that failed. It reports whether the

@@ -2,6 +2,8 @@ package uplink
 
 import (
 	"context"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,9 +19,18 @@ type leaderContact struct {
 	mu      sync.Mutex
 	at      time.Time
 	masters *message.Masters // nil if that leader cannot hand over
+	excused time.Time        // until then, no ping counts as missed
 }
 
-func (c *leaderContact) record(envs []message.Envelope) {
+// excuse allows for the time in which slaves wait their turn, which is no evidence against a leader.
+func (c *leaderContact) excuse(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.excused = time.Now().Add(d)
+}
+
+// record notes a leader's messages, and returns the spread that it asks for.
+func (c *leaderContact) record(envs []message.Envelope) (spread time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.at = time.Now()
@@ -31,6 +42,10 @@ func (c *leaderContact) record(envs []message.Envelope) {
 			c.masters = m.Masters
 		}
 	}
+	if c.masters == nil {
+		return 0
+	}
+	return c.masters.Spread
 }
 
 // missedPing reports whether a ping is overdue. A slave that has heard no leader since its start has
@@ -41,30 +56,67 @@ func (c *leaderContact) missedPing() (missed bool, masters message.Masters) {
 	if c.masters == nil {
 		return c.at.IsZero(), masters
 	}
-	return time.Since(c.at) > c.masters.PingInterval*7/6, *c.masters
+	overdue := time.Since(c.at) > c.masters.PingInterval*7/6
+	return overdue && !time.Now().Before(c.excused), *c.masters
 }
 
-// WatchMasters reports to every master while the leader is silent or asks for it. The masters count
+// WatchMasters keeps a standby connection to every master until ctx ends.
+//
+// It reports to every master while the leader is silent or asks for it. The masters count
 // the reports, and the leader hands over to one that more slaves reach. The leader gets reports too,
 // so that a slave which is merely too busy to read its pings is no evidence against it.
 func (l *Link) WatchMasters(ctx context.Context, id func() offer.SlaveID) {
-	poller := transport.Poller{Dialer: l.Dialer}
-	defer poller.Stop()
-	for retry.Sleep(ctx, transport.PollTimeout); ctx.Err() == nil; retry.Sleep(ctx, transport.PollInterval) {
+	var standby standbyDials
+	for retry.Sleep(ctx, transport.PollTimeout); ctx.Err() == nil; retry.Sleep(ctx, l.reportInterval()) {
 		missed, masters := l.contact.missedPing()
+		missing := l.pool.Missing(masters.Addresses)
 		if !missed && !masters.Survey || id() == "" {
-			poller.Stop()
+			l.pool.Keep(masters.Addresses)
+			if standby.due(len(missing) > 0, max(masters.PingInterval, 2*l.Spread(), time.Second)) {
+				l.pool.Open(missing)
+			}
 			continue
 		}
+
+		recipients := masters.Addresses
 		if missed && l.own != nil {
 			// No other master could tell this slave of a new leader.
-			masters.Addresses = l.own.Addresses()
+			recipients = l.own.Addresses()
 		}
-		poller.Ask(ctx, masters.Addresses, message.Watch{Slave: id()})
+		l.pool.Keep(slices.Concat(masters.Addresses, recipients))
+		l.pool.Report(recipients, id())
 		if missed { // makes the detector leave a master that is cut off too
 			limited, cancel := context.WithTimeout(ctx, transport.PollInterval)
 			_, _ = l.detector.Detect(limited, election.Peer{})
 			cancel()
 		}
 	}
+}
+
+// reportInterval is up to twice as long in a large cluster. A report counts for transport.PollTimeout.
+func (l *Link) reportInterval() time.Duration {
+	return transport.PollInterval + min(l.Spread()/10, transport.PollInterval)
+}
+
+// maxStandbyDoublings bounds the backoff of dials to a master that stays away.
+const maxStandbyDoublings = 2
+
+// standbyDials times the dials that nothing waits for. A master that restarts gets one from every slave.
+type standbyDials struct {
+	next     time.Time // zero if none is planned
+	failures int
+}
+
+// due reports whether to dial now. That is at a random moment within window of the need for it.
+func (s *standbyDials) due(needed bool, window time.Duration) bool {
+	switch {
+	case !needed:
+		*s = standbyDials{}
+	case s.next.IsZero():
+		s.next = time.Now().Add(rand.N(min(window, time.Minute) << min(s.failures, maxStandbyDoublings)))
+	case time.Now().After(s.next):
+		*s = standbyDials{failures: s.failures + 1}
+		return true
+	}
+	return false
 }

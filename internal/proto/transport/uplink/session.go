@@ -7,7 +7,6 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/offer"
 )
 
 // A Session is a connection to the leader. It ends when another master leads.
@@ -16,20 +15,22 @@ type Session struct {
 	Conn *transport.Conn
 
 	link   *Link
-	leader string
+	uplink *transport.Uplink
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
 }
 
 // Connect returns a session on which the slave can register. Close it when done.
 func (l *Link) Connect(ctx context.Context, leader election.Peer) (*Session, error) {
-	nc, err := l.Dialer.DialLeader(ctx, l.detector, leader)
+	promoting, stop := transport.WhileLeads(ctx, l.detector, leader)
+	uplink, err := l.pool.Promote(promoting, leader.Address)
+	stop()
 	if err != nil {
 		return nil, err
 	}
-	conn := transport.NewConn(nc, transport.ConnConfig{MaxQueueBytes: transport.UplinkQueueBytes, Shed: transport.ShedBestEffort})
+	l.contact.excuse(l.Spread())
 
-	s := &Session{Conn: conn, link: l, leader: leader.Address}
+	s := &Session{Conn: uplink.Conn, link: l, uplink: uplink}
 	ctx, s.stop = context.WithCancel(ctx)
 	s.wg.Go(func() {
 		if _, err := transport.Successor(ctx, l.detector, leader, s.Conn); err == nil {
@@ -42,25 +43,33 @@ func (l *Link) Connect(ctx context.Context, leader election.Peer) (*Session, err
 // Receive returns the leader's next messages in buffer, which must be empty. A redirect is a refusal
 // with ReasonNotLeader.
 func (s *Session) Receive(buffer []message.Envelope) ([]message.Envelope, error) {
-	envs, err := s.Conn.Receive(buffer)
+	envs, err := s.uplink.Receive(buffer)
 	if err != nil {
 		return nil, err
 	}
 	for _, env := range envs {
-		if _, ok := env.Message.(*message.Leader); ok {
-			return nil, offer.Refuse(offer.ReasonNotLeader, "slave: "+s.leader+" does not lead")
-		}
 		if m, ok := env.Message.(*message.SlaveRegistered); ok && m.PingLimit > 0 {
 			s.Conn.ExpectWithin(m.PingLimit)
 		}
 	}
-	s.link.contact.record(envs)
+	s.link.pool.SetSpread(s.link.contact.record(envs))
 	return envs, nil
 }
 
-// Close closes the connection without a flush, and waits for the session's goroutines.
+// PolicyIn returns what a leader's first messages say about the cluster's access policy.
+func PolicyIn(envs []message.Envelope) (enforced, known bool) {
+	for _, env := range envs {
+		if m, ok := env.Message.(*message.SlaveRegistered); ok {
+			return m.PolicyEnforced, m.PolicyKnown
+		}
+	}
+	return false, false
+}
+
+// Close closes the connection without a flush, and waits for the session's goroutines. Call it once.
 func (s *Session) Close() {
-	_ = s.Conn.Close()
+	s.uplink.Close()
+	s.link.contact.excuse(s.link.Spread())
 	s.stop()
 	s.wg.Wait()
 }

@@ -1,0 +1,206 @@
+package transport
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+var (
+	errPaced   = errors.New("waiting to dial, so that the slaves do not all arrive at once")
+	errRenewed = errors.New("this node's certificate was renewed or has expired")
+)
+
+// A Pool holds at most one watch for each address of a master. A slave's search for the leader, its
+// reports and its registration share them, so a new leader need not shake hands with every slave.
+// It is safe for concurrent use.
+type Pool struct {
+	dialer   Dialer
+	detector *AddressDetector // finds detours to the leader; may be nil
+	wg       sync.WaitGroup
+
+	mu       sync.Mutex
+	closed   bool
+	watches  map[string]*watch
+	kept     []string // addresses whose watches stay open without a user
+	leader   string   // of the last Promote, until its Uplink closes
+	followed string   // the address of the last Uplink
+
+	// What one slave loses, all may have lost. So dials wait for a random part of spread.
+	spread   time.Duration
+	turn     time.Time // for any dial, after a lost connection
+	failures map[string]failedDial
+}
+
+type failedDial struct {
+	err   error
+	retry time.Time
+}
+
+// NewPool returns an empty Pool. Close it when done.
+func NewPool(d Dialer) *Pool {
+	return &Pool{dialer: d, watches: map[string]*watch{}, failures: map[string]failedDial{}}
+}
+
+// Close closes the watches and waits for their goroutines. Close any Uplink first.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	p.closed = true
+	for _, w := range p.watches {
+		w.end(net.ErrClosed)
+	}
+	p.mu.Unlock()
+	p.wg.Wait()
+}
+
+// maxSpread bounds what a master can ask for.
+const maxSpread = time.Minute
+
+// SetSpread applies a leader's message.Masters.Spread.
+func (p *Pool) SetSpread(d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.spread = min(max(d, 0), maxSpread)
+}
+
+// Spread returns how long a master may take to serve all slaves. It is zero in a small cluster.
+func (p *Pool) Spread() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.spread
+}
+
+// Keep leaves the watches at these addresses open from now on, and closes the other unused ones.
+func (p *Pool) Keep(addresses []string) {
+	leaf := p.leaf()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.kept = addresses
+	for _, w := range p.watches {
+		w.endIfUnused()
+		w.endIfRenewed(leaf)
+	}
+}
+
+// Missing returns those of the addresses that have no answered watch.
+func (p *Pool) Missing(addresses []string) (missing []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, addr := range addresses {
+		if w := p.watches[addr]; w == nil || w.latest.leader == nil {
+			missing = append(missing, addr)
+		}
+	}
+	return missing
+}
+
+// Open begins to dial these addresses, unless they have a watch or must wait. Keep them first.
+func (p *Pool) Open(addresses []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, addr := range addresses {
+		_, _ = p.open(addr) // the caller tries again
+	}
+}
+
+// Report tells each of these masters that the slave reaches it, unless the last report is unanswered.
+// It dials as Open does.
+func (p *Pool) Report(addresses []string, slave offer.SlaveID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, addr := range addresses {
+		if w, err := p.open(addr); err == nil && !w.reporting {
+			w.reporting = true
+			w.ask(message.Watch{Slave: slave})
+		}
+	}
+}
+
+// open returns the watch at an address, which may still be dialling. The caller holds p.mu.
+func (p *Pool) open(addr string) (*watch, error) {
+	now := time.Now()
+	maps.DeleteFunc(p.failures, func(_ string, f failedDial) bool { return !now.Before(f.retry) })
+	switch {
+	case p.closed:
+		return nil, net.ErrClosed
+	case p.watches[addr] != nil:
+		return p.watches[addr], nil
+	case p.failures[addr].err != nil:
+		return nil, p.failures[addr].err
+	case now.Before(p.turnFor(addr)):
+		return nil, errPaced
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	w := &watch{pool: p, addr: addr, opened: now, cancel: cancel, mayDetour: addr == p.leader && p.detector != nil}
+	w.latest.changed = make(chan struct{})
+	p.watches[addr] = w
+	p.wg.Go(func() { w.run(ctx) })
+	return w, nil
+}
+
+// acquire returns the watch at an address once its master has answered. An earlier answer counts only
+// if it is the master's claim to lead, and younger than maxAge. The caller releases the watch.
+func (p *Pool) acquire(ctx context.Context, addr string, maxAge time.Duration) (*watch, error) {
+	p.mu.Lock()
+	w, err := p.open(addr)
+	if err != nil {
+		p.mu.Unlock()
+		return nil, err
+	}
+	w.users++
+	earlier := w.latest
+	if earlier.reign > 0 && time.Since(earlier.at) < maxAge {
+		p.mu.Unlock()
+		return w, nil
+	}
+	w.ask(message.Watch{})
+	p.mu.Unlock()
+
+	select {
+	case <-earlier.changed:
+		err = w.status().err
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		w.release()
+		return nil, err
+	}
+	return w, nil
+}
+
+// leaf returns the certificate that a dial would present, or nil if that is unknown.
+func (p *Pool) leaf() *x509.Certificate {
+	leaf, _ := Leaf(p.dialer.TLS)
+	return leaf
+}
+
+// pace delays the next dials after a watch has failed. The caller holds p.mu.
+func (p *Pool) pace(w *watch, err error) {
+	now := time.Now()
+	next := now.Add(rand.N(p.spread + 1))
+	switch {
+	case w.latest.leader == nil:
+		p.failures[w.addr] = failedDial{err, next}
+	case now.After(p.turn): // one turn for losses that come together
+		p.turn = next
+	}
+}
+
+// turnFor returns when an address may be dialled. A slave that has lost only its own connection to the
+// leader does not wait. The caller holds p.mu.
+func (p *Pool) turnFor(addr string) time.Time {
+	if addr == p.followed && addr == p.leader {
+		return time.Time{}
+	}
+	return p.turn
+}

@@ -1,0 +1,148 @@
+package transport
+
+import (
+	"crypto/tls"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/offer"
+)
+
+func openStandby(p *Pool, addresses ...string) {
+	p.Keep(addresses)
+	p.Open(addresses)
+	synctest.Wait()
+}
+
+func promote(t *testing.T, p *Pool, addr string) *Uplink {
+	t.Helper()
+	uplink, err := p.Promote(t.Context(), addr)
+	require.NoError(t, err)
+	return uplink
+}
+
+func (f *fakeMaster) accepted() []*Conn {
+	synctest.Wait()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.conns
+}
+
+func TestPool_PromotesTheStandbyWhenItsMasterIsReady(t *testing.T) {
+	withMasters(t, func(t *testing.T, masters []*fakeMaster, d *AddressDetector) {
+		m := masters[0]
+		openStandby(d.Pool(), m.addr)
+		time.AfterFunc(time.Second, func() { m.tell(m.addr) })
+		uplink := promote(t, d.Pool(), m.addr)
+		defer uplink.Close()
+		require.Len(t, m.accepted(), 1)
+
+		m.tell(m.addr) // a late answer is no redirect
+		ping := message.Envelope{Reign: 1, Message: &message.Ping{}}
+		require.NoError(t, m.accepted()[0].Send(ping))
+		envs, err := uplink.Receive(nil)
+		require.NoError(t, err)
+		require.Equal(t, []message.Envelope{ping}, envs)
+
+		m.tell("")
+		_, err = uplink.Receive(nil)
+		require.ErrorIs(t, err, &offer.Refusal{Reason: offer.ReasonNotLeader})
+	})
+}
+
+func TestPool_ReplacesASilentWatchButLeavesAnUplinkOpen(t *testing.T) {
+	withMasters(t, func(t *testing.T, masters []*fakeMaster, d *AddressDetector) {
+		m, p := masters[0], d.Pool()
+		m.tell(m.addr)
+		openStandby(p, m.addr)
+		time.Sleep(time.Hour)
+		m.hang(true)
+		_, err := p.Promote(t.Context(), m.addr)
+		require.ErrorContains(t, err, "no answer in 2s")
+
+		m.hang(false)
+		uplink := promote(t, p, m.addr)
+		defer uplink.Close()
+		require.Len(t, m.accepted(), 2)
+
+		m.hang(true)
+		p.Report([]string{m.addr}, "s-1")
+		time.Sleep(PollTimeout + time.Second)
+		p.Report([]string{m.addr}, "s-1")
+		require.Len(t, m.accepted(), 3)
+		require.NoError(t, uplink.Conn.Err())
+	})
+}
+
+func TestPool_ClosesTheStandbyOfARemovedMaster(t *testing.T) {
+	withMasters(t, func(t *testing.T, masters []*fakeMaster, d *AddressDetector) {
+		openStandby(d.Pool(), masters[0].addr, masters[1].addr)
+		openStandby(d.Pool(), masters[1].addr)
+		require.False(t, masters[0].watched())
+		require.True(t, masters[1].watched())
+	})
+}
+
+func TestPool_ReportsDoNotHoldTheDetectorAtAMasterWithoutALeader(t *testing.T) {
+	withMasters(t, func(t *testing.T, masters []*fakeMaster, d *AddressDetector) {
+		tellAll(masters, "old:1")
+		detect(t, d, election.Peer{})
+		for _, m := range masters {
+			if m.watched() {
+				m.tell("")
+			} else {
+				m.tell("new:1")
+			}
+		}
+		d.Pool().Keep(d.Addresses())
+		go func() {
+			for n := 0; n < 20 && retry.Sleep(t.Context(), PollInterval); n++ {
+				d.Pool().Report(d.Addresses(), "s-1")
+			}
+		}()
+		_, took := detect(t, d, peer("old:1"))
+		require.Less(t, took, lostFor+time.Second)
+	})
+}
+
+func TestPool_PromotesNoWatchOfAnEarlierCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, network := newAuthority(t), memtransport.New()
+		ln, err := network.Listen(t.Context(), "master:1")
+		require.NoError(t, err)
+		mux := NewMux(ln, MuxConfig{TLS: ca.config(t, "master")})
+		nodes := mux.Listener(Node)
+		go mux.Run(t.Context())
+		m := &fakeMaster{addr: "master:1"}
+		m.tell(m.addr)
+		principals := make(chan string, 10)
+		go func() {
+			for nc, err := nodes.Accept(); err == nil; nc, err = nodes.Accept() {
+				principals <- principalOf(nc)
+				go m.serve(NewConn(nc, ConnConfig{}))
+			}
+		}()
+		own := ca.config(t, "first")
+		p := NewPool(Dialer{Network: network, TLS: own})
+		defer p.Close()
+
+		openStandby(p, m.addr)
+		require.Equal(t, "first", <-principals)
+		own.Certificates = ca.config(t, "renewed").Certificates
+		promote(t, p, m.addr).Close()
+		require.Len(t, principals, 1)
+		require.Equal(t, "renewed", <-principals)
+
+		openStandby(p, m.addr)
+		time.Sleep(2 * time.Hour) // all certificates expire
+		_, err = p.Promote(t.Context(), m.addr)
+		require.ErrorAs(t, err, new(*tls.CertificateVerificationError))
+	})
+}
