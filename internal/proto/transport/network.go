@@ -117,9 +117,15 @@ func (d Dialer) open(ctx context.Context, addr string, p Protocol) (net.Conn, er
 	c, err := d.greet(ctx, nc, addr, p)
 	if err != nil {
 		_ = nc.Close()
+		return nil, handshakeError{err}
 	}
-	return c, err
+	return c, nil
 }
+
+// A handshakeError is the failure of a dial that has reached the peer's port.
+type handshakeError struct{ error }
+
+func (e handshakeError) Unwrap() error { return e.error }
 
 // greet says which protocol follows.
 func (d Dialer) greet(ctx context.Context, nc net.Conn, addr string, p Protocol) (_ net.Conn, err error) {

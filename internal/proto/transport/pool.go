@@ -43,7 +43,15 @@ type Pool struct {
 type failedDial struct {
 	err   error
 	retry time.Time
+	// overloads counts the handshakes in a row that the master was too slow for. Each doubles the next
+	// wait: a master that gets more than it can finish in time finishes none.
+	overloads int
 }
+
+const (
+	maxDoublings  = 4
+	maxRedialWait = 2 * time.Minute
+)
 
 // NewPool returns an empty Pool. Close it when done.
 func NewPool(d Dialer) *Pool {
@@ -127,13 +135,13 @@ func (p *Pool) Report(addresses []string, slave offer.SlaveID) {
 // open returns the watch at an address, which may still be dialling. The caller holds p.mu.
 func (p *Pool) open(addr string) (*watch, error) {
 	now := time.Now()
-	maps.DeleteFunc(p.failures, func(_ string, f failedDial) bool { return !now.Before(f.retry) })
+	maps.DeleteFunc(p.failures, func(_ string, f failedDial) bool { return now.Sub(f.retry) > maxRedialWait })
 	switch {
 	case p.closed:
 		return nil, net.ErrClosed
 	case p.watches[addr] != nil:
 		return p.watches[addr], nil
-	case p.failures[addr].err != nil:
+	case now.Before(p.failures[addr].retry):
 		return nil, p.failures[addr].err
 	case now.Before(p.turnFor(addr)):
 		return nil, errPaced
@@ -187,13 +195,26 @@ func (p *Pool) leaf() *x509.Certificate {
 // pace delays the next dials after a watch has failed. The caller holds p.mu.
 func (p *Pool) pace(w *watch, err error) {
 	now := time.Now()
-	next := now.Add(rand.N(p.spread + 1))
-	switch {
-	case w.latest.leader == nil:
-		p.failures[w.addr] = failedDial{err, next}
-	case now.After(p.turn): // one turn for losses that come together
-		p.turn = next
+	if w.latest.leader != nil {
+		if now.After(p.turn) { // one turn for losses that come together
+			p.turn = now.Add(rand.N(p.spread + 1))
+		}
+		return
 	}
+
+	_, inHandshake := errors.AsType[handshakeError](err)
+	tooSlow := (inHandshake || w.conn != nil) && now.Sub(w.opened) >= askTimeout
+	leader := p.watches[p.leader]
+	isStandby := leader != nil && leader.uplink != nil // such dials have a backoff of their own
+
+	failure, window := failedDial{err: err}, p.spread
+	if tooSlow && !isStandby {
+		earlier := p.failures[w.addr].overloads
+		failure.overloads = earlier + 1
+		window = min(window<<min(earlier, maxDoublings), maxRedialWait)
+	}
+	failure.retry = now.Add(rand.N(window + 1))
+	p.failures[w.addr] = failure
 }
 
 // turnFor returns when an address may be dialled. A slave that has lost only its own connection to the

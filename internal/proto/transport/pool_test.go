@@ -146,3 +146,32 @@ func TestPool_PromotesNoWatchOfAnEarlierCertificate(t *testing.T) {
 		require.ErrorAs(t, err, new(*tls.CertificateVerificationError))
 	})
 }
+
+func TestPool_BacksOffOnlyFromAnOverloadedMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memtransport.New()
+		ln, err := network.Listen(t.Context(), "overloaded:1")
+		require.NoError(t, err)
+		defer ln.Close()
+		go func() {
+			for nc, err := ln.Accept(); err == nil; nc, err = ln.Accept() {
+				time.AfterFunc(time.Second, func() { _ = nc.Close() }) // as a full Mux does
+			}
+		}()
+		p := NewPool(Dialer{Network: network, TLS: newAuthority(t).config(t, "slave")})
+		defer p.Close()
+		p.SetSpread(time.Second)
+
+		meanInterval := func(addr string) time.Duration {
+			const dials = 50
+			began := time.Now()
+			for range dials {
+				_, err := p.Promote(t.Context(), addr)
+				require.Error(t, err)
+			}
+			return time.Since(began) / dials
+		}
+		require.Less(t, meanInterval("down:1"), time.Second)
+		require.Greater(t, meanInterval("overloaded:1"), 3*time.Second)
+	})
+}

@@ -95,6 +95,7 @@ func (w *watch) observe(envs []message.Envelope) *Uplink {
 			changed: make(chan struct{})}
 		if before.leader == nil {
 			w.latest.roundTrip = time.Since(w.asked)
+			delete(w.pool.failures, w.addr)
 		}
 		w.stopWaiting()
 		close(before.changed)
