@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,7 +34,9 @@ type trashCluster struct {
 }
 
 func (c *trashCluster) startMarathon(size int) {
-	startNode(c.t, c.dir, "marathon", "marathon", "--http", reservePorts(c.t, 1)[0], "--master", c.seeds, "--role", "db")
+	address := reservePorts(c.t, 1)[0]
+	c.marathon.url = "http://" + address
+	startNode(c.t, c.dir, "marathon", "marathon", "--http", address, "--master", c.seeds, "--role", "db")
 	c.awaitOutput("[", "apps", "--json")
 	c.write("db.yaml", fmt.Sprintf(`{"id": "/db", "cpus": 0.1, "mem": 32, "cmd": %q,
 		"upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0, "minUptimeSeconds": 0},
@@ -101,6 +104,31 @@ func (c *trashCluster) undoWrongArchive() {
 	c.awaitServing("before the restore")
 }
 
+// undoCancelledRemoval follows the advice for an app that a cancel has brought back without its data.
+func (c *trashCluster) undoCancelledRemoval() {
+	send := func(method, path, body string) string {
+		r, err := http.NewRequestWithContext(c.t.Context(), method, c.marathon.url+path, strings.NewReader(body))
+		require.NoError(c.t, err)
+		r.Header.Set("Content-Type", "application/json")
+		r.Close = true
+		resp, err := http.DefaultClient.Do(r)
+		require.NoError(c.t, err)
+		defer resp.Body.Close()
+		var answer struct{ DeploymentID, Message string }
+		require.NoError(c.t, json.NewDecoder(resp.Body).Decode(&answer))
+		require.Less(c.t, resp.StatusCode, 300, answer.Message)
+		return answer.DeploymentID
+	}
+	c.insert("before the cancel")
+	stuck := send("PUT", "/v2/groups", `{"id": "/", "apps": [{"id": "/huge", "cmd": "true", "cpus": 64, "mem": 32}]}`)
+	c.awaitOutput("deleted", "volumes", "--trash")
+	send("DELETE", "/v2/deployments/"+stuck, "")
+
+	c.awaitOutput("meros volumes recover", "status")
+	c.sh(0, regexp.MustCompile(`meros volumes recover \S+\.0`).FindString(c.said("status")))
+	c.awaitServing("before the cancel")
+}
+
 // The volume takes 60 % of a small file system, so it can only come back by a rename.
 func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 	t.Parallel()
@@ -119,6 +147,8 @@ func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 
 	c.undoWrongArchive()
 	require.Contains(t, c.sh(0, "head -c 50M /dev/zero >big && tar -cf big.tar big && meros volumes restore /db big.tar --dry-run"), "too full to keep them")
+
+	c.undoCancelledRemoval()
 
 	c.insert("before volumes delete")
 	entry, _ := c.slipAfterDryRun("meros volumes delete /db")
