@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/host/startwatch"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
@@ -99,7 +100,8 @@ type Config struct {
 	Authorizer access.Authorizer
 	// Auditor receives a record of each change, access to a task and denial. Defaults to none.
 	Auditor access.Auditor
-	// Logger defaults to none.
+	// Logger defaults to none, except that slog.Default gets one warning if no master has accepted
+	// the slave or a framework after 10 s.
 	Logger *slog.Logger
 
 	// Master has the master's other settings. Here and below, a field that is set overrides what the
@@ -225,7 +227,7 @@ func (c Config) withDefaults() Config {
 		}
 	}
 	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
+		c.Logger = startwatch.NoLogger()
 	}
 	return c
 }

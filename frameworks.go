@@ -17,6 +17,8 @@ import (
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -73,7 +75,9 @@ func validName(name string) bool {
 
 // Framework returns a configuration for [framework.Run] that connects as the node does. It is for a
 // framework that the program runs itself, without standby. Call it once the node is ready.
-func (n *Node) Framework(name string) framework.Config { return n.config().framework(name, n.Addr()) }
+func (n *Node) Framework(name string) framework.Config {
+	return plain.Clone(n.config().framework(name, n.Addr()))
+}
 
 func (n *Node) serviceConfig(name string) framework.Config {
 	f := n.Framework(name)
@@ -113,7 +117,7 @@ func (n *Node) runFrameworks(ctx context.Context) error {
 	failed := make(chan error, 1)
 	run := func(f func() error) {
 		running.Go(func() {
-			if err := f(); err != nil {
+			if err := goexit.Call(f); err != nil {
 				select {
 				case failed <- err:
 				default:

@@ -12,6 +12,8 @@ import (
 
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/restorewait"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/slave"
@@ -46,6 +48,7 @@ type Node struct {
 //
 // A program whose nodes have a slave must call [slave.Supervise] first in main.
 func New(cfg Config) (*Node, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -301,7 +304,7 @@ func (p *parts) run(run func(context.Context) error) {
 	})
 	go func() {
 		defer close(done)
-		if err := run(ctx); err != nil {
+		if err := goexit.Call(func() error { return run(ctx) }); err != nil {
 			p.fail(err)
 		}
 		p.stop()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -49,7 +50,7 @@ func (s *Session) Accept(offers []offer.OfferID, ops []offer.Operation, opts ...
 			return err
 		}
 	}
-	return s.call(&message.Accept{Last: true, Offers: clone(offers), Operations: clone(ops), Filter: options(opts).filter})
+	return s.call(&message.Accept{Last: true, Offers: plain.Clone(offers), Operations: plain.Clone(ops), Filter: options(opts).filter})
 }
 
 // Launch starts independent tasks on one offer, and declines the rest of it for offer.DefaultRefuse.
@@ -67,15 +68,17 @@ func (s *Session) Decline(offers []offer.OfferID, opts ...Option) error {
 	if err := validateOffers("decline", offers); err != nil {
 		return err
 	}
-	return s.call(&message.Decline{Offers: clone(offers), Filter: options(opts).filter})
+	return s.call(&message.Decline{Offers: plain.Clone(offers), Filter: options(opts).filter})
 }
 
 // Revive clears the filters of roles, or of all of the framework's, and ends their suppression.
-func (s *Session) Revive(roles ...string) error { return s.call(&message.Revive{Roles: clone(roles)}) }
+func (s *Session) Revive(roles ...string) error {
+	return s.call(&message.Revive{Roles: plain.Clone(roles)})
+}
 
 // Suppress stops plain offers for roles, or for all of the framework's, until Revive. Grants for demands still arrive.
 func (s *Session) Suppress(roles ...string) error {
-	return s.call(&message.Suppress{Roles: clone(roles)})
+	return s.call(&message.Suppress{Roles: plain.Clone(roles)})
 }
 
 // Kill requests the end of a task; a status reports when it has ended. Slave may be empty. Repeating
@@ -141,7 +144,7 @@ func (s *Session) Message(slave offer.SlaveID, executor offer.ExecutorID, data [
 	if len(data) > message.MaxDataBytes {
 		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("message: data has %d bytes (allowed: at most %d)", len(data), message.MaxDataBytes))
 	}
-	return s.call(&message.ToExecutor{Slave: slave, Executor: executor, Data: clone(data)})
+	return s.call(&message.ToExecutor{Slave: slave, Executor: executor, Data: plain.Clone(data)})
 }
 
 // ShutdownExecutor ends an executor and its tasks, after the executor's grace period. Statuses
@@ -161,13 +164,14 @@ func (s *Session) Request(role string, needs ...resource.Quantities) error {
 	if err := resource.ValidateRole(role); err != nil {
 		return offer.Refuse(offer.ReasonInvalidField, "request: "+err.Error())
 	}
-	return s.call(&message.Request{Role: role, Needs: clone(needs)})
+	return s.call(&message.Request{Role: role, Needs: plain.Clone(needs)})
 }
 
 // UpdateFramework changes roles, suppressed roles, labels, the failover timeout and similar settings
 // without subscribing again. ID, Principal, User, NoCheckpoint and StandBy cannot change, nor can
 // Name with StandBy. The connection settings are ignored.
 func (s *Session) UpdateFramework(c Config) error {
+	c = plain.Clone(c)
 	c.Masters, c.Detector, c.Network = s.cfg.Masters, s.cfg.Detector, s.cfg.Network
 	if c.ID == "" {
 		c.ID = s.ID()
@@ -193,12 +197,10 @@ func (s *Session) UpdateFramework(c Config) error {
 			return offer.Refuse(f.reason, fmt.Sprintf("framework: update framework: Config.%s %#v: cannot change (allowed: %#v)", f.field, f.is, f.was))
 		}
 	}
-	return s.call(&message.UpdateFramework{Framework: is, Suppressed: clone(c.Suppressed)})
+	return s.call(&message.UpdateFramework{Framework: is, Suppressed: c.Suppressed})
 }
 
 // Teardown removes the framework: its tasks are killed and its ID is retired. The call is repeated,
 // also to a new leader, until a master confirms it; Run then returns nil. Without a confirmation
 // within a minute, Run returns a refusal. No new events reach the handlers meanwhile.
 func (s *Session) Teardown() error { return s.call(&message.Teardown{}) }
-
-func clone[T any](list []T) []T { return append([]T(nil), list...) }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -95,7 +96,8 @@ type Config struct {
 	// Network opens the connections. Defaults to TCP.
 	Network Network
 
-	// Logger defaults to none.
+	// Logger defaults to none, except that slog.Default gets one warning if no master has accepted
+	// the framework after 10 s.
 	Logger *slog.Logger
 	// MaxPending bounds the session's queued calls; further callers block. Defaults to 16,384.
 	MaxPending int
@@ -188,7 +190,7 @@ func (c Config) framework() offer.Framework {
 		f.Capabilities = DefaultCapabilities
 	}
 	if c.OptionalRoles && len(c.Roles) > 1 {
-		f.Labels = append(clone(f.Labels), resource.Label{Key: message.RequiredRolesLabel, Value: "1"})
+		f.Labels = append(plain.Clone(f.Labels), resource.Label{Key: message.RequiredRolesLabel, Value: "1"})
 	}
 	if c.StandBy {
 		f.Capabilities |= offer.StandBy

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -21,7 +22,7 @@ func (s *Session) SupportsDemands() bool { return s.supportsDemands.Load() }
 
 // Declare tells the master what the framework is waiting for; see offer.Demand. Declaring an ID
 // again replaces the demand and keeps its place in the queue. If one demand is invalid, none is
-// declared. The session keeps the slices inside each demand: do not change them afterwards.
+// declared.
 //
 // Grants arrive in Scheduler.Offers, with Offer.Demand set, also while the role is suppressed.
 // Accepting a grant takes its units off the demand. Declining it keeps that slave from the demand
@@ -44,7 +45,7 @@ func (s *Session) Declare(demands ...offer.Demand) error {
 	if len(demands) == 0 {
 		return nil
 	}
-	return s.call(&message.Demands{Declare: clone(demands)})
+	return s.call(&message.Demands{Declare: plain.Clone(demands)})
 }
 
 // Withdraw ends demands. Unknown IDs are ignored. Grants that were already made stay valid, and
@@ -58,7 +59,7 @@ func (s *Session) Withdraw(ids ...offer.DemandID) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return s.call(&message.Demands{Withdraw: clone(ids)})
+	return s.call(&message.Demands{Withdraw: plain.Clone(ids)})
 }
 
 // SetBudget changes the disruption budget of the tasks that were launched with b.Name in their
@@ -79,7 +80,7 @@ func (s *Session) WatchDemands(r DemandReceiver) { s.demandWatcher.Store(&r) }
 
 func (s *Session) deliverDemandStatuses(ctx context.Context, statuses []offer.DemandStatus) {
 	if r := s.demandWatcher.Load(); r != nil && *r != nil {
-		(*r).DemandStatuses(ctx, s, statuses)
+		(*r).DemandStatuses(ctx, s, plain.Clone(statuses))
 	}
 	if r, ok := s.scheduler.(DemandReceiver); ok {
 		r.DemandStatuses(ctx, s, statuses)

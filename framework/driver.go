@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -27,6 +28,7 @@ const simulated = "simulated:5050"
 // NewDriver returns a Driver. Config.Masters and Config.Detector are not needed. Handlers receive
 // ctx.
 func NewDriver(ctx context.Context, cfg Config, scheduler Scheduler) (*Driver, error) {
+	cfg = plain.Clone(cfg)
 	if cfg.Detector == nil && len(cfg.Masters) == 0 {
 		cfg.Masters = []string{simulated}
 	}
@@ -69,5 +71,5 @@ func (d *Driver) BindClock(now func() time.Time, after func(d time.Duration, do 
 // scheduler will call Session.Acknowledge later. An error ends the session.
 func (d *Driver) Handle(m message.Message) (ok, held bool, err error) {
 	d.s.told(m)
-	return d.h.deliver(d.ctx, m)
+	return d.h.deliver(d.ctx, plain.Clone(m)) // a simulated master may still use m
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -13,8 +14,9 @@ import (
 
 // handlers calls the user's methods one at a time. Its queue is bounded by what the core delivers before an answer.
 type handlers struct {
-	s    *Session
-	wake chan struct{} // has a token when queue has grown
+	s     *Session
+	wake  chan struct{} // has a token when queue has grown
+	watch handlerWatch
 
 	mu     sync.Mutex
 	queue  []frameworkcore.Deliver
@@ -119,12 +121,11 @@ func (h *handlers) caught(method string, err *error) {
 
 // deliver calls the method that m is for. Ok says that m was taken over, held that it will be.
 func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held bool, err error) {
-	method := ""
+	method := methodFor(m)
+	h.watch.begin(method)
+	defer h.watch.end()
 	defer func() {
 		if p := recover(); p != nil {
-			if method == "" {
-				method = fmt.Sprintf("%T", m)
-			}
 			ok, held, err = false, false, h.panicked(method, p)
 		}
 	}()
@@ -137,17 +138,14 @@ func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held boo
 	s, user := h.s, h.s.scheduler
 	switch m := m.(type) {
 	case *message.Subscribed:
-		method = "Subscribed"
 		s.supportsDemands.Store(m.Demands)
 		s.leaderEpoch.Store(m.Reign)
 		s.hold.set(s, m.OnHold)
 		s.reconciled.marks = m.Marks
 		return fatal(user.Subscribed(ctx, s))
 	case *message.Offers:
-		method = "Offers"
-		return fatal(user.Offers(ctx, s, m.Offers))
+		return fatal(user.Offers(ctx, s, plain.Clone(m.Offers))) // decoded offers share equal resources
 	case *message.Update:
-		method = "Status"
 		s.launches.observe(s, m.Status)
 		err := user.Status(ctx, s, *m.Status)
 		if held := errors.Is(err, ErrHeld); held || err == nil {
@@ -156,21 +154,19 @@ func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held boo
 		s.log.Warn("the scheduler returned an error for a status; it will be delivered again", "task", m.Status.TaskID, "state", m.Status.State.String(), "err", err)
 		return false, false, nil
 	case *message.OperationUpdate:
-		method = "OperationStatus"
 		if u, is := user.(OperationReceiver); is {
 			return u.OperationStatus(ctx, s, m.Status) == nil, false, nil
 		}
 	case *message.StoreAnswer:
-		method = "a callback of the store"
 		s.store.answer(m)
 	default:
-		method = h.deliverOptional(ctx, m)
+		h.deliverOptional(ctx, m)
 	}
 	return true, false, nil
 }
 
 // deliverOptional calls the methods of the optional interfaces that have no result.
-func (h *handlers) deliverOptional(ctx context.Context, m message.Message) string {
+func (h *handlers) deliverOptional(ctx context.Context, m message.Message) {
 	s, user := h.s, h.s.scheduler
 	switch m := m.(type) {
 	case *message.Rescind:
@@ -218,6 +214,42 @@ func (h *handlers) deliverOptional(ctx context.Context, m message.Message) strin
 		if u, is := user.(Disconnecter); is {
 			u.Disconnected(ctx, s)
 		}
+	}
+}
+
+// methodFor names the handler of a message, for errors and problems.
+func methodFor(m message.Message) string {
+	switch m.(type) {
+	case *message.Subscribed:
+		return "Subscribed"
+	case *message.Offers:
+		return "Offers"
+	case *message.Update:
+		return "Status"
+	case *message.OperationUpdate:
+		return "OperationStatus"
+	case *message.StoreAnswer:
+		return "a callback of the store"
+	case *message.Rescind:
+		return "Rescinded"
+	case *message.DemandStatuses:
+		return "DemandStatuses"
+	case *message.SlaveList:
+		return "WatchSlaves"
+	case *message.VolumePage:
+		return "ListVolumes"
+	case *message.Draining:
+		return "Draining"
+	case *message.FromExecutor:
+		return "Message"
+	case *message.Relay:
+		return "InstanceMessage"
+	case *message.Failure:
+		return "Failed"
+	case *message.Error:
+		return "Refused"
+	case *message.Leader:
+		return "Disconnected"
 	}
 	return fmt.Sprintf("%T", m)
 }

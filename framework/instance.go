@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -29,14 +30,13 @@ type InstanceReceiver interface {
 
 // MessageInstance sends bytes from a stand-by instance to LeadingInstance, or from the leading
 // instance to one that has written to it. Delivery is best effort: the message is dropped while
-// either side is not connected, and by masters that are too old to forward it. The session keeps
-// data, so do not change it.
+// either side is not connected, and by masters that are too old to forward it.
 func (s *Session) MessageInstance(to Instance, data []byte) error {
 	if len(data) > MaxInstanceMessage {
 		return offer.Refuse(offer.ReasonTooLarge,
 			fmt.Sprintf("message to an instance: data has %d bytes (allowed: at most %d)", len(data), MaxInstanceMessage))
 	}
-	return s.call(&message.Relay{Instance: uint64(to), Data: data})
+	return s.call(&message.Relay{Instance: uint64(to), Data: plain.Clone(data)})
 }
 
 func (s *Session) announceStart() {

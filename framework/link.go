@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/core/message"
@@ -29,6 +30,7 @@ type link struct {
 	own      *transport.AddressDetector // closed with the link; nil if the detector is the user's
 	dialer   transport.Dialer
 	log      *slog.Logger
+	exited   func(error) // see goexit.Group
 
 	// Of the loop that performs effects.
 	pending []message.Envelope
@@ -100,7 +102,7 @@ func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (aliv
 	stop := context.AfterFunc(ctx, func() { c.CloseAfterFlush(flushTimeout) })
 	defer stop()
 	wctx, cancel := context.WithCancel(ctx)
-	var watch sync.WaitGroup
+	watch := goexit.Group{Exited: l.exited}
 	watch.Go(func() {
 		if p, err := transport.Successor(wctx, l.detector, leader, c); err == nil { // this one may hang, or be cut off without knowing
 			l.log.Info("another master leads", "address", p.Address)

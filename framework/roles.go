@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -19,9 +20,9 @@ func (s *Session) JoinRoles(roles, suppressed []string) error {
 		f.Roles = []string{resource.AnyRole}
 	}
 	if !slices.ContainsFunc(f.Labels, func(l resource.Label) bool { return l.Key == message.RequiredRolesLabel }) {
-		f.Labels = append(clone(f.Labels), resource.Label{Key: message.RequiredRolesLabel, Value: strconv.Itoa(len(f.Roles))})
+		f.Labels = append(plain.Clone(f.Labels), resource.Label{Key: message.RequiredRolesLabel, Value: strconv.Itoa(len(f.Roles))})
 	}
-	f.Roles = clone(f.Roles)
+	f.Roles = plain.Clone(f.Roles)
 	for _, role := range roles {
 		if !slices.Contains(f.Roles, role) {
 			f.Roles = append(f.Roles, role)
@@ -30,5 +31,5 @@ func (s *Session) JoinRoles(roles, suppressed []string) error {
 	if bad := offer.ValidateRoles(f.Roles); bad != nil {
 		return bad
 	}
-	return s.call(&message.UpdateFramework{Framework: f, Suppressed: clone(suppressed)})
+	return s.call(&message.UpdateFramework{Framework: f, Suppressed: plain.Clone(suppressed)})
 }

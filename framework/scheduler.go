@@ -10,7 +10,8 @@ import (
 // A Scheduler is the user's program. Its methods, and those of the optional interfaces, are the
 // session's handlers. They are called one at a time on one goroutine, so a slow handler delays only
 // its own framework. The context ends with the session. A panic ends the session with an error
-// that has the stack; see [RestartOnPanic].
+// that has the stack; see [RestartOnPanic]. So does runtime.Goexit, which t.Fatal calls. A handler that
+// has run for 30 s is logged, and listed as the problem "scheduler-blocked". Its arguments are its own.
 type Scheduler interface {
 	// Subscribed is called after the first subscription and after each reconnection. An error ends
 	// the session.

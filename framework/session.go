@@ -1,6 +1,7 @@
 package framework
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,16 +11,19 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/host/runloop"
+	"github.com/meros-project/meros/internal/host/startwatch"
 	"github.com/meros-project/meros/offer"
 )
 
 // A Session is a framework's connection to the cluster, across master failovers. Its methods are
 // safe for concurrent use, also from handlers. They return as soon as the call is queued, or with an
 // *offer.Refusal for invalid input, or with ErrEnded. Launches and messages first wait while 8 MiB
-// are queued for the master.
+// are queued for the master. They copy their arguments, so the caller may reuse those.
 type Session struct {
 	cfg        Config
 	scheduler  Scheduler
@@ -27,6 +31,7 @@ type Session struct {
 	core       stateMachine // of the loop
 	loop       loop
 	link       *link
+	start      *startwatch.Watch
 	direct     func(message.Message) // set by a Driver, which takes the loop's place
 	clock      *clock                // set by a Driver
 	calls      *handlers
@@ -74,6 +79,7 @@ func Run(ctx context.Context, cfg Config, scheduler Scheduler) error {
 
 // New returns a session. It opens no connection and starts no goroutine until Run.
 func New(cfg Config, scheduler Scheduler) (*Session, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -82,7 +88,7 @@ func New(cfg Config, scheduler Scheduler) (*Session, error) {
 	}
 	s := &Session{cfg: cfg, scheduler: scheduler, log: cfg.Logger, ready: make(chan struct{})}
 	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
+		s.log = startwatch.NoLogger()
 	}
 	s.id.Store(cfg.ID)
 	core, err := newCore(cfg, scheduler)
@@ -90,7 +96,9 @@ func New(cfg Config, scheduler Scheduler) (*Session, error) {
 		return nil, err
 	}
 	s.core = core
-	s.link, s.calls = newLink(cfg, s.log), newHandlers(s)
+	s.start = startwatch.New(s.log)
+	s.link = newLink(cfg, s.start.Logger())
+	s.calls = newHandlers(s)
 	s.loop = runloop.New(runloop.Config[frameworkcore.Event, frameworkcore.Effect]{
 		Core:    stepper{s},
 		Tick:    frameworkcore.Tick{},
@@ -102,7 +110,8 @@ func New(cfg Config, scheduler Scheduler) (*Session, error) {
 }
 
 // Run serves the session. It returns nil when ctx ends or a Teardown completes, and an error when a
-// handler fails or panics or when the master refuses the framework (an *offer.Refusal). All of the
+// handler fails, panics or calls runtime.Goexit, or
+// when the master refuses the framework (an *offer.Refusal). All of the
 // session's goroutines have ended by then. Ending ctx leaves the tasks running for the failover
 // timeout. Run may be called once.
 func (s *Session) Run(ctx context.Context) error {
@@ -120,19 +129,30 @@ func (s *Session) Run(ctx context.Context) error {
 	if p, restarted := ctx.Value(lastPanicKey{}).(lastPanic); restarted {
 		s.After(0, p.report)
 	}
-	var wg sync.WaitGroup
+
+	var exit goexit.First
+	wg := goexit.Group{Exited: exit.Cancels(cancel)}
+	s.link.exited = wg.Exited
+	wg.Go(func() {
+		s.start.Run(ctx, s.cfg.Detector, "the Meros framework has not subscribed yet; it keeps trying", "name", s.cfg.Name)
+	})
+	wg.Go(func() { s.calls.watch.run(ctx, s) })
 	wg.Go(func() { s.link.run(inner, s.loop) })
 	wg.Go(func() {
+		defer s.loop.Complete(frameworkcore.Stopping{})
 		if err := s.calls.run(ctx); err != nil {
 			cancel(err)
 		}
-		s.loop.Complete(frameworkcore.Stopping{})
 	})
+
 	err := s.guard(inner)
 	cancel(nil)
 	stop()
 	wg.Wait()
-	s.store.end(s.outcome)
+	if err := cmp.Or(exit.Err(), s.store.end(s.outcome)); err != nil {
+		return fmt.Errorf("framework: %w", err)
+	}
+
 	switch cause := context.Cause(ctx); {
 	case s.ended:
 		return s.outcome
@@ -222,6 +242,10 @@ func (s *Session) call(m message.Message) error {
 func (s *Session) perform(effects []frameworkcore.Effect) error {
 	defer s.link.flush()
 	s.link.know(s.core.Cluster(), s.core.Reign())
+	if s.core.Cluster() != "" { // it has subscribed, or stands by
+		s.start.Admitted()
+	}
+
 	for _, e := range effects {
 		switch e := e.(type) {
 		case frameworkcore.Send:

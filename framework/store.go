@@ -1,12 +1,15 @@
 package framework
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
 	"sync"
 
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -30,7 +33,7 @@ func (s *Session) AdmitToStore(changes []keyvalue.Change, done func(keyvalue.Out
 
 func (s *Session) commitStore(changes []keyvalue.Change, admits bool, done func(keyvalue.Outcome)) {
 	s.callStore(func(token uint64) message.Message {
-		return &message.CommitStore{Seq: token, Last: true, Commits: [][]keyvalue.Change{changes}, Admits: admits}
+		return &message.CommitStore{Seq: token, Last: true, Commits: [][]keyvalue.Change{plain.Clone(changes)}, Admits: admits}
 	}, func(m *message.StoreAnswer) {
 		if len(m.Outcomes) == 0 {
 			done(keyvalue.Outcome{Reason: m.Reason})
@@ -53,7 +56,7 @@ func (s *Session) ListStore(prefix string, one bool, done func([]keyvalue.Entry,
 // in no order with other calls. A master of an earlier release gives ReasonUnsupported.
 func (s *Session) ViewStore(q keyvalue.Query, done func(keyvalue.Excerpts, offer.Reason)) {
 	s.callStore(func(token uint64) message.Message {
-		return &message.ReadStore{Seq: token, View: &q}
+		return &message.ReadStore{Seq: token, View: plain.Clone(&q)}
 	}, func(m *message.StoreAnswer) { done(m.Excerpts, m.Reason) })
 }
 
@@ -80,6 +83,7 @@ type storeCalls struct {
 	failed  []func(*message.StoreAnswer)
 	telling bool // those that have failed
 	told    sync.Cond
+	exit    error // of the first of their callbacks that has exited its goroutine
 }
 
 func (s *Session) callStore(call func(token uint64) message.Message, answered func(*message.StoreAnswer)) {
@@ -141,10 +145,15 @@ func (c *storeCalls) tellFailed() {
 			reason = offer.ReasonShuttingDown
 		}
 		c.mu.Unlock()
+		var exit error
 		for _, answered := range batch {
-			answered(&message.StoreAnswer{Reason: reason})
+			exit = cmp.Or(exit, goexit.Call(func() error {
+				answered(&message.StoreAnswer{Reason: reason})
+				return nil
+			}))
 		}
 		c.mu.Lock()
+		c.exit = cmp.Or(c.exit, exit)
 	}
 	c.telling = false
 	if c.told.L != nil {
@@ -153,7 +162,7 @@ func (c *storeCalls) tellFailed() {
 }
 
 // end answers what is left when the session is over, and returns when that is done.
-func (c *storeCalls) end(outcome error) {
+func (c *storeCalls) end(outcome error) (exit error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.told.L, c.over = &c.mu, true
@@ -167,4 +176,5 @@ func (c *storeCalls) end(outcome error) {
 	for c.telling {
 		c.told.Wait()
 	}
+	return c.exit
 }

@@ -97,6 +97,9 @@ func (h *handlers) fire(ctx context.Context, t *timer) (err error) {
 	if stopped {
 		return nil
 	}
+
+	h.watch.begin("After")
+	defer h.watch.end()
 	defer h.caught("After", &err)
 	if err := t.f(ctx, h.s); err != nil {
 		return &handlerError{method: "After", err: err}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -27,9 +28,9 @@ type volumeQuery struct {
 
 // ListVolumes asks the master which persistent volumes exist, since a framework's own records can be
 // old or lost. It calls done once, as a handler, unless the session ends first. The question is
-// repeated until a master answers; done gets an error if that master is too old. Do not change the
-// query meanwhile.
+// repeated until a master answers; done gets an error if that master is too old.
 func (s *Session) ListVolumes(query offer.VolumeQuery, done func(offer.VolumeList, error)) {
+	query = plain.Clone(query)
 	s.After(0, func(context.Context, *Session) error {
 		s.volumes.serial++
 		q := &volumeQuery{request: message.ListVolumes{Serial: s.volumes.serial, VolumeQuery: query}, done: done}

@@ -2,8 +2,13 @@
 // shares their resources among frameworks through offers and demands, and forwards task status
 // updates. The other masters redirect clients to it.
 //
-//	m, err := master.New(master.Config{Election: election.Standalone(), Listen: "127.0.0.1:5050"})
+//	elector := election.Standalone(election.InDir("data/master"))
+//	m, err := master.New(master.Config{Election: elector, Listen: "127.0.0.1:5050", Logger: slog.Default()})
+//	...
 //	err = m.Run(ctx)
+//
+// Without a directory each start founds a new cluster, which the slaves of the last one do not join.
+// Other goroutines can wait with [Master.AwaitLeadership], and then read [Master.Addr].
 //
 // For high availability, run three or five masters with an Elector from election/raft or
 // election/zookeeper. To run a master, a slave and frameworks together, use the root package meros.

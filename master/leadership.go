@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/host/recording"
@@ -158,7 +159,7 @@ func (ep *epoch) run(ctx context.Context) error {
 			d.lead(ctx, ep)
 		}
 	}
-	err := ep.runLoop(ctx)
+	err := goexit.Call(func() error { return ep.runLoop(ctx) }) // hooks and allocators run there
 	cancel()
 	<-stop
 	<-raised

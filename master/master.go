@@ -18,6 +18,9 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/host/memory"
@@ -56,9 +59,10 @@ type Master struct {
 	sawLeader atomic.Bool // any master has led since this one started
 
 	started  atomic.Bool
+	ended    atomic.Bool // Run has returned
 	ready    chan struct{}
 	current  atomic.Pointer[epoch] // nil when this master does not lead
-	wg       sync.WaitGroup        // connections and what else must end before Run returns
+	wg       goexit.Group          // connections and what else must end before Run returns
 	accepted atomic.Uint64         // connections so far
 	// decoders limits concurrent decoding, so that a fleet that reconnects at once cannot starve
 	// the election's heartbeats.
@@ -92,6 +96,7 @@ type Master struct {
 
 // New creates a master. It opens no file or socket and starts no goroutine until Run.
 func New(cfg Config) (*Master, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -123,6 +128,31 @@ func New(cfg Config) (*Master, error) {
 
 // Ready is closed once the master accepts connections. There may be no leader yet; see Leader.
 func (m *Master) Ready() <-chan struct{} { return m.ready }
+
+// Addr returns the host:port by which others reach this master, with the real port if Config.Listen
+// has port 0. It is empty until Ready is closed.
+func (m *Master) Addr() string {
+	select {
+	case <-m.ready:
+		return m.advertise
+	default:
+		return ""
+	}
+}
+
+// AwaitLeadership returns nil once this master is ready and leads, so that it takes operator calls. It
+// returns an error when ctx ends or Run has returned. A follower goes on waiting.
+func (m *Master) AwaitLeadership(ctx context.Context) error {
+	for m.Addr() == "" || !m.leads() {
+		if m.ended.Load() {
+			return errors.New("master: await leadership: Run has returned")
+		}
+		if !retry.Sleep(ctx, 10*time.Millisecond) {
+			return fmt.Errorf("master: await leadership: %w", context.Cause(ctx))
+		}
+	}
+	return nil
+}
 
 // Handler serves the master's HTTP API, which docs/http.md lists. A follower forwards to the leader
 // what only the leader can answer. Run serves the same API on the master's own port, where a
@@ -164,6 +194,7 @@ func (m *Master) Run(ctx context.Context) error {
 	if m.started.Swap(true) {
 		return errors.New("master: Run was called twice")
 	}
+	defer m.ended.Store(true)
 	ln, err := m.listen(ctx)
 	if err != nil {
 		return err
@@ -181,7 +212,9 @@ func (m *Master) Run(ctx context.Context) error {
 	outer := ctx
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(outer))
 	defer cancel(nil)
-	var parts sync.WaitGroup
+	var exit goexit.First
+	m.wg.Exited = exit.Cancels(cancel)
+	parts := goexit.Group{Exited: m.wg.Exited}
 	parts.Go(func() { m.stopAfterFlush(outer, ctx, func() { cancel(nil) }) })
 	part := func(f func() error) {
 		parts.Go(func() {
@@ -194,9 +227,13 @@ func (m *Master) Run(ctx context.Context) error {
 	changed := m.cfg.Election.LeaderChanged()
 	masters = m.withoutTasks(masters)
 	defer masters.Close()
-	part(func() error { return m.elect(ctx, masters) })
+	electorEnded := make(chan struct{})
+	part(func() error {
+		defer close(electorEnded)
+		return m.elect(ctx, masters)
+	})
 	part(func() error { return m.values.Watch(ctx) })
-	part(func() error { return m.serveTerms(ctx) })
+	part(func() error { return m.serveTerms(ctx, electorEnded) })
 	part(func() error { return m.accept(ctx, nodes) })
 	part(func() error { return m.serveHTTP(ctx, web) })
 	part(func() error { return mux.Run(ctx) })
@@ -213,6 +250,9 @@ func (m *Master) Run(ctx context.Context) error {
 	m.closeAll()
 	m.tunnels.broker.Close()
 	m.wg.Wait()
+	if err := exit.Err(); err != nil {
+		return fmt.Errorf("master: %w", err)
+	}
 	if f := (*failure)(nil); errors.As(context.Cause(ctx), &f) {
 		return f.err
 	}
@@ -291,8 +331,17 @@ func (m *Master) openingEntry(then ...registry.Op) []byte {
 }
 
 // serveTerms leads for each Term that the elector grants. After a failure it resigns and returns.
-func (m *Master) serveTerms(ctx context.Context) error {
-	for term := range m.cfg.Election.Terms() {
+func (m *Master) serveTerms(ctx context.Context, electorEnded <-chan struct{}) error {
+	for terms := m.cfg.Election.Terms(); ; {
+		var term election.Term
+		select {
+		case term = <-terms:
+		case <-electorEnded: // one that has exited its goroutine closes nothing
+		}
+		if term == nil {
+			return nil
+		}
+
 		if ctx.Err() != nil {
 			continue // until the elector closes the channel
 		}
@@ -305,7 +354,6 @@ func (m *Master) serveTerms(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
 }
 
 func (m *Master) lead(ctx context.Context, term election.Term) error {
@@ -323,9 +371,7 @@ func (m *Master) lead(ctx context.Context, term election.Term) error {
 	}
 	m.current.Store(ep)
 	m.broadcastLeader()
-	if f := m.cfg.Hooks.Elected; f != nil {
-		f(term.Reign())
-	}
+	m.callHook(m.cfg.Hooks.Elected, term.Reign())
 	stop := context.AfterFunc(ctx, func() { m.current.CompareAndSwap(ep, nil) })
 	defer stop()
 	gone := make(chan struct{})
@@ -340,11 +386,18 @@ func (m *Master) lead(ctx context.Context, term election.Term) error {
 	close(gone)
 	m.current.CompareAndSwap(ep, nil)
 	m.log.Info("no longer leading", "reign", term.Reign())
-	if f := m.cfg.Hooks.Deposed; f != nil {
-		f(term.Reign())
-	}
+	m.callHook(m.cfg.Hooks.Deposed, term.Reign())
 	m.broadcastLeader()
 	return err
+}
+
+// callHook lets the epoch end in order even if the hook exits its goroutine.
+func (m *Master) callHook(hook func(uint64), reign uint64) {
+	if hook != nil {
+		call := goexit.Group{Exited: m.wg.Exited}
+		call.Go(func() { hook(reign) })
+		call.Wait()
+	}
 }
 
 // announceLeaders broadcasts each leader change, starting with the one that closes changed.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/replicas"
@@ -88,7 +89,7 @@ func (m *Master) operate(ctx context.Context, what string, call message.Operate)
 	}
 	answer := make(chan *offer.Refusal, 1)
 	caller, _ := access.PrincipalFrom(ctx)
-	ep.operate(ctx, caller.Name, call, func(refusal *offer.Refusal) { answer <- refusal })
+	ep.operate(ctx, caller.Name, plain.Clone(call), func(refusal *offer.Refusal) { answer <- refusal })
 	select {
 	case refusal := <-answer:
 		if refusal != nil {

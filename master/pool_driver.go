@@ -5,9 +5,9 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -30,7 +30,7 @@ type poolDriver struct {
 	ep    *epoch
 	ctx   context.Context // ends with the core
 	core  poolStateMachine
-	calls sync.WaitGroup
+	calls goexit.Group
 	// failed is a write with an unknown outcome. The core is ahead of the registry then, and is replaced.
 	failed     error
 	events     chan poolcore.Event
@@ -96,6 +96,7 @@ func (ep *epoch) drivePools(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	d := &poolDriver{ep: ep, ctx: ctx, core: core, events: make(chan poolcore.Event), operations: make(chan struct{}, maxPoolOperations)}
+	d.calls.Exited = ep.m.wg.Exited
 	defer d.calls.Wait()
 	defer cancel()
 	if core.Pools() > 0 || len(ep.m.cfg.Providers) > 0 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -24,7 +25,7 @@ type poolState struct {
 // SetPool adds a pool, or replaces the one of its name. That ends a pause, and forgets the sizes that
 // were learnt. Call it on the leader. A refusal is an *offer.Refusal that names the field.
 func (m *Master) SetPool(ctx context.Context, p pool.Pool) error {
-	p = clonePool(p)
+	p = plain.Clone(p)
 	err := m.checkPool(ctx, p)
 	if err == nil {
 		err = m.raiseLevel(ctx, registry.ObjectLevel, "a pool")
@@ -41,7 +42,7 @@ func (m *Master) SetPool(ctx context.Context, p pool.Pool) error {
 // PlanPool says what SetPool would lead to for the present queue (a dry run). It stores nothing and
 // makes no machine. Call it on the leader.
 func (m *Master) PlanPool(ctx context.Context, p pool.Pool) (pool.Plan, error) {
-	p = clonePool(p)
+	p = plain.Clone(p)
 	var plan pool.Plan
 	err := m.checkPool(ctx, p)
 	if err == nil {
@@ -65,7 +66,7 @@ func (m *Master) Pools(ctx context.Context) ([]pool.Status, error) {
 		return nil, fmt.Errorf("master: list the pools: %w", err)
 	}
 	for i := range list {
-		list[i].Pool = clonePool(list[i].Pool)
+		list[i].Pool = plain.Clone(list[i].Pool)
 	}
 	return list, nil
 }
@@ -105,14 +106,6 @@ func (s poolSource) Prospects(ctx context.Context, role string) ([]poolcore.Pros
 		return nil, fmt.Errorf("master: list the types of the pools: %w", err)
 	}
 	return list, nil
-}
-
-func clonePool(p pool.Pool) pool.Pool {
-	p.Settings, p.Types, p.Roles = maps.Clone(p.Settings), slices.Clone(p.Types), slices.Clone(p.Roles)
-	for i := range p.Types {
-		p.Types[i].Settings = maps.Clone(p.Types[i].Settings)
-	}
-	return p
 }
 
 func (m *Master) checkPool(ctx context.Context, p pool.Pool) error {

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/host/startwatch"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/bridge"
@@ -293,7 +294,8 @@ type Config struct {
 
 	// Observer receives the slave's events. Defaults to none.
 	Observer Observer
-	// Logger defaults to none.
+	// Logger defaults to none, except that slog.Default gets one warning if no master has accepted
+	// the slave after 10 s.
 	Logger *slog.Logger
 }
 
@@ -496,7 +498,7 @@ func (c Config) withDefaults() Config {
 		c.CompactBytes = 16 << 20
 	}
 	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
+		c.Logger = startwatch.NoLogger()
 	}
 	return c
 }

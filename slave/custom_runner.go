@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -27,7 +28,7 @@ type customRunner struct {
 	events    func(isolation.Event)
 	ctx       context.Context // ends with Close
 	stop      context.CancelFunc
-	preparing sync.WaitGroup
+	preparing goexit.Group
 	sandboxes sync.Map // paths by container, until it has ended
 
 	mu      sync.Mutex // held during calls of runner
@@ -45,6 +46,7 @@ type pendingStart struct {
 
 func newCustomRunner(s *Slave, name string, runner isolation.Runner) *customRunner {
 	r := &customRunner{s: s, name: name, runner: runner, pending: map[string]*pendingStart{}, failed: map[string]bool{}}
+	r.preparing.Exited = s.wg.Exited
 	if d, ok := runner.(isolation.Declarer); !ok || !slices.Contains(d.Enforces(), isolation.FeatureSimulated) {
 		r.support = s.cfg.runnerSupport(runner)
 		r.preparer = newPreparer(s, runner)

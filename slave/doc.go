@@ -4,13 +4,14 @@
 //
 //	func main() {
 //		slave.Supervise(slave.Funcs{"resize": resize})
-//		s, err := slave.New(slave.Config{Masters: []string{"127.0.0.1:5050"}, WorkDir: "/var/lib/meros"})
+//		s, err := slave.New(slave.Config{Masters: []string{"127.0.0.1:5050"}, WorkDir: "/var/lib/meros", Logger: slog.Default()})
 //		...
 //		err = s.Run(ctx)
 //	}
 //
 // [Supervise] must come first in main, because the slave starts copies of the program as task
-// supervisors and function tasks.
+// supervisors and function tasks. A work directory belongs to the first cluster that admits the slave,
+// so the master must keep its state too.
 //
 // # Restarts
 //

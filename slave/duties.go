@@ -12,6 +12,9 @@ import (
 // its problems to s.report. What it needs on the host is opened, in order, by Slave.open.
 func (s *Slave) duties() []func(context.Context) {
 	return []func(context.Context){
+		func(ctx context.Context) {
+			s.start.Run(ctx, s.cfg.Detector, "the Meros slave has not registered yet; it keeps trying")
+		},
 		s.runCollector,
 		func(ctx context.Context) { s.running.run(ctx, s.cfg.Logger) },
 		s.watchCertificate,

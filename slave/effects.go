@@ -178,6 +178,7 @@ func (s *Slave) noteRegistration() {
 	case <-s.ready:
 	default:
 		close(s.ready)
+		s.start.Admitted()
 	}
 	s.cfg.Logger.Info("registered", "slave", id, "cluster", s.core.Cluster(), "reign", s.core.Reign())
 	if f := s.cfg.Observer.Registered; f != nil {
@@ -198,6 +199,12 @@ func (s *Slave) compactIfDue() {
 
 func (s *Slave) logEvent(e slavecore.Note) {
 	s.instruments.notes.Add(e.Event)
+	if e.Reason == offer.ReasonWrongCluster {
+		s.start.Refused(e.Text + "; start the master with that cluster's state, or give the slave another work directory")
+	} else if e.Event == "refused" {
+		s.start.Refused(e.Text)
+	}
+
 	level := slog.LevelInfo
 	if e.Event == "problem found" || e.Event == "refused" && e.Reason != offer.ReasonNotLeader {
 		level = slog.LevelWarn

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/isolation"
@@ -89,7 +90,8 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if err := s.openExecutorAPI(ctx); err != nil {
 		return closers, err
 	}
-	if err := s.runners.open(ctx, s, s.journaledContainers(s.core.Compact())); err != nil { // compaction drops finished work
+	known := s.journaledContainers(s.core.Compact()) // compaction drops finished work
+	if err := goexit.Call(func() error { return s.runners.open(ctx, s, known) }); err != nil {
 		return closers, err
 	}
 	opened = true

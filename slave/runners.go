@@ -101,7 +101,7 @@ func (r *runners) buildSupervisor(ctx context.Context, s *Slave) (support offer.
 	}
 	runner := supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Memory: s.cfg.memoryDir(), FormerMemory: s.cfg.formerMemoryDir(),
 		Isolation: chain, Ready: s.cfg.ReadySupervisors,
-		OutputBytes: s.cfg.OutputBytes, OutputFiles: s.cfg.OutputFiles, Logger: s.cfg.Logger})
+		OutputBytes: s.cfg.OutputBytes, OutputFiles: s.cfg.OutputFiles, Logger: s.cfg.Logger, Exited: s.wg.Exited})
 	r.own, r.ownMeter = runner, chain
 	r.tryLaunch = func() error { return s.tryLaunch(ctx, runner, chain) }
 	return s.cfg.hostSupport(chain), nil

@@ -14,10 +14,13 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/tunnel"
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/host/runloop"
+	"github.com/meros-project/meros/internal/host/startwatch"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/uplink"
 	"github.com/meros-project/meros/isolation/cgroup"
@@ -97,11 +100,13 @@ type Slave struct {
 	writes            []journal.Item // checkpoints that wait for the end of a batch of effects
 	out               []outgoing
 	stopped           error // the refusal of the core's Stop effect
-	wg                sync.WaitGroup
+	wg                goexit.Group
+	start             *startwatch.Watch
 }
 
 // New creates a Slave, which opens and starts nothing until Run. It fails if Config.Validate does.
 func New(cfg Config) (*Slave, error) {
+	cfg = plain.Clone(cfg)
 	if runtime.GOOS == "windows" {
 		return nil, fmt.Errorf("slave: a slave cannot run on Windows (allowed: Linux); masters, frameworks and clients can: %w", errors.ErrUnsupported)
 	}
@@ -111,6 +116,7 @@ func New(cfg Config) (*Slave, error) {
 	s := &Slave{cfg: cfg.withDefaults(), ready: make(chan struct{}), instruments: newInstruments(), queries: make(chan func(), 1)}
 	s.id.Store(offer.SlaveID(""))
 	s.report = func(events ...slavecore.Event) { s.loop.Complete(events...) }
+	s.start = startwatch.New(s.cfg.Logger)
 	s.collector.init()
 	s.files = s.newFileReader()
 	s.volumes = s.newVolumes()
@@ -175,6 +181,11 @@ func (s *Slave) Run(ctx context.Context) error {
 	if s.cfg.Executors != nil {
 		defer s.cfg.Executors.Close()
 	}
+
+	inner, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	var exit goexit.First
+	s.wg.Exited = exit.Cancels(cancel)
 	closers, err := s.open(ctx)
 	defer func() {
 		for i := len(closers) - 1; i >= 0; i-- {
@@ -189,22 +200,21 @@ func (s *Slave) Run(ctx context.Context) error {
 	}
 	s.serving.Store(&s.workDir.Path)
 	defer s.serving.Store(nil)
-	inner, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	defer cancel(nil)
 	s.startDuties(inner, cancel)
 	stop := context.AfterFunc(ctx, func() {
 		s.loop.Complete(slavecore.StopAsked{Leave: s.cfg.Leave || s.leaving.Load(), EndTasks: s.cfg.TasksEndWithNode})
 	})
 	defer stop()
 	s.loop.Complete(slavecore.Tick{})
-	err = s.loop.Run(inner)
+	err = goexit.Call(func() error { return s.loop.Run(inner) }) // observers and runners run there
 	switch {
 	case errors.Is(err, errStop):
 		err = s.stopped
 	case err == nil && inner.Err() != nil:
 		err = context.Cause(inner)
 	}
-	return errors.Join(err, s.stopDuties(cancel))
+	err = errors.Join(err, s.stopDuties(cancel))
+	return cmp.Or(exit.Err(), err)
 }
 
 // open opens everything that Run needs. The caller must call closers, even after an error.
@@ -224,7 +234,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		closers = append(closers, func() { _ = s.listener.Close() })
 	}
 	dialer := transport.Dialer{Network: s.cfg.Network, TLS: s.cfg.TLS, Domain: s.cfg.TLSDomain, Insecure: s.cfg.Insecure}
-	s.uplink = uplink.New(s.cfg.Detector, s.cfg.Masters, dialer, s.cfg.Logger)
+	s.uplink = uplink.New(s.cfg.Detector, s.cfg.Masters, dialer, s.start.Logger())
 	s.dialer = s.uplink.Dialer
 	closers = append(closers, s.uplink.Close)
 	if err := s.openNetwork(ctx); err != nil {

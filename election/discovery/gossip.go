@@ -20,6 +20,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/retry"
 )
 
@@ -63,6 +64,7 @@ type Gossip struct {
 
 // New returns a member, or an error that names the field of cfg that is wrong. No socket or goroutine is opened before Run.
 func New(cfg Config) (*Gossip, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

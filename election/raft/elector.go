@@ -14,8 +14,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	hraft "github.com/hashicorp/raft"
+
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/internal/stall"
+	"github.com/meros-project/meros/internal/base/plain"
 )
 
 const (
@@ -89,6 +91,7 @@ func (e *Elector) spawn(f func()) bool {
 // New returns an elector, or an error that names the invalid field of cfg. It opens no file or
 // socket and starts no goroutine; Run does.
 func New(cfg Config) (*Elector, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

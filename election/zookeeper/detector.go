@@ -97,6 +97,8 @@ func (d *Detector) Detect(ctx context.Context, previous election.Peer) (election
 		if err != nil {
 			if why := d.session.trouble(); why != nil {
 				err = &unreachedError{err, why}
+			} else if d.leader == (election.Peer{}) {
+				err = fmt.Errorf("%w: found no leader's record under %s in ZooKeeper", err, d.address.Path)
 			}
 			return election.Peer{}, err
 		}

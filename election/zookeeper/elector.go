@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -56,6 +58,7 @@ type Elector struct {
 
 // New returns an elector, or an error that names the field of cfg that is wrong. Nothing is opened before Run.
 func New(cfg Config) (*Elector, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -17,6 +17,8 @@ import (
 	launchercore "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -57,6 +59,7 @@ var _ interface {
 
 // New creates a Chronos, which does nothing until it is run. Its methods may be called before that.
 func New(cfg Config) (*Chronos, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -74,14 +77,15 @@ func New(cfg Config) (*Chronos, error) {
 // with the same Store adopts them. With Config.Framework.StandBy it stands by whenever another
 // instance leads. Run may be called once.
 func (c *Chronos) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
-	inner, stop := context.WithCancel(ctx)
-	wg.Go(func() { c.tell.run(inner) })
+	ctx, stop := context.WithCancelCause(ctx)
+	var exit goexit.First
+	wg := goexit.Group{Exited: exit.Cancels(stop)}
+	wg.Go(func() { c.tell.run(ctx) })
 	var failed error
 	err := store.Serve(ctx, c.cfg.Store, c.cfg.Framework, c, func() { failed = errors.Join(failed, c.forget(false)) })
-	stop()
+	stop(nil)
 	wg.Wait()
-	return errors.Join(err, failed, c.forget(true))
+	return errors.Join(err, exit.Err(), failed, c.forget(true))
 }
 
 // forget ends a reign: whoever waits for an answer is told that nobody knows it.
@@ -161,9 +165,7 @@ func (c *Chronos) work() {
 		e, reign := c.todo[0], c.reign
 		c.todo[0] = nil
 		c.todo = c.todo[1:]
-		c.mu.Unlock()
-		c.perform(reign, e)
-		c.mu.Lock()
+		c.performUnlocked(reign, e)
 	}
 	c.todo = nil
 	c.busy = false
@@ -172,6 +174,13 @@ func (c *Chronos) work() {
 		done(nil)
 	}
 	c.arm()
+}
+
+// performUnlocked takes the lock again even if a callback panics or exits, since callers defer its release.
+func (c *Chronos) performUnlocked(reign uint64, e core.Effect) {
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	c.perform(reign, e)
 }
 
 // longest is the time after which the clock is looked at again whatever is due: it may have been set.

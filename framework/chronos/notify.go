@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/internal/base/plain"
 )
 
 // A Notice notifies a job's owners that it failed after all retries, was disabled or was deleted.
@@ -99,7 +100,7 @@ func (n *notifier) run(ctx context.Context) {
 func (n *notifier) send(ctx context.Context, d delivery) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	err := d.to.Notify(ctx, d.notice)
+	err := d.to.Notify(ctx, plain.Clone(d.notice))
 	if err == nil {
 		return
 	}

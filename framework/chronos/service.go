@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/internal/base/plain"
 )
 
 // Service returns a Chronos for meros.Node.Register:
@@ -14,6 +15,7 @@ import (
 // The node supplies the store and the connection, and serves the REST API under
 // /service/chronos/. Of cfg.Framework, only the fields that [service.Env.Merge] names are used.
 func Service(cfg Config) service.Func {
+	cfg = plain.Clone(cfg)
 	return func(ctx context.Context, env service.Env) error {
 		cfg := cfg
 		cfg.Store, cfg.Framework = env.Store, env.Merge(cfg.Framework)

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"slices"
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/controller/internal/seam"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -72,6 +74,8 @@ type Controller[Spec, Status any] struct {
 
 // New returns a Controller that does nothing until Serve is called.
 func New[Spec, Status any](kind Kind[Spec, Status], cfg Config) (*Controller[Spec, Status], error) {
+	cfg = plain.Clone(cfg)
+	kind.Inputs = slices.Clone(kind.Inputs)
 	if err := cmp.Or(kind.validate(), cfg.Validate()); err != nil {
 		return nil, err
 	}

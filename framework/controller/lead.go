@@ -4,9 +4,9 @@ import (
 	"context"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
@@ -27,7 +27,7 @@ type leadRunner struct {
 	log      *slog.Logger
 	watchdog *watchdog
 	turn     chan struct{} // has a token while a term uses lead
-	terms    sync.WaitGroup
+	terms    goexit.Group
 }
 
 // start calls lead until ctx, which is a term's, ends. Report replaces the runner's problems.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -116,7 +117,7 @@ func (p *Pass) Now() time.Time { return p.in.Now }
 func (p *Pass) Tasks() []Task {
 	tasks := make([]Task, len(p.in.Tasks))
 	for i, t := range p.in.Tasks {
-		tasks[i] = Task(t)
+		tasks[i] = Task(plain.Clone(t))
 		p.named[i] = true
 	}
 	return tasks
@@ -125,14 +126,14 @@ func (p *Pass) Tasks() []Task {
 // Task returns the one of Tasks that has a key, or false if the key has no record.
 func (p *Pass) Task(key string) (Task, bool) {
 	if i, ok := p.find(key); ok {
-		return Task(p.in.Tasks[i]), true
+		return Task(plain.Clone(p.in.Tasks[i])), true
 	}
 	return Task{}, false
 }
 
 // Slaves returns the cluster's slaves, the oldest first, and has another pass follow when they change.
 // Set launcher.Task.Slave to run a task on one. A pass that asks before the list is known is discarded
-// and repeated.
+// and repeated. All passes share the slices inside each Slave, so do not change those.
 func (p *Pass) Slaves() []Slave {
 	p.result.SawSlaves = true
 	return slices.Clone(p.in.Slaves)
@@ -148,7 +149,7 @@ func (p *Pass) Slaves() []Slave {
 // object. Fields that need a launcher with a store, such as After, Limit and Array, are invalid.
 func (p *Pass) Start(key, revision string, t launcher.Task) {
 	if old, exists := p.Task(key); exists && old.Revision != revision && len(t.Volumes) > 0 {
-		p.deferred[key] = core.Start{Key: key, Revision: revision, Template: core.Template{Task: &t}}
+		p.deferred[key] = core.Start{Key: key, Revision: revision, Template: core.Template{Task: plain.Clone(&t)}}
 	}
 	p.start(key, revision, core.Template{Task: &t})
 }

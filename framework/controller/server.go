@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/isolation/supervisor"
 )
 
@@ -51,7 +52,7 @@ func (s *server) build() string {
 	return fmt.Sprint(program, "/", s.shape.Version)
 }
 
-func (s *server) serve(ctx context.Context, env service.Env) error {
+func (s *server) serve(ctx context.Context, env service.Env) (err error) {
 	if env.Framework.Name != s.core.Kind {
 		return invalid("the kind is registered as %.80q (allowed: its own name, %q, by which clients find it)", env.Framework.Name, s.core.Kind)
 	}
@@ -62,11 +63,18 @@ func (s *server) serve(ctx context.Context, env service.Env) error {
 		in.cfg.Access = web.ClusterAccess(f)
 		in.cfg.Access.Auditor = env.Auditor
 	}
-	in.watchdog = startWatchdog(ctx, s.blockedAfter, in.log.With("kind", s.core.Kind))
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var exit goexit.First
+	defer func() { err = cmp.Or(exit.Err(), err) }()
+
+	in.watchdog = startWatchdog(ctx, s.blockedAfter, in.log.With("kind", s.core.Kind), exit.Cancels(cancel))
 	defer in.watchdog.stop()
 	in.core = in.watchdog.guard(in.core)
 	if s.lead != nil {
 		in.lead = &leadRunner{lead: s.lead, kind: s.core.Kind, log: in.log, watchdog: in.watchdog, turn: make(chan struct{}, 1)}
+		in.lead.terms.Exited = exit.Cancels(cancel)
 		defer in.lead.stop()
 	}
 	if !s.client.attach(in) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/internal/base/goexit"
 )
 
 const (
@@ -50,7 +51,7 @@ type blockState struct {
 	since   time.Time
 }
 
-func startWatchdog(ctx context.Context, limit time.Duration, log *slog.Logger) *watchdog {
+func startWatchdog(ctx context.Context, limit time.Duration, log *slog.Logger, exited func(error)) *watchdog {
 	w := &watchdog{limit: limit, ctx: ctx, log: log,
 		calls: make(chan func()), returned: make(chan struct{}, 1), exited: make(chan struct{})}
 	go func() {
@@ -58,7 +59,7 @@ func startWatchdog(ctx context.Context, limit time.Duration, log *slog.Logger) *
 		header := make([]byte, 64)
 		w.goroutine, _, _ = bytes.Cut(header[:runtime.Stack(header, false)], []byte("["))
 		for call := range w.calls {
-			call()
+			goexit.Notify(call, exited)
 			w.returned <- struct{}{}
 		}
 	}()

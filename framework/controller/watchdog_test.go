@@ -14,7 +14,7 @@ import (
 func TestWatchdog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		w := startWatchdog(ctx, blockedAfter, slog.New(slog.DiscardHandler))
+		w := startWatchdog(ctx, blockedAfter, slog.New(slog.DiscardHandler), nil)
 		defer w.stop()
 		calls := 0
 		take := func(d time.Duration) error {

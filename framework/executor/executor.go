@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -83,7 +84,7 @@ func (s *Session) handle(ctx context.Context, ex Executor, m message.Message) (e
 	defer catchPanic(&err)
 	switch m := m.(type) {
 	case *message.ExecutorLaunch:
-		tasks := s.remember(m.Tasks)
+		tasks := plain.Clone(s.remember(m.Tasks)) // decoded tasks share what is equal
 		if g, ok := ex.(GroupLauncher); ok && m.Group && len(tasks) > 0 {
 			if s.dropExpired(m.Sent, tasks) {
 				return nil

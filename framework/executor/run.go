@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -37,7 +38,7 @@ func (unix) Dial(ctx context.Context, path string) (net.Conn, error) {
 }
 
 // Run connects to the slave and serves ex until ctx ends, the slave asks for a shutdown (nil both times), ex fails, or the slave is lost.
-// A panic of ex is an error too. All goroutines of its own have ended when it returns.
+// A panic of ex is an error too, and so is runtime.Goexit. All goroutines of its own have ended when it returns.
 func Run(ctx context.Context, cfg Config, ex Executor) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -62,7 +63,7 @@ func Run(ctx context.Context, cfg Config, ex Executor) error {
 		lost = s.stay(link, queue)
 		cancel(lost)
 	})
-	err := s.serve(ctx, ex, queue)
+	err := goexit.Call(func() error { return s.serve(ctx, ex, queue) })
 	if err == nil && outer.Err() == nil {
 		err = context.Cause(ctx)
 	}

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/executorhost"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
 
 // A Session is an executor's connection to its slave. Its methods are safe for concurrent use and do
-// not block.
+// not block. They copy their arguments, so the caller may reuse those.
 type Session struct {
 	hostSlot
 	cfg   Config
@@ -47,19 +48,19 @@ type task struct {
 // Slave describes the slave, once it has welcomed the executor.
 func (s *Session) Slave() offer.Slave {
 	slave, _, _ := s.describe()
-	return slave
+	return plain.Clone(slave)
 }
 
 // Framework describes the framework, once the slave has welcomed the executor.
 func (s *Session) Framework() offer.Framework {
 	_, framework, _ := s.describe()
-	return framework
+	return plain.Clone(framework)
 }
 
 // Info is the executor's own description, with its Data, once the slave has welcomed it.
 func (s *Session) Info() offer.Executor {
 	_, _, info := s.describe()
-	return info
+	return plain.Clone(info)
 }
 
 func (s *Session) describe() (offer.Slave, offer.Framework, offer.Executor) {
@@ -89,6 +90,8 @@ func (s *Session) Update(st offer.Status) error {
 		return fmt.Errorf("executor: update of task %q: Limitation has %d bytes (allowed: at most %d)", st.TaskID, offer.SizeOfResources(st.Limitation),
 			message.MaxUpdateBytes)
 	}
+
+	st = plain.Clone(st)
 	if host := executorhost.Of(&s.hostSlot); host != nil {
 		host.Update(st)
 		return nil
@@ -176,7 +179,7 @@ func (s *Session) Message(data []byte) error {
 		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("executor: message: data has %d bytes (allowed: at most %d)", len(data), message.MaxDataBytes))
 	}
 	if host := executorhost.Of(&s.hostSlot); host != nil {
-		return host.Message(data)
+		return host.Message(plain.Clone(data))
 	}
 	conn := s.flush() // a message does not overtake updates
 	if conn == nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 )
@@ -49,6 +50,7 @@ func New(t testing.TB, cfg Config) *Cluster {
 
 func newCluster(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
+	cfg = plain.Clone(cfg)
 	machines, err := cfg.machines()
 	if err != nil {
 		t.Fatalf("frameworktest: %v", err)
@@ -68,7 +70,7 @@ func newCluster(t testing.TB, cfg Config) *Cluster {
 // frameworks with the same Name and Principal are instances of one.
 func (c *Cluster) Start(cfg framework.Config, scheduler framework.Scheduler) *Framework {
 	c.t.Helper()
-	f := &Framework{c: c, cfg: cfg, book: &book{tasks: map[key]*task{}}}
+	f := &Framework{c: c, cfg: plain.Clone(cfg), book: &book{tasks: map[key]*task{}}}
 	for _, other := range c.frameworks {
 		if cfg.StandBy && other.cfg.StandBy && other.cfg.Name == cfg.Name && other.cfg.Principal == cfg.Principal {
 			f.book = other.book

@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/framework/executor"
 	"github.com/meros-project/meros/framework/internal/executorhost"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
@@ -23,7 +24,7 @@ func (cfg Config) startExecutor(info offer.Executor, host *sim.ExecutorHost) sim
 	if cfg.NewExecutor == nil {
 		return nil
 	}
-	p := executorProcess{cfg.NewExecutor(info), &executor.Session{}, map[offer.TaskID]offer.KillPolicy{}}
+	p := executorProcess{cfg.NewExecutor(plain.Clone(info)), &executor.Session{}, map[offer.TaskID]offer.KillPolicy{}}
 	if p.user == nil {
 		return nil
 	}
@@ -33,7 +34,7 @@ func (cfg Config) startExecutor(info offer.Executor, host *sim.ExecutorHost) sim
 
 func (p executorProcess) handle(m message.Message) error {
 	ctx := context.Background()
-	switch m := m.(type) {
+	switch m := plain.Clone(m).(type) {
 	case *message.ExecutorLaunch:
 		return p.launch(ctx, m)
 	case *message.ExecutorKill:

@@ -8,15 +8,16 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/plain"
 )
 
 // admin sends an operation to the leading instance, and waits for its answer.
 func (l *Launcher) admin(ctx context.Context, op queue.Admin) (queue.Details, error) {
-	a, err := l.await(ctx, queue.Action{Admin: &op}, nil)
+	a, err := l.await(ctx, queue.Action{Admin: plain.Clone(&op)}, nil)
 	if a.Details == nil {
 		return queue.Details{}, err
 	}
-	return *a.Details, err
+	return plain.Clone(*a.Details), err
 }
 
 // List returns one page of the jobs that a query selects. A page may be shorter than the limit although

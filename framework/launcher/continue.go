@@ -7,6 +7,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/plain"
 )
 
 // Saved is a Task or a Group with what its outcomes said: its Progress and, while an attempt may be
@@ -52,7 +53,7 @@ func (l *Launcher) Restore(s Saved) error {
 	case s.Group != nil && s.Group.QueueField() != "":
 		return fmt.Errorf("group %.60q has %s: %w", s.Group.ID, s.Group.QueueField(), ErrNoStore)
 	}
-	return l.askLocked(s)
+	return l.askLocked(plain.Clone(s))
 }
 
 // endsKept returns core.Subscribed.EndsKept.

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -207,34 +208,8 @@ func (l *Launcher) failInvalid(tasks []offer.Task) (valid []offer.Task) {
 func (l *Launcher) prepare(t *offer.Task, at core.Placed) error {
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	unshare(t)
-	return l.cfg.Prepare(t, at)
-}
-
-// unshare copies the parts of a task that Prepare is likely to change in place. Stored jobs share them
-// with others of their kind, and all tasks with their later attempts.
-func unshare(t *offer.Task) {
-	copyOf := func(c *offer.Command) *offer.Command {
-		if c != nil {
-			c = new(*c)
-			c.Arguments, c.Environment = slices.Clone(c.Arguments), slices.Clone(c.Environment)
-			c.URIs, c.SecretVariables = slices.Clone(c.URIs), slices.Clone(c.SecretVariables)
-		}
-		return c
-	}
-	t.Command = copyOf(t.Command)
-	if t.Executor != nil {
-		t.Executor = new(*t.Executor)
-		t.Executor.Command, t.Executor.Volumes = copyOf(t.Executor.Command), slices.Clone(t.Executor.Volumes)
-	}
-	if t.Image != nil {
-		t.Image = new(*t.Image)
-	}
-	if t.Health != nil {
-		t.Health = new(*t.Health)
-	}
-	t.Labels, t.Volumes, t.Secrets = slices.Clone(t.Labels), slices.Clone(t.Volumes), slices.Clone(t.Secrets)
-	t.Ports, t.Limits = slices.Clone(t.Ports), slices.Clone(t.Limits)
+	*t = plain.Clone(*t) // it shares memory with its later attempts, and with stored jobs of its kind
+	return l.cfg.Prepare(t, plain.Clone(at))
 }
 
 // fail ends attempts that will never be launched, and drops their kills. The master's answer to such a

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,7 +25,7 @@ func (l *Launcher) setKeys(e core.Accept) {
 		}
 		mac := hmac.New(sha256.New, []byte(l.ledger.keySeed))
 		mac.Write([]byte(r.Attempt))
-		unshare(&e.Tasks[i])
+		e.Tasks[i].Command = plain.Clone(e.Tasks[i].Command)
 		c := e.Tasks[i].Command
 		c.Environment[slices.Index(c.Environment, offer.Variable{Name: core.KeyVariable})].Value = hex.EncodeToString(mac.Sum(nil))
 		c.SecretVariables = append(c.SecretVariables, core.KeyVariable)

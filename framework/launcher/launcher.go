@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/host/memory"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -272,7 +273,8 @@ func (cfg Config) Validate() error {
 }
 
 // A Launcher places, launches and retries tasks. Its methods are safe for concurrent use. In a
-// simulated cluster, call them only from handlers and from the test's goroutine.
+// simulated cluster, call them only from handlers and from the test's goroutine. They copy their
+// arguments, so the caller may reuse those.
 //
 // With Config.Store, use [Launcher.Enqueue], [Launcher.Wait] and [Launcher.Cancel]. Without it, use
 // [Launcher.Submit], Config.OnOutcomes and [Launcher.Kill].
@@ -320,6 +322,7 @@ var _ interface {
 
 // New makes a Launcher that does nothing until it is run.
 func New(cfg Config) (*Launcher, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -441,7 +444,7 @@ func (l *Launcher) Submit(tasks ...Task) error {
 		if field := t.QueueField(); field != "" {
 			return fmt.Errorf("task %.60q has %s: %w", t.Task.ID, field, ErrNoStore)
 		}
-		if err := l.ask(core.Submitted{Task: t}); err != nil {
+		if err := l.ask(core.Submitted{Task: plain.Clone(t)}); err != nil {
 			return err
 		}
 	}
@@ -456,7 +459,7 @@ func (l *Launcher) SubmitGroup(g Group) error {
 	case g.QueueField() != "":
 		return fmt.Errorf("group %.60q has %s: %w", g.ID, g.QueueField(), ErrNoStore)
 	}
-	return l.ask(core.SubmittedGroup{Group: g})
+	return l.ask(core.SubmittedGroup{Group: plain.Clone(g)})
 }
 
 // Adopt takes over a task that an earlier process launched; call it from Config.Load. At is the
@@ -469,7 +472,7 @@ func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.askLocked(core.Adopted{Task: t, At: at, State: state}); err != nil {
+	if err := l.askLocked(core.Adopted{Task: plain.Clone(t), At: plain.Clone(at), State: state}); err != nil {
 		return err
 	}
 	l.claim(at.Task)
@@ -483,7 +486,7 @@ func (l *Launcher) Kill(id string, policy *offer.KillPolicy) error {
 	if l.durable != nil {
 		return l.post(Request{Cancel: id, Policy: policy})
 	}
-	return l.ask(core.Killed{ID: id, Policy: policy})
+	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy)})
 }
 
 // GiveUp is Kill without waiting for a slave that is silent, unless the task has a lease or a volume.
@@ -492,7 +495,7 @@ func (l *Launcher) GiveUp(id string, policy *offer.KillPolicy) error {
 	if l.durable != nil {
 		return l.Kill(id, policy)
 	}
-	return l.ask(core.Killed{ID: id, Policy: policy, Release: true})
+	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy), Release: true})
 }
 
 // Wipe destroys a task's persistent volumes and releases its reservations, once the task has ended
@@ -530,7 +533,7 @@ func (l *Launcher) Forgive(backoff string) error {
 func (l *Launcher) Waiting(limit int) []Waiting {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.core.Waiting(limit)
+	return plain.Clone(l.core.Waiting(limit))
 }
 
 // Explain says why a task waits for a slave. It returns false if the task does not, or is unknown.
@@ -542,7 +545,8 @@ func (l *Launcher) Explain(task offer.TaskID) (Waiting, bool) {
 			return Waiting{Task: task, Why: why}, true
 		}
 	}
-	return l.core.Explain(task)
+	w, waits := l.core.Explain(task)
+	return plain.Clone(w), waits
 }
 
 // Considered returns what was offered to a set, or to a task without one, and why it was not used.
@@ -551,7 +555,8 @@ func (l *Launcher) Explain(task offer.TaskID) (Waiting, bool) {
 func (l *Launcher) Considered(set string) (Considered, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.core.Considered(set)
+	c, known := l.core.Considered(set)
+	return plain.Clone(c), known
 }
 
 // Session returns the Launcher's session; nil before its first subscription.

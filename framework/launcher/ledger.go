@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -177,7 +178,7 @@ func (l *Launcher) callUser(ctx context.Context) {
 	l.mu.Unlock()
 	defer l.mu.Lock()
 	if l.cfg.OnOutcomes != nil {
-		l.cfg.OnOutcomes(l, slices.Clone(outcomes), func(err error) { l.userAnswered(batch, err) })
+		l.cfg.OnOutcomes(l, plain.Clone(outcomes), func(err error) { l.userAnswered(batch, err) })
 	} else {
 		l.userAnswered(batch, l.callOnOutcome(ctx, outcomes))
 	}
@@ -187,7 +188,7 @@ func (l *Launcher) callUser(ctx context.Context) {
 // as persisted. With a store they still have to be stored, so the whole batch is delivered again.
 func (l *Launcher) callOnOutcome(ctx context.Context, outcomes []core.Outcome) error {
 	for i := range outcomes {
-		err := l.cfg.OnOutcome(ctx, l, outcomes[i])
+		err := l.cfg.OnOutcome(ctx, l, plain.Clone(outcomes[i]))
 		if err != nil && l.durable == nil {
 			l.mu.Lock()
 			l.ledger.markPersisted(i)

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/batchhost"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/restorewait"
 	"github.com/meros-project/meros/offer"
 )
@@ -45,8 +47,7 @@ var (
 // A Request is one call to a launcher with a store; see [Launcher.Send]. Tasks and Groups are
 // submitted first, all or none. At most one of Wait, Lookup, Cancel, Forget and Resume may be set.
 type Request struct {
-	// Tasks and Groups may depend on each other, in any order, and on earlier submissions. The
-	// launcher keeps them, so do not change them afterwards.
+	// Tasks and Groups may depend on each other, in any order, and on earlier submissions.
 	Tasks  []Task
 	Groups []Group
 	// Wait is the ID of a task or a group. The request is answered with its Result when it has ended.
@@ -82,7 +83,7 @@ type Result struct {
 	// State, Reason, Message, Data and Exit are those of the last attempt's final status. A task whose
 	// dependency has failed is TASK_DROPPED, and a cancelled one TASK_KILLED. A group has
 	// TASK_FINISHED or the state of the member that failed. The Message of a function that has
-	// failed is its error. Do not change Data: it is shared.
+	// failed is its error.
 	State   offer.State
 	Reason  offer.Reason
 	Message string
@@ -106,7 +107,7 @@ func (r Result) Err() error {
 
 func resultOf(r *queue.Result) Result {
 	out := Result{ID: r.ID, Name: r.Name, Done: r.Done, JobState: r.JobState, NextAttempt: r.NextAttempt,
-		State: r.State, Reason: r.Reason, Message: r.Message, Data: r.Data, Exit: r.Exit,
+		State: r.State, Reason: r.Reason, Message: r.Message, Data: bytes.Clone(r.Data), Exit: plain.Clone(r.Exit),
 		Attempts: r.Attempts, Slave: r.Slave, Hostname: r.Hostname, Submitted: r.Submitted, Ended: r.Ended}
 	for i := range r.Members {
 		out.Members = append(out.Members, resultOf(&r.Members[i]))
@@ -221,17 +222,17 @@ func (l *Launcher) Send(r Request, done func(Result, error)) (stop func()) {
 }
 
 func (r *Request) action() queue.Action {
-	return queue.Action{Wait: r.Wait, Lookup: r.Lookup, Cancel: r.Cancel, Policy: r.Policy, Forget: r.Forget, Resume: r.Resume,
+	return queue.Action{Wait: r.Wait, Lookup: r.Lookup, Cancel: r.Cancel, Policy: plain.Clone(r.Policy), Forget: r.Forget, Resume: r.Resume,
 		CancelIfAbandoned: r.CancelIfAbandoned}
 }
 
 func (r *Request) specs() []queue.Spec {
 	specs := make([]queue.Spec, 0, len(r.Tasks)+len(r.Groups))
 	for _, t := range r.Tasks {
-		specs = append(specs, queue.Spec{Task: &t})
+		specs = append(specs, queue.Spec{Task: plain.Clone(&t)})
 	}
 	for _, g := range r.Groups {
-		specs = append(specs, queue.Spec{Group: &g})
+		specs = append(specs, queue.Spec{Group: plain.Clone(&g)})
 	}
 	return specs
 }

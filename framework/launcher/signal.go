@@ -1,7 +1,6 @@
 package launcher
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 
@@ -14,7 +13,6 @@ import (
 // It is kept until the function waits for it with task.WaitSignal. Sending the same signal again does
 // nothing, also after the call has ended. Its ID with other content fails with ErrIDReused.
 func (l *Launcher) SendSignal(ctx context.Context, id string, s job.Signal) error {
-	s.Payload = bytes.Clone(s.Payload) // the request may outlive ctx
 	_, err := l.admin(ctx, queue.Admin{Op: queue.Send, ID: id, Signal: &s})
 	return err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -90,6 +91,7 @@ var _ interface {
 
 // New creates a Marathon, which does nothing until it is run.
 func New(cfg Config) (*Marathon, error) {
+	cfg = plain.Clone(cfg)
 	if cfg.Framework.FailoverTimeout == 0 {
 		cfg.Framework.FailoverTimeout = store.DefaultFailoverTimeout(cfg.Store)
 	}
@@ -271,7 +273,12 @@ func (m *Marathon) Draining(_ context.Context, _ *framework.Session, notice offe
 // it was refused. Done may be called immediately or later, on any goroutine, and must not block.
 func (m *Marathon) Do(r Request, done func(Result, error)) {
 	if l := m.leading(); l != nil {
-		l.ask(r, done)
+		r.Body = slices.Clone(r.Body)
+		r.Instances = slices.Clone(r.Instances)
+		l.ask(r, func(result Result, err error) {
+			result.App = cloneSpec(result.App)
+			done(plain.Clone(result), err)
+		})
 		return
 	}
 	done(Result{}, errNobody)
@@ -345,7 +352,10 @@ func (m *Marathon) Confirm(done func(error)) {
 // while another instance leads.
 func (m *Marathon) Apps(tasks bool) (apps []App) {
 	if r := m.leading(); r != nil {
-		r.view(func(c *core.Core) { apps = c.Apps("/", tasks) })
+		r.view(func(c *core.Core) { apps = plain.Clone(c.Apps("/", tasks)) })
+	}
+	for i := range apps {
+		apps[i].App = cloneSpec(apps[i].App)
 	}
 	return apps
 }
@@ -353,15 +363,27 @@ func (m *Marathon) Apps(tasks bool) (apps []App) {
 // App returns an app with its instances; false if there is none, or another instance leads.
 func (m *Marathon) App(id string) (app App, ok bool) {
 	if r := m.leading(); r != nil {
-		r.view(func(c *core.Core) { app, ok = c.App(id, true) })
+		r.view(func(c *core.Core) {
+			app, ok = c.App(id, true)
+			app = plain.Clone(app)
+		})
 	}
+	app.App = cloneSpec(app.App)
 	return app, ok
+}
+
+// cloneSpec copies a definition, which plain.Clone would take for a handle.
+func cloneSpec(a *spec.App) *spec.App {
+	if a == nil {
+		return nil
+	}
+	return new(plain.Clone(*a))
 }
 
 // Deployments returns the deployments in progress.
 func (m *Marathon) Deployments() (all []Deployment) {
 	if r := m.leading(); r != nil {
-		r.view(func(c *core.Core) { all = c.Deployments() })
+		r.view(func(c *core.Core) { all = plain.Clone(c.Deployments()) })
 	}
 	return all
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -49,6 +50,7 @@ func (c *cluster) call(f func(*framework.Session)) {
 
 // Commit implements Store.
 func (c *cluster) Commit(changes []Change, done func(uint64, error)) {
+	changes = plain.Clone(changes) // for the watchers, and while there is no session
 	c.call(func(s *framework.Session) { s.CommitStore(changes, c.committed(changes, done)) })
 }
 

@@ -3,6 +3,8 @@ package store
 import (
 	"sync"
 
+	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -26,8 +28,9 @@ type local struct {
 	idle    sync.Cond // not working
 	closed  bool
 
-	table  *table
-	broken error // the disk's, after which nothing is durable any more, or why nothing is carried out. Of whoever works
+	table     *table
+	callbacks []func() // that are due, in order. Of whoever works
+	broken    error    // the disk's, after which nothing is durable any more, or why nothing is carried out. Of whoever works
 }
 
 // A table is that of one local store, or of all that a Memory has for one session after the other.
@@ -63,7 +66,7 @@ func newLocal() *local {
 
 // Commit implements Store.
 func (l *local) Commit(changes []Change, done func(uint64, error)) {
-	c := &call{changes: changes, committed: done}
+	c := &call{changes: plain.Clone(changes), committed: done}
 	if bad := keyvalue.Check(changes); bad != nil {
 		c.err = failure(keyvalue.Outcome{Reason: bad.Reason}, bad)
 	}
@@ -128,15 +131,27 @@ func (l *local) take() (batch []*call) {
 	return batch
 }
 
+// work empties the queue. If a callback exits the goroutine, another one goes on.
 func (l *local) work() {
+	goexit.Notify(l.drain, func(error) { l.start(l.work) })
+}
+
+func (l *local) drain() {
 	for {
+		for len(l.callbacks) > 0 {
+			next := l.callbacks[0]
+			l.callbacks[0] = nil
+			l.callbacks = l.callbacks[1:]
+			next()
+		}
+
 		batch := l.take()
 		if len(batch) == 0 {
 			return
 		}
 		l.apply(batch)
 		for _, c := range batch {
-			l.answer(c)
+			l.callbacks = append(l.callbacks, func() { l.announce(c) }, c.answer)
 		}
 	}
 }
@@ -177,13 +192,16 @@ func (l *local) change(batch []*call) (made []written) {
 	return made
 }
 
-func (l *local) answer(c *call) {
-	if c.listed != nil {
-		c.listed(c.entries, c.err)
-		return
-	}
-	if c.err == nil {
+func (l *local) announce(c *call) {
+	if c.listed == nil && c.err == nil {
 		l.tell(c.revision, c.changes)
+	}
+}
+
+func (c *call) answer() {
+	if c.listed != nil {
+		c.listed(plain.Clone(c.entries), c.err)
+		return
 	}
 	c.committed(c.revision, c.err)
 }

@@ -48,7 +48,7 @@ func At(revision uint64) Condition { return keyvalue.At(revision) }
 type Store interface {
 	// Commit applies all changes or none. Done receives the commit's revision once it is durable, or
 	// an error: a *Conflict, ErrTooLarge, ErrFull, ErrBusy, ErrFenced, ErrClosed, or a refusal of
-	// invalid changes. The store may keep the slice.
+	// invalid changes. The stores of this package copy the changes; another may keep them.
 	Commit(changes []Change, done func(revision uint64, err error))
 	// List reads the entries whose keys begin with prefix, sorted by key, as of one moment after the
 	// call. Done may keep the slice.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -41,7 +42,7 @@ func (w *watchers) all() []*watcher {
 func (w *watchers) tell(revision uint64, changes []Change) {
 	for _, x := range w.all() {
 		if touched := keyvalue.Under(x.prefix, changes); len(touched) > 0 && slices.Contains(w.all(), x) {
-			x.told(revision, touched)
+			x.told(revision, plain.Clone(touched))
 		}
 	}
 }

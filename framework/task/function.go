@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/base/jsonvalue"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -95,7 +96,7 @@ func (f *Function[In, Out]) definition() *definition { return f.def }
 // LimitBy have set. A copy needs no registration of its own. Invalid options are reported by each call.
 func (f *Function[In, Out]) With(options Options) *Function[In, Out] {
 	g := *f
-	g.options = options.withDefaults()
+	g.options = plain.Clone(options).withDefaults()
 	g.worker = g.options.executor()
 	g.resources, g.limits = g.options.perCall()
 	g.optionsErr = g.options.Validate()
@@ -226,8 +227,7 @@ func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
 		return launcher.Task{}, f.wrap(id, err)
 	}
 	t, err := f.task(id, data.bytes, in)
-	t.Task.Limits = slices.Clone(t.Task.Limits) // the caller may change them
-	return t, err
+	return plain.Clone(t), err
 }
 
 func (f *Function[In, Out]) task(id string, data []byte, in In) (launcher.Task, error) {

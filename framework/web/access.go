@@ -7,6 +7,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -16,6 +17,7 @@ import (
 // of cfg and caches their answers for a few seconds. If cfg.TLS has ClientCAs, serve the interface
 // with that configuration. Set the checker's Auditor before its first use to get an audit log.
 func ClusterAccess(cfg framework.Config) *access.Checker {
+	cfg = plain.Clone(cfg)
 	dialer := transport.Dialer{Network: cfg.Network, TLS: cfg.TLS, Domain: cfg.TLSDomain, Insecure: cfg.Insecure}
 	client := review.New(review.Config{
 		Masters: func(ctx context.Context) []string {

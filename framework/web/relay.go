@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -51,6 +52,7 @@ type Relay struct {
 // the leader's URL. The header via marks forwarded requests, which are not forwarded again. The
 // function refuse answers requests that cannot be forwarded.
 func NewRelay(cfg framework.Config, via string, refuse func(w http.ResponseWriter, r *http.Request, status int, why string)) *Relay {
+	cfg = plain.Clone(cfg)
 	r := &Relay{cfg: cfg, via: via, refuse: refuse, log: cfg.Logger}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)

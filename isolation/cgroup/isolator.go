@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -78,7 +79,7 @@ var (
 
 // New looks for the machine's cgroups and tries whether they can be used, by making one and removing it. The error says, in a line, why
 // they cannot.
-func New(cfg Config) (*Isolator, error) { return newOn(cfg, realKernel{}) }
+func New(cfg Config) (*Isolator, error) { return newOn(plain.Clone(cfg), realKernel{}) }
 
 // Detect says why this process could not limit tasks' cpu, memory and processes, or returns nil.
 // Unlike New it changes nothing, so New may still fail.
@@ -251,11 +252,11 @@ func (i *Isolator) name(container string) string {
 	if name, ok := i.formerNames.Load(container); ok {
 		return name.(string)
 	}
-	return i.cfg.Slave + "." + plain(container)
+	return i.cfg.Slave + "." + plainName(container)
 }
 
-// plain is an id that makes a good file name, or a hash of one that does not.
-func plain(id string) string {
+// plainName is an id that makes a good file name, or a hash of one that does not.
+func plainName(id string) string {
 	if isName(id, 128, true) {
 		return id
 	}

@@ -60,7 +60,7 @@ func (i *Isolator) isPod(name string) bool { return strings.HasPrefix(name, i.cf
 func (i *Isolator) enter(spec *isolation.Spec) group {
 	g := group{i: i, name: i.name(spec.Container)}
 	if spec.Group != nil {
-		g.place = place{pod: i.cfg.Slave + ".+" + plain(spec.Group.ID), shared: spec.Group.Shared}
+		g.place = place{pod: i.cfg.Slave + ".+" + plainName(spec.Group.ID), shared: spec.Group.Shared}
 	}
 	if spec.Borrowed {
 		g.place = place{pod: i.borrowers().name}

@@ -47,10 +47,10 @@ func (i *Isolator) adoptFormerName(r isolation.Recovered) {
 	if slave == "" || slave == i.cfg.Slave {
 		return
 	}
-	name := slave + "." + plain(r.Spec.Container)
+	name := slave + "." + plainName(r.Spec.Container)
 	var at place
 	if g := r.Spec.Group; g != nil {
-		at = place{pod: slave + ".+" + plain(g.ID), shared: g.Shared}
+		at = place{pod: slave + ".+" + plainName(g.ID), shared: g.Shared}
 	}
 	h := cmp.Or(i.with(memory), i.with(cpu))
 	for _, root := range []string{i.cfg.Root, topRoot, i.rootOfProcess(r, slave)} {
@@ -78,7 +78,7 @@ func (i *Isolator) rootOfProcess(r isolation.Recovered, slave string) string {
 	in, _ := i.kernel.membership(r.PID) // it may have ended
 	path := h.pathIn(in)
 	prefix := "/" + slave + "."
-	if root, _, ok := strings.Cut(path, prefix); ok && strings.HasSuffix(path, prefix+plain(r.Spec.Container)) && !strings.Contains(root, "/..") {
+	if root, _, ok := strings.Cut(path, prefix); ok && strings.HasSuffix(path, prefix+plainName(r.Spec.Container)) && !strings.Contains(root, "/..") {
 		return strings.TrimPrefix(root, "/")
 	}
 	return ""

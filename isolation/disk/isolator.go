@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -40,6 +41,7 @@ var (
 
 // New returns a disk isolator.
 func New(cfg Config) (*Isolator, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

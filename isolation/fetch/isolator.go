@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/streak"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -48,6 +49,7 @@ var (
 
 // New returns an Isolator. It fails if Config.Validate does.
 func New(cfg Config) (*Isolator, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -70,6 +71,7 @@ var (
 // New returns an Isolator. It fails on other systems than Linux. Without root it must come after
 // the namespace isolator in a chain.
 func New(cfg Config) (*Isolator, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

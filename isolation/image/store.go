@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/streak"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -49,6 +50,7 @@ type work struct {
 
 // NewStore returns a Store on a folder, which is made when it is missing, without what an earlier process has left half done.
 func NewStore(cfg StoreConfig) (*Store, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

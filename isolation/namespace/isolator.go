@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -35,6 +36,7 @@ var (
 
 // New returns a namespace isolator. The error says in a line what is wrong with the configuration, or why there is none on this machine.
 func New(cfg Config) (*Isolator, error) {
+	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -96,6 +97,7 @@ var (
 
 // New returns a process isolator. With a Config that does not pass Validate it refuses every container.
 func New(cfg Config) *Isolator {
+	cfg = plain.Clone(cfg)
 	if cfg.User == "" {
 		cfg.User = "nobody"
 	}

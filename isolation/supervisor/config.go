@@ -37,6 +37,8 @@ type Config struct {
 	OutputFiles int
 	// Logger receives errors. Defaults to none.
 	Logger *slog.Logger
+	// Exited is notified when an isolator calls runtime.Goexit. Defaults to none.
+	Exited func(error)
 }
 
 // The defaults of Config.OutputBytes, which is that of Mesos' logger, and Config.OutputFiles.

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -27,7 +28,7 @@ type Runner struct {
 	events func(isolation.Event)
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	wg     goexit.Group
 	slots  chan struct{} // one element for each container that is being prepared
 	pool   *pool
 
@@ -56,7 +57,7 @@ func New(cfg Config) *Runner {
 	p := &pool{capacity: maxContainers, idleTimeout: idleTimeout, reserve: cfg.Ready, watched: map[*supervisorProcess]bool{},
 		onError: func(err error) { cfg.Logger.Warn("failed to start a spare supervisor", "err", err) }}
 	return &Runner{cfg: cfg, containers: map[string]*container{}, slots: make(chan struct{}, cfg.Starts), pool: p,
-		gateTimeout: gateTimeout, claimTimeout: claimTimeout}
+		gateTimeout: gateTimeout, claimTimeout: claimTimeout, wg: goexit.Group{Exited: cfg.Exited}}
 }
 
 // outputLimits returns the size of a container's output files, and how many full ones are kept.

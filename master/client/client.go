@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/proto/transport"
 )
 
@@ -74,6 +75,7 @@ func (e endpoint) String() string { return e.host + e.prefix }
 
 // New checks the configuration. It does not connect.
 func New(cfg Config) (*Client, error) {
+	cfg = plain.Clone(cfg)
 	switch {
 	case len(cfg.Masters) == 0 && cfg.Detector == nil:
 		return nil, errors.New("client: Config.Masters is empty (required: at least one master, or Config.Detector)")

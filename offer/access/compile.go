@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -21,6 +22,7 @@ const (
 // Compile checks a policy's values and indexes its rules. The table shares memory with p, which must
 // not be changed afterwards. Unlike Validate, it accepts a policy without an admin.
 func Compile(p *Policy) (*Table, error) {
+	p = plain.Clone(p)
 	t := &Table{policy: p, subjects: map[subjectName]*subject{}, assigned: map[string]bool{}}
 	switch Mode(strings.ToLower(string(p.Mode))) {
 	case "", Enforce:

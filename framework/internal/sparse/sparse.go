@@ -32,7 +32,7 @@ func (e *textError) Error() string {
 	return fmt.Sprintf("%s %.40q: must be valid UTF-8; put other bytes into Task.Data", e.path[1:], e.value)
 }
 
-// An Encoder is safe for concurrent use. Tasks usually share their Resources and Limits, which are
+// An Encoder is safe for concurrent use. Tasks usually have equal Resources and Limits, which are
 // the most costly fields, so it keeps the encoding of the last ones.
 type Encoder struct {
 	last       atomic.Pointer[encodedResources]
@@ -62,7 +62,7 @@ type encodedResources struct {
 }
 
 func (e *Encoder) appendResources(b []byte, r resource.Resources) ([]byte, error) {
-	if last := e.last.Load(); last != nil && last.resources.Same(r) {
+	if last := e.last.Load(); last != nil && sameEncoding(last.resources, r) {
 		return append(b, last.text...), nil
 	}
 	text, err := r.MarshalJSON()
@@ -70,6 +70,14 @@ func (e *Encoder) appendResources(b []byte, r resource.Resources) ([]byte, error
 		e.last.Store(&encodedResources{r, text})
 	}
 	return append(b, text...), err
+}
+
+// sameEncoding compares by value, since each submission is a copy. Equal alone ignores the order of
+// the entries, and where volumes are mounted.
+func sameEncoding(a, b resource.Resources) bool {
+	return a.Same(b) || slices.EqualFunc(a, b, func(x, y resource.Resource) bool {
+		return x.Volume == nil && x.Type == resource.ScalarType && x.Scalar == y.Scalar && x.SameKind(y)
+	})
 }
 
 // Append appends v as JSON. Fields have their Go names, unless they are below one with the tag

@@ -3,19 +3,22 @@
 package goexit
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
+	"sync/atomic"
 )
 
-// Notify calls f. If f exits the goroutine, exited gets an error with the stack, which names the
-// callback. A panic passes untouched.
+// Notify calls f. If f exits the goroutine, exited gets an error with the callback's name and
+// the stack. A panic passes untouched.
 func Notify(f func(), exited func(error)) {
 	returned := false
 	defer func() {
 		if !returned && exiting() {
-			exited(fmt.Errorf("a callback called runtime.Goexit, as t.Fatal does, instead of returning\n\n%s", debug.Stack()))
+			exited(fmt.Errorf("%s called runtime.Goexit, as t.Fatal does, instead of returning\n\n%s", callback(), debug.Stack()))
 		}
 	}()
 	f()
@@ -28,6 +31,18 @@ func exiting() bool {
 	var caller [1]uintptr
 	frame, _ := runtime.CallersFrames(caller[:runtime.Callers(3, caller[:])]).Next()
 	return frame.Function == "runtime.Goexit"
+}
+
+// callback names the innermost function on the exiting stack that is not a test library's.
+func callback() string {
+	var callers [32]uintptr
+	for frames := runtime.CallersFrames(callers[:runtime.Callers(4, callers[:])]); ; {
+		frame, more := frames.Next()
+		helper := strings.HasPrefix(frame.Function, "testing.") || strings.Contains(frame.Function, "/testify/")
+		if !helper || !more {
+			return frame.Function
+		}
+	}
 }
 
 // Call runs f on another goroutine, and returns its error or that of Notify. A panic goes on in the
@@ -64,4 +79,23 @@ func (g *Group) Go(f func()) {
 		return
 	}
 	g.WaitGroup.Go(func() { Notify(f, g.Exited) })
+}
+
+// First keeps the first exit during a Run. A context's cause would miss one during the shutdown.
+type First struct{ err atomic.Pointer[error] }
+
+// Cancels returns a function for Group.Exited that records the exit and calls cancel.
+func (f *First) Cancels(cancel context.CancelCauseFunc) func(error) {
+	return func(err error) {
+		f.err.CompareAndSwap(nil, &err)
+		cancel(nil)
+	}
+}
+
+// Err returns the exit, or nil.
+func (f *First) Err() error {
+	if err := f.err.Load(); err != nil {
+		return *err
+	}
+	return nil
 }

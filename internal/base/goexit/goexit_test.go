@@ -15,7 +15,7 @@ func fatalCallback() error {
 
 func TestCall(t *testing.T) {
 	assert.Equal(t, io.EOF, Call(func() error { return io.EOF }))
-	assert.ErrorContains(t, Call(fatalCallback), "fatalCallback")
+	assert.ErrorContains(t, Call(fatalCallback), "fatalCallback called runtime.Goexit")
 	assert.Panics(t, func() { _ = Call(func() error { panic("boom") }) })
 }
 
