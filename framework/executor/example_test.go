@@ -13,7 +13,6 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/executor"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/master"
@@ -26,14 +25,10 @@ import (
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
 	if os.Getenv("EXAMPLE_EXECUTOR") != "" {
-		testenv.ExitWithParent()
 		executorMain()
 	}
 	goleak.VerifyTestMain(m)
 }
-
-// asExecutor is the environment in which the test program is the executor.
-var asExecutor = []offer.Variable{{Name: "EXAMPLE_EXECUTOR", Value: "1"}, {Name: testenv.ParentVariable, Value: fmt.Sprint(os.Getpid())}}
 
 // executorMain is the main of a program that is an executor.
 func executorMain() {
@@ -73,13 +68,15 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	adder := &offer.Executor{ID: "adder", Resources: resource.Must("cpus:0.1;mem:32"), Command: &offer.Command{Value: self,
-		Environment: asExecutor}}
+	command := offer.NewCommand(self)
+	command.Environment = []offer.Variable{{Name: "EXAMPLE_EXECUTOR", Value: "1"}}
+	adder := &offer.Executor{ID: "adder", Resources: resource.Must("cpus:0.1;mem:32"), Command: command}
 	task := func(id offer.TaskID, digit string) offer.Task {
 		return offer.Task{ID: id, Resources: resource.Must("cpus:0.1;mem:1"), Executor: adder, Data: []byte(digit)}
 	}
 	launched := false
-	err = framework.Run(context.Background(), framework.Config{Name: "sums", Masters: masters}, framework.Funcs{
+	cfg := framework.Config{Name: "sums", Masters: masters, NoCheckpoint: true} // the executor ends with the slave
+	err = framework.Run(context.Background(), cfg, framework.Funcs{
 		OnOffers: func(_ context.Context, s *framework.Session, offers []offer.Offer) error {
 			if launched {
 				return s.Decline(framework.IDs(offers))
