@@ -31,6 +31,7 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -43,7 +44,8 @@ type Config struct {
 	Masters int
 	// Slaves is the number of slaves, at most 1,000. Defaults to 1; negative means none.
 	Slaves int
-	// Resources are what each slave offers. Defaults to cpus:4;mem:4096;disk:4096 and 100 ports.
+	// Resources are what each slave offers. Defaults to cpus:4;mem:4096;disk:4096 and 100 ports that
+	// no other test cluster on this machine offers, for up to 200 slaves in all.
 	Resources resource.Resources
 	// Configure may change a node's configuration before each start. Slaves have the host names
 	// node0, node1 and so on, and only the process isolator, so that a test behaves the same for
@@ -65,6 +67,9 @@ type Cluster struct {
 	cfg   Config
 	dir   string
 	ports []*port
+
+	firstPorts []int // that each slave offers; nil with Config.Resources
+	reaper     reaper
 
 	mu    sync.Mutex
 	nodes []*node
@@ -99,7 +104,8 @@ const (
 
 // Start starts a cluster and returns once it has a leader and all slaves are registered. When the
 // test ends, the cluster kills its tasks, stops and removes its files. A node that stops with an
-// error fails the test.
+// error fails the test. If the test binary times out or is killed, the tasks are killed too, but the
+// files stay.
 //
 // The test binary must call slave.Supervise first in TestMain.
 func Start(t testing.TB, cfg Config) *Cluster {
@@ -112,11 +118,18 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	}
 	cfg.Masters, cfg.Slaves = cmp.Or(cfg.Masters, 1), max(cmp.Or(cfg.Slaves, 1), 0)
 	cfg.Timeout = cmp.Or(cfg.Timeout, 2*time.Minute)
+	reaper, err := startReaper(t)
+	if err != nil {
+		t.Fatalf("clustertest: start the reaper of tasks: %v", err)
+	}
 	dir, err := meros.TempDir("meros-test-")
 	if err != nil {
 		t.Fatalf("clustertest: %v", err)
 	}
-	c := &Cluster{t: t, cfg: cfg, dir: dir, nodes: make([]*node, max(cfg.Masters, cfg.Slaves))}
+	c := &Cluster{t: t, cfg: plain.Clone(cfg), dir: dir, reaper: reaper, nodes: make([]*node, max(cfg.Masters, cfg.Slaves))}
+	if cfg.Resources.Empty() {
+		c.firstPorts = claimPorts(t, c.Len())
+	}
 	t.Cleanup(c.close)
 	for range cfg.Masters {
 		p, err := openPort()
@@ -263,12 +276,15 @@ func (c *Cluster) nodeConfig(i int, cable *cable) meros.Config {
 	cfg.Slave.DiskHeadroom = -1       // keeps ended tasks' output on a nearly full disk
 	cfg.Slave.SkipTrialLaunch = i > 0 // the first checks the host for all
 	if cfg.Slave.Resources = c.cfg.Resources; c.cfg.Resources.Empty() {
-		first := 31000 + i%300*100
-		cfg.Slave.Resources = resource.Must(fmt.Sprintf("cpus:4;mem:4096;disk:4096;ports:[%d-%d]", first, first+99))
+		first := c.firstPorts[i]
+		cfg.Slave.Resources = resource.Must(fmt.Sprintf("cpus:4;mem:4096;disk:4096;ports:[%d-%d]", first, first+blockSize-1))
 	}
 	cfg.Master.Network = cable.over(nil)
 	if c.cfg.Configure != nil {
 		c.cfg.Configure(i, &cfg)
+	}
+	if cfg.Slave.Runner == nil {
+		cfg.Slave.ExtraIsolators = append(slices.Clip(cfg.Slave.ExtraIsolators), c.reaper)
 	}
 	if c.cfg.Masters > 1 && !cfg.NoMaster && cfg.Master.Files == nil { // a single master has its own
 		cfg.Master.Files = filestore.Dir(filepath.Join(c.dir, "files"))

@@ -83,6 +83,7 @@ func TestATaskIsFoundWhereServiceDiscoveryForMesosLooksForIt(t *testing.T) {
 	slaveAddress := freeAddress(t)
 	masters := clustertest.Start(t, clustertest.Config{Configure: func(_ int, node *meros.Config) {
 		node.Slave.Hostname = ""
+		node.Slave.Resources = resource.Must("cpus:4;mem:4096;ports:[31000-31099]")
 		node.Slave.Listen = slaveAddress
 	}}).Masters()
 
