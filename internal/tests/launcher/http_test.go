@@ -90,7 +90,8 @@ func TestHTTP(t *testing.T) {
 		admin PUT /v1/periodic/p {"cron":"@daily","zone":"Mars","job":{"command":"true"}} => 400 Europe/Berlin`)
 	converse(`
 		a POST /v1/jobs {"jobs":[{"id":"1","name":"a-x",LATER,"limit":{"key":"k","running":1}}]} => 200
-		a GET /v1/jobs/1?wait=10ms => 200 "limit":{"key":"a/k","running":1},"role":"a"
+		a GET /v1/jobs/1?wait=10ms => 200 "limit":{"key":"a/k","running":1}
+		a GET /v1/jobs => 200 "role":"a"
 		a POST /v1/jobs {"jobs":[{"id":"2","name":"b-x",LATER}]} => 403 job.write
 		a POST /v1/jobs {"jobs":[{"id":"2","name":"a-x","role":"b",LATER}]} => 403 framework.subscribe
 		a POST /v1/jobs {"jobs":[{"id":"2","name":"a-x","user":"root",LATER}]} => 403 task.run
