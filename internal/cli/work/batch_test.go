@@ -48,3 +48,24 @@ func TestBatchNote_SaysWhyAWorkflowFailed(t *testing.T) {
 	j.Function = "release"
 	require.Equal(t, j.Error, batchNote(j))
 }
+
+func TestBatchWait_AnExpiredJobHasNotFailed(t *testing.T) {
+	for answers := range 2 { // it expires before the wait, or during it
+		jobs := jobclient.New(func(_ context.Context, _, target string, _, out any) error {
+			if strings.HasPrefix(target, "/v1/jobs?") {
+				return nil
+			}
+			answers--
+			if answers < 0 {
+				return client.ErrNotFound
+			}
+			return json.Unmarshal([]byte(`{"id":"a","state":"running"}`), out)
+		})
+		var notices strings.Builder
+		cmd := &cobra.Command{}
+		cmd.SetContext(t.Context())
+		cmd.SetErr(&notices)
+		require.Equal(t, exitUnknown, (&resolver{cmd: cmd}).waitForBatchJobs(jobs, []string{"a"}))
+		require.Contains(t, notices.String(), "the outcome is unknown")
+	}
+}

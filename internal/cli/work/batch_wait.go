@@ -26,6 +26,10 @@ const (
 	batchPace = 200 * time.Millisecond
 	// batchLogPace is the least time between two lines about the same state, if they go to a file.
 	batchLogPace = 10 * time.Second
+
+	// exitUnknown is the status with which timeout(1) and env(1) say that they failed, not the command.
+	exitUnknown    = cmdutil.ExitCode(125)
+	unknownOutcome = "the outcome is unknown: it may have succeeded, and runs again if it is submitted again"
 )
 
 func newBatchWait() *cobra.Command {
@@ -47,6 +51,10 @@ func (r *resolver) waitForBatchJobs(jobs *jobclient.Client, args []string) error
 		}
 		return err
 	})
+	if errors.Is(err, jobclient.ErrNoJob) {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s; %s", cmdutil.OneLine(err), unknownOutcome)
+		return exitUnknown
+	}
 	if len(awaited) == 0 {
 		return err
 	}
@@ -78,8 +86,8 @@ func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) (jobapi.Job,
 			j, connected, wait = next, true, batchPoll
 			line.update(&j)
 		case errors.Is(err, client.ErrNotFound):
-			line.clear()
-			return j, fmt.Errorf("job %s: its record is gone, or the leading master has no launcher: %w", id, err)
+			line.notice("job %s: its record is gone, or the leading master has no launcher; %s", id, unknownOutcome)
+			return j, exitUnknown
 		case !batchMayRecover(err):
 			line.clear()
 			return j, err
