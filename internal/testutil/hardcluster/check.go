@@ -13,9 +13,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/counterdb"
+	"github.com/meros-project/meros/offer"
 )
 
 // The exit statuses of "check", beside 0.
@@ -86,6 +88,7 @@ type verdict struct {
 	cancelled     int
 	silent        int // standstills without a problem
 	lostEntries   map[entry]bool
+	expired       map[entry]bool
 }
 
 func (v *verdict) lose(format string, args ...any) {
@@ -138,7 +141,7 @@ func (c *Cluster) check(r *request) error {
 		}
 	}
 
-	v := &verdict{out: r.out, lostEntries: map[entry]bool{}}
+	v := &verdict{out: r.out, lostEntries: map[entry]bool{}, expired: map[entry]bool{}}
 	for _, k := range c.kinds {
 		ofKind := slices.DeleteFunc(slices.Clone(entries), func(e entry) bool { return e.kind != k.name })
 		checkKind(r.ctx, v, c.as(*user), k, ofKind)
@@ -147,6 +150,9 @@ func (c *Cluster) check(r *request) error {
 		return err
 	}
 	c.checkProgress(r.ctx, v, c.as(*user), entries)
+	if err := c.ledger.remove(v.expired); err != nil { // the launcher says so only for a while
+		return err
+	}
 	if *accept {
 		if err := c.ledger.remove(v.lostEntries); err != nil {
 			return err
@@ -168,10 +174,19 @@ func checkKind(ctx context.Context, v *verdict, s session, k *kind, entries []en
 		v.doubt("%s: %v", k.name, err)
 		return
 	}
+	problems := sync.OnceValue(func() []offer.Problem {
+		list, _ := s.problemsAndNotices(ctx) // without them, a missing job is lost
+		return list
+	})
 	waiting := 0
 	for _, e := range entries {
 		switch states[e.id] {
 		case missing:
+			if isJob := k.verify != nil; isJob && mayHaveExpired(problems(), time.Since(e.at)) {
+				v.expired[e] = true
+				fmt.Fprintf(v.out, "EXPIRED  %v: the launcher keeps no records of this age, so its outcome is unknown\n", e)
+				continue
+			}
 			v.loseEntry(e, "the cluster does not have it")
 		case failed:
 			v.loseEntry(e, "it has failed")

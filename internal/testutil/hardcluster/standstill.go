@@ -16,13 +16,18 @@ import (
 // standstillLimit is how long work may stand still while no problem is listed.
 const standstillLimit = time.Minute
 
-// problems returns what fails meros status --check.
-func (s session) problems(ctx context.Context) ([]offer.Problem, error) {
+func (s session) problemsAndNotices(ctx context.Context) ([]offer.Problem, error) {
 	var status struct {
 		Details []offer.Problem `json:"problem_details"`
 	}
 	err := s.decode(ctx, &status, "status")
-	return slices.DeleteFunc(status.Details, func(p offer.Problem) bool { return p.Severity == offer.SeverityInfo }), err
+	return status.Details, err
+}
+
+// problems returns what fails meros status --check.
+func (s session) problems(ctx context.Context) ([]offer.Problem, error) {
+	all, err := s.problemsAndNotices(ctx)
+	return slices.DeleteFunc(all, func(p offer.Problem) bool { return p.Severity == offer.SeverityInfo }), err
 }
 
 // standing describes the work that has not moved: a piece that has not ended, a kind whose last
