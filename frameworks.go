@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/api/metrics"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
@@ -164,6 +165,7 @@ func (n *Node) runFrameworks(ctx context.Context) error {
 
 // runFramework runs one framework, and makes it stand by again whenever it was replaced.
 func (n *Node) runFramework(ctx context.Context, r *registration) error {
+	ctx = batchhost.WithChecker(ctx, n.checker(r.name))
 	for {
 		cfg := n.serviceConfig(r.name)
 		err := r.run(ctx, service.Env{Framework: cfg, Store: store.InCluster(), Address: n.Addr(), Auditor: or(n.cfg.Master.Auditor, n.cfg.Auditor),

@@ -114,10 +114,15 @@ func unavailable(w http.ResponseWriter, why string) {
 
 // checked identifies the callers of a node without a master, by asking one.
 func (n *Node) checked(component string, next http.Handler) http.Handler {
+	checker := n.checker(component)
+	return checker.Handler(httpguard.CapConnections(httpguard.Reauthenticate(checker.Authenticator, next)))
+}
+
+func (n *Node) checker(component string) *access.Checker {
 	checker := web.ClusterAccess(n.Framework(component))
 	checker.Authenticator, checker.Authorizer = or(n.cfg.Authenticator, checker.Authenticator), or(n.cfg.Authorizer, checker.Authorizer)
 	checker.Auditor = n.cfg.Auditor
-	return checker.Handler(httpguard.CapConnections(httpguard.Reauthenticate(checker.Authenticator, next)))
+	return checker
 }
 
 // checkedSlave applies the checks that the slave applies on its own port.

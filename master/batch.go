@@ -40,7 +40,7 @@ func (m *Master) leadBatch(ctx context.Context) {
 		URL:    m.urlOf(m.advertise) + batchPath,
 		Logger: m.log.With("framework", access.BatchName),
 	}
-	m.wg.Go(func() { m.batch.Lead(ctx, src) })
+	m.wg.Go(func() { m.batch.Lead(batchhost.WithChecker(ctx, m.access.checker), src) })
 }
 
 func (m *Master) urlOf(address string) string {

@@ -132,7 +132,11 @@ func (l *Launcher) ResumeName(ctx context.Context, name string) error {
 // changes nothing, so every instance may do it when it starts. It stays until DeletePeriodic.
 // Replacing one that has other times or another input logs a warning.
 func (l *Launcher) SetPeriodic(ctx context.Context, p job.Periodic) error {
-	d, err := l.admin(ctx, queue.Admin{Op: queue.SetPeriodic, Periodic: &p})
+	return l.setPeriodic(ctx, p, nil)
+}
+
+func (l *Launcher) setPeriodic(ctx context.Context, p job.Periodic, owner *queue.Owner) error {
+	d, err := l.admin(ctx, queue.Admin{Op: queue.SetPeriodic, Periodic: &p, Owner: owner})
 	for _, old := range d.Periodics {
 		l.callersLog().Warn("replaced a schedule that had other times or another input; to keep both, give each a Name of its own",
 			"schedule", p.Name, "was", cmp.Or(old.Cron, old.Every.String()), "now", cmp.Or(p.Cron, p.Every.String()))

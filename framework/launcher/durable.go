@@ -27,6 +27,8 @@ type durable struct {
 	zones   calendar.Zones
 	inbox   inbox
 
+	runChecks atomic.Pointer[runChecks] // nil before Run
+
 	// Launcher.mu guards the rest.
 	calls   map[uint64]*call
 	numbers uint64

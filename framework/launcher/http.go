@@ -501,7 +501,7 @@ func (a *api) setPeriodic(r *http.Request) (any, error) {
 			return nil, invalid("job: %v", err)
 		}
 	}
-	return struct{}{}, a.l.SetPeriodic(r.Context(), p)
+	return struct{}{}, a.l.setPeriodic(r.Context(), p, ownerOf(r))
 }
 
 func (a *api) changePeriodic(do func(context.Context, string) error) func(*http.Request) (any, error) {

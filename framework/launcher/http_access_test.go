@@ -52,3 +52,20 @@ func TestAdmit_GivesDiskIO(t *testing.T) {
 	require.NoError(t, a.admitAlone(r, &task))
 	require.Equal(t, offer.DiskIO{Bandwidth: 50}, task.Task.DiskIO)
 }
+
+func TestAdmitRun_ChecksTheStoredTask(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
+		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": ["ann"], "jobs": ["a-*"]}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	l, err := New(Config{})
+	require.NoError(t, err)
+	ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), access.Principal{Name: "a"}, "", "")
+	for _, c := range []struct{ role, user string }{{"a", ""}, {"", "ann"}, {"a", "old"}} {
+		stored := Task{Role: c.role, Task: offer.Task{Name: "a-x", Command: &offer.Command{Value: "id", User: c.user}}}
+		_, err := (&api{l: l}).admitRun(ctx, &stored)
+		require.ErrorAs(t, err, new(*access.Denial), "%v", c)
+		require.Equal(t, c.user, stored.Task.Command.User)
+	}
+}

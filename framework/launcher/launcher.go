@@ -403,6 +403,7 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 	if cfg.FailoverTimeout == 0 {
 		cfg.FailoverTimeout = store.DefaultFailoverTimeout(l.cfg.Store) // running tasks outlast a long restart
 	}
+	defer d.startRunChecks(ctx)()
 	return store.Serve(ctx, l.cfg.Store, cfg, l, d.detach)
 }
 

@@ -174,6 +174,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			ld.reportShortened(e)
 		case queue.MemoryLow:
 			ld.reportMemory(e)
+		case queue.Authorize:
+			ld.authorize(e)
 		case queue.Confirm:
 			store.Confirm(l.cfg.Store,
 				ld.storeEvent("confirm the leadership", func(r queue.StoreResult) queue.Event { return queue.Confirmed{Result: r} }))

@@ -42,6 +42,11 @@ func periodicProblems(p *job.Periodic, flag string) (list []offer.Problem) {
 			Message: fmt.Sprintf("%s %s has not ended", effect, s.Blocker),
 			Advice:  "If the run hangs, give the schedule's task a timeout, and run: meros batch cancel " + shellword.Quote(s.Blocker) + flag})
 	}
+	if s.Failed == "" && s.Error != "" {
+		return append(list, offer.Problem{Code: "schedule-refused", Severity: offer.SeverityWarning, Kind: "job", Subject: p.Name,
+			Message: "cannot submit its runs as its owner: " + s.Error,
+			Advice:  "Restore the owner's rights or set the schedule again. To stop it, run: meros batch schedules pause " + shellword.Quote(p.Name) + flag})
+	}
 	if s.Failures == 0 {
 		return list
 	}

@@ -3,6 +3,7 @@ package launcher
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/store"
@@ -75,6 +76,27 @@ func (ld *leader) reportMemory(e queue.MemoryLow) {
 		}
 		problems = append(problems, offer.Problem{Code: "jobs-wait-for-memory", Severity: offer.SeverityCritical, Kind: "framework", Subject: subject,
 			Message: message, Advice: "Resume, signal or cancel workflows that have begun, or give the process more memory."})
+	}
+
+	if e.Stalled > 0 && !e.Refusing { // tenants do not see the problem above, which names a job
+		problems = append(problems, offer.Problem{Code: "launcher-memory-low", Severity: offer.SeverityWarning, Kind: "framework", Subject: subject,
+			Message: "holds jobs back for lack of memory",
+			Advice:  "An operator sees the details."})
+	}
+	if e.Expired > 0 {
+		problems = append(problems, offer.Problem{Code: "failed-jobs-expired", Severity: offer.SeverityWarning, Kind: "framework", Subject: subject,
+			Message: fmt.Sprintf("has expired %d failed jobs for lack of memory; they cannot be retried", e.Expired),
+			Advice:  "Pause or repair what fails, retry the other failed jobs, or give the process more memory."})
+	}
+	if len(e.OverShare) > 0 {
+		problems = append(problems, offer.Problem{Code: "tenant-over-share", Severity: offer.SeverityWarning, Kind: "framework", Subject: subject,
+			Message: fmt.Sprintf("slows down the roles that exceed their share of its memory: %.300s", strings.Join(e.OverShare, ", ")),
+			Advice:  "Their arrays, children and schedules go on as their jobs end. Cancel some, or raise the tenant's cap store_mib."})
+	}
+	if len(e.Clogged) > 0 {
+		problems = append(problems, offer.Problem{Code: "function-refused", Severity: offer.SeverityWarning, Kind: "framework", Subject: subject,
+			Message: fmt.Sprintf("refuses new calls of %.300s, whose stuck calls take half of the room", strings.Join(e.Clogged, ", ")),
+			Advice:  "Repair or cancel the calls that are parked or retried without end, and retry failed clean-ups."})
 	}
 	ld.l.note("report problems", ld.session.SetProblems("launcher-memory-low", problems))
 }

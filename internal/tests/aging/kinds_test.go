@@ -21,7 +21,7 @@ const nobodys = ""
 // remove names such an entry or its owner. liveTenant must make one of each.
 var storedKinds = map[string]map[string]string{
 	"launcher/internal/queue": {
-		"task/": "batch", "template/": "batch", "periodic/": "schedule", "paused/": "pause",
+		"task/": "batch", "template/": "batch", "share/": "batch", "periodic/": "schedule", "paused/": "pause",
 		"rate/":   nobodys, // goes after its period
 		"served/": nobodys, // the program's functions
 	},

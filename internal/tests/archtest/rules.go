@@ -26,7 +26,7 @@ type room struct {
 // rooms is the import table. The first room that matches a package decides. A package without a room is refused, so that a new folder is a
 // decision and not an accident.
 var rooms = []room{
-	{path: "", ours: []string{"internal/host/startwatch", "internal/base/restorewait", "internal/host/memory", "internal/api/metrics", "offer/...", "election/...", "master/...", "slave", "framework", "framework/service", "framework/store", "framework/web",
+	{path: "", ours: []string{"internal/api/batchhost", "internal/host/startwatch", "internal/base/restorewait", "internal/host/memory", "internal/api/metrics", "offer/...", "election/...", "master/...", "slave", "framework", "framework/service", "framework/store", "framework/web",
 		"internal/auth/ca", "internal/auth/replica", "internal/proto/transport", "internal/api/httpguard", "internal/base/osfile",
 		"internal/base/taskdir", "internal/host/founding", "internal/storage/backups"}},
 	{path: "internal/host/founding", ours: []string{"offer/...", "election", "election/raft", "master", "master/backup", "master/filestore",
@@ -195,7 +195,7 @@ var rooms = []room{
 		"internal/core/registry", "master/internal/credentials", "master/internal/items", "offer/..."}},
 	{path: "master/internal/reach", ours: []string{"election", "internal/core/message", "internal/core/registry", "internal/proto/transport",
 		"offer/..."}},
-	{path: "internal/api/batchhost"},
+	{path: "internal/api/batchhost", ours: []string{"offer/access"}},
 	{path: "internal/api/marathonapi", ours: []string{"offer", "offer/resource"}},
 	{path: "internal/cli/apply", ours: []string{"offer", "offer/resource", "master/client", "framework/chronos", "framework/marathon/spec",
 		"internal/base/jsondiff", "internal/api/marathonapi", "internal/api/kindapi", "internal/base/syntax"}},

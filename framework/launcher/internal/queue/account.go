@@ -33,9 +33,10 @@ type usage uint8
 const (
 	uncounted    usage = iota // it is being deleted
 	forBacklog                // a top-level job that has not begun
-	forProgress               // any other job that has not ended
+	forProgress               // any other job that has not ended, or whose clean-up has failed
 	forFailures               // a failed job, and the ancestors that it keeps
 	forSuccesses              // a job that has succeeded or was cancelled
+	forUnread                 // one in retention.unread
 	usages
 )
 
@@ -46,13 +47,16 @@ func (u usage) isOpen() bool { return u == forBacklog || u == forProgress }
 type account [usages]int64
 
 func (a *account) open() int64  { return a[forBacklog] + a[forProgress] }
-func (a *account) ended() int64 { return a[forFailures] + a[forSuccesses] }
+func (a *account) ended() int64 { return a[forFailures] + a[forSuccesses] + a[forUnread] }
+func (a *account) owed() int64  { return a.open() + a[forFailures] }
 func (a *account) total() int64 { return a.open() + a.ended() }
 
 // recount brings a job's part of the account up to date.
 func (q *Queue) recount(j *record) {
 	if q.jobs[j.id] == j {
+		q.setStuck(j, q.isStuck(j))
 		q.setFootprint(j, q.usageOf(j), q.footprintOf(j))
+		q.lineUpFailure(j)
 	}
 }
 
@@ -72,7 +76,11 @@ func (q *Queue) usageOf(j *record) usage {
 		return forBacklog
 	case !j.settled():
 		return forProgress
+	case j.list == &q.retention.unread:
+		return forUnread
 	case j.state == succeeded && j.isMember():
+	case q.stuck.families[j] != nil:
+		return forProgress
 	case q.pinnedByParent(j):
 		return max(q.usageOf(parent), forProgress)
 	case j.state == failed, j.state == succeeded && q.keptByFailure(j):
@@ -87,14 +95,24 @@ func (q *Queue) keptByFailure(j *record) bool {
 
 // setFootprint replaces what an indexed job has added to the account, with its template.
 func (q *Queue) setFootprint(j *record, u usage, bytes int) {
+	if t := j.template; t != nil && t.usage() == uncounted {
+		t.tenant = q.tenantOf(t)
+	}
+	tenant := j.tenant()
 	add := func(u usage, n int) {
-		if u != uncounted {
-			q.account[u] += int64(n)
+		if u == uncounted {
+			return
+		}
+		q.account[u] += int64(n)
+		if tenant != nil {
+			tenant.account[u] += int64(n)
 		}
 		if u.isOpen() {
 			j.blocks[1].term.memory += int64(n)
 		}
 	}
+
+	q.stuck.add(j.workflow(), int64(bytes)-int64(j.footprint))
 	add(j.usage, -int(j.footprint))
 	add(u, bytes)
 	if t := j.template; t != nil {

@@ -39,8 +39,8 @@ func (q *Queue) advanceArray(j *record) {
 	unmade := func() bool { return r.made < size && !r.cancelled && r.failure == "" }
 	tasks := j.template.size
 	r.needs = 0
-	for unmade() && q.childrenOf(j.id).count(idleStates)*tasks < arrayAhead && q.hasRoom(tasks) {
-		if !q.childrenFit(j, memberBytes) {
+	for unmade() && q.wantsMember(j) && q.hasRoom(tasks) {
+		if q.shortForChildren(j, memberBytes) != nil {
 			r.needs = memberBytes
 			break
 		}
@@ -62,6 +62,15 @@ func (q *Queue) advanceArray(j *record) {
 		q.finishUnlaunched(j, offer.Failed,
 			fmt.Sprintf("%d of %d members did not succeed, such as: %.500v", failures, size, first.result().Err()))
 	}
+}
+
+// wantsMember lets an array work ahead only with memory that neither others nor its members need.
+func (q *Queue) wantsMember(array *record) bool {
+	idle := q.childrenOf(array.id).count(idleStates)
+	if q.isOverShare(array.tenant()) || q.roomBelow(stepMark) < 0 {
+		return idle == 0
+	}
+	return idle*array.template.size < arrayAhead
 }
 
 // refillArrayOf lets an array go on after one of its members has started or ended.

@@ -18,6 +18,7 @@ func (q *Queue) Check() error {
 	c.checkKeys()
 	c.checkWindows()
 	c.checkAccount()
+	c.checkStuck()
 	return errors.Join(c.broken...)
 }
 
@@ -132,6 +133,7 @@ func (c *checker) checkWindows() {
 func (c *checker) checkAccount() {
 	q := c.q
 	var found account
+	byRole := map[string]int64{}
 	firstUsage := map[*template]usage{}
 	for _, j := range c.jobs {
 		// A success is not counted again when a failed descendant comes or goes.
@@ -144,6 +146,10 @@ func (c *checker) checkAccount() {
 
 		found[j.usage] += int64(j.footprint)
 		t := j.template
+		if t != nil && firstUsage[t] == uncounted {
+			byRole[j.role()] += int64(t.footprint)
+		}
+		byRole[j.role()] += int64(j.footprint)
 		if first := firstUsage[t]; t != nil && (first == uncounted || j.usage < first) {
 			found[first] -= int64(t.footprint)
 			found[j.usage] += int64(t.footprint)
@@ -152,10 +158,28 @@ func (c *checker) checkAccount() {
 	}
 	found[uncounted] = 0
 	c.compare("memory", q.account, found)
+	for _, b := range q.memory.tenants() {
+		c.compare("memory of "+b.role, b.account.total(), byRole[b.role])
+	}
 
 	var named int64
 	for _, t := range q.index.names.Values() {
 		named += t.memory
 	}
 	c.compare("memory of all names", named, found.open())
+}
+
+func (c *checker) checkStuck() {
+	var counted, found int64
+	for _, bytes := range c.q.stuck.bytes.Values() {
+		counted += bytes
+	}
+	seen := map[*record]bool{}
+	for _, j := range c.jobs {
+		if top := j.workflow(); j.stuck && !seen[top] {
+			seen[top] = true
+			found += c.q.familyFootprint(top)
+		}
+	}
+	c.compare("memory of stuck calls", counted, found)
 }

@@ -97,7 +97,7 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 	if n := len(fresh) + len(restarted); cold || n > 0 && !q.hasRoom(n) { // the parent reports them again
 		return errNoRoom
 	}
-	if need := q.newFootprint(fresh); !q.childrenFit(parent, need) {
+	if need := q.newFootprint(fresh); q.shortForChildren(parent, need) != nil {
 		return memoryShortage(need)
 	}
 	for _, it := range restarted {

@@ -64,19 +64,19 @@ func (q *Queue) pausedLine(j *record) *heap {
 // windowAdmits reports whether a job's window has room, and no other job comes first.
 func (q *Queue) windowAdmits(j *record) bool {
 	c := j.class()
-	return (c.ready.len() == 0 || c.ready.first() == j) && q.windowHasRoom(c)
+	return (c.ready.len() == 0 || c.ready.first() == j) && q.windowHasRoom(c, j)
 }
 
 func (q *Queue) fillWindow(c *class) {
-	for c.ready.len() > 0 && q.windowHasRoom(c) {
+	for c.ready.len() > 0 && q.windowHasRoom(c, c.ready.first()) {
 		q.proceed(c.ready.first())
 	}
 }
 
-func (q *Queue) windowHasRoom(c *class) bool {
+func (q *Queue) windowHasRoom(c *class, next *record) bool {
 	size := q.cfg.Window
 	crowded := q.dispatch.offered >= sharedWindows*size || q.dispatch.bytes >= windowBytes
-	if crowded || q.load() > q.bytesAt(beginMark) {
+	if crowded || q.load() > q.bytesAt(beginMark) || q.isOverShare(next.tenant()) {
 		size = max(size/smallWindows, 1)
 	}
 	return c.offered < size && !q.windowIsHeavy(c)

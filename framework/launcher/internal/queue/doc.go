@@ -63,6 +63,7 @@
 //	deadline.go            the deadline of a whole job
 //	array.go               the members of arrays
 //	periodic.go            periodic jobs; overlap.go keeps their runs apart
+//	periodic_owner.go      the authorization of each run
 //	periodic_status.go     their pauses, failures and skipped times
 //	pauses.go              the limit and the report of paused names and periodics
 //	memory_retry.go        the size of a job that is retried with more memory
@@ -72,7 +73,9 @@
 //	account.go             the memory that jobs take
 //	packed.go              the compact form in memory of a plain job that has succeeded
 //	memory_marks.go        at how much of it each kind of work stops
-//	memory_lines.go        accepted jobs that wait for memory, and the reserve
+//	memory_lines.go        accepted jobs that wait for memory; memory_reserve.go lets one branch go on
+//	memory_tenant.go       the memory of all that a tenant's work creates
+//	memory_failures.go     how much failed jobs may take; memory_stuck.go does so for stuck calls
 //	eviction.go            which ended records give way to memory, and to submissions
 //	payload.go, fetch.go   inputs and results that are cold: only the store has them
 //	outline.go             taking over without keeping inputs and results

@@ -10,44 +10,67 @@ const (
 	minorShare = 8
 )
 
-// endedRoom returns the memory that ended jobs may take.
-func (q *Queue) endedRoom() int64 {
-	return max(q.bytesAt(evictMark)-q.account.open(), q.bytesAt(historyMark))
+// evictEnded runs at the end of each step, and expires the records that memory has no room for.
+func (q *Queue) evictEnded() {
+	q.retention.evictAt = time.Time{}
+	q.evictSuccesses()
+	q.evictFailures()
 }
 
-// evictEnded runs at the end of each step, and expires the records that exceed endedRoom.
-func (q *Queue) evictEnded() {
-	r := &q.retention
-	r.evictAt = time.Time{}
-	for n := 0; q.account.ended() > q.endedRoom(); n++ {
-		if n == maxWork {
-			r.evictAt = q.clock
+func (q *Queue) evictSuccesses() {
+	r, a := &q.retention, &q.account
+	room := func(m mark) int64 { return max(q.bytesAt(m)-a.owed(), q.bytesAt(historyMark)) }
+	for range maxWork {
+		switch kept := a[forSuccesses] + a[forUnread]; {
+		case kept <= room(evictMark):
 			return
-		}
-		manyFailed := q.account[forFailures] > q.endedRoom()/2
-		if !q.evictOldest(manyFailed) {
-			r.evictAt = q.nextEviction(manyFailed)
+		case q.evictOldest():
+		case kept > room(submitMark+historyMark) && r.unread.head != nil:
+			q.expireEarly(r.unread.head)
+		default:
+			young := endedFirst(endedFirst(r.members.head, r.others.head), r.spared.head)
+			if young != nil && a[forSuccesses] > room(evictMark) {
+				q.evictAgainAt(q.endOfYouth(young))
+			}
 			return
 		}
 	}
+	q.evictAgainAt(q.clock)
 }
 
-// evictOldest takes one record off its list, and reports false if all are too young.
-func (q *Queue) evictOldest(failedToo bool) bool {
+func (q *Queue) evictAgainAt(at time.Time) {
+	if r := &q.retention; r.evictAt.IsZero() || at.Before(r.evictAt) {
+		r.evictAt = at
+	}
+}
+
+func (q *Queue) endOfYouth(j *record) time.Time {
+	return q.clock.Add(max(time.Duration(j.ended()-q.now)+q.cfg.KeepAtLeast, evictEvery))
+}
+
+// evictOldest takes a job that has not failed off its list, and reports false if all are too young.
+func (q *Queue) evictOldest() bool {
 	r := &q.retention
 	var j *record
-	for _, head := range [...]*record{r.steps.head, r.members.head, r.others.head, r.failed.head} {
-		if head != nil && (failedToo || head.state != failed) && q.mayEvict(head) {
+	for _, head := range [...]*record{r.steps.head, r.members.head, r.others.head} {
+		if head != nil && q.mayEvict(head) {
 			j = endedFirst(j, head)
 		}
 	}
+
 	switch {
-	case j == nil && r.uncleaned.head != nil:
-		q.expireJob(r.uncleaned.head)
 	case j == nil:
 		return false
-	case j.opts().depth > 0 && !q.pinned(j) && !q.hasFailedCleanup(j): // its parent has read it, and nobody submits its ID
+	case q.pinned(j) || q.hasFailedCleanup(j):
+		q.expireJob(j) // it stays
+	case j.opts().depth > 0: // its parent has read it, and nobody submits its ID
 		q.deleteJob(j, nil)
+	case q.isYoung(j) && j.state == cancelled && j.template != nil && (j.flow() != nil || q.historySize(j) > 0):
+		q.shedSteps(j)
+	case !q.isYoung(j) && j.hasUnreadResult():
+		j.leaveList()
+		r.unread.link(j, r.unread.tail, nil)
+		q.recount(j)
 	default:
 		q.expireEarly(j)
 	}
@@ -55,25 +78,51 @@ func (q *Queue) evictOldest(failedToo bool) bool {
 }
 
 // mayEvict lets a young record go only for accepted work. Its caller may still repeat the submission.
+// An unread success is only spared, which uncovers the records behind it.
 func (q *Queue) mayEvict(j *record) bool {
-	if j.opts().depth > 0 || !q.isYoung(j) {
-		return true
-	}
-	// An unread success is only spared, which uncovers the records behind it.
-	return q.roomBelow(stepMark) < 0 && j.state != failed
+	return j.opts().depth > 0 || !q.isYoung(j) || q.roomBelow(stepMark) < 0
 }
 
-// nextEviction returns when the first young record may go; zero if only pinned ones are left.
-func (q *Queue) nextEviction(failedToo bool) time.Time {
+// hasUnreadResult is false for a function that returns nil or an empty struct.
+func (j *record) hasUnreadResult() bool {
+	if j.state != succeeded || j.read {
+		return false
+	}
+	if j.resultLen() > len("null") {
+		return true
+	}
+	result := string(j.readRun().decisive().Data)
+	return result != "" && result != "null" && result != "{}"
+}
+
+// shedSteps deletes the steps of a young workflow that was cancelled, and spares its own record. A retry
+// would run them again, so the record first gets the mark for which every release refuses one.
+func (q *Queue) shedSteps(j *record) {
+	j.leaveList()
+	j.run.shed = true
+	j.bytes = min(j.bytes, j.footprint+int32(j.data.len()))
+	if q.childrenOf(j.id) != nil && !j.unwinding() {
+		j.editFlow().Unwinding = true
+		q.rewrite(j)
+	}
+	q.deleteChildren(j)
+	q.spare(j)
+	q.recount(j)
+}
+
+// evictAny is evictOldest for a submission that was refused.
+func (q *Queue) evictAny(failedToo bool) bool {
 	r := &q.retention
-	j := endedFirst(endedFirst(r.members.head, r.others.head), r.spared.head)
-	if failedToo {
-		j = endedFirst(j, r.failed.head)
+	switch {
+	case failedToo && r.failed.head != nil && !q.isYoung(r.failed.head):
+		q.expireEarly(r.failed.head)
+	case q.evictOldest():
+	case r.unread.head != nil:
+		q.expireEarly(r.unread.head)
+	default:
+		return false
 	}
-	if j == nil {
-		return time.Time{}
-	}
-	return q.clock.Add(max(time.Duration(j.ended()-q.now)+q.cfg.KeepAtLeast, evictEvery))
+	return true
 }
 
 // evictForSubmission follows the refusal of a commit with submissions, by the heap's guard or by the
@@ -85,7 +134,7 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	}
 	measure := func() (ended, failures, all int64) {
 		if why == LowMemory {
-			return q.account.ended(), q.account[forFailures], q.account.total()
+			return q.account.ended() - q.account[forFailures], 0, q.account.total()
 		}
 		_, bytes := r.listed()
 		return int64(bytes), int64(r.failed.bytes), max(q.storeLimit, q.charged)
@@ -94,9 +143,10 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	needed := int64(b.bytes + len(b.jobs)*reservedBytes)
 	wanted := max(2*needed, before/32)
 	pending := len(w.deletions)
-	for range commitChanges {
+	for range 2 * len(q.jobs) { // unread results are passed over once
 		ended, failures, all := measure()
-		if before-ended >= wanted || ended <= all/minorShare || !q.evictOldest(failures > ended/2) {
+		enough := before-ended >= wanted || len(w.deletions)-pending >= commitChanges
+		if enough || ended <= all/minorShare || !q.evictAny(failures > ended/2) {
 			break
 		}
 	}

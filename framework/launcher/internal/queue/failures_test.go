@@ -35,8 +35,7 @@ func TestFailures_KeptCleanupsAreBounded(t *testing.T) {
 	require.Equal(t, 2, p.q.failures.Cleanups[0].Count)
 	require.Nil(t, p.q.jobs["a"])
 
-	require.True(t, p.q.evictOldest(false), "they give way when memory is short")
-	require.True(t, p.q.jobs["b"].deleting)
+	require.False(t, p.q.evictAny(true), "they do not give way to memory")
 }
 
 func TestFailures_FunctionWhoseCallsAllFail(t *testing.T) {

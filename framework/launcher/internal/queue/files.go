@@ -89,10 +89,7 @@ func (j *record) describeFiles(v *job.Job) {
 
 // completeFiles names the tenant of a function, and replaces the jobs among a spec's inputs by their outputs.
 func (q *Queue) completeFiles(j *record, s Spec) error {
-	top := j
-	for above := q.parentOf(top); above != nil; above = q.parentOf(top) {
-		top = above
-	}
+	top := q.topLevelOf(j)
 	if top.options != nil && j.template.function && s.Task.Task.Files == nil {
 		for _, h := range top.options.headers {
 			if h.Key == TenantHeader {

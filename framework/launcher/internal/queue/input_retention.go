@@ -1,13 +1,11 @@
 package queue
 
-import "github.com/meros-project/meros/offer/keyvalue"
-
 const (
 	// maxKeptInput is the largest input that is kept after a success, and maxSparedInput the largest
 	// that is kept beyond the record's retention.
 	maxKeptInput   = 4 << 10
 	maxSparedInput = 64
-	// rewriteBytes bounds the spared records that one commit writes again.
+	// rewriteBytes bounds the settled records that one commit writes again.
 	rewriteBytes = 256 << 10
 )
 
@@ -39,26 +37,44 @@ func (q *Queue) spare(j *record) {
 			j.bytes -= int32(saved)
 			j.keepHot = true // its result is written again
 			q.reweigh(j)
-			q.journal.deletions = append(q.journal.deletions, deletion{key: jobPrefix + j.id, inputOf: j})
+			q.rewrite(j)
 		}
 	}
 	spared := &q.retention.spared
 	spared.link(j, spared.tail, nil)
 }
 
+// rewrite has a settled record that has lost a part written again, in order with the deletions.
+func (q *Queue) rewrite(j *record) {
+	q.journal.deletions = append(q.journal.deletions, deletion{partOf: j})
+}
+
 // dueDeletions returns how many deletions the next commit takes.
 func (w *journal) dueDeletions() (n int) {
-	for bytes := 0; n < min(len(w.deletions), commitChanges) && bytes < rewriteBytes; n++ {
-		if j := w.deletions[n].inputOf; j != nil {
+	for bytes := 0; n < min(len(w.deletions), commitChanges); n++ {
+		if j := w.deletions[n].partOf; j != nil && bytes >= rewriteBytes {
+			break
+		} else if j != nil {
 			bytes += int(j.bytes)
 		}
 	}
 	return n
 }
 
-// deleteInput writes a spared record again, unless all of it is being deleted by now.
-func (b *batch) deleteInput(d deletion) {
-	if !d.inputOf.deleting {
-		b.changes = append(b.changes, keyvalue.Change{Key: d.key, Value: d.inputOf.encode()})
+// takeRewrite adds a record to a commit, unless it was retried or is being deleted by now.
+func (q *Queue) takeRewrite(b *batch, j *record) {
+	if j.deleting || !j.settled() || j.commit == q.journal.commits || j.hasColdResult() {
+		return
 	}
+	if q.lacksInputToWrite(j) {
+		if j.state != cancelled || !j.run.shed { // the next leader trims it again
+			return
+		}
+		// Its mark cannot wait, and it never runs again. A repeated submission then gets ErrIDReused.
+		j.data = payload{}
+		j.run.hash = []byte("unknown")
+	}
+	j.commit = q.journal.commits
+	change, _ := q.changeFor(j)
+	b.changes = append(b.changes, change)
 }

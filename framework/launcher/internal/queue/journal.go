@@ -78,7 +78,7 @@ type deletion struct {
 	key     string
 	job     *record  // nil for a template
 	request *Request // nil unless it is a Forget
-	inputOf *record  // in place of job, if only its input is deleted
+	partOf  *record  // in place of key and job; see rewrite
 }
 
 // A batch is the content of one commit.
@@ -176,8 +176,8 @@ func (q *Queue) commit() {
 	w.inFlight = b
 	w.prompt = slices.ContainsFunc(w.deletions[b.deletions:], func(d deletion) bool { return d.request != nil })
 	for _, d := range w.deletions[:b.deletions] {
-		if d.inputOf != nil {
-			b.deleteInput(d)
+		if d.partOf != nil {
+			q.takeRewrite(b, d.partOf)
 			continue
 		}
 		if j := d.job; j != nil {

@@ -1,21 +1,27 @@
 package queue
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // A mark is a percentage of Config.Memory. Each kind of work stops at a lower mark than the work that
 // it leads to, so what was accepted can end.
 type mark int64
 
 const (
-	// historyMark is the room that ended jobs keep beside any backlog. It is not part of the load.
+	// historyMark is the room that successes keep beside any backlog, outside the load. Failures keep
+	// as much against accepted work.
 	historyMark mark = 5
 
-	evictMark    mark = 50 // ended records give way
+	evictMark    mark = 50 // successes give way, except unread results
 	submitMark   mark = 68 // submissions are refused
 	beginMark    mark = 74 // top-level jobs do not begin, since a record grows when its job runs
 	childMark    mark = 79 // children and members are not added
 	stepMark     mark = 84 // nor do they begin
-	handOverMark mark = 88 // an idle workflow keeps the reserve, and all attempts wait for evictions
+	handOverMark mark = 88 // an idle branch keeps the reserve, and all attempts wait for evictions
 	reserveMark  mark = 95 // the end of the reserve
 
 	// unlimited is the default of Config.Memory.
@@ -24,9 +30,9 @@ const (
 
 func (q *Queue) bytesAt(m mark) int64 { return q.cfg.Memory / 100 * int64(m) }
 
-// load is what counts against the marks.
+// load is what counts against the marks. Old unread results do not, since they give way at once.
 func (q *Queue) load() int64 {
-	return q.account.total() - min(q.account.ended(), q.bytesAt(historyMark))
+	return q.account.owed() + max(q.account[forSuccesses]-q.bytesAt(historyMark), 0)
 }
 
 // roomBelow returns the bytes that accepted work may add. A backlog that was accepted with more memory
@@ -36,8 +42,11 @@ func (q *Queue) roomBelow(m mark) int64 {
 	return q.bytesAt(m) + excess - q.load()
 }
 
-// roomToSubmit returns the bytes that submissions may add.
-func (q *Queue) roomToSubmit() int64 { return q.bytesAt(submitMark) - q.load() }
+// roomToSubmit returns the bytes that submissions may add. The excess of tenants does not count against
+// others, as long as their jobs could still begin.
+func (q *Queue) roomToSubmit() int64 {
+	return min(q.bytesAt(submitMark)+q.tenantsExcess(), q.bytesAt(beginMark-1)) - q.load()
+}
 
 // checkMemory refuses a request whose new jobs do not fit.
 func (q *Queue) checkMemory(r *Request) error {
@@ -57,14 +66,28 @@ type MemoryLow struct {
 	// Holder is then the workflow that has the reserve, if any.
 	Stalled int
 	Holder  string
+	// Expired counts the failed jobs that have expired for lack of memory lately.
+	Expired int
+	// OverShare has the roles of the tenants whose work waits for their own shares.
+	OverShare []string
+	// Clogged has the functions whose stuck calls keep new ones out.
+	Clogged []string
+}
+
+func (a *MemoryLow) equal(b *MemoryLow) bool {
+	sameStall := a.Stalled == b.Stalled && a.Holder == b.Holder
+	sameNames := slices.Equal(a.OverShare, b.OverShare) && slices.Equal(a.Clogged, b.Clogged)
+	return a.Refusing == b.Refusing && a.Expired == b.Expired && sameStall && sameNames
 }
 
 func (MemoryLow) effect() {}
 
 // A memoryReport collects the next MemoryLow.
 type memoryReport struct {
-	last    *MemoryLow // nil before the first
-	refused time.Time
+	last      *MemoryLow // nil before the first
+	refused   time.Time
+	expired   int
+	expiredAt time.Time
 }
 
 func (q *Queue) noteLowMemory() {
@@ -77,13 +100,25 @@ func (q *Queue) reportMemory() {
 	now := MemoryLow{Refusing: q.roomToSubmit() < 0 || q.clock.Sub(q.lowMemory.refused) < pacedMemory}
 	// Until then the wait may be for young records, which go by themselves.
 	longest := min(q.cfg.KeepAtLeast, time.Minute) + reserveIdle
-	if l := &q.lines; l.waiting() > 0 && q.clock.Sub(l.moved) > longest {
-		now.Stalled = l.waiting()
-		if l.holder != nil {
-			now.Holder = l.holder.id
+	if b := &q.memory.launcher; !b.moved.IsZero() && q.clock.Sub(b.moved) > longest {
+		now.Stalled = b.waiting() + q.memory.attempts.len()
+		if b.holder != nil {
+			now.Holder = b.holder.id
 		}
 	}
-	if last := q.lowMemory.last; last == nil || *last != now {
+
+	if q.clock.Sub(q.lowMemory.expiredAt) >= offer.ProblemEventTime {
+		q.lowMemory.expired = 0
+	}
+	now.Expired = q.lowMemory.expired
+	for _, b := range q.memory.tenants() {
+		if q.isOverShare(b) || b.waiting() > 0 {
+			now.OverShare = append(now.OverShare, b.role)
+		}
+	}
+	now.Clogged, _ = q.clogged()
+
+	if last := q.lowMemory.last; last == nil || !last.equal(&now) {
 		q.lowMemory.last = &now
 		q.effect(now)
 	}

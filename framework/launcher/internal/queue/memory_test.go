@@ -3,6 +3,7 @@ package queue
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -40,19 +41,23 @@ func (w *world) fill(a Action, task func(id string) core.Task) (int, error) {
 // work answers each attempt until no job is open or the time is over. Nil stands for a success.
 func (w *world) work(d time.Duration, answer func(j *record) []byte) {
 	for end := w.now.Add(d); w.q.open > 0 && w.now.Before(end); w.pass(time.Second) {
-		for len(w.running) > 0 {
-			id := slices.Min(slices.Collect(maps.Keys(w.running)))
-			name, _, _ := strings.Cut(string(id), ".")
-			if report := answer(w.q.jobs[name]); report != nil {
-				w.report(id, offer.Failed, report)
-			} else {
-				w.report(id, offer.Finished, nil)
-			}
-			w.settle()
-			require.LessOrEqual(w.t, w.q.account.total(), w.cfg.Memory)
-		}
+		w.answerAttempts(math.MaxInt, answer)
 	}
 	w.check()
+}
+
+func (w *world) answerAttempts(n int, answer func(j *record) []byte) {
+	for ; n > 0 && len(w.running) > 0; n-- {
+		id := slices.Min(slices.Collect(maps.Keys(w.running)))
+		name, _, _ := strings.Cut(string(id), ".")
+		if report := answer(w.q.jobs[name]); report != nil {
+			w.report(id, offer.Failed, report)
+		} else {
+			w.report(id, offer.Finished, nil)
+		}
+		w.settle()
+		require.LessOrEqual(w.t, w.q.account.total(), w.cfg.Memory)
+	}
 }
 
 func TestMemory_EndedJobsNeverStopSubmissions(t *testing.T) {

@@ -107,7 +107,7 @@ func (q *Queue) park(j *record, slave offer.SlaveID, fault *envelope.Report) {
 	if fault.Fault != envelope.FaultKnown || p.Why == "" {
 		p.Why = envelope.Truncate(fault.Text, maxParkText)
 		p.Stack = envelope.Truncate(fault.Stack, maxParkStack)
-		if q.roomBelow(beginMark) < 0 { // one deploy can park every call
+		if q.mustNotGrow(j) { // one deploy can park every call
 			p.Stack = ""
 		}
 		p.Panicked = p.Panicked || fault.Fault == envelope.FaultPanic

@@ -45,6 +45,7 @@ type periodic struct {
 	storedPeriodic
 	calendar Calendar
 	due      int64 // 0 if there is no further time
+	permit   permit
 }
 
 // storedPeriodic is the value of a key with periodicPrefix.
@@ -56,6 +57,8 @@ type storedPeriodic struct {
 	RunSeq uint64
 	// Unserved has the times up to Last that got no job.
 	Unserved unserved.Spans
+	// Owner is nil if the program, a caller without a name or an earlier release has set it.
+	Owner *Owner
 }
 
 func validatePeriodic(p *job.Periodic, cfg *core.Config, enc *sparse.Encoder) error {
@@ -143,8 +146,8 @@ func (q *Queue) loadPeriodic(value []byte) (err error) {
 }
 
 // setPeriodic adds or replaces a periodic. A new schedule counts from now; the same one goes on.
-func (q *Queue) setPeriodic(def *job.Periodic) (err error) {
-	p := &periodic{storedPeriodic: storedPeriodic{Periodic: *def}}
+func (q *Queue) setPeriodic(def *job.Periodic, owner *Owner) (err error) {
+	p := &periodic{storedPeriodic: storedPeriodic{Periodic: *def, Owner: owner}}
 	p.Next, p.Task.Task.ID = time.Time{}, ""
 	p.Status = job.PeriodicStatus{}
 	if p.calendar, err = q.calendarOf(def); err != nil {
@@ -223,7 +226,7 @@ func (q *Queue) firePeriodics() {
 		due := p.due
 		switch {
 		case due == 0 || due > q.now:
-		case q.makeWay(p):
+		case q.mayFire(p) && q.makeWay(p):
 			q.firePeriodic(p)
 			due = p.due
 		default:
@@ -247,6 +250,7 @@ func (q *Queue) firePeriodic(p *periodic) {
 	} else if q.skips(p) {
 		p.Status.Skipped++
 	} else {
+		q.noteShare(p.Task.Role, p.permit.share)
 		j := q.newRecord(&it)
 		q.addJob(j, true)
 		p.Unserved = p.Unserved.Serve(p.due, p.nextAfter)
@@ -255,6 +259,12 @@ func (q *Queue) firePeriodic(p *periodic) {
 			p.Run, p.RunSeq = j.id, j.seq
 		}
 	}
+	q.passDueTime(p)
+}
+
+// passDueTime goes on to the next due time, and stores that.
+func (q *Queue) passDueTime(p *periodic) {
+	p.permit = permit{}
 	p.countSkipped(max(p.due, p.Last), q.now-int64(catchUp))
 	p.skipTo(max(p.due, q.now-int64(catchUp)))
 	p.schedule(q.now)

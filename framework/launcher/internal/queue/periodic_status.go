@@ -164,6 +164,9 @@ func (q *Queue) describePeriodic(p *periodic) job.Periodic {
 	view := p.Periodic
 	view.Task = core.Task{Task: offer.Task{Name: NameOf(&p.Task)}, Role: p.Task.Role}
 	view.Status.Blocker = q.blocker(p)
+	if why := p.permit.obstacle; why != "" {
+		view.Status.Failed, view.Status.Error = "", why
+	}
 	if !p.Status.Paused {
 		view.Next = timeOf(p.due)
 	}
@@ -177,7 +180,7 @@ func (q *Queue) reportPeriodics() {
 		if p.Status.Paused {
 			continue
 		}
-		if late := cmp.Or(q.blocker(p), q.hungRun(p)); p.Status.Failures > 0 || late != "" {
+		if late := cmp.Or(q.blocker(p), q.hungRun(p)); p.Status.Failures > 0 || p.permit.obstacle != "" || late != "" {
 			view := q.describePeriodic(p)
 			view.Status.Blocker = late
 			list = append(list, view)

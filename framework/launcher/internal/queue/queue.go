@@ -87,7 +87,8 @@ type Queue struct {
 	failures  *Failures          // likewise
 	values    values
 	account   account
-	lines     lines
+	memory    budgets
+	stuck     stuckCalls
 	lowMemory memoryReport
 
 	storeLimit  int64  // see Resized
@@ -104,7 +105,7 @@ func New(cfg Config) *Queue {
 	if cfg.Window == 0 {
 		cfg.Window = int(min(defaultWindow, 1+cfg.Memory/memoryPerPlace))
 	}
-	return &Queue{
+	q := &Queue{
 		cfg:       cfg,
 		members:   map[string]*record{},
 		deadlines: ordered.NewTree(deadlineBefore),
@@ -119,9 +120,13 @@ func New(cfg Config) *Queue {
 		requests:  requests{throttledIDs: map[string]int{}},
 		stats:     stats{byName: map[string]*nameStats{}},
 		backlog:   backlog{ids: map[string]bool{}},
+		memory:    budgets{byRole: map[string]*budget{}},
+		stuck:     stuckCalls{families: map[*record]*stuckFamily{}, bytes: ordered.NewMap[string, int64]()},
 
 		storeLimit: cfg.StoreLimit,
 	}
+	q.memory.all = []*budget{&q.memory.launcher}
+	return q
 }
 
 // Step advances the queue by one event and appends its effects to out. They must be performed in order.
@@ -157,6 +162,8 @@ func (q *Queue) Step(now time.Time, ev Event, out []Effect) []Effect {
 		q.survey(ev.Statuses)
 	case Forgiven:
 		q.forgive(ev.Backoff)
+	case Authorized:
+		q.authorized(ev)
 	case Tick:
 		q.tick()
 	default:
@@ -189,7 +196,7 @@ func (q *Queue) endStep() []Effect {
 func (q *Queue) Deadline() time.Time {
 	at := q.sweepAt
 	for _, t := range [...]time.Time{q.journal.lazyAt, q.journal.retryAt, q.values.retryAt, q.requests.confirmAt, q.hold.settledAt,
-		q.retention.evictAt, q.lines.wakeAt, q.paceDue()} {
+		q.retention.evictAt, q.memory.wakeAt, q.paceDue()} {
 		if !t.IsZero() && t.Before(at) {
 			at = t
 		}
@@ -241,6 +248,7 @@ func (q *Queue) tick() {
 		q.reportStalled()
 		q.reportFailures()
 		q.forgetIdleNames()
+		q.forgetIdleTenants()
 	}
 }
 

@@ -83,6 +83,7 @@ type record struct {
 	keepHot  bool
 
 	usage     usage
+	stuck     bool  // it is counted in Queue.stuck
 	footprint int32 // what it has added to the account
 	carried   int32 // what it has added to the bytes of its window
 
@@ -153,6 +154,7 @@ type run struct {
 	needs       memoryShortage // for its next children; it waits for that in place of notBefore
 	ran         bool           // the present attempt has reported TASK_RUNNING
 	woken       bool           // it is parked, and may make an attempt
+	shed        bool           // see shedSteps
 	counted     bool           // in Queue.versions
 	countedAs   int32          // the version there
 	stall       *stall         // nil unless it is parked

@@ -48,7 +48,11 @@ func (q *Queue) storeKeepsPrefixes() bool {
 
 // needsWholeWrite reports whether a job's next write has to wait for its cold input. It accepts nil.
 func (q *Queue) needsWholeWrite(j *record) bool {
-	if j == nil || j.data.cold == nil || j.refused || j.settled() {
+	return j != nil && !j.refused && !j.settled() && q.lacksInputToWrite(j)
+}
+
+func (q *Queue) lacksInputToWrite(j *record) bool {
+	if j.data.cold == nil {
 		return false
 	}
 	head, _ := j.encodeFrame()

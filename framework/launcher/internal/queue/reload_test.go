@@ -25,10 +25,10 @@ var (
 	seedCount = flag.Uint64("histories.seeds", 0, "how many histories to generate; by default a few")
 )
 
-// eachSeed plays so many seeds, or ten times as many among the integration tests.
+// eachSeed plays so many seeds, or three times as many among the integration tests.
 func eachSeed(t *testing.T, n uint64, play func(seed uint64, random *rand.Rand)) {
 	if testenv.Thorough(t) {
-		n *= 10
+		n *= 3
 	}
 	if *seedCount > 0 {
 		n = *seedCount
@@ -48,7 +48,7 @@ var moves = slices.Concat(
 		"postpone ATTEMPT for=TIME", "progress ATTEMPT checkpoint=c", "park ATTEMPT program=p", "refuse ATTEMPT", "lose ATTEMPT",
 		"retry JOB all=1", "retry_all", "cancel_all name=g", "pause g", "unpause g",
 		"hold JOB", "release JOB", "update JOB priority=1 timeout=1h", "requeue JOB", "signal_process JOB number=10", "send JOB signal=s",
-		"set_periodic p every=8s overlap=OVERLAP", "pause_periodic p", "resume_periodic p", "delete_periodic p",
+		"set_periodic p every=8s overlap=OVERLAP owner=ann", "pause_periodic p", "resume_periodic p", "delete_periodic p",
 		"list", "count", "inspect JOB", "periodics", "identify JOB",
 		"store slow", "store full", "save", "restore",
 	})

@@ -140,6 +140,8 @@ func (q *Queue) checkRetry(j *record) error {
 		return q.unknown(j.id)
 	case j.state == succeeded:
 		return invalid("retry job %q: it has succeeded; to run it again, forget it and submit it again", j.id)
+	case j.unwinding() && (j.run.shed || q.childrenOf(j.id) == nil):
+		return invalid("retry job %q: its steps have expired for lack of memory; forget it and submit it again", j.id)
 	case j.unwinding():
 		return invalid("retry job %q: its clean-ups have undone steps that a retry would skip; forget it and submit it again", j.id)
 	case j.template == nil:

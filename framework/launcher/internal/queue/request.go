@@ -59,7 +59,7 @@ const (
 	CancelAll      Op = "cancel_all"      // likewise
 	Pause          Op = "pause"           // ID is a name
 	Unpause        Op = "unpause"         // likewise
-	SetPeriodic    Op = "set_periodic"    // Periodic; the answer has the one that it has replaced
+	SetPeriodic    Op = "set_periodic"    // Periodic and Owner; the answer has the one that it has replaced
 	DeletePeriodic Op = "delete_periodic" // ID is a name
 	Periodics      Op = "periodics"
 	Send           Op = "send"     // ID and Signal
@@ -76,6 +76,7 @@ type Admin struct {
 	AllSteps   bool          `json:",omitempty"` // a Retry includes the failed steps that were handled
 	Query      job.Query     `json:",omitzero"`
 	Periodic   *job.Periodic `json:",omitempty"`
+	Owner      *Owner        `json:",omitempty"`
 	Update     *job.Update   `json:",omitempty"`
 	UnixSignal offer.Signal  `json:",omitzero"`
 	Signal     *job.Signal   `json:",omitempty"`

@@ -21,6 +21,8 @@ type retention struct {
 	// spared has results that the limits would have expired, but that nobody has read and that are
 	// younger than KeepAtLeast. They do not count against the limits, and slow submissions instead.
 	spared expiryList
+	// unread has the older results that memory would have expired, but that nobody has read.
+	unread expiryList
 	// uncleaned has the jobs that would have expired, but whose failed clean-up somebody must see to.
 	uncleaned expiryList
 
@@ -34,7 +36,7 @@ type retention struct {
 
 // listed returns the number and the size of the records that count against the limits.
 func (r *retention) listed() (count, bytes int) {
-	for _, l := range [...]*expiryList{&r.others, &r.failed, &r.steps, &r.members, &r.uncleaned} {
+	for _, l := range [...]*expiryList{&r.others, &r.failed, &r.steps, &r.members, &r.unread, &r.uncleaned} {
 		count += l.count
 		bytes += l.bytes
 	}
@@ -43,7 +45,7 @@ func (r *retention) listed() (count, bytes int) {
 
 // oldestOther returns the first of these records that has not failed, or nil.
 func (r *retention) oldestOther() *record {
-	return endedFirst(endedFirst(r.members.head, r.steps.head), r.others.head)
+	return endedFirst(endedFirst(r.members.head, r.steps.head), endedFirst(r.unread.head, r.others.head))
 }
 
 // An expiryList is ordered by the records' ends, the oldest first.
@@ -84,6 +86,7 @@ func (j *record) leaveList() {
 		j.next.prev = j.prev
 	}
 	j.list, j.prev, j.next = nil, nil, nil
+	j.leaveHeap() // see lineUpFailure
 	l.count--
 	l.bytes -= int(j.bytes)
 }
@@ -105,6 +108,7 @@ func (q *Queue) listFor(j *record) *expiryList {
 func (q *Queue) retain(j *record) {
 	l := q.listFor(j)
 	l.link(j, l.tail, nil)
+	q.lineUpFailure(j)
 }
 
 // retainFirst lines up a record that has been at the head of its list before.
@@ -112,17 +116,23 @@ func (q *Queue) retainFirst(j *record) {
 	j.leaveList()
 	l := q.listFor(j)
 	l.link(j, nil, l.head)
+	q.recount(j)
 }
 
 func (q *Queue) markRead(j *record) {
 	j.read = true
-	if j.list == &q.retention.spared {
+	if j.list == &q.retention.spared || j.list == &q.retention.unread {
 		q.retainFirst(j)
 	}
 }
 
 // protected reports whether a result is still within its minimum time.
-func (q *Queue) protected(j *record) bool { return !j.read && j.state != cancelled && q.isYoung(j) }
+func (q *Queue) protected(j *record) bool {
+	if j.state == cancelled {
+		return j.run.shed && q.isYoung(j)
+	}
+	return !j.read && q.isYoung(j)
+}
 
 func (q *Queue) isYoung(j *record) bool {
 	if inFuture(j.ended(), q.now) { // or it would slow submissions until that date
@@ -258,6 +268,9 @@ func endedFirst(a, b *record) *record {
 func (q *Queue) expireJob(j *record) {
 	wasKept := j.list == &q.retention.uncleaned
 	j.leaveList()
+	if j.usage == forUnread {
+		q.recount(j)
+	}
 	switch r := &q.retention; {
 	case q.pinnedByParent(j):
 		q.chargeAncestor(j)
@@ -289,13 +302,17 @@ func (q *Queue) releaseUncleaned(j *record) {
 	}
 }
 
-// deleteJob deletes a record behind those of its descendants.
-func (q *Queue) deleteJob(j *record, r *Request) {
+func (q *Queue) deleteChildren(j *record) {
 	for _, child := range q.childrenIn(j, allStates) {
 		if !child.deleting {
 			q.deleteJob(child, nil)
 		}
 	}
+}
+
+// deleteJob deletes a record behind those of its descendants.
+func (q *Queue) deleteJob(j *record, r *Request) {
+	q.deleteChildren(j)
 	j.leaveList()
 	j.deleting = true
 	q.recount(j)

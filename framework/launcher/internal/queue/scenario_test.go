@@ -197,7 +197,11 @@ func (p *player) play(fields []string) {
 			p.say("%s", strings.TrimSpace(fmt.Sprintf("%s: %s %s", j.ID, j.State, j.Reason)))
 		}
 	case "set_periodic":
-		ask(Action{Admin: &Admin{Op: SetPeriodic, Periodic: &job.Periodic{Name: id, Every: p.duration("every"),
+		var owner *Owner
+		if name := p.args["owner"]; name != "" {
+			owner = &Owner{Name: name, Groups: []string{"a"}}
+		}
+		ask(Action{Admin: &Admin{Op: SetPeriodic, Owner: owner, Periodic: &job.Periodic{Name: id, Every: p.duration("every"),
 			Cron: strings.ReplaceAll(p.args["cron"], "_", " "), Overlap: job.Overlap(p.args["overlap"]), Task: p.task("")}}})
 	case "send":
 		ask(Action{Admin: &Admin{Op: Send, ID: id, Signal: p.signal()}, Share: p.share()})

@@ -158,14 +158,20 @@ func (q *Queue) checkShare(r *Request) error {
 		}
 		return true
 	})
+	failures := q.failuresIn(s.Roles)
+	_, clogging := q.clogged()
+	all := q.account.open() - q.tenantsExcess() - clogging
 	check := func(own amounts) error {
 		return cmp.Or(
 			s.check("the store", s.scaled(q.storeLimit), own.stored, q.charged, more.stored),
-			s.check("the launcher's memory", s.ofMemory(q.bytesAt(submitMark)), own.memory, q.account.open(), more.memory))
+			s.check("the launcher's memory", s.ofMemory(q.bytesAt(submitMark)), own.memory+failures, all, more.memory))
 	}
 	err := check(own)
 	if err != nil && len(s.Roles) > 0 { // counting by role visits each job, so it comes second
 		err = check(amountsInRoles(terms, s.Roles))
+	}
+	if err != nil && failures > 0 {
+		return fmt.Errorf("%w; your failed jobs count in memory with %.1f MiB, until you retry or forget them", err, float64(failures)/(1<<20))
 	}
 	return err
 }

@@ -317,6 +317,7 @@ type template struct {
 
 	users     [usages]int32 // records
 	footprint int           // what it has added to the account
+	tenant    *budget       // or nil; it is valid while the template has users
 }
 
 type templates struct {

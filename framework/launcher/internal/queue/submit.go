@@ -111,7 +111,7 @@ func (q *Queue) administer(r *Request) {
 		q.answerWhenStored(r, nil)
 	case SetPeriodic:
 		replaced := q.replacedBy(a.Periodic)
-		if err := q.setPeriodic(a.Periodic); err != nil {
+		if err := q.setPeriodic(a.Periodic, a.Owner); err != nil {
 			q.refuse(r, err)
 			return
 		}
@@ -243,8 +243,14 @@ func (q *Queue) admit(r *Request) error {
 	if err := q.checkShare(r); err != nil {
 		return err
 	}
+	if err := q.checkClogged(r.items); err != nil {
+		return err
+	}
 	if err := q.checkMemory(r); err != nil {
 		return err
+	}
+	for i := range r.items[:lastNew+1] {
+		q.noteShare(r.items[i].member(0).Role, r.Share)
 	}
 	for i := range r.items {
 		it := &r.items[i]
@@ -335,6 +341,7 @@ func (q *Queue) insert(j *record) {
 func (q *Queue) remove(j *record) {
 	delete(q.jobs, j.id)
 	q.setWeight(j, 0)
+	q.setStuck(j, false)
 	q.setFootprint(j, uncounted, 0)
 	q.index.remove(j)
 	if parent := q.parentOf(j); parent != nil && q.childrenOf(parent.id) == nil && !q.pinnedByParent(parent) {

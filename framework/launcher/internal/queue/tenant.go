@@ -54,12 +54,7 @@ func WorkerFor(caller string, t *core.Task) *offer.Executor {
 // confineChild restricts a child if it descends from a tenant's job. It does not trust the report,
 // because a tenant may be able to influence the process that wrote it.
 func (q *Queue) confineChild(parent *record, t *core.Task) error {
-	top := parent
-	for range parent.opts().depth {
-		if above := q.parentOf(top); above != nil {
-			top = above
-		}
-	}
+	top := parent.workflow()
 	headers := labelMap(top.opts().headers)
 	tenant, confined := headers[TenantHeader]
 	if !confined || top.template == nil {

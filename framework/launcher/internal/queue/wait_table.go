@@ -7,8 +7,6 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 )
 
-const memoryText = "waits until other jobs end, because the launcher is near its memory budget"
-
 // waits says how users see each wait. The manual's table and diagram of states are made from it.
 var waits = [waitCount]struct {
 	state  state
@@ -18,7 +16,7 @@ var waits = [waitCount]struct {
 }{
 	waitDependency: {blocked, job.ReasonDependency, "a dependency", whyBlocked},
 	waitStartTime:  {scheduled, job.ReasonStartTime, "its start time", withTime("starts at ")},
-	waitRoom:       {backingOff, job.ReasonLimit, "memory for its children", fixed(memoryText)},
+	waitRoom:       {backingOff, job.ReasonLimit, "memory for its children", whyNoMemory},
 	waitBuild:      {backingOff, job.ReasonParked, "a build that can continue it", whyParked},
 	waitBackoff:    {backingOff, job.ReasonBackoff, "its next attempt", withTime("backs off until ")},
 	waitMembers:    {running, "", "its members, as an array", nil},
@@ -31,7 +29,7 @@ var waits = [waitCount]struct {
 	waitWorker:     {waiting, job.ReasonNoWorker, "a slave that has its function", fixed(noWorkerText)},
 	waitKey:        {waiting, job.ReasonLimit, "the limit of its key or array", whyLimited},
 	waitWindow:     {waiting, job.ReasonResources, "earlier jobs like it", whyBehind},
-	waitMemory:     {waiting, job.ReasonLimit, "the launcher's memory", fixed(memoryText)},
+	waitMemory:     {waiting, job.ReasonLimit, "the launcher's memory", whyNoMemory},
 	waitSlave:      {waiting, job.ReasonResources, "room on a slave", nil},
 	waitAttempt:    {running, "", "its attempt's end", nil},
 	waitResume:     {waiting, "", "its result, after a restore", func(q *Queue, j *record) string { return q.hold.stopped[j.id] }},
@@ -58,6 +56,13 @@ func fixed(text string) func(*Queue, *record) string {
 
 func withTime(text string) func(*Queue, *record) string {
 	return func(_ *Queue, j *record) string { return text + j.nextAttempt().Format(time.RFC3339) }
+}
+
+func whyNoMemory(q *Queue, j *record) string {
+	if q.isOverShare(j.tenant()) {
+		return "waits until other jobs of its role end, because they exceed their share of the launcher's memory"
+	}
+	return "waits until other jobs end, because the launcher is near its memory budget"
 }
 
 func whyParked(_ *Queue, j *record) string {

@@ -47,7 +47,8 @@ type world struct {
 	memoryLow MemoryLow
 	shortage  StoreResult // if not OK, the answer to commits with submissions
 
-	storeLimit int64 // the answer to ReadLimit
+	verdict    Authorized // the answer to Authorize
+	storeLimit int64      // the answer to ReadLimit
 
 	total    int // cpus
 	cpus     int // that are free
@@ -70,7 +71,7 @@ type world struct {
 func newWorld(t testing.TB) *world {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	w := &world{t: t, start: start, now: start, store: map[string][]byte{}, running: map[offer.TaskID]offer.Task{}, total: 100, epoch: 1}
-	w.cfg = Config{Core: core.Config{MaxTasks: 2_000_000}, KeepFor: time.Hour, KeepFailedFor: 7 * time.Hour, KeepAtLeast: time.Minute,
+	w.cfg = Config{Core: core.Config{MaxTasks: 2_000_000, JoinRoles: true}, KeepFor: time.Hour, KeepFailedFor: 7 * time.Hour, KeepAtLeast: time.Minute,
 		KeepCount: 100_000, KeepBytes: 64 << 20, ErrFull: errors.New("the store is full"),
 		ErrMemory: errors.New("memory is low"), ErrDisk: errors.New("disk space is low"),
 		Crontab: func(text, zone string) (Calendar, error) { return calendar.ParseCrontab(text, time.UTC) }}
@@ -131,6 +132,9 @@ func (w *world) perform(effects []Effect) {
 		case Confirm:
 			w.later(func() { w.step(Confirmed{}) })
 		case Place:
+			if ev, is := e.Event.(core.Restored); is && ev.Task != nil {
+				ev.Task.Role = "" // the slave is offered to one role
+			}
 			w.stepCore(e.Event)
 		case Persisted:
 			w.todo, w.observed = append(w.todo, w.observed...), nil
@@ -146,6 +150,8 @@ func (w *world) perform(effects []Effect) {
 			for _, id := range slices.Sorted(maps.Keys(w.running)) {
 				w.stepCore(core.Updated{Status: offer.Status{TaskID: id, SlaveID: "s", State: offer.Running}})
 			}
+		case Authorize:
+			w.later(func() { w.step(Authorized{e, shareOfRole(e.Task.Role), w.verdict.Err, w.verdict.Denied}) })
 		case CollectReports:
 			if w.saved != nil { // other tests report by themselves
 				w.later(func() { w.step(Reported{}) })

@@ -1,0 +1,332 @@
+package queue
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/internal/sparse"
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
+)
+
+func succeed(*record) []byte { return nil }
+
+func failWithStack(bytes int) func(*record) []byte {
+	return func(*record) []byte {
+		return envelope.Report{Kind: envelope.Error, Text: "down", Stack: strings.Repeat("s", bytes)}.Encode()
+	}
+}
+
+// failToUndo stores a clean-up, and fails. So does the clean-up.
+func failToUndo(j *record) []byte {
+	if j.isCleanup() || j.flow() != nil {
+		return envelope.Report{Kind: envelope.Error, Permanent: true}.Encode()
+	}
+	refund := &envelope.Child{Key: "refund", Task: sparse.Encode(new(function("", "refund", "")))}
+	return envelope.Report{Kind: envelope.Suspended, More: true, Cleanup: refund}.Encode()
+}
+
+// tree has each workflow at depth i start widths[i] children. The lowest do so in several rounds.
+func (w *world) tree(rounds int, widths ...int) func(*record) []byte {
+	return func(j *record) []byte {
+		depth := j.opts().depth
+		for round := 0; depth < len(widths) && round < rounds; round++ {
+			key := fmt.Sprintf("d%dr%d-", depth, round)
+			if (round == 0 || depth == len(widths)-1) && w.q.childByKey(j, key+"0") == nil {
+				return suspension(w.t, calls(key, widths[depth])...)
+			}
+		}
+		return nil
+	}
+}
+
+func shareOfRole(role string) *Share {
+	return &Share{Names: []string{"*"}, Roles: []string{role}, MiB: 64, PoolMiB: 160, Scales: true}
+}
+
+// submitAs submits in a tenant's role, or as the program if that is empty. It waits while it is paced.
+func (w *world) submitAs(role string, task core.Task) (err error) {
+	var a Action
+	if role != "" {
+		task.Role, a.Share = role, shareOfRole(role)
+	}
+	answered := false
+	w.request(a, []Spec{{Task: &task}}, func(_ Answer, e error) { answered, err = true, e })
+	for w.settle(); !answered; {
+		w.pass(time.Second)
+	}
+	return err
+}
+
+// runAs runs calls one after the other.
+func (w *world) runAs(role string, tasks []core.Task, answer func(*record) []byte) {
+	for _, task := range tasks {
+		require.NoError(w.t, w.submitAs(role, task))
+		w.answerAttempts(1000, answer)
+		w.pass(2 * time.Second)
+	}
+	w.check()
+}
+
+func (w *world) retryAll(name string) int {
+	return w.must(Action{Admin: &Admin{Op: RetryAll, Query: job.Query{Filter: job.Filter{Names: []string{name}}}}}).Details.Changed
+}
+
+func TestMemory_FailuresOutlastABacklog(t *testing.T) {
+	w := newSmallWorld(t)
+	w.runAs("", calls("f", 100), failWithStack(100))
+	w.setPaused("f", Pause)
+	queued, _ := w.fill(Action{}, func(id string) core.Task { return function(id, "f", "") })
+	require.Greater(t, queued, 300)
+	w.pass(time.Hour)
+	w.setPaused("f", Unpause)
+	w.work(time.Hour, succeed)
+	require.Zero(t, w.q.open)
+	require.Equal(t, 100, w.retryAll("f"))
+}
+
+func TestMemory_FailuresAreTrimmedBeforeTheyExpire(t *testing.T) {
+	w := newSmallWorld(t)
+	w.cfg.HotBytes = 1
+	w.lead()
+	tasks := calls("f", 200)
+	for i := range tasks {
+		tasks[i].Task.Data = []byte(largeValue("input"))
+	}
+	w.runAs("a", []core.Task{largeCall("oldest")}, failWithStack(0))
+	w.runAs("", tasks[:100], failWithStack(3000))
+	require.Len(t, w.q.jobs, 101)
+	require.NotContains(t, string(w.store[jobPrefix+"f0"]), "sss")
+	require.Contains(t, string(w.store[jobPrefix+"f99"]), "sss")
+	w.checkStoredInputs()
+
+	w.lead()
+	w.runAs("", tasks[100:], failWithStack(3000))
+	w.pass(sweepEvery)
+	require.Nil(t, w.q.jobs["f0"])
+	require.NotNil(t, w.q.jobs["oldest"], "another tenant has more")
+	require.Equal(t, 201-len(w.q.jobs), w.memoryLow.Expired)
+}
+
+func TestMemory_FailuresGiveWayToAcceptedWork(t *testing.T) {
+	w := newSmallWorld(t)
+	w.runAs("", calls("f", 150), failWithStack(0))
+	w.must(Action{}, calls("flow", 1)...)
+	w.work(time.Hour, w.tree(3, 100))
+	require.Zero(t, w.q.open)
+	require.NotNil(t, w.q.jobs["f149"])
+}
+
+func TestMemory_UnreadResultsGoLast(t *testing.T) {
+	w := newSmallWorld(t)
+	run := func(tasks []core.Task, result string) {
+		for _, task := range tasks {
+			require.NoError(t, w.submitAs("", task))
+			w.endAll(offer.Finished, []byte(result))
+			w.pass(10 * time.Second)
+		}
+		w.check()
+	}
+	w.cfg.KeepFor = 24 * time.Hour
+	w.lead()
+	run(calls("f", 500), "7")
+	require.Greater(t, w.q.account.total(), w.q.bytesAt(evictMark))
+	run(calls("void", 200), "null")
+	require.NotNil(t, w.q.jobs["f0"])
+
+	run(calls("g", 200), "7")
+	require.Nil(t, w.q.jobs["f0"])
+	require.NotContains(t, w.out.String(), "paced")
+}
+
+func TestMemory_AFailedCleanupNeverExpires(t *testing.T) {
+	w := newSmallWorld(t)
+	w.runAs("", calls("order", 1), failToUndo)
+	w.runAs("", calls("f", 250), failWithStack(0))
+	for _, task := range calls("g", 700) {
+		w.runUnread(string(task.Task.ID), "", offer.Finished)
+	}
+	require.Len(t, w.q.failedCleanups(), 1)
+	require.Equal(t, 1, w.retryAll("refund"))
+}
+
+func TestMemory_NestedWorkflowsEndDepthFirst(t *testing.T) {
+	w := newSmallWorld(t)
+	w.must(Action{}, calls("flow", 1)...)
+	w.work(time.Hour, w.tree(3, 80, 10))
+	require.Zero(t, w.q.open)
+}
+
+func TestMemory_ACancelledWorkflowKeepsItsRecord(t *testing.T) {
+	w := newSmallWorld(t)
+	w.setPaused("d0r0-", Pause)
+	w.must(Action{}, calls("flow", 8)...)
+	w.work(time.Second, w.tree(1, 60))
+	for i := range 7 {
+		w.must(Action{Cancel: fmt.Sprint("flow", i)})
+	}
+	for range 2 {
+		w.pass(time.Second)
+		require.Nil(t, w.q.childrenOf("flow0"))
+		require.Equal(t, job.Cancelled, w.must(Action{Lookup: "flow0"}).Result.JobState)
+		_, err := w.ask(Action{Admin: &Admin{Op: Retry, ID: "flow0"}})
+		require.ErrorContains(t, *err, "its steps have expired")
+		w.lead()
+	}
+}
+
+func TestMemory_ATenantsYoungFailuresHoldOnlyItBack(t *testing.T) {
+	w := newSmallWorld(t)
+	for _, task := range calls("f", 130) {
+		require.NoError(t, w.submitAs("a", task))
+	}
+	fail := func(*record) []byte {
+		return envelope.Report{Kind: envelope.Error, Text: strings.Repeat("e", 4000)}.Encode()
+	}
+	w.work(10*time.Second, fail)
+	require.Equal(t, MemoryLow{OverShare: []string{"a"}}, w.memoryLow)
+	require.ErrorContains(t, w.submitAs("a", function("more", "f", "")), "your failed jobs count")
+	w.must(Action{}, calls("g", 100)...)
+	w.work(time.Hour, fail)
+	require.Zero(t, w.q.open)
+}
+
+func TestMemory_ASleepingBranchPassesTheReserveOn(t *testing.T) {
+	w := newSmallWorld(t)
+	w.must(Action{}, calls("flow", 80)...)
+	w.work(time.Second, func(*record) []byte { return sleepFor(2 * time.Second) })
+	w.setPaused("d0r0-", Pause)
+	w.work(10*time.Second, w.tree(1, 10))
+	require.Negative(t, w.q.roomBelow(handOverMark), "several branches have had it")
+	require.Positive(t, w.q.roomBelow(handOverMark+3), "and the last one keeps the rest")
+}
+
+func TestMarks_HistoryOutlastsAFullBacklog(t *testing.T) {
+	w := newSmallWorld(t)
+	w.runAs("", calls("done", 10), succeed)
+	w.setPaused("f", Pause)
+	_, err := w.fill(Action{}, func(id string) core.Task { return function(id, "f", "") })
+	require.ErrorIs(t, err, w.cfg.ErrMemory)
+	w.pass(2 * w.cfg.KeepAtLeast)
+	require.NotNil(t, w.q.jobs["done0"])
+}
+
+// Each kind of work fills its mark, and leaves the next kind room to run side by side.
+func TestMarks_LeaveRoomForWhatFollows(t *testing.T) {
+	w := newSmallWorld(t)
+	w.total = 3
+	w.lead()
+	w.must(Action{}, calls("flow", 400)...)
+	w.work(10*time.Second, func(*record) []byte { return sleepFor(time.Minute) })
+	require.Positive(t, w.q.memory.launcher.topLevel.len())
+
+	w.setPaused("d0r0-", Pause)
+	w.pass(50 * time.Second)
+	w.answerAttempts(20, w.tree(1, 2))
+	require.Positive(t, w.q.memory.launcher.parents.len())
+	require.NotNil(t, w.q.childrenOf("flow2"), "several workflows add children")
+
+	w.setPaused("flow", Pause)
+	w.endAll(offer.Failed, sleepFor(time.Hour))
+	w.setPaused("d0r0-", Unpause)
+	w.answerAttempts(6, func(*record) []byte { return sleepFor(time.Hour) })
+	require.Zero(t, w.q.memory.launcher.steps.len(), "their children begin")
+}
+
+// A hog takes all the memory that it can get, in one way. Only a tenant may use the first ones.
+type hog struct {
+	name       string
+	tenantOnly bool
+	edit       func(*core.Task)
+	answer     func(*record) []byte
+}
+
+func hogs(w *world, random *rand.Rand) []hog {
+	plain := func(*core.Task) {}
+	later := w.now.Add(15 * time.Second) // when all are accepted
+	return []hog{
+		{"arrays", true, func(t *core.Task) { t.Array, t.Start = &core.Array{Last: 40 + random.IntN(20)}, later }, succeed},
+		{"workflows", true, func(t *core.Task) { t.Start = later }, w.tree(2, 8+random.IntN(4), 1+random.IntN(3))},
+		{"schedules", true, nil, succeed},
+		{"failures", true, plain, failWithStack(random.IntN(4000))},
+		{"endless retries", false, func(t *core.Task) { t.Retry = &core.Retry{Failures: core.Forever, First: time.Minute} }, failWithStack(0)},
+		{"failed clean-ups", false, plain, failToUndo},
+		{"parked calls", false, plain, func(*record) []byte {
+			return envelope.Report{Kind: envelope.Postponed, Fault: envelope.FaultChanged, Text: "it differs", Program: "p"}.Encode()
+		}},
+	}
+}
+
+// In a small budget and through takeovers, a hog never has another tenant refused, and does not cost
+// it its failures. Once the hog is repaired, all work ends. So does a tree of workflows after that.
+func TestHistories_ShortMemory(t *testing.T) {
+	eachSeed(t, 7, func(seed uint64, random *rand.Rand) {
+		w := newWorld(t)
+		all := hogs(w, random)
+		h := all[seed%uint64(len(all))]
+		t.Run(fmt.Sprint(seed, " ", h.name), func(t *testing.T) {
+			w.t = t
+			playHog(w, h, random)
+		})
+	})
+}
+
+func playHog(w *world, h hog, random *rand.Rand) {
+	w.total, w.cfg.Window = 1+random.IntN(4), 1
+	w.cfg.Memory, w.cfg.KeepAtLeast = 500_000+random.Int64N(200_000), 3*time.Second
+	w.lead()
+	w.runAs("b", calls("owed", 5), failWithStack(500))
+
+	role, attempts := "", 100
+	if h.tenantOnly {
+		role, attempts = "a", 1+random.IntN(12)
+	}
+	for round := range 40 {
+		for i := range 10 {
+			task := function(fmt.Sprint("hog", round, "-", i), "hog", strings.Repeat("i", 300))
+			if h.edit == nil && round < 3 {
+				task.Role = role
+				p := &job.Periodic{Name: string(task.Task.ID), Every: time.Second, Task: task}
+				w.must(Action{Admin: &Admin{Op: SetPeriodic, Periodic: p, Owner: &Owner{Name: role}}})
+			} else if h.edit != nil {
+				h.edit(&task)
+				if task.Start.IsZero() || round < 2 {
+					_ = w.submitAs(role, task) // it may be refused
+				}
+			}
+		}
+		w.answerAttempts(attempts, h.answer)
+		w.pass(time.Second)
+		if random.IntN(15) == 0 {
+			w.lead()
+		}
+
+		other := function(fmt.Sprint("other", round), "other", "")
+		other.Held = true
+		require.NoError(w.t, w.submitAs("b", other))
+		w.must(Action{Cancel: string(other.Task.ID)})
+	}
+
+	for _, name := range w.q.periodics.Keys() {
+		w.must(Action{Admin: &Admin{Op: DeletePeriodic, ID: name}})
+	}
+	if !h.tenantOnly {
+		h.answer = succeed
+		w.retryAll("refund")
+	}
+	w.work(time.Hour, h.answer)
+	require.Zero(w.t, w.q.open)
+
+	w.pass(w.cfg.KeepAtLeast)
+	require.NoError(w.t, w.submitAs([]string{"", "a"}[random.IntN(2)], function("tree", "tree", "")))
+	w.work(time.Hour, w.tree(2, 2+random.IntN(9), 2+random.IntN(5), 2+random.IntN(5)))
+	require.Zero(w.t, w.q.open)
+	require.Equal(w.t, 5, w.retryAll("owed"))
+}

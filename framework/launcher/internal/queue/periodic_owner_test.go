@@ -1,0 +1,42 @@
+package queue
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The entries are as the first release with owners and shares wrote them.
+func TestPeriodic_OwnerFixture(t *testing.T) {
+	p := newPlayer(t)
+	p.store[sharePrefix+"a"] = []byte("128")
+	p.store[periodicPrefix+"p"] = []byte(`{"Name":"p","Every":60000000000,"Task":{"Task":{"Name":"f",` +
+		`"Resources":[{"name":"cpus","type":"SCALAR","scalar":{"value":1}}],"Function":"f"}},"Overlap":"replace",` +
+		`"Last":1767225600000000000,"Unserved":[[0,1767225600000000000]],"Owner":{"Name":"ann","Groups":["a"]}}`)
+	p.q = New(p.cfg)
+	_, err := p.q.Load(p.now, p.entries(), 1, nil)
+	require.NoError(t, err)
+	require.Equal(t, 128, p.q.memory.byRole["a"].mib)
+	require.Equal(t, &Owner{Name: "ann", Groups: []string{"a"}}, p.q.periodics.Values()[0].Owner)
+
+	p.run("start")
+	require.NotContains(t, p.store, sharePrefix+"a", "the role has no jobs")
+}
+
+func TestPeriodic_EachRunIsAuthorized(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start\nset_periodic p every=1m overlap=replace owner=ann")
+	require.Equal(t, "launch p-20260101T000100Z\n", p.run("takeover\npass for=70s"))
+
+	p.verdict = Authorized{Err: errors.New("ann may not"), Denied: true}
+	require.Empty(t, p.run("pass for=1m"), "nor is the last run replaced")
+	require.Equal(t, "ann may not", p.q.troubled.List[0].Status.Error)
+
+	p.verdict = Authorized{Err: errors.New("no master answers")}
+	require.Empty(t, p.run("pass for=1m"))
+	require.Equal(t, "no master answers", p.q.troubled.List[0].Status.Error)
+
+	p.verdict = Authorized{}
+	require.Equal(t, "kill p-20260101T000100Z\nlaunch p-20260101T000300Z\n", p.run("pass for=5s"))
+}
