@@ -33,6 +33,7 @@ type devFlags struct {
 	console     string
 	demo        bool
 	workDir     string
+	hostname    string
 	resources   string
 	isolation   isolationFlags
 	discovery   discoveryFlags
@@ -68,6 +69,7 @@ and sleep.`,
 		"whoever reaches it can run commands here; none by default")
 	flags.BoolVar(&f.demo, "demo", false, "fill the cluster with sample services, jobs and competing tenants")
 	flags.StringVar(&f.workDir, "work-dir", "", "`directory` to keep everything in; a temporary one by default, removed at the end")
+	flags.StringVar(&f.hostname, "hostname", "", "host `name` of the slave, which a work directory keeps; the machine's by default")
 	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192, or file://PATH; those omitted are detected by default")
 	f.isolation.add(cmd)
 	f.discovery.add(cmd, "auto", "127.0.0.1:0")
@@ -102,12 +104,16 @@ func (f *devFlags) config() (cfg embedded.Config, err error) {
 	if f.demo && f.workDir != "" {
 		return cfg, cmdutil.BadFlag("work-dir", f.workDir, "must not be set with --demo, whose tasks and data are removed at the end")
 	}
+	if f.demo && f.hostname != "" {
+		return cfg, cmdutil.BadFlag("hostname", f.hostname, "must not be set with --demo, which names its slaves")
+	}
 	cfg = embedded.Config{Listen: f.listen, Slave: slave.Config{Listen: f.slaveListen, Leave: f.workDir == "", Sessions: true, Version: cmdutil.Version()}}
 	cfg.Master.Version, cfg.Master.Batch = cmdutil.Version(), batch.New()
 	if cfg.Logger, err = f.log.Logger(); err != nil {
 		return cfg, err
 	}
 	s := &cfg.Slave
+	s.Hostname = f.hostname
 	if f.demo && f.resources == "" {
 		f.resources = demoResources(0)
 	}

@@ -49,6 +49,7 @@ func TestDevStartsMarathonAndChronos(t *testing.T) {
 		"address already in use":       {"--marathon", at[2]},
 		"must be a loopback address":   {"--marathon", "0.0.0.0:8080"},
 		"--insecure-console":           {"--insecure-console", at[0]},
+		"which names its slaves":       {"--demo", "--hostname", "a"},
 		"must not be set with --demo":  {"--demo", "--work-dir", dir},
 		"must be HOST:PORT with --dem": {"--demo", "--marathon", "none"},
 	} {

@@ -29,6 +29,9 @@ import (
 // They are never written again. A new format gets a directory of its own.
 var writeFixtures = flag.String("write-fixtures", "", "write the fixtures of stored data to this `directory`")
 
+// devFixtureHost is the host name of the slave in the fixtures that meros dev has written.
+const devFixtureHost = "vm"
+
 // A storedCluster is a master, a slave, Marathon and Chronos that keep their data in one directory.
 type storedCluster struct {
 	*cluster
@@ -53,7 +56,7 @@ func (c *storedCluster) start() {
 	apps, jobs := []string{"--role", "web"}, []string{"--history-file", c.path("history")}
 	if c.kind == "standalone" {
 		c.nodes = []*node{startNode(t, c.dir, "dev", slices.Concat([]string{"dev", "--listen", free[0], "--slave-listen", free[1],
-			"--work-dir", c.dir}, slave[2:])...)}
+			"--work-dir", c.dir, "--hostname", devFixtureHost}, slave[2:])...)}
 		apps, jobs = append(apps, "--store", c.path("marathon.db")), append(jobs, "--store", c.path("chronos.db"))
 	} else {
 		master := []string{"master", "--listen", free[0], "--work-dir", c.path("master")}

@@ -21,7 +21,7 @@ func TestStoredLoan(t *testing.T) {
 	c.letTasksIn()
 	free := reservePorts(t, 2)
 	c.seeds = free[0]
-	c.nodes = []*node{startNode(t, c.dir, "dev", "dev", "--listen", free[0], "--slave-listen", free[1], "--work-dir", c.dir,
+	c.nodes = []*node{startNode(t, c.dir, "dev", "dev", "--listen", free[0], "--slave-listen", free[1], "--work-dir", c.dir, "--hostname", devFixtureHost,
 		"--resources", "cpus:2;mem:1024;disk:512", "--isolation", "process,cgroup", "--lend", "--lend-history", "10s")}
 	if *writeFixtures != "" {
 		c.operate("submit", "--id", "owner", "--retries", "1", "--cpus", "2", "--mem", "1024", "--", "sleep", "1000")

@@ -188,7 +188,7 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 	_, errs, code := meros(t, "dev", "--listen", "0.0.0.0:5050")
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, "must be a loopback address")
-	require.NotContains(t, errs, "--insecure", "it has no such flag")
+	require.NotRegexp(t, `--insecure[^-]`, errs, "it has no such flag")
 	_, errs, code = meros(t, "master", "--insecure", "--listen", "0.0.0.0:5050", "--masters", local, "--work-dir", filepath.Join(dir, "m"))
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, "--advertise", "0.0.0.0:5050 is nobody's own address")
