@@ -55,8 +55,8 @@ func (c *call) findSlips(r *Request) []string {
 		slips = append(slips, "the task's ID is empty, which selects all tasks")
 	case r.Do == DeleteGroup && endsEmpty:
 		slips = append(slips, "the path ends in /, which selects all of the group "+r.ID)
-	case r.Do == PutGroup && mayLackGroupID(r.Body, endsEmpty):
-		slips = append(slips, fmt.Sprintf(`the group's ID may be missing: to replace %s, the body should have "id": %[1]q`, r.ID))
+	case r.Do == PutGroup:
+		slips = append(slips, groupIDSlips(r, endsEmpty)...)
 	}
 	return slips
 }
@@ -82,10 +82,27 @@ func (c *call) querySlips() (slips []string) {
 	return slips
 }
 
-// mayLackGroupID reports whether a body has no ID, although the path or an unknown field suggests one.
-func mayLackGroupID(body []byte, pathEndsEmpty bool) bool {
+// groupIDSlips finds the signs that a PUT would replace the parent of the group that was meant.
+func groupIDSlips(r *Request, pathEndsEmpty bool) []string {
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(bytes.TrimPrefix(body, []byte("\uFEFF")), &fields) // the core reports what is wrong
+	_ = json.Unmarshal(bytes.TrimPrefix(r.Body, []byte("\uFEFF")), &fields) // the core reports what is wrong
+	if mayLackGroupID(fields, pathEndsEmpty) {
+		return []string{fmt.Sprintf(`the group's ID may be missing: to replace %s, the body should have "id": %[1]q`, r.ID)}
+	}
+
+	var id string
+	_ = json.Unmarshal(fields["id"], &id)
+	parent, endsEmpty := strings.CutSuffix(id, "/")
+	fromRoot, _ := spec.Canonical(id, "/")
+	confirmedByPath := fromRoot == r.ID && !pathEndsEmpty // as meros apply sends it
+	if endsEmpty && parent != "" && !confirmedByPath {
+		return []string{fmt.Sprintf("the ID in the body ends in /: to replace all of that group, it should be %.200q", parent)}
+	}
+	return nil
+}
+
+// mayLackGroupID reports whether a body has no ID, although the path or an unknown field suggests one.
+func mayLackGroupID(fields map[string]json.RawMessage, pathEndsEmpty bool) bool {
 	if id := string(fields["id"]); id != "" {
 		return id == `""` || id == "null"
 	}

@@ -37,6 +37,8 @@ func TestSlips_DestroyNoVolume(t *testing.T) {
 		{`DELETE /v2/apps/shop/db?wipe=false`, 400, `is not known`},
 		{`DELETE /v2/apps/shop/db?dryRun=true`, 400, `dry run`},
 		{`DELETE /v2/groups/?force`, 400, `ends in /`},
+		{`PUT /v2/groups?force {"id":"/shop/","apps":[]}`, 400, `should be \"/shop\"`},
+		{`PUT /v2/groups/shop/?force {"id":"shop/","apps":[]}`, 400, `ends in /`},
 		{`PUT /v2/groups/shop?force&dry_run=true {"apps":[]}`, 400, `dry run`},
 		{`PUT /v2/groups/shop?force&dryRun= {"apps":[]}`, 200, `"destroyedVolumes":["shop_db.`},
 		{`PUT /v2/apps/web?force {"cpus":1000,"instances":1}`, 200, `deploymentId`},
