@@ -171,6 +171,7 @@ func TestHTTP(t *testing.T) {
 		{"GET v1/objects/a", "", `^200.*"id":"script~a~k~\w+","state":"waiting".*"why":"\w`},
 		{"GET metrics/prometheus", "", `controller_tasks 1\n`},
 		{"DELETE v1/objects/a?wipe=", "", `^400.*wipe`},
+		{"DELETE v1/objects/a?wipe&force=", "", `^400.*force`},
 		{"DELETE v1/objects/a?dry_run=true&force", "", `^200`},
 		{"GET v1/objects/a", "", `^200`},
 		{"DELETE v1/objects/a", "", `^202.*"deleting":true`},

@@ -240,10 +240,10 @@ func (a *api) put(x exchange) error {
 }
 
 func (a *api) delete(x exchange) error {
-	// A bare "wipe" is true, but "wipe=" is what an unset variable leaves.
+	// A bare "wipe" is true, but "wipe=" is what an unset variable leaves. Likewise for "force".
 	for parameter := range strings.SplitSeq(strings.ToLower(x.r.URL.RawQuery), "&") {
-		if parameter == "wipe=" {
-			return badRequest(`wipe "": is not valid (allowed: true, false)`)
+		if name, empty := strings.CutSuffix(parameter, "="); empty && name != "dry_run" {
+			return badRequest(`%s "": is not valid (allowed: true, false)`, name)
 		}
 	}
 	q := core.Request{Verb: core.Delete, Name: x.name, Wipe: x.flags["wipe"], Force: x.flags["force"], DryRun: x.flags["dry_run"]}
@@ -254,7 +254,7 @@ func (a *api) delete(x exchange) error {
 
 	p, _ := access.PrincipalFrom(x.ctx)
 	a.in.log.Info("deleting an object", "kind", a.in.core.Kind, "object", x.name, "volumes", reply.Object.Volumes,
-		"caller", p.Name, "from", x.r.RemoteAddr)
+		"caller", p.Name, "remote", x.r.RemoteAddr)
 	return x.finish(http.StatusAccepted, reply.Object, nil)
 }
 
