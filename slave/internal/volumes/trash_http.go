@@ -46,7 +46,7 @@ func (t *trash) measuredBytes(e *entry) *int64 {
 
 func callerOf(r *http.Request) slog.Attr {
 	p, _ := access.PrincipalFrom(r.Context())
-	return slog.Group("", "caller", p.Name, "from", r.RemoteAddr)
+	return slog.Group("", "caller", p.Name, "remote", r.RemoteAddr)
 }
 
 func errNoEntry(id string) error {

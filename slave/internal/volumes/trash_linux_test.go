@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -146,6 +147,15 @@ func TestTrash_KeepsDataUntilTheyExpire(t *testing.T) {
 	x.destroy("db", "third")
 	x.ask("ops", x.RestoreHandler(), "PUT", "role=db&id=v", archiveOf(t, "new"))
 	x.requireContents("new")
+}
+
+func TestTrash_PurgesSeveralEntriesWithinOneTickOfTheClock(t *testing.T) {
+	x := newTrashTest(t)
+	x.destroy("db", "first")
+	x.destroy("db", "second")
+	x.now = x.now.Add(time.Hour)
+	synctest.Test(t, func(t *testing.T) { x.SweepTrash(t.Context()) })
+	x.requireContents("live")
 }
 
 func TestTrash_UndoesARestore(t *testing.T) {
@@ -318,6 +328,9 @@ func TestTrash_AbortsAReaderOnlyOnAFullDisk(t *testing.T) {
 		defer x.trash.mu.Unlock()
 		return len(e.readers) == 0
 	})
-	_, err = io.Copy(io.Discard, resp.Body)
-	require.Error(t, err)
+
+	// The connection breaks only if a write had stalled already.
+	n, err := io.Copy(io.Discard, resp.Body)
+	require.Less(t, n, int64(48<<20))
+	require.True(t, err != nil || resp.Trailer.Get("Meros-Error") != "", "the client learns of the failure")
 }

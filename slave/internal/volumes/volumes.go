@@ -6,6 +6,7 @@ package volumes
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -179,7 +180,7 @@ func (s *Set) discard(dir string) error {
 	if err := os.MkdirAll(s.discardedDir(), 0o700); err != nil {
 		return err
 	}
-	return workdir.MoveDir(dir, filepath.Join(s.discardedDir(), fmt.Sprint(time.Now().UnixNano())))
+	return workdir.MoveDir(dir, filepath.Join(s.discardedDir(), rand.Text()))
 }
 
 // destroyedVolumes returns the volumes that the journal records as destroyed and not created again.
