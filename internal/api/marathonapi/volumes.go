@@ -74,6 +74,9 @@ func DescribeVolumes(sets []Volumes, app string) (described []string) {
 		if set.App != app || set.State == "orphaned" {
 			continue
 		}
+		if len(set.Paths) == 0 { // a rollback has taken them out of the definition
+			described = append(described, fmt.Sprintf("the volumes of instance %s (on slave %s)", set.ID, set.Slave))
+		}
 		for n, path := range set.Paths {
 			if !slices.Contains(set.Empty, n) {
 				described = append(described, fmt.Sprintf("volume %s.%d (%s, %d MiB on slave %s)", set.ID, n, path, set.Sizes[n], set.Slave))

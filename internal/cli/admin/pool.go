@@ -220,6 +220,7 @@ func newPoolDelete() *cobra.Command {
 			return err
 		}
 		cmdutil.PrintLine(cmd.OutOrStdout(), "pool %s %s", name, done)
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "to define it again, give its file to meros pool set")
 		return nil
 	})
 	cmd.Flags().BoolVar(&drain, "drain", false, "kill the tasks on the pool's machines, and delete the machines")

@@ -24,6 +24,9 @@ one back, but leaves a paused one paused.`
 	cmd.Example = `  meros batch schedules --launcher jobs
   meros batch schedules pause nightly-report --launcher jobs`
 	remove := scheduleChange("delete SCHEDULE...", "Delete schedules; jobs that they have made go on", "deleted", (*jobclient.Client).DeletePeriodic)
+	remove.PostRun = func(cmd *cobra.Command, _ []string) {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "to bring a schedule back, have its program set it again")
+	}
 	cmd.AddCommand(newScheduleList("list", "List schedules, with their failures and skipped times"),
 		scheduleChange("pause SCHEDULE...", "Keep schedules from making jobs until they are resumed", "paused", (*jobclient.Client).PausePeriodic),
 		scheduleChange("resume SCHEDULE...", "Let paused schedules go on from their next due time", "resumed", (*jobclient.Client).ResumePeriodic),

@@ -200,6 +200,9 @@ func NewFiles() *cobra.Command {
 			return err
 		}
 		cmdutil.PrintLine(cmdutil.TextOut(cmd), "deleted %s that had been unused for %v", fileCount(u.Files, u.Bytes), unused)
+		if u.Files > 0 {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "the store keeps no copy of them; a new job uploads its inputs again")
+		}
 		if u.Spared > 0 {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "files that no job refers to, but that were used within that time: %d; a shorter --unused-for deletes them", u.Spared)
 		}

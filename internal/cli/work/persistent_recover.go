@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +21,7 @@ const maxEntriesOffered = 10
 func newVolumeRecover() *cobra.Command {
 	const long = `Give deleted or replaced data back to an app or an object; if that was deleted, apply it again first.
 ENTRY is a whole ID from the trash, as meros volumes lists it. Without it, a lost volume gets its own
-data back, and for any other volume the entries of its owner are listed. Only operators may.
+data back if there is no doubt; otherwise the entries of its owner are listed. Only operators may.
 
 The instance stops meanwhile, and the volume's present content goes to the trash. On the entry's own
 slave this is a rename, which needs no room. To another slave the data are copied, and the entry stays.`
@@ -66,10 +67,26 @@ func recoverVolume(inv *volumeList, v *volume, named string, args []string) erro
 		}
 		return cmp.Or(inv.checkAttributes(e.host), inv.checkAttributes(host))
 	}
-	return inv.fillVolume(v, first, check, func(ctx context.Context, host client.Slave, id string) (int64, string, error) {
+	var filled string
+	err = inv.fillVolume(v, first, check, func(ctx context.Context, host client.Slave, id string) (int64, string, error) {
+		filled = id
 		copied, err := inv.transferEntry(ctx, e, host, v.Role, id)
 		return copied, e.String(), err
 	})
+	if err == nil && v.set != nil {
+		inv.printStillLost(v, filled)
+	}
+	return err
+}
+
+// printStillLost names the other volumes that v's instance waits for. filled is v's ID now.
+func (inv *volumeList) printStillLost(v *volume, filled string) {
+	instance := strings.TrimSuffix(filled, fmt.Sprint(".", v.n))
+	for _, n := range v.set.Empty {
+		if n != v.n {
+			cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "the instance waits for another volume; run: meros volumes recover %s.%d", instance, n)
+		}
+	}
 }
 
 // chooseEntry returns the named entry. Without a name it chooses only where no data are replaced.
@@ -83,11 +100,20 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 	})
 	deleted := slices.DeleteFunc(slices.Clone(entries), func(e *trashEntry) bool { return e.Reason != "deleted" })
 	own := slices.IndexFunc(deleted, func(e *trashEntry) bool { return e.Volume == v.ID })
+
+	// A revived app's volumes have new IDs and no slave. For any other volume, an entry with another ID
+	// may be an outdated copy, or another instance's.
+	revived := v.Slave == ""
+	hasReplica := slices.ContainsFunc(inv.volumes, func(w *volume) bool {
+		return w != v && w.Owner == v.Owner && w.Path == v.Path && w.State != "deleting"
+	})
 	switch {
 	case len(entries) == 0:
 		return nil, fmt.Errorf("found no entry for %v; only operators see the trash, and meros volumes lists all of it", v)
-	case v.State == "lost" && (own >= 0 || len(deleted) == 1):
-		return deleted[max(own, 0)], nil
+	case v.State == "lost" && own >= 0:
+		return deleted[own], nil
+	case revived && !hasReplica && len(deleted) == 1:
+		return deleted[0], nil
 	}
 
 	for _, e := range entries[:min(len(entries), maxEntriesOffered)] {

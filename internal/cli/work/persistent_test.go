@@ -20,13 +20,20 @@ import (
 )
 
 // onVolumes runs meros volumes on /db, whose slave "old" is in a state. The slave "spot" is reclaimable.
-// One server stands for the masters, Marathon and both slaves; put gets the upload. The states "forgotten" and
-// "release-4" change other answers.
+// One server stands for the masters, Marathon and both slaves; put gets the upload. The states that are
+// listed below change other answers.
 func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...string) (string, error) {
 	routes := http.NewServeMux()
+	trash := []string{`"keeps_attributes"`, `"trash":[{"entry":"trash-1","role":"db","path":"data","reason":"deleted",
+		"volume":"db.11111111-1111-4111-8111-111111111111.0"}],"keeps_attributes"`,
+		`"id":"v"`, `"id":"db.22222222-2222-4222-8222-222222222222"`,
+		`"v3","state":"connected"`, `"v3","state":"gone"`, state, "gone"}
+	const revived, twoPaths = `"slaveId":"","empty":[0,1]`, `["data","log"],"sizes":[1,1]`
 	changes := strings.NewReplacer(map[string][]string{
 		"forgotten": {`"slaveId":"s-1","state":"idle"`, `"slaveId":"s-9","state":"in-use"`},
 		"release-4": {state, "connected", `,"keeps_attributes":true`, ""},
+		"moved":     trash, // from spot to a slave that is now gone
+		"revived":   append([]string{`"slaveId":"s-1"`, revived, `["data"],"sizes":[1]`, twoPaths}, trash...),
 	}[state]...)
 	for path, answer := range map[string]string{
 		"/slaves": `{"slaves":[{"id":"s-1","hostname":"old","state":"` + state + `","pid":"slave@HOST"},
@@ -39,7 +46,8 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 		"/service/marathon/v2/pods/":       `[]`,
 		"/service/marathon/v2/deployments": `[]`,
 		"/service/marathon/v2/queue":       `{}`,
-		"/volumes":                         `{"volumes":[{"id":"w.0","role":"db","bytes":0}],"keeps_attributes":true}`,
+		"/volumes":                         `{"volumes":[{"id":"w.0","role":"db","bytes":0},{"id":"w.1","role":"db","bytes":0}],"keeps_attributes":true}`,
+		"POST /volumes/trash/recover":      `{}`,
 		"GET /volumes/archive":             `archive`,
 	} {
 		routes.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
@@ -123,6 +131,22 @@ func TestVolumes_WarnsOfASlaveWithoutATrash(t *testing.T) {
 		require.Regexp(t, `(?s)slave old keeps no deleted data.*volume v\.0 of /db.*nothing was changed\)\n$`, out)
 		require.NotContains(t, out, "recover")
 	}
+}
+
+// The entry may be an outdated copy, or another instance's.
+func TestVolumes_RecoverDoesNotGuessAfterTheLossOfASlave(t *testing.T) {
+	t.Parallel()
+	out, err := onVolumes(t.Context(), "moved", nil, "recover", "/db")
+	require.ErrorContains(t, err, "name the ENTRY")
+	require.Regexp(t, `meros volumes recover db\.\S+ trash-1`, out)
+}
+
+func TestVolumes_RecoverNamesTheVolumesThatAreStillLost(t *testing.T) {
+	t.Parallel()
+	out, err := onVolumes(t.Context(), "revived", nil, "recover", "db.22222222-2222-4222-8222-222222222222.0")
+	require.NoError(t, err)
+	require.Contains(t, out, "meros volumes recover w.1")
+	require.NotContains(t, out, "meros volumes recover w.0")
 }
 
 func TestVolumes_AckSaysWhatItDid(t *testing.T) {

@@ -78,7 +78,7 @@ func TestFiles_Faults(t *testing.T) {
 	t.Log("the inputs of a forgotten job can be collected at once")
 	u.sh(true, "echo once >once; meros submit --id once --in once --wait -- true; meros files collect --unused-for 0s")
 	assert.Contains(t, u.sh(true, "meros batch forget once; meros files collect"), "used within that time: 2;")
-	assert.Contains(t, u.sh(true, "meros files collect --unused-for 0s"), "deleted 2 files")
+	assert.Regexp(t, "(?s)deleted 2 files.*keeps no copy", u.sh(true, "meros files collect --unused-for 0s"))
 	u.sh(true, "meros submit --id reader --hold --in batch:both -- true")
 	assert.Contains(t, u.sh(false, "meros batch forget both"), `the job "reader" has not ended`)
 
