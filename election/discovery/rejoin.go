@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -33,11 +34,11 @@ func (g *Gossip) rejoin(ctx context.Context, list *memberlist.Memberlist, t memb
 		for _, seed := range sample(g.missingSeeds(), seedsAsked) {
 			searches.Go(func() { _, _ = list.Join([]string{seed}) })
 		}
-		var once sync.Once // one member brings its whole group
+		var found atomic.Bool // one member brings its whole group
 		for _, m := range pickLost(g.table.lostMembers(time.Now())) {
 			searches.Go(func() {
-				if answersPing(t, m) {
-					once.Do(func() { _, _ = list.Join([]string{m.Address}) })
+				if answersPing(t, m) && !found.Swap(true) {
+					_, _ = list.Join([]string{m.Address})
 				}
 			})
 		}

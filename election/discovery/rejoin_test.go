@@ -40,7 +40,11 @@ type memCluster struct {
 	mu      sync.Mutex
 	sockets map[string]*memSockets // by address, like groups
 	groups  map[string]int         // only hosts of the same group reach each other
+	drops   dropRule               // or nil
 }
+
+// A dropRule reports whether a packet or a dial is lost. It is called under memCluster.mu.
+type dropRule func(network, from, to string) bool
 
 type memMember struct {
 	*Gossip
@@ -116,7 +120,16 @@ func (c *memCluster) cut(groups ...int) {
 	}
 }
 
-func (c *memCluster) heal() { c.cut() }
+func (c *memCluster) drop(rule dropRule) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.drops = rule
+}
+
+func (c *memCluster) heal() {
+	c.cut()
+	c.drop(nil)
+}
 
 // requireWhole waits until every member lists every other as alive at its present address.
 func (c *memCluster) requireWhole(within time.Duration) {
@@ -146,11 +159,12 @@ type memSockets struct {
 	streams              chan net.Conn
 }
 
-func (s *memSockets) route(to string) (peer *memSockets, reachable bool) {
+func (s *memSockets) route(network, to string) (peer *memSockets, reachable bool) {
 	c := s.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.sockets[to], c.groups[to] == c.groups[s.address]
+	dropped := c.drops != nil && c.drops(network, s.address, to)
+	return c.sockets[to], c.groups[to] == c.groups[s.address] && !dropped
 }
 
 func (s *memSockets) udpAddress() *net.UDPAddr {
@@ -158,7 +172,7 @@ func (s *memSockets) udpAddress() *net.UDPAddr {
 }
 
 func (s *memSockets) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
-	if peer, reachable := s.route(to.Addr); reachable && peer != nil {
+	if peer, reachable := s.route("udp", to.Addr); reachable && peer != nil {
 		select {
 		case peer.packets <- &memberlist.Packet{Buf: b, From: s.udpAddress(), Timestamp: time.Now()}:
 		default:
@@ -168,7 +182,7 @@ func (s *memSockets) WriteToAddress(b []byte, to memberlist.Address) (time.Time,
 }
 
 func (s *memSockets) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	peer, reachable := s.route(to.Addr)
+	peer, reachable := s.route("tcp", to.Addr)
 	if !reachable {
 		time.Sleep(timeout)
 		return nil, os.ErrDeadlineExceeded
@@ -282,5 +296,56 @@ func TestRejoin_FailedMemberAtANewAddress(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		c.start(3, "slave-1", 0)
 		c.requireWhole(5 * time.Second)
+	})
+}
+
+// requireLeader waits until every member has heard of a reign.
+func (c *memCluster) requireLeader(reign uint64) {
+	c.t.Helper()
+	for _, m := range c.members {
+		require.Eventually(c.t, func() bool {
+			_, heard := leaderOf(m.Members())
+			return heard == reign
+		}, healTime, time.Second, "%s has not heard of reign %d", m.Name(), reign)
+	}
+}
+
+// A member without TCP stays alive (hashicorp/memberlist#264). That is harmless while it hears who leads.
+func TestRejoin_OnlyTCPFails(t *testing.T) {
+	withMemCluster(t, func(t *testing.T, c *memCluster) {
+		c.startAll(4)
+		c.drop(func(network, from, to string) bool {
+			return network == "tcp" && (from == hostAddress(3) || to == hostAddress(3))
+		})
+		time.Sleep(5 * time.Minute)
+		require.NoError(t, c.members[0].Lead(1))
+		c.requireLeader(1)
+
+		c.cut(0, 0, 1, 1)
+		time.Sleep(2 * time.Minute)
+		c.cut()
+		time.Sleep(2 * time.Minute) // the groups merge, but this member cannot fetch their state
+		c.heal()
+		c.requireWhole(healTime)
+		c.requireLeader(1)
+	})
+}
+
+// Members fail and return all the time while most packets are lost (hashicorp/memberlist#145).
+func TestRejoin_HeavyLoss(t *testing.T) {
+	withMemCluster(t, func(t *testing.T, c *memCluster) {
+		c.startAll(6)
+		random := rand.New(rand.NewPCG(*firstSeed, 0))
+		c.drop(func(_, _, _ string) bool { return random.IntN(100) < 80 })
+		time.Sleep(10 * time.Minute)
+		require.NoError(t, c.members[0].Lead(1))
+		time.Sleep(time.Minute)
+
+		c.heal()
+		c.requireWhole(healTime)
+		c.requireLeader(1)
+		for _, m := range c.members {
+			require.Less(t, strings.Count(m.log.String(), "\n"), 200, "lines in the log of %s", m.Name())
+		}
 	})
 }
