@@ -129,6 +129,10 @@ func (g *rollbackGuard) checkPeer(id, run string, atStart position, accept bool)
 	if known && atStart.isBehind(m.position) && !accept {
 		return fmt.Errorf("%w: node %s started at %v, it was seen at %v", ErrRolledBack, id, atStart, m.position)
 	}
+
+	// A new leader may replace the end of its log by fewer entries.
+	committed := max(m.Index, g.self.Index)
+	atStart.Index = min(atStart.Index, committed)
 	g.peers[id], g.dirty = peerRecord{position: atStart, Run: run}, true
 	return nil
 }

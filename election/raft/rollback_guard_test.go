@@ -2,6 +2,8 @@ package raft
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -22,4 +24,32 @@ func TestRollback_RemovedPeerIsForgotten(t *testing.T) {
 	require.ErrorIs(t, g.checkPeer("m-1", "run 2", position{}, false), ErrRolledBack)
 	g.forgetRemoved(13, nobody)
 	require.NoError(t, g.checkPeer("m-1", "run 2", position{}, false))
+}
+
+// A log also gets shorter when a new leader replaces entries that were never committed.
+func TestRollback_TruncatedLogIsNoRollback(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, 3)
+		defer w.close()
+		old, term := w.leader(w.nodes...)
+		time.Sleep(time.Second)
+		others := w.others(old)
+		w.net.set(true, addrs(old), addrs(others...))
+		for range 20 {
+			term.Propose([]byte("never committed"), func(uint64, any, error) {})
+		}
+		synctest.Wait()
+		old.crash()
+		_, term = w.leader(others...)
+
+		for _, entry := range []string{"first", "second"} {
+			old = w.start(old.addr, old.dir, old.disk)
+			_, err := propose(term, entry)
+			require.NoError(t, err)
+			time.Sleep(15 * time.Second)
+			old.stop()
+			require.Contains(t, old.state.text(), entry)
+		}
+	})
 }
