@@ -203,12 +203,18 @@ func (e *Elector) transferToBest(ctx context.Context) error {
 	return nil
 }
 
-// voterWithLongestLog returns the follower that has confirmed most of this leader's log.
+// voterWithLongestLog returns the follower that has confirmed most of this leader's log. A silent one
+// ranks last.
 func (e *Elector) voterWithLongestLog() (id string) {
 	var longest uint64
+	term := e.raft.CurrentTerm()
 	for _, s := range e.servers() {
+		stored := e.health.lag.storedBy(s.ID, term)
+		if e.health.silentLongerThan(e.cfg.unresponsiveAfter(), s.ID, term) {
+			stored = 0
+		}
 		eligible := s.Suffrage == hraft.Voter && string(s.ID) != e.nodeID
-		if stored := e.health.lag.storedBy(s.ID, e.raft.CurrentTerm()); eligible && stored >= longest {
+		if eligible && stored >= longest {
 			id, longest = string(s.ID), stored
 		}
 	}

@@ -356,6 +356,7 @@ type testCluster struct {
 	peers         []election.Peer
 	electionLimit time.Duration // how long leader waits; zero for 20 s
 	version       string        // of the library, as masters that start from now on see it; empty for the real one
+	onOpening     func()        // unless nil, masters that start from now on call it for each opening entry
 }
 
 type master struct {
@@ -417,6 +418,12 @@ func (w *testCluster) start(addr, dir string, disk *memDisk, edit ...func(*Confi
 		StateMachine: m.state, Opening: func() []byte { return []byte(openingEntry + addr) }, Identity: m.state.identity, Advertise: addr, Level: 7,
 		AfterLoss: func() []byte { return []byte(afterLossEntry) }, Listener: w.net.listen(addr), Dial: w.net.throughLine(w.net.dialer(addr)),
 		Logger: slog.New(slog.NewTextHandler(m.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+	}
+	if observe, opening := w.onOpening, env.Opening; observe != nil {
+		env.Opening = func() []byte {
+			observe()
+			return opening()
+		}
 	}
 	w.t.Cleanup(cancel) // so that a failed test ends
 	go func() { m.ended <- e.Run(ctx, env) }()

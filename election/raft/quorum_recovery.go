@@ -53,9 +53,9 @@ type Recovered struct {
 // entry. Of several survivors, recover the one whose last entry has the highest term, and then the
 // highest index.
 //
-// Everything in this master's log is kept, and entries that only the lost masters had are lost. The
-// next term begins with Env.AfterLoss. The other masters must not run again with their directories;
-// if they do, they get ErrExpelled.
+// Every entry of this master that may have been committed is kept, and entries that only the lost
+// masters had are lost. The next term begins with Env.AfterLoss. The other masters must not run again
+// with their directories; if they do, they get ErrExpelled.
 func RecoverQuorum(ctx context.Context, cfg Config, dial func(ctx context.Context, address string) (net.Conn, error)) (r Recovered, err error) {
 	if err := errors.Join(cfg.Validate(), checkSeedComplete(cfg.Dir)); err != nil {
 		return r, err
@@ -127,6 +127,9 @@ func writeSoleConfiguration(dir string, disk *watchedStore, found position, r Re
 		err = disk.SetUint64([]byte(keyTerm), term)
 	}
 	if err == nil {
+		err = truncateAfter(disk, found.Index)
+	}
+	if err == nil {
 		alone := hraft.Configuration{Servers: []hraft.Server{{Suffrage: hraft.Voter, ID: hraft.ServerID(r.Self.ID), Address: hraft.ServerAddress(r.Self.Address)}}}
 		err = disk.StoreLog(&hraft.Log{Index: found.Index + 1, Term: term, Type: hraft.LogConfiguration, Data: hraft.EncodeConfiguration(alone)})
 	}
@@ -134,6 +137,14 @@ func writeSoleConfiguration(dir string, disk *watchedStore, found position, r Re
 		return fmt.Errorf("raft: recover: %w", err)
 	}
 	return nil
+}
+
+func truncateAfter(log hraft.LogStore, index uint64) error {
+	last, err := log.LastIndex()
+	if err != nil || last <= index {
+		return err
+	}
+	return log.DeleteRange(index+1, last)
 }
 
 // markDataLoss makes the next reign begin with Env.AfterLoss.
@@ -196,6 +207,11 @@ func readLastConfiguration(disk *watchedStore, snaps hraft.SnapshotStore) (found
 		if l.Type == hraft.LogConfiguration {
 			servers = hraft.DecodeConfiguration(l.Data).Servers
 		}
+	}
+
+	if len(metas) > 0 && term < metas[0].Term { // these entries are a deposed leader's; see discardUnmatchedLog
+		found.Index = metas[0].Index
+		return found, metas[0].Term, metas[0].Configuration.Servers, nil
 	}
 	return found, term, servers, nil
 }

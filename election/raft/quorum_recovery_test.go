@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -223,5 +224,30 @@ func TestRecoverQuorum_PausedMaster(t *testing.T) {
 		require.NoError(t, l.Close())
 		_, err = w.recover(m)
 		require.NoError(t, err)
+	})
+}
+
+// The survivor had installed a snapshot, and its log still went on with a deposed leader's entries.
+func TestRecoverQuorum_DropsEntriesOfAnotherHistory(t *testing.T) {
+	withPlayedFollower(t, func(t *testing.T, f *playedFollower) {
+		f.newLeader(10, 35)
+		require.True(t, f.accepts(0, 35, 9))
+		left := slices.Clone(f.history[21:])
+		f.newLeader(10, 30)
+		f.install(20)
+		f.stop()
+
+		store, err := openStore(filepath.Join(f.dir, logFile)) // its disk was in memory
+		require.NoError(t, err)
+		require.NoError(t, store.SetUint64([]byte(keyTerm), f.term))
+		require.NoError(t, store.StoreLogs(left))
+		require.NoError(t, store.Close())
+
+		recovered, err := f.w.recover(f.master)
+		f.master = f.w.start(f.addr, f.dir, nil)
+		require.NoError(t, err)
+		f.w.leader(f.master)
+		require.Equal(t, f.stateAt(20), f.state.text())
+		require.Equal(t, []uint64{f.term, 20}, []uint64{recovered.Term, recovered.Entry})
 	})
 }

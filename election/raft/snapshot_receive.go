@@ -23,11 +23,10 @@ func (t *transport) alignEntries(req *hraft.AppendEntriesRequest) {
 	last := req.PrevLogEntry + uint64(len(req.Entries))
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, last)
 
-	r := t.library.Load()
-	if r == nil || req.PrevLogEntry > t.snapshots.highest.Load() { // spares most requests the slow look-up
+	if req.PrevLogEntry > t.snapshots.highest.Load() { // spares most requests the slow look-up
 		return
 	}
-	snapshot := lastSnapshotOf(r)
+	snapshot := lastSnapshotOf(t.library.Load())
 	if req.PrevLogEntry > snapshot.Index {
 		return
 	}

@@ -135,6 +135,7 @@ func TestSnapshotReceive_DivergentLog(t *testing.T) {
 				f.newLeader(10, 30)
 				f.install(20)
 				assert.ErrorIs(t, f.disk.GetLog(12, new(hraft.Log)), hraft.ErrLogNotFound, "as the leader, it would replicate this entry")
+				assert.Equal(t, position{Term: f.term, Index: 20}, f.transport.handshaker.currentHello().At)
 
 				require.True(t, f.accepts(20, 20, 30))
 				require.Equal(t, f.stateAt(20), f.state.text())
@@ -158,6 +159,16 @@ func TestSnapshotReceive_NeverGoesBack(t *testing.T) {
 			require.Len(t, f.Elector.servers(), 3)
 			require.Equal(t, f.stateAt(30), f.state.text())
 		}
+
+		// The repeat arrives while the library starts, as when a looping follower is upgraded.
+		f.stop()
+		time.AfterFunc(100*time.Millisecond, f.disk.hang())
+		f.master = f.w.start(f.addr, f.dir, f.disk)
+		synctest.Wait()
+		f.peer.CloseStreams()
+		f.install(20)
+		f.self()
+		require.Len(t, f.Elector.servers(), 3)
 	})
 }
 

@@ -100,8 +100,8 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, pro
 		NetworkTransport: inner, library: &current, startTerm: atStart.Term, maxJump: e.cfg.MaxTermJump, substituteCandidates: tested,
 		handshaker: hs, waitDurable: n.async.waitDurable, fatal: e.fail, log: log, snapshots: snaps, votes: votes,
 		mayShorten: tested, preVoteWait: 2 * e.cfg.ElectionTimeout, closing: n.stream.ctx.Done(),
+		consume: make(chan hraft.RPC), stop: make(chan struct{}),
 	}
-	n.transport.start()
 	e.transport, e.health = n.transport, &n.transport.health
 	r, err := startLibrary(conf, n, log, votes, snaps)
 	if err != nil {
@@ -115,6 +115,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, pro
 		}
 	}
 	current.Store(r)
+	n.transport.start()
 	e.raft, n.began = r, time.Now()
 	return nil
 }
@@ -144,10 +145,11 @@ func (e *Elector) newFSM(current *atomic.Pointer[hraft.Raft], log *logCache) *fs
 
 // lastEntryOf returns the term and the index of the library's last entry, which may be in a snapshot.
 func lastEntryOf(r *hraft.Raft) position {
-	stats := r.Stats()
-	logTerm, _ := strconv.ParseUint(stats["last_log_term"], 10, 64)
-	snapshotTerm, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
-	return position{Term: max(logTerm, snapshotTerm), Index: r.LastIndex()}
+	logTerm, _ := strconv.ParseUint(r.Stats()["last_log_term"], 10, 64)
+	if snapshot := lastSnapshotOf(r); snapshot.Term > logTerm { // later entries are a deposed leader's
+		return snapshot
+	}
+	return position{Term: logTerm, Index: r.LastIndex()}
 }
 
 // newRunID returns a random ID for one start of a node.

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	hraft "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 )
 
@@ -95,4 +96,47 @@ func TestTransfer_FailuresRefuseNoWrite(t *testing.T) {
 			require.ErrorContains(t, <-transferred, "does not answer")
 		}
 	})
+}
+
+// The request of a failed transfer arrives after a repeat has succeeded.
+func TestTransfer_LateRequestSparesTheNewLeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, 3)
+		defer w.close()
+		old, _ := w.leader(w.nodes...)
+		successor := w.others(old)[0]
+		require.NoError(t, old.Transfer(t.Context(), successor.self().ID))
+		_, term := w.leader(successor)
+
+		id, address := hraft.ServerID(successor.nodeID), hraft.ServerAddress(successor.addr)
+		require.NoError(t, old.transport.TimeoutNow(id, address, newStandRequest(), new(hraft.TimeoutNowResponse)))
+		synctest.Wait()
+		_, err := propose(term, "x")
+		require.NoError(t, err)
+	})
+}
+
+// No probe is answered in time, as over slow links. The dead voter's log is as long as the other's.
+func TestResign_PassesOverASilentVoter(t *testing.T) {
+	t.Parallel()
+	for dead := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTestCluster(t, 3)
+			defer w.close()
+			leader, term := w.leader(w.nodes...)
+			time.Sleep(time.Second)
+			w.others(leader)[dead].crash()
+			time.Sleep(2 * leader.cfg.unresponsiveAfter())
+
+			w.net.tamper(func(p []byte) []byte {
+				time.Sleep(leader.cfg.HeartbeatTimeout / 8)
+				return p
+			})
+			require.Empty(t, leader.probeVoters(t.Context()))
+			require.NoError(t, term.Resign(t.Context()))
+			w.net.tamper(nil)
+			w.leader(w.others(leader)[1-dead])
+		})
+	}
 }

@@ -59,11 +59,9 @@ var (
 	_ hraft.WithClose   = (*transport)(nil)
 )
 
-// start begins to pass requests to the library, until Close.
-func (t *transport) start() {
-	t.consume, t.stop = make(chan hraft.RPC), make(chan struct{})
-	t.done.Go(t.forwardRequests)
-}
+// start begins to pass requests to the library, until Close. t.library must be set: a repeated
+// snapshot that got past alignEntries would undo later changes of the members.
+func (t *transport) start() { t.done.Go(t.forwardRequests) }
 
 // forwardRequests passes the requests that admitRequest accepts to the library.
 func (t *transport) forwardRequests() {
@@ -86,6 +84,11 @@ func (t *transport) forward(rpc hraft.RPC) {
 		return
 	case *hraft.AppendEntriesRequest:
 		t.alignEntries(req)
+	case *hraft.TimeoutNowRequest:
+		if t.library.Load().State() == hraft.Leader { // a late one; the library would step down to stand again
+			rpc.Respond(&hraft.TimeoutNowResponse{}, nil)
+			return
+		}
 	}
 	t.noteCandidate(rpc)
 	t.substituteCandidateID(rpc)
