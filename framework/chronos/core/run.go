@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -279,7 +280,7 @@ func (c *Core) handleEnd(r *run, o *core.Outcome) {
 	if r.Started == 0 && (st.State == offer.Finished || st.State == offer.Failed) {
 		r.Started = c.statusTime(st)
 	}
-	v := classifyEnd(r, st)
+	v := verdictOf(r, st)
 	switch waits := r.Async && !r.Killed && !r.job.removed; {
 	case waits && r.Reported != nil && (v == Success || v == Lost): // its own report is the best evidence
 		c.finishWithReport(r, *r.Reported)
@@ -299,22 +300,14 @@ func (c *Core) handleEnd(r *run, o *core.Outcome) {
 	}
 }
 
-// classifyEnd classifies the end of an attempt that may have started.
-func classifyEnd(r *run, st *offer.Status) Verdict {
-	switch st.State {
-	case offer.Finished:
+// verdictOf judges an attempt that may have started.
+func verdictOf(r *run, st *offer.Status) Verdict {
+	switch end := taskend.Of(st); {
+	case end == taskend.Succeeded:
 		return Success
-	case offer.Failed:
+	case end == taskend.Failed:
 		return Failure
-	case offer.Killed:
-		switch st.Reason {
-		case offer.ReasonMaxCompletionTimeReached, offer.ReasonContainerLimitation, offer.ReasonContainerLimitationMemory, offer.ReasonContainerLimitationDisk:
-			return Failure
-		case offer.ReasonSlaveDraining:
-			if !r.Killed { // the kill was not requested
-				return Lost
-			}
-		}
+	case end == taskend.Killed, r.Killed && st.State == offer.Killed:
 		return Killed
 	}
 	return Lost

@@ -105,7 +105,7 @@ func (c *Core) endMember(m *member, st *offer.Status) {
 	c.leaveSlave(m)
 	status := *st
 	m.status, m.state = &status, st.State
-	bad := classifyEnd(st) != endedSuccessfully
+	bad := st.State != offer.Finished
 	// A member may fail because another one was preempted, and be reported first.
 	if u.cause == nil && bad && !m.ending || Preempted(*st) {
 		u.cause = m

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -36,7 +37,7 @@ const maxTime = 365 * 24 * time.Hour
 // A failure is the task's own fault: it exited with a status other than 0, broke a limit, or failed
 // its health check. A loss is not: the task never started, its slave or its supervisor is gone, or
 // its lease ran out. An invalid task (TASK_ERROR) is never retried. Unless Losses is Never, these
-// are retried and count as neither: a preemption, a drain, a slave that lacks the task's function
+// are retried and count as neither: a preemption, a drain, a slave that leaves, lacks the task's function
 // or cannot decode its input, and the crash of a warm worker that other calls shared. A retry prefers
 // another slave.
 //
@@ -119,45 +120,8 @@ func (u *Unreachable) validate(path string) error {
 	return nil
 }
 
-// An endKind says whether an attempt succeeded, failed, was lost or was invalid.
-type endKind uint8
-
-const (
-	endedSuccessfully endKind = iota
-	endedFailed
-	endedLost
-	endedInvalid
-)
-
 // Preempted reports whether a status says that the task was ended to make room for other work.
-func Preempted(st offer.Status) bool {
-	return st.Reason == offer.ReasonContainerPreempted && st.State.Terminal() && st.State != offer.Finished
-}
-
-// classifyEnd tells failures, which are the task's own, from losses.
-func classifyEnd(st *offer.Status) endKind {
-	if Preempted(*st) || supervisorLost(st) {
-		return endedLost
-	}
-	switch st.State {
-	case offer.Finished:
-		return endedSuccessfully
-	case offer.Error:
-		return endedInvalid
-	case offer.Failed:
-		return endedFailed
-	case offer.Killed:
-		switch st.Reason {
-		case offer.ReasonMaxCompletionTimeReached, offer.ReasonTaskHealthCheckStatusUpdated, offer.ReasonContainerLimitation,
-			offer.ReasonContainerLimitationMemory, offer.ReasonContainerLimitationDisk:
-			return endedFailed
-		}
-		if st.Healthy != nil && !*st.Healthy {
-			return endedFailed
-		}
-	}
-	return endedLost
-}
+func Preempted(st offer.Status) bool { return taskend.Of(&st) == taskend.Preempted }
 
 // maxRefusals is how often a call is retried on slaves that lack its function before that counts as
 // a failure. That bridges a deploy, and then reports a function that no slave has.
@@ -167,11 +131,11 @@ const maxRefusals = 5
 // a failure, a loss or neither.
 func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	r, m := &u.retry, u.cause
-	end := endedSuccessfully
+	end := taskend.Succeeded
 	if m != nil {
-		end = classifyEnd(m.status)
+		end = taskend.Of(m.status)
 		if lostToUnfitSlave(m.status) && (m.keepsFillingDisks() || !u.excuseOn(m.at.Slave)) {
-			end = endedFailed
+			end = taskend.Failed
 		}
 	}
 	u.keepCheckpoint()
@@ -193,14 +157,14 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 		return false, until, "its error is permanent"
 	}
 	switch {
-	case end == endedInvalid:
+	case end == taskend.Invalid:
 		return false, until, "invalid tasks are not retried"
-	case end == endedLost:
-		return c.decideRetryAfterLoss(u)
-	case end == endedSuccessfully && !r.Finished:
+	case end == taskend.Lost, end.Displaced(), end == taskend.Killed: // the job is still wanted if another killed its task
+		return c.decideRetryAfterLoss(u, end)
+	case end == taskend.Succeeded && !r.Finished:
 		c.recordSuccess(u)
 		return false, until, ""
-	case end == endedSuccessfully:
+	case end == taskend.Succeeded:
 	case m.status.Reason == offer.ReasonFunctionUnknown:
 		firstThere := c.recordFailure(m, nil)
 		if r.Losses == Never && (u.group || !c.cfg.RetryUnstarted) {
@@ -239,28 +203,28 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	return true, until, ""
 }
 
-func (c *Core) decideRetryAfterLoss(u *unit) (again bool, until time.Time, why string) {
+func (c *Core) decideRetryAfterLoss(u *unit, end taskend.Kind) (again bool, until time.Time, why string) {
 	r, st := &u.retry, u.cause.status
 	ran := !slices.ContainsFunc(u.members, func(m *member) bool { return !m.ran })
 	unstarted := c.cfg.RetryUnstarted && !slices.ContainsFunc(u.members, func(m *member) bool { return !c.unstarted(m) })
-	if supervisorLost(st) || lostToUnfitSlave(st) {
+	if taskend.SupervisorLost(st) || lostToUnfitSlave(st) {
 		c.recordSlaveFailure(u.cause)
 	}
 	switch {
-	case r.Losses != Never && Preempted(*st):
+	case r.Losses != Never && end == taskend.Preempted:
 		return true, c.backoffUntil(u), "it was preempted"
-	case r.Losses != Never && st.Reason == offer.ReasonSlaveDraining && ran:
+	case r.Losses != Never && end == taskend.Drained && ran:
 		return true, c.backoffUntil(u), "its slave was drained"
 	case unstarted && (launchExpired(st) || st.Reason == offer.ReasonReconciliation):
 		return true, c.backoffUntil(u), "it was never started"
-	case unstarted && r.Losses == Never, r.Losses != Never && st.Reason == offer.ReasonSlaveDraining:
+	case unstarted && r.Losses == Never, r.Losses != Never && end == taskend.Drained:
 		return true, c.extendBackoff(u), "its slave did not start it"
 	}
 	u.losses++
 	if r.Losses == Never || r.Losses > 0 && u.losses > r.Losses {
 		return false, until, fmt.Sprintf("it was lost for the %s time", ordinal(u.losses))
 	}
-	if ran && !supervisorLost(st) && !lostToUnfitSlave(st) || launchExpired(st) { // a task may be what kills its supervisor
+	if ran && !taskend.SupervisorLost(st) && !lostToUnfitSlave(st) || launchExpired(st) { // a task may be what kills its supervisor
 		return true, c.backoffUntil(u), ""
 	}
 	return true, c.extendBackoff(u), ""
@@ -307,13 +271,6 @@ func launchExpired(st *offer.Status) bool {
 		return st.State == offer.Dropped
 	}
 	return false
-}
-
-// supervisorLost reports a task whose supervisor ended without a result. Older slaves call that
-// TASK_FAILED.
-func supervisorLost(st *offer.Status) bool {
-	return (st.State == offer.Gone || st.State == offer.Failed) && st.Reason == offer.ReasonExecutorTerminated && st.Exit == nil &&
-		st.Source == offer.SourceSlave
 }
 
 // unstarted reports whether an attempt that has ended certainly never ran.

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/recovery"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -490,7 +491,10 @@ func (c *Core) handleEnd(i *instance, st *offer.Status, why string) *Change {
 	c.publishCondition(i, condition(st.State))
 	wanted := !i.terminating && !i.replaced
 	c.removeInstance(i)
-	if !wanted || st.State == offer.Killed && st.Reason != offer.ReasonTaskHealthCheckStatusUpdated {
+
+	end := taskend.Of(st)
+	refusedBySlave := st.State == offer.Dropped // a launch at once would be refused too
+	if !wanted || end == taskend.Killed || end.Displaced() && !refusedBySlave {
 		return nil
 	}
 	switch st.State {

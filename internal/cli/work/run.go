@@ -7,6 +7,7 @@ import (
 	"os/user"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -127,18 +128,18 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 		return ""
 	}
 	job.unwritten = broken
-	files := func(stdout, stderr io.Writer) *follower {
+	files := func(stdout, stderr io.Writer, incomplete *atomic.Bool) *follower {
 		f := newFollower(c, stdout, stderr)
-		f.broken, f.incomplete = broken, &job.incomplete
+		f.broken, f.incomplete = broken, incomplete
 		return f
 	}
-	job.newOutput = func() taskOutput { return files(stdout, stderr) }
+	job.newOutput = func(incomplete *atomic.Bool) taskOutput { return files(stdout, stderr, incomplete) }
 	switch {
 	case f.count > 1:
 		var mu sync.Mutex
-		job.newOutput = func() taskOutput {
+		job.newOutput = func(incomplete *atomic.Bool) taskOutput {
 			lines := [2]*lineWriter{{mu: &mu, out: stdout}, {mu: &mu, out: stderr}}
-			return &memberOutput{files(lines[0], lines[1]), lines}
+			return &memberOutput{files(lines[0], lines[1], incomplete), lines}
 		}
 	case f.stdin || f.terminal:
 		t, err := f.interact(cmd, &job.task.Task)
@@ -146,7 +147,7 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 			return err
 		}
 		job.interactive = true
-		job.newOutput = func() taskOutput { return newAttachment(t, files(stdout, stderr)) }
+		job.newOutput = func(incomplete *atomic.Bool) taskOutput { return newAttachment(t, files(stdout, stderr, incomplete)) }
 	}
 	return job.follow(cmd.Context(), cfg)
 }

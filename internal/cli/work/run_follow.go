@@ -149,7 +149,7 @@ func (j *runJob) follow(ctx context.Context, cfg framework.Config) error {
 			outcome := j.outcome()
 			if outcome != nil {
 				outcome = cmp.Or(ours, outcome)
-			} else if j.incomplete.Load() {
+			} else if j.outputIncomplete() {
 				outcome = errIncomplete
 			}
 			return leave(cmp.Or(lost, outcome))

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -34,9 +35,8 @@ type runJob struct {
 	masters     *client.Client
 	interactive bool
 	notices     io.Writer
-	newOutput   func() taskOutput
+	newOutput   func(incomplete *atomic.Bool) taskOutput
 	unwritten   <-chan error // has why the output cannot be written
-	incomplete  atomic.Bool  // some output could not be read
 	leader      func(context.Context) (address string)
 	trouble     func(context.Context) (err error, lasting bool)
 
@@ -69,6 +69,7 @@ type runMember struct {
 	evictions      int // of all its attempts
 	host           string
 	output         taskOutput
+	incomplete     *atomic.Bool      // some output could not be read
 	checked        offer.CheckResult // as last reported
 	started, ended bool
 	killing        bool // its slave has confirmed a kill
@@ -111,7 +112,15 @@ func (j *runJob) attemptID(rank int) string {
 func (j *runJob) track(rank int, id offer.TaskID) {
 	m := &j.members[rank]
 	delete(j.ranks, m.id)
-	*m, j.ranks[id] = runMember{id: id, attempt: m.attempt + 1, evictions: m.evictions, output: j.newOutput()}, rank
+	*m, j.ranks[id] = runMember{id: id, attempt: m.attempt + 1, evictions: m.evictions, incomplete: new(atomic.Bool)}, rank
+	m.output = j.newOutput(m.incomplete)
+}
+
+// outputIncomplete ignores attempts that were repeated: their slave may have left with their last lines.
+func (j *runJob) outputIncomplete() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.ContainsFunc(j.members, func(m runMember) bool { return m.incomplete.Load() })
 }
 
 // submit queues an attempt of the whole job under new IDs.
@@ -260,17 +269,16 @@ func (j *runJob) reportChecks(m *runMember, st *offer.Status) {
 	m.checked = *st.Check
 }
 
-// displaced reports whether the cluster ended a task to free its resources, by preemption or a drain.
-func displaced(st *offer.Status) bool {
-	return launcher.Preempted(*st) || st.Reason == offer.ReasonSlaveDraining
-}
+func displaced(st *offer.Status) bool { return taskend.Of(st).Displaced() }
 
 // displacement says why a displaced task was ended.
 func (j *runJob) displacement(st *offer.Status) string {
-	if st.Reason == offer.ReasonSlaveDraining {
+	if taskend.Of(st) == taskend.Drained {
 		how := "drained"
 		if st.Message == message.ReclaimedText {
 			how = "reclaimed by its provider"
+		} else if st.Reason == offer.ReasonShuttingDown {
+			how = "stopped"
 		}
 		return fmt.Sprintf("slave %s (%s) is being %s", st.SlaveID, j.members[j.ranks[st.TaskID]].host, how)
 	}

@@ -2,6 +2,7 @@ package mastercore
 
 import (
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -126,7 +127,9 @@ func (c *Core) sendReconciled(f *framework, t *task) {
 	}
 	st := t.status(s.info.ID)
 	st.UUID, st.Source, st.Time = offer.UUID{}, offer.SourceMaster, c.now
-	if t.reason != offer.ReasonLeaseExpired { // keep this reason: it says that the task is gone for good
+	// These reasons stay: they say that the task is gone for good, or that nobody asked for its kill.
+	killedUnasked := st.State == offer.Killed && taskend.Of(&st) != taskend.Killed
+	if t.reason != offer.ReasonLeaseExpired && !killedUnasked {
 		st.Reason = offer.ReasonReconciliation
 	}
 	st.State = t.state.ForFramework(f.info.Capabilities)

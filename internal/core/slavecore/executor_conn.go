@@ -224,6 +224,9 @@ func (c *Core) executorUpdate(e *executor, st offer.Status) {
 		st.State, st.Reason = c.killedState(t), t.kill.reason
 		st.Message = cmp.Or(st.Message, t.kill.text)
 	}
+	if c.leaving() && t.kill == nil && st.State == offer.Killed { // its executor was asked to shut down
+		st.Reason = cmp.Or(st.Reason, e.reason)
+	}
 	c.update(t, &report{Status: st}, e)
 }
 

@@ -159,7 +159,7 @@ func (c *Core) reportFindings() {
 	s := &c.self
 	was := s.condition
 	s.condition = message.Fit
-	if c.nodeStop != nil {
+	if c.nodeStop != nil || c.leaving() {
 		s.condition = message.Unfit
 	}
 	for _, f := range slices.Clone(s.findings) {

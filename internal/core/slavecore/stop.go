@@ -12,6 +12,8 @@ type stopping struct {
 	timer   timer
 }
 
+func (c *Core) leaving() bool { return c.stop != nil && c.stop.leave }
+
 // halt stops at once: nothing is done after it.
 func (c *Core) halt(refusal *offer.Refusal) {
 	c.emit(Stop{Refusal: refusal})
@@ -57,6 +59,8 @@ func (c *Core) beginStop(leave bool, refusal *offer.Refusal) {
 	}
 	c.stop = &stopping{leave: leave, refusal: refusal, timer: timer{kind: timerStop}}
 	c.timers.arm(&c.stop.timer, c.now.Add(c.cfg.StopTimeout))
+	c.reportFindings() // first, so that the master does not offer what the kills free
+
 	reason := offer.ReasonShuttingDown
 	if refusal != nil {
 		reason = refusal.Reason
