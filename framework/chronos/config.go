@@ -26,7 +26,8 @@ type Config struct {
 	// Epsilon is how late a run may start, for jobs without an epsilon. Defaults to 60 s.
 	Epsilon time.Duration
 	// Lease is the task lease of jobs that may not overlap and state none. Negative means no lease:
-	// Chronos then waits for an unreachable task until its slave is back. Defaults to 30 s.
+	// Chronos then waits for an unreachable task until its slave is back. Defaults to half of each
+	// job's period, from 30 s to 10 minutes, and to 10 minutes for a job without a period.
 	Lease time.Duration
 	// RetryAfter is the time between a failed attempt and the next. Defaults to 60 s.
 	RetryAfter time.Duration
@@ -132,13 +133,12 @@ func (cfg Config) withDefaults() Config {
 	for _, f := range []struct {
 		value *time.Duration
 		def   time.Duration
-	}{{&cfg.Epsilon, time.Minute}, {&cfg.Lease, 30 * time.Second}, {&cfg.RetryAfter, time.Minute}, {&cfg.Patience, time.Minute},
+	}{{&cfg.Epsilon, time.Minute}, {&cfg.RetryAfter, time.Minute}, {&cfg.Patience, time.Minute},
 		{&cfg.Framework.FailoverTimeout, store.DefaultFailoverTimeout(cfg.Store)}} {
 		if *f.value == 0 {
 			*f.value = f.def
 		}
 	}
-	cfg.Lease = max(cfg.Lease, 0)
 	for _, f := range []struct {
 		value *float64
 		def   float64

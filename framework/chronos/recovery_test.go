@@ -20,6 +20,7 @@ func runOnce(t *testing.T, concurrent bool, runs func(*rand.Rand, *offer.Task) (
 	f := cluster.Start(framework.Config{Name: "chronos"}, c)
 	j := every("job", cluster.Now().Add(30*time.Second), "PT24H", 1)
 	j.Concurrent, j.Retries, j.Epsilon = concurrent, 2, "PT1H"
+	j.Lease = "PT30S"
 	c.AddJob(j, done(t, &said))
 	cluster.Until(time.Minute, func() bool { return len(f.Processes()) == 1 })
 	return cluster, f

@@ -62,12 +62,16 @@ func (c *Chronos) check(j Job, now time.Time) (*core.Job, *Error) {
 	}
 	j.URIs = nil
 	c.complete(&j)
+	var schedule *core.Schedule
 	if j.Schedule != "" {
-		_, text, err := c.zones.parseSchedule(j.Schedule, j.ScheduleTimeZone, now)
+		parsed, text, err := c.zones.parseSchedule(j.Schedule, j.ScheduleTimeZone, now)
 		if err != nil {
 			return nil, err
 		}
-		j.Schedule = text
+		schedule, j.Schedule = parsed, text
+	}
+	if j.Lease == "" && !j.Concurrent {
+		j.Lease = span(c.cfg.leaseFor(schedule))
 	}
 	if err := checkRun(&j); err != nil {
 		return nil, err
@@ -100,9 +104,6 @@ func (c *Chronos) complete(j *Job) {
 	}
 	if j.Epsilon == "" {
 		j.Epsilon = span(c.cfg.Epsilon)
-	}
-	if j.Lease == "" && !j.Concurrent {
-		j.Lease = span(c.cfg.Lease)
 	}
 	j.CatchUp = cmp.Or(strings.ToLower(j.CatchUp), "none")
 	if j.RunAsUser == "" {
