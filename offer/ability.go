@@ -40,6 +40,7 @@ const (
 	AbilityProcess                             // Task.WorkingDir, Rlimits and ShmSize, standard input and terminals
 	AbilityPrincipal                           // Task.Principal
 	AbilityFailedOutputs                       // Files.OutputsOnFailure
+	AbilityPermanent                           // new volumes. A slave that is ephemeral or will leave lacks it while the master knows one that stays
 )
 
 // abilityPhrases end the words "a slave", in the order of the bits.
@@ -71,6 +72,7 @@ var abilityPhrases = [...]string{
 	"whose runner sets up a process (for a working directory, rlimits, /dev/shm or input)",
 	"that is upgraded and lets tasks reach its local socket (for a principal)",
 	"that is upgraded (for the outputs of a failed attempt)",
+	"without --ephemeral and --leave (for a new volume, unless a constraint names the host or its pool)",
 }
 
 // String describes a slave that has the abilities, as in "a slave whose runner takes secrets".
@@ -114,7 +116,7 @@ type Support struct {
 func (s Support) Missing(n Needs) Abilities {
 	switch {
 	case n.Runner != "" && s.Runners != "":
-		return s.Runners.missing(n)
+		return s.Runners.missing(n) | s.Lacks&n.Abilities&AbilityPermanent
 	case n.Runner != "":
 		return s.Lacks & AbilityRunner
 	}

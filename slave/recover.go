@@ -82,6 +82,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if cfg.Program.Host, err = s.runners.build(ctx, s); err != nil { // the core first reads it when it registers
 		return nil, err
 	}
+	cfg.Program.Leaves = s.cfg.Leave
 	cfg.Program.BurstsCPU = s.holder != nil && s.cfg.Cgroup.BurstCPU
 	if err := s.executors.open(s); err != nil {
 		return nil, err

@@ -96,6 +96,9 @@ type Slave struct {
 	// StrandsVolumes is true if it is unreachable and has persistent volumes. Masters of release 6 or
 	// older leave it false.
 	StrandsVolumes bool `json:"strands_volumes,omitempty"`
+	// TakenDown is true if its machine is down for maintenance, or if it is drained and not ephemeral.
+	// Older masters leave it false.
+	TakenDown bool `json:"taken_down,omitempty"`
 }
 
 // A DrainHold is a disruption budget that needs tasks on a draining slave.

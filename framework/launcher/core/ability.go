@@ -18,6 +18,9 @@ func (t *Task) slaveNeeds() offer.Needs {
 	if c := t.Task.Command; c != nil && c.Value == jobvars.SlurmAgent {
 		needs.Abilities |= offer.AbilitySlurm
 	}
+	if t.resident() && !t.choosesMachines() {
+		needs.Abilities |= offer.AbilityPermanent
+	}
 	for _, v := range t.Volumes {
 		needs.Abilities |= offer.AbilityVolumes
 		if strings.HasPrefix(v.Path, "/") {

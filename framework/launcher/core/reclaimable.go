@@ -19,3 +19,17 @@ func (c *Core) classFor(m *member) *class {
 	}
 	return c.classOf(m, s)
 }
+
+// choosesMachines reports whether a task names its slave, its hosts or its pool, or accepts reclaimable
+// machines. Its volumes may then be on a slave that will go.
+func (t *Task) choosesMachines() bool {
+	return t.Slave != "" || slices.ContainsFunc(t.Constraints, func(o Constraint) bool {
+		switch o.Field {
+		case FieldHostname, "hostname", poolnames.Pool, poolnames.Machine:
+			return o.Op == Is || o.Op == Like || o.Op == Cluster && o.Value != ""
+		case poolnames.Reclaimable:
+			return o.Op != Unlike || o.Value != "true"
+		}
+		return false
+	})
+}

@@ -210,7 +210,7 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 		m.unit.waitReason = fmt.Sprintf("waits for an offer of slave %s, which has its volumes", m.task.Home)
 		return false
 	}
-	if missing := l.s.support.Missing(m.class.needs); missing != 0 {
+	if missing := l.s.support.Missing(m.class.needs) &^ offer.AbilityPermanent; missing != 0 {
 		m.unit.waitReason = fmt.Sprintf("needs %v, and its volumes are on slave %s", missing, m.task.Home)
 		return false
 	}

@@ -49,6 +49,7 @@ type slaveJSON struct {
 
 	Ephemeral      bool `json:"ephemeral,omitempty"`
 	StrandsVolumes bool `json:"strands_volumes,omitempty"`
+	TakenDown      bool `json:"taken_down,omitempty"`
 }
 
 // registeredJSON says when a slave or a framework registered with this leader, in seconds since
@@ -122,7 +123,7 @@ func slaveOf(s mastercore.Slave) slaveJSON {
 		Reserved: mesosjson.Reserved(total), Unreserved: mesosjson.Amounts(total.Unreserved()), Attributes: mesosjson.Attributes(s.Attributes),
 		RegionOfHost: s.Domain.Region, Zone: s.Domain.Zone, Domain: mesosv1.RawJSON(mesosv1.DomainOf(s.Domain)),
 		DrainInfo: mesosv1.RawJSON(mesosv1.DrainOf(s.Drain, s.Drained)), drainWaitJSON: drainWaitOf(s.DrainWait),
-		Ephemeral: s.Ephemeral, StrandsVolumes: s.StrandsVolumes,
+		Ephemeral: s.Ephemeral, StrandsVolumes: s.StrandsVolumes, TakenDown: s.TakenDown,
 		Lacks: lacksOf(s), Support: s.Support, Capabilities: slaveCapabilities(), registeredJSON: registeredOf(s.Registered)}
 	if !s.Since.IsZero() {
 		out.Since = &s.Since

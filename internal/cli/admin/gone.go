@@ -38,7 +38,8 @@ so first make sure that none of them still runs. SLAVE is an id or a host name. 
 no longer list needs its id, which meros volumes shows.
 
 With --unreachable-for, it lists the slaves that have been unreachable for that long, and removes them
-once you confirm, at a terminal or with --yes. It skips slaves with persistent volumes.`
+once you confirm, at a terminal or with --yes. It skips slaves with persistent volumes, and those that an
+operator has taken down.`
 	cmd.Flags().DurationVar(&unreachableFor, "unreachable-for", 0, "in place of SLAVE, select all that have been unreachable for this long, such as 24h; by default none")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		selects, names := cmd.Flags().Changed("unreachable-for"), len(args) > 0
@@ -76,7 +77,7 @@ func markSelectionGone(cmd *cobra.Command, c *client.Client, age time.Duration) 
 		return err
 	}
 	if len(selected) == 0 {
-		cmdutil.PrintNotice(cmd.ErrOrStderr(), "no slave without volumes has been unreachable for %v", age)
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "no slave that may be removed has been unreachable for %v", age)
 		return nil
 	}
 	var rows [][]string
@@ -113,6 +114,8 @@ func selectUnreachable(cmd *cobra.Command, c *client.Client, age time.Duration) 
 		case s.State != "unreachable" || s.Since.IsZero() || time.Since(s.Since) < age:
 		case s.StrandsVolumes || hasVolumes[s.ID]:
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "skipping slave %s, which has persistent volumes", s.ID)
+		case s.TakenDown:
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "skipping slave %s, which was taken down by an operator", s.ID)
 		default:
 			selected = append(selected, s)
 		}

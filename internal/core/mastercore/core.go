@@ -78,6 +78,7 @@ type counts struct {
 	recovering  int // of those, not re-registered in this reign
 	silent      int // of those, not connected or not answering
 	unreachable int // slaves that are marked so, and not pruned
+	permanent   int // slaves that are expected to stay, unreachable ones included
 	atStart     int // admitted when the reign began
 	away        int // frameworks that are not connected
 	queries     int // queries of all frameworks that wait for a slave

@@ -48,6 +48,8 @@
 //   - unreachable.go: how many slaves may be marked unreachable at once (the brake); what becomes
 //     of their tasks.
 //   - ephemeral.go: which lost slaves are only a notice, and which of those are pruned early.
+//   - permanent.go: which slaves get no new volumes.
+//   - taken_down.go: when the absence of a slave is planned.
 //   - prune.go: when unreachable and gone slaves are pruned from the registry.
 //   - unreachable_hold.go: how long no slave is marked while most are silent, in a small cluster or
 //     one where none can take work.

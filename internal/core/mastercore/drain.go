@@ -67,6 +67,7 @@ func (x *slaveExtra) deferredOnly() *slaveExtra {
 // setInactive takes a slave out of the offers, or puts it back.
 func (c *Core) setInactive(s *slave, inactive bool) {
 	s.inactive = inactive
+	c.countWitness(s, s.silent)
 	c.slaveList.touch(s)
 	c.updateOfferable(s)
 }
@@ -100,6 +101,7 @@ func (a *activateEffect) apply(c *Core, _ uint32, s *slave) {
 	c.setInactive(s, !a.active)
 	if a.active && s.drain != nil {
 		s.drain, s.drained = nil, false
+		c.countWitness(s, s.silent)
 		c.cancelDrainNotices(s)
 		downOnHold := s.down() && c.restored.active()
 		if s.connected() && !downOnHold {
@@ -153,6 +155,7 @@ type drainedEffect struct{}
 
 func (*drainedEffect) apply(c *Core, _ uint32, s *slave) {
 	s.drained = true
+	c.countWitness(s, s.silent)
 	c.rescindDrainOffers(s)
 	c.note(Note{Event: "slave drained", Slave: s.info.ID})
 }

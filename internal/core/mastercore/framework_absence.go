@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/registry"
@@ -27,6 +28,23 @@ type expiry struct {
 
 func (f *framework) neverExpires() bool { return f.info.FailoverTimeout >= offer.NoFailoverTimeout }
 
+func (f *framework) meantToLast() bool {
+	return f.info.Capabilities.Has(offer.StandBy) || f.store != nil || f.info.FailoverTimeout >= expiryListedFor
+}
+
+// isRunCommand recognizes "meros run" of any release.
+func (f *framework) isRunCommand() bool {
+	return strings.HasPrefix(f.info.Name, "run ") && !f.meantToLast()
+}
+
+// absenceSeverity spares operators a warning when a user suspends a command, or closes a laptop.
+func (f *framework) absenceSeverity() offer.Severity {
+	if f.isRunCommand() {
+		return offer.SeverityInfo
+	}
+	return offer.SeverityWarning
+}
+
 func loadExpiries(items *registry.Items) (list []expiry) {
 	if it, ok := items.Get(expiriesKind, expiriesKey); ok {
 		_ = json.Unmarshal(it.Value, &list) // they only inform
@@ -37,8 +55,7 @@ func loadExpiries(items *registry.Items) (list []expiry) {
 // recordExpiry goes before the removal, which does not depend on it. It leaves out frameworks such
 // as that of "meros run", which are meant to end with their process.
 func (c *Core) recordExpiry(f *framework) {
-	meantToLast := f.info.Capabilities.Has(offer.StandBy) || f.store != nil || f.info.FailoverTimeout >= expiryListedFor
-	if !meantToLast {
+	if !f.meantToLast() {
 		return
 	}
 	others := slices.DeleteFunc(slices.Clone(c.expiries), func(e expiry) bool { return e.ID == f.info.ID })

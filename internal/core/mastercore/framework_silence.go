@@ -37,11 +37,14 @@ func (c *Core) probeFramework(f *framework) {
 
 // silenceProblems lists a silent framework, and marks its last reports as stale.
 func (v *viewData) silenceProblems(f *framework, add func(*offer.Framework, offer.Problem)) {
-	add(nil, offer.Problem{Code: "framework-silent", Severity: offer.SeverityWarning, Kind: "framework", Subject: string(f.info.ID),
+	add(nil, offer.Problem{Code: "framework-silent", Severity: f.absenceSeverity(), Kind: "framework", Subject: string(f.info.ID),
 		Since: v.timeOf(f.probe.silentSince), Message: "does not answer the leader, so its failed tasks are neither replaced nor reported",
 		Advice: "Check its scheduler's process and machine, and their link to the leader."})
 	for _, p := range f.problems {
 		p.Message += " (stale: its framework is silent)"
+		if f.isRunCommand() {
+			p.Severity = offer.SeverityInfo
+		}
 		add(&f.info, p)
 	}
 }

@@ -74,3 +74,17 @@ func TestFrameworkSilence_IdleMasterSendsNoMore(t *testing.T) {
 	require.Equal(t, 40, heartbeats("c11 subscribe older"))
 	require.Equal(t, 40, heartbeats("c11 subscribe a answers=yes"))
 }
+
+func TestFrameworkSilence_OfARunIsANotice(t *testing.T) {
+	for name, want := range map[string]offer.Severity{"run sleep": offer.SeverityInfo, "runner": offer.SeverityWarning} {
+		w := newWorld(t, Config{})
+		w.line("c11 subscribe a answers=yes timeout=1h")
+		w.core.frameworks.mut(1).info.Name = name
+		for range 60 {
+			w.line("wait 1s")
+		}
+		require.Equal(t, want, severities(w)["framework-silent"])
+		w.line("c11 closes")
+		require.Equal(t, want, severities(w)["framework-disconnected"])
+	}
+}

@@ -129,7 +129,7 @@ func (c *Core) makeOffer(fn uint32, f *framework, sn uint32, s *slave, a *alloca
 	}
 	made := offer.Offer{ID: o.id, FrameworkID: f.info.ID, SlaveID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address, Role: a.Role,
 		Resources: a.Resources, Attributes: s.info.Attributes, Domain: s.info.Domain, Executors: executors, Unavailability: s.unavailability(),
-		Build: s.build(), OldSlave: !s.supports(message.FeatureFiles), Support: s.supportFor(&f.info),
+		Build: s.build(), OldSlave: !s.supports(message.FeatureFiles), Support: c.supportFor(s, &f.info),
 		CanRelabel: s.supports(message.FeatureRelabel), GuaranteesLent: c.planner.preemptingRoles > 0,
 		Tier: s.tierFor(a.Role, c.cfg.Allocator)}
 	if g != nil {

@@ -141,6 +141,8 @@ func (s *slave) checkLost() *offer.Refusal {
 		return offer.Refuse(offer.ReasonConditionFailed, "slave "+string(s.info.ID)+": is not unreachable")
 	case s.mayHaveVolumes():
 		return offer.Refuse(offer.ReasonConditionFailed, "slave "+string(s.info.ID)+": has persistent volumes")
+	case s.takenDown():
+		return offer.Refuse(offer.ReasonConditionFailed, "slave "+string(s.info.ID)+": was taken down by an operator")
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 	out.Unfit = s.unfit() && out.Presence >= planner.Away
 	out.Backlogged = s.catchingUp()
 	if s.program != nil || s.state != slaveRecovering { // until it is back, it may be able to do anything
-		out.Support = s.program.Support()
+		out.Support = x.c.support(s)
 	}
 	if s.program != nil {
 		out.Functions, out.Unlisted = s.program.Functions, s.program.Unlisted

@@ -19,11 +19,20 @@ func (v *viewData) planProblems(add func(offer.Problem)) {
 		for _, id := range q.Slaves {
 			if s := v.findSlave(id); s != nil && s.suspended() && q.State == offer.DemandPlanned && !seen[id] {
 				seen[id] = true
-				add(offer.Problem{Code: "plan-held", Severity: offer.SeverityWarning, Kind: "slave", Subject: string(id), Since: v.timeOf(max(s.suspendedAt, 1)),
-					Message: "is drained or unreachable, and a planned start waits up to 10 minutes for it",
-					Advice:  "Bring it back. If it will not return, run: meros gone " + string(id)})
+				add(v.planHeldProblem(s))
 			}
 		}
 		return true
 	})
+}
+
+func (v *viewData) planHeldProblem(s *slave) offer.Problem {
+	id := string(s.info.ID)
+	p := offer.Problem{Code: "plan-held", Severity: offer.SeverityWarning, Kind: "slave", Subject: id, Since: v.timeOf(max(s.suspendedAt, 1)),
+		Message: "is drained or unreachable, and a planned start waits up to 10 minutes for it",
+		Advice:  "Bring it back. If it will not return, run: meros gone " + id}
+	if s.drain != nil {
+		p.Severity, p.Advice = offer.SeverityInfo, "When its maintenance is done, run: meros reactivate "+id
+	}
+	return p
 }

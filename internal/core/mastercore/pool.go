@@ -84,7 +84,7 @@ func isPlainScalar(e resource.Resource) bool {
 
 func (c *Core) poolSlave(v *viewData, s *slave) PoolSlave {
 	out := PoolSlave{ID: s.info.ID, Present: s.acceptsMessages() && !s.silent, Lost: s.state == slaveUnreachable, Inactive: s.inactive,
-		Support: s.program.Support(), Draining: s.drain != nil, Unfit: s.unfit(), Work: len(s.executors) + len(s.orphans) + len(s.operations),
+		Support: c.support(s), Draining: s.drain != nil, Unfit: s.unfit(), Work: len(s.executors) + len(s.orphans) + len(s.operations),
 		Reclaimed: slices.ContainsFunc(s.problems, func(p offer.Problem) bool { return p.Code == reclaimedCode })}
 	for _, a := range s.info.Attributes {
 		switch a.Name {

@@ -85,6 +85,8 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 			lastLoss = at
 		}
 		switch {
+		case s.takenDown() && !s.replaced && (s.silent || s.state == slaveUnreachable):
+			add(v.takenDownProblem(s))
 		case s.state == slaveUnreachable:
 			add(unreachableProblem(s))
 		case s.silent:
@@ -125,7 +127,7 @@ func (v *viewData) frameworkProblems(add func(*offer.Framework, offer.Problem)) 
 		switch {
 		case f.state != frameworkLive:
 		case f.conn == 0:
-			add(nil, offer.Problem{Code: "framework-disconnected", Severity: offer.SeverityWarning, Kind: "framework", Subject: string(f.info.ID),
+			add(nil, offer.Problem{Code: "framework-disconnected", Severity: f.absenceSeverity(), Kind: "framework", Subject: string(f.info.ID),
 				Since: v.timeOf(max(f.awaySince, 1)), Message: "is disconnected", Advice: v.absenceAdvice(f)})
 		case f.probe.silentSince != 0:
 			v.silenceProblems(f, add)

@@ -1,6 +1,10 @@
 package mastercore
 
-import "github.com/meros-project/meros/offer"
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // workProblems reports demands that can never start and unhealthy tasks, up to offer.MaxProblems for
 // each framework.
@@ -19,9 +23,7 @@ func (v *viewData) workProblems(add func(*offer.Framework, offer.Problem)) {
 			return true
 		}
 		if f := v.find(d.Framework); f != nil && hasRoom(f) {
-			add(&f.info, offer.Problem{Code: "demand-infeasible", Severity: offer.SeverityWarning, Kind: "demand", Subject: string(d.ID), Since: d.InfeasibleSince,
-				Message: "can never start with the slaves that are available now, or within its quota",
-				Advice:  "meros queue says why. Bring back or add slaves, change a pool, ask for less, or raise the quota."})
+			add(&f.info, v.infeasibleProblem(d))
 		}
 		return true
 	})
@@ -38,4 +40,19 @@ func (v *viewData) workProblems(add func(*offer.Framework, offer.Problem)) {
 			}
 		}
 	}
+}
+
+// replacementAllowance is how long a service's new instance may wait for an old one to end, as in a
+// rolling restart with one instance for each host.
+const replacementAllowance = 10 * time.Minute
+
+func (v *viewData) infeasibleProblem(d *QueuedDemand) offer.Problem {
+	p := offer.Problem{Code: "demand-infeasible", Severity: offer.SeverityWarning, Kind: "demand", Subject: string(d.ID), Since: d.InfeasibleSince,
+		Message: "can never start with the slaves that are available now, or within its quota",
+		Advice:  "meros queue says why. Bring back or add slaves, change a pool, ask for less, or raise the quota."}
+	if d.SelfBlocked && v.at.Sub(d.InfeasibleSince) < replacementAllowance {
+		p.Severity, p.Message = offer.SeverityInfo, "fits no slave beside the other instances of its service"
+		p.Advice = "That is usual during a restart. Otherwise add slaves, or loosen its constraints."
+	}
+	return p
 }

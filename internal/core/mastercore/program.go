@@ -20,8 +20,8 @@ func (s *slave) supports(f message.Features) bool {
 }
 
 // supportFor returns which of a framework's tasks the slave can run.
-func (s *slave) supportFor(f *offer.Framework) offer.Support {
-	support := s.program.Support()
+func (c *Core) supportFor(s *slave, f *offer.Framework) offer.Support {
+	support := c.support(s)
 	if support.Missing(offer.Needs{User: f.User}) != 0 {
 		support.Lacks |= offer.AbilityFrameworkUser
 	}

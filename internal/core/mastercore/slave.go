@@ -29,6 +29,8 @@ type slave struct {
 	drained           bool
 	drainWait         *drainWait // nil unless the drain waits for budgets
 	silent            bool       // counted in counts.silent
+	permanent         bool       // counted in counts.permanent
+	restarting        bool       // it has announced its present absence
 	busy              bool       // a proposal about it is in flight
 	allocated         bool       // the allocator knows it
 	overcommitted     bool       // it reported more in use than it has
@@ -123,6 +125,7 @@ func (c *Core) loadSlave(r *registry.SlaveRecord) {
 	case registry.SlaveUnreachable:
 		s.state = slaveUnreachable
 		c.counts.unreachable++
+		c.countPermanent(s)
 	case registry.SlaveGone:
 		s.state = slaveGone
 	}
@@ -149,7 +152,8 @@ func (c *Core) setState(s *slave, to slaveState) {
 	if to == slaveUnreachable {
 		c.counts.unreachable++
 	}
-	s.state = to
+	s.state, s.restarting = to, false
+	c.countPermanent(s)
 	c.slaveList.touch(s)
 	c.updateSilent(s)
 	c.checkQuotaHold()

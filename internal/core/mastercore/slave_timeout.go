@@ -118,6 +118,7 @@ func (c *Core) handleSlaveTimer(n uint32, s *slave) {
 // because the master of the same node is about to stop, too.
 func (c *Core) handleSlaveRestart(n uint32, s *slave) {
 	c.note(Note{Event: "slave restarts", Slave: s.info.ID})
+	s.restarting = true
 	c.emit(Close{Conn: s.conn})
 	c.handleSlaveDisconnect(n, s)
 	c.waitFor(n, s, max(c.timeLeft(s), c.cfg.RestartTimeout))

@@ -30,7 +30,8 @@ func (c *Core) brakedFor() time.Duration {
 
 // braking reports whether so many slaves are silent that the fault is probably the master's own.
 func (c *Core) braking() bool {
-	fleet, silent := c.counts.admitted+c.brake.marked, c.hold.mute+c.brake.marked
+	slaves := c.hold.unexcused(c.hold.fleet())
+	fleet, silent := slaves.all+c.brake.marked, slaves.mute+c.brake.marked
 	return fleet >= c.cfg.BrakeMinimum && silent*100 > fleet*c.cfg.BrakePercent
 }
 
@@ -119,7 +120,8 @@ func (c *Core) loseSlave(n uint32, s *slave) {
 	s.since, s.suspendedAt = c.now.UTC().Round(0), c.tick
 	s.disposable = s.provesDisposable()
 	c.note(Note{Event: "slave unreachable", Slave: s.info.ID})
-	if c.brake.since != 0 {
+	excused := s.takenDown() || s.info.Ephemeral && c.hold.excusesEphemeral()
+	if c.brake.since != 0 && !excused {
 		c.brake.marked++
 	}
 	c.rescindSlave(s)

@@ -11,32 +11,79 @@ import (
 // returnGrace is how long the other slaves get when one returns during a hold.
 const returnGrace = 15 * time.Second
 
-// witness is how a slave is counted in the hold.
+// witness is how a slave is counted in the hold. The zero value is not counted.
 type witness struct {
+	counted    bool
 	local      bool // it has the leader's host
 	mute       bool // it is silent, or its disk hangs
+	ephemeral  bool
 	recovering bool
 }
 
+// A tally counts slaves, and those of them that are mute.
+type tally struct{ all, mute int }
+
+func (t tally) plus(o tally) tally { return tally{t.all + o.all, t.mute + o.mute} }
+
 // hold has the counts of witnesses and the times of the present hold.
 type hold struct {
-	mute, local, localMute int
+	// Local slaves have the leader's host, and remote ones do not.
+	local, remote census
 
 	active   bool   // most witnesses are mute
 	since    moment // when they fell silent
 	graceEnd moment // of the last returnGrace
 }
 
+type census struct{ permanent, ephemeral tally }
+
+func (k census) plus(o census) census {
+	return census{k.permanent.plus(o.permanent), k.ephemeral.plus(o.ephemeral)}
+}
+
 func (h *hold) add(w witness, n int) {
-	if w.mute {
-		h.mute += n
+	if !w.counted {
+		return
 	}
+
+	k := &h.remote
 	if w.local {
-		h.local += n
+		k = &h.local
 	}
-	if w.local && w.mute {
-		h.localMute += n
+	t := &k.permanent
+	if w.ephemeral {
+		t = &k.ephemeral
 	}
+
+	t.all += n
+	if w.mute {
+		t.mute += n
+	}
+}
+
+func (h *hold) fleet() census { return h.remote.plus(h.local) }
+
+func (h *hold) witnesses() census {
+	if h.local.permanent.all+h.local.ephemeral.all == 1 { // of several slaves on the leader's host, none is its own
+		return h.remote
+	}
+	return h.fleet()
+}
+
+// excusesEphemeral reports whether permanent witnesses show that the leader's network works. Ephemeral
+// slaves that fall silent together have then been taken away, as spot machines are.
+func (h *hold) excusesEphemeral() bool {
+	permanent := h.witnesses().permanent
+	answering := permanent.all - permanent.mute
+	return answering >= 2 && answering > permanent.mute
+}
+
+// unexcused returns the slaves of a census that count towards the hold and the brake.
+func (h *hold) unexcused(k census) tally {
+	if h.excusesEphemeral() {
+		k.ephemeral = tally{all: k.ephemeral.all - k.ephemeral.mute}
+	}
+	return k.permanent.plus(k.ephemeral)
 }
 
 func sameHost(a, b string) bool {
@@ -44,12 +91,13 @@ func sameHost(a, b string) bool {
 	return n > 0 && n == strings.LastIndexByte(b, ':') && a[:n] == b[:n]
 }
 
-// countWitness follows every change of a slave's state or silence, before s.silent is updated.
+// countWitness follows every change of a slave's state, silence or maintenance.
 func (c *Core) countWitness(s *slave, silent bool) {
 	h, was := &c.hold, s.witness
 	s.witness = witness{}
 	if s.state == slaveRecovering || s.state == slaveRegistered {
-		s.witness = witness{local: sameHost(s.info.Address, c.cfg.MasterID), mute: silent || s.diskHung(), recovering: s.state == slaveRecovering}
+		s.witness = witness{local: sameHost(s.info.Address, c.cfg.MasterID), mute: silent || s.diskHung(), recovering: s.state == slaveRecovering,
+			counted: !silent || !s.takenDown(), ephemeral: s.info.Ephemeral}
 	}
 	// Registering in time after an election is no return: it must not delay a dead slave's verdict.
 	returned := was.mute && !s.witness.mute && s.state == slaveRegistered && (!was.recovering || len(c.brake.held) > 0)
@@ -59,11 +107,8 @@ func (c *Core) countWitness(s *slave, silent bool) {
 	h.add(was, -1)
 	h.add(s.witness, 1)
 
-	witnesses, mute := c.counts.admitted, h.mute
-	if h.local == 1 { // of several slaves on the leader's host, none is its own
-		witnesses, mute = witnesses-1, mute-h.localMute
-	}
-	active := mute >= 2 && 2*mute > witnesses
+	witnesses := h.unexcused(h.witnesses())
+	active := witnesses.mute >= 2 && 2*witnesses.mute > witnesses.all
 	if active && !h.active && (h.since == 0 || c.tick >= h.graceEnd && len(c.brake.held) == 0) {
 		h.since = c.tick - moment(multiplyDuration(c.pingInterval(), max(int(s.misses)-1, 0)))
 	}
@@ -79,7 +124,7 @@ func (c *Core) doubtsItself() bool {
 	if !c.hold.active || c.cfg.SmallHold < 0 || lasted >= c.cfg.BrakeHold {
 		return false
 	}
-	if c.counts.admitted < c.cfg.BrakeMinimum && lasted < c.cfg.SmallHold {
+	if c.hold.unexcused(c.hold.fleet()).all < c.cfg.BrakeMinimum && lasted < c.cfg.SmallHold {
 		return true
 	}
 	for _, s := range c.slaves.all() {

@@ -17,6 +17,7 @@ func TestHold_Duration(t *testing.T) {
 	for name, tc := range map[string]struct {
 		slaves, silent int
 		own            int // the slave on the leader's host
+		ephemeral      int // so many of the last slaves
 		cfg            Config
 		then           string
 		want           time.Duration
@@ -37,6 +38,10 @@ func TestHold_Duration(t *testing.T) {
 		"ElectionGivesNot": {slaves: 3, then: "leader;idle 9s;c1 reregister s-1 h1 cpus:1;c2 reregister s-2 h2 cpus:1", want: 15 * s},
 		"TurnedOff":        {slaves: 3, silent: 3, cfg: Config{SmallHold: -1}, want: 15 * s},
 		"Shortened":        {slaves: 3, silent: 3, cfg: Config{BrakeHold: 30 * s}, want: 30 * s},
+		"SpotMachines":     {slaves: 6, silent: 4, ephemeral: 4, want: 15 * s},
+		"SpotAndOneMore":   {slaves: 7, silent: 5, ephemeral: 4, want: 15 * s},
+		"SpotOneWitness":   {slaves: 6, silent: 4, ephemeral: 4, own: 1, want: 660 * s},
+		"SpotHalfAnswer":   {slaves: 5, silent: 3, ephemeral: 1, want: 618 * s},
 		"Flapping": {slaves: 3, silent: 2, want: 57 * s,
 			then: strings.Repeat("idle 7s;c2 reregister s-2 h2 cpus:1;c2 closes;", 8)},
 	} {
@@ -45,7 +50,11 @@ func TestHold_Duration(t *testing.T) {
 			w := newWorld(t, tc.cfg)
 			w.core.cfg.MasterID = fmt.Sprintf("h%d:5050", tc.own)
 			for n := 1; n <= tc.slaves; n++ {
-				w.line(fmt.Sprintf("c%d register h%[1]d cpus:1", n))
+				line := fmt.Sprintf("c%d register h%[1]d cpus:1", n)
+				if n > tc.slaves-tc.ephemeral {
+					line += " ephemeral=yes"
+				}
+				w.line(line)
 			}
 			for n := range tc.silent {
 				w.line(fmt.Sprintf("c%d closes", tc.slaves-n))

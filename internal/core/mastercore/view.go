@@ -106,6 +106,8 @@ type Slave struct {
 
 	// StrandsVolumes is true if it is unreachable and has volumes, which Resources may lack after a failover.
 	StrandsVolumes bool
+	// TakenDown is true if an operator has emptied it, and expects it back.
+	TakenDown bool
 }
 
 // Registered says when a slave or a framework registered with this leader.
@@ -302,6 +304,7 @@ func (v *viewData) slave(s *slave) Slave {
 	if s.state == slaveRegistered {
 		out.Support = s.program.Support()
 	}
+	out.TakenDown = s.takenDown()
 	out.StrandsVolumes = s.state == slaveUnreachable && s.mayHaveVolumes()
 	out.Lending = v.lendingOf(s)
 	out.Executors = v.appendExecutors(nil, s)

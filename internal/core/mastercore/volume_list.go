@@ -55,7 +55,7 @@ func (c *Core) listVolumes(f *framework, m *message.ListVolumes) {
 func (c *Core) volumesOn(s *slave, asking *framework, sortedRoles []string, allOwn bool) (found []offer.ListedVolume) {
 	var support offer.Support
 	if s.program != nil {
-		support = s.supportFor(&asking.info)
+		support = c.supportFor(s, &asking.info)
 	}
 	for _, r := range s.info.Resources.Volumes() {
 		if len(r.Reservations) == 0 {

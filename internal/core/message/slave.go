@@ -35,6 +35,8 @@ type Program struct {
 	// Lends says that it may have borrowers, and BurstsCPU that it lifts the cap that a request of
 	// cpus implies.
 	Lends, BurstsCPU bool
+	// Leaves says that it leaves the cluster when it is stopped.
+	Leaves bool
 }
 
 // SlaveReregister announces a slave that has an id, to a new leader or after a lost connection. It travels in parts: each but the

@@ -102,3 +102,11 @@ func shortfall(missing offer.Abilities) int {
 	}
 	return bits.OnesCount32(uint32(missing))
 }
+
+// SupportChanged follows a change of what slaves can run that the allocator does not hear of.
+func (p *Planner) SupportChanged() {
+	if p.started() {
+		p.invalidate(clusterReshaped)
+		p.Changed()
+	}
+}

@@ -25,6 +25,8 @@ type Entry struct {
 	Gang     bool
 	// InfeasibleSince is when the demand last became infeasible.
 	InfeasibleSince time.Time
+	// SelfBlocked is true for an infeasible service whose own instances keep it off some slaves.
+	SelfBlocked bool
 
 	cause    cause
 	noLoan   noLoan
@@ -205,6 +207,7 @@ func (p *Planner) show(d *demand, why cause, at place) {
 	d.status.cause = why
 	if st.State == offer.DemandInfeasible {
 		q.TooLarge = d.next()
+		q.SelfBlocked = why == causeTooLarge && d.service && slices.ContainsFunc(d.units, func(u unit) bool { return u.atSpreadLimit })
 		if old.State != offer.DemandInfeasible {
 			q.InfeasibleSince = p.timeOf(p.now)
 		}

@@ -18,6 +18,7 @@ type unit struct {
 	ports          int
 	slave          uint32 // the only one that will do; zero: any
 	scalars        bool   // it asks for nothing but scalars, whatever their reservation
+	atSpreadLimit  bool   // running tasks have reached a limit of its spread
 	needs          offer.Needs
 	roles          []string
 	constraints    []offer.Constraint
@@ -49,6 +50,10 @@ func scalarsOf(r resource.Resources) resource.Quantities {
 
 func exact(e resource.Resource) bool { return e.Reserved() || e.Volume != nil }
 
+func limitReached(s offer.Spread) bool {
+	return s.Max > 0 && slices.ContainsFunc(s.Taken, func(taken offer.SpreadCount) bool { return taken.Count >= s.Max })
+}
+
 func compileUnits(spec *offer.Demand, user string) (units []unit, spread []spreadCount) {
 	units = make([]unit, len(spec.Units))
 	for i := range spec.Units {
@@ -56,6 +61,7 @@ func compileUnits(spec *offer.Demand, user string) (units []unit, spread []sprea
 		u := unit{resources: from.Resources, amounts: amountsOf(from.Resources), count: from.Count, ports: from.Ports, roles: from.Roles,
 			constraints: from.Constraints, needs: needsOf(from, user), prefer: compilePreference(from),
 			wishes: compileWishes(from.Preferences)}
+		u.atSpreadLimit = slices.ContainsFunc(from.Spread, limitReached)
 		u.scalars = u.ports == 0 && !slices.ContainsFunc(u.resources, func(e resource.Resource) bool {
 			return e.Type != resource.ScalarType || e.Revocable || exact(e)
 		})

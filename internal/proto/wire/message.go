@@ -426,7 +426,7 @@ func DecodeRefusal(b []byte) (*offer.Refusal, error) {
 }
 
 func (c *codec) program(v *message.Program) {
-	o := c.open(7)
+	o := c.open(8)
 	text(c, &v.Build)
 	list(c, &v.Functions, text)
 	c.flag(&v.Unlisted)
@@ -434,5 +434,6 @@ func (c *codec) program(v *message.Program) {
 	c.support(&v.Host)
 	c.flag(&v.Lends)
 	c.flag(&v.BurstsCPU)
+	c.flag(&v.Leaves)
 	c.shut(o)
 }

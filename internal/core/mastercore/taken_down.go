@@ -1,0 +1,34 @@
+package mastercore
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// drainWindow stands in for the maintenance window of a drained slave that has none.
+const drainWindow = 24 * time.Hour
+
+// takenDown reports whether an operator has emptied the slave, and expects it back. Its absence then
+// says nothing about the network, and it is given up only by name.
+func (s *slave) takenDown() bool { return s.down() || s.drained && !s.info.Ephemeral }
+
+// takenDownProblem describes such a slave while it is away. It is a notice until its window ends.
+func (v *viewData) takenDownProblem(s *slave) offer.Problem {
+	p := offer.Problem{Code: "slave-silent", Severity: offer.SeverityInfo, Kind: "slave", Subject: string(s.info.ID),
+		Since: v.timeOf(s.silentSince), Message: "was taken down, and is away", Advice: "Start it when its maintenance is done."}
+	if s.state == slaveUnreachable {
+		p.Code, p.Since = "slave-unreachable", s.since
+	}
+
+	window := offer.Unavailability{Start: p.Since, Duration: drainWindow}
+	if s.maintenance != nil {
+		window = s.maintenance.Unavailability
+	}
+	if window.Duration > 0 && v.at.Sub(window.Start) >= window.Duration {
+		p.Severity = offer.SeverityWarning
+		p.Message = "was taken down, and is overdue"
+		p.Advice = "Start it, or schedule a longer maintenance window. If it will not return, run: meros gone " + p.Subject
+	}
+	return p
+}
