@@ -90,7 +90,7 @@ func Index(from offer.VolumeList) *List {
 		if offer.ValidateID("task", task) != nil {
 			continue
 		}
-		s := l.find(task, v.Slave)
+		s := l.Find(task, v.Slave)
 		if s == nil {
 			s = &Set{Task: task, ListedVolume: v, Origin: Origin{label(ownerLabel), label(creationLabel), label(copyLabel)},
 				Stamp: stampIn(v.Labels), State: stateIn(v.Labels)}
@@ -114,16 +114,17 @@ func (l *List) Of(task string) []*Set { return l.byTask[task] }
 
 // Has reports whether a slave certainly has volumes of a task.
 func (l *List) Has(task string, slave offer.SlaveID) bool {
-	s := l.find(task, slave)
+	s := l.Find(task, slave)
 	return s != nil && !s.Unconfirmed
 }
 
 // Lacks reports whether a slave that the query named certainly has no volumes of a task.
 func (l *List) Lacks(task string, slave offer.SlaveID) bool {
-	return l.complete[slave] && l.find(task, slave) == nil
+	return l.complete[slave] && l.Find(task, slave) == nil
 }
 
-func (l *List) find(task string, slave offer.SlaveID) *Set {
+// Find returns the volumes of a task on one slave, or nil.
+func (l *List) Find(task string, slave offer.SlaveID) *Set {
 	for _, s := range l.byTask[task] {
 		if s.Slave == slave {
 			return s

@@ -119,7 +119,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	// advice is about a volume that an instance waits for, or about room if nothing else is known
 	// to be wrong.
 	advice := func(since time.Time, otherwise string) string {
-		if c.volumeWait(a) != "" {
+		if c.volumeWait(a) != "" || a.volumeSlaveWait() != "" {
 			return "See the state of its volumes with meros volumes."
 		}
 		failing := failedSince(since) || k.looping(c.now) || a.failingCheck() != ""
@@ -130,7 +130,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 		return otherwise
 	}
 	cause := func(since time.Time) string {
-		switch why := cmp.Or(c.volumeWait(a), a.leaseWait(), a.abilityWait()); {
+		switch why := cmp.Or(c.volumeWait(a), a.volumeSlaveWait(), a.leaseWait(), a.abilityWait()); {
 		case why != "":
 			return "; " + why
 		case a.failure != nil && (failedSince(since) || k.looping(c.now)):
@@ -143,7 +143,9 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	switch short := !k.shortSince.IsZero(); {
 	case short && (failedSince(k.shortSince) || k.looping(c.now) || c.now.Sub(k.shortSince) >= startAllowance):
 		severity := offer.SeverityWarning
-		if a.count(available, 0) == 0 && !c.restore.hasSurvivors(a) {
+		if !failedSince(k.shortSince) && c.shortageIsPlanned(a) {
+			severity = offer.SeverityInfo
+		} else if a.count(available, 0) == 0 && !c.restore.hasSurvivors(a) {
 			severity = offer.SeverityCritical
 		}
 		out = append(out, offer.Problem{Code: "service-unavailable", Severity: severity,
@@ -158,12 +160,72 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	// An app that only starts or scales is covered by the above.
 	stuck := c.now.Sub(k.progressAt) >= stuckAfter || failedSince(k.progressAt) && k.looping(c.now)
 	if n := a.count(available, stale); a.mode == restarting && a.deployment != nil && stuck && n < a.target() {
-		out = append(out, offer.Problem{Code: "deployment-stuck", Severity: offer.SeverityWarning,
+		severity := offer.SeverityWarning
+		if !failedSince(k.progressAt) && c.warmingUp(a) > 0 {
+			severity = offer.SeverityInfo
+		}
+		out = append(out, offer.Problem{Code: "deployment-stuck", Severity: severity,
 			Advice: advice(k.progressAt, "Correct the new version, or roll it back."),
 			Kind:   "deployment", Subject: a.id, Since: k.progressAt,
 			Message: fmt.Sprintf("is stuck with %d of %d new instances available%s", n, a.target(), cause(k.progressAt))})
 	}
 	return out
+}
+
+// shortageIsPlanned reports whether an app lacks only the instances that its upgrade strategy and its
+// grace periods allow for. Outside a deployment, an app without any available instance is down.
+func (c *Core) shortageIsPlanned(a *app) bool {
+	serving, warming := a.count(available, 0), c.warmingUp(a)
+	switch {
+	case a.condition.looping(c.now), a.deployment == nil && serving == 0:
+		return false
+	case serving+warming >= a.target():
+		return true
+	}
+
+	least, _ := upgradeBounds(a.want.def)
+	progressing := warming > 0 || c.now.Sub(a.condition.progressAt) < stuckAfter
+	return a.mode == restarting && serving >= least && progressing
+}
+
+// warmingUp counts the instances that are not healthy yet, and within their grace period.
+func (c *Core) warmingUp(a *app) int {
+	return len(a.instancesWhere(func(i *instance) bool {
+		runs := i.state == offer.Running && !i.terminating
+		return runs && !i.healthy() && !i.unhealthy() && c.now.Sub(i.started) < i.gracePeriod()
+	}))
+}
+
+// gracePeriod returns the longest of an instance's health checks.
+func (i *instance) gracePeriod() (longest time.Duration) {
+	checks := i.def().HealthChecks
+	for _, p := range i.parts {
+		checks = slices.Concat(checks, p.def.HealthChecks)
+	}
+	for _, k := range checks {
+		longest = max(longest, spec.Seconds(k.GracePeriodSeconds))
+	}
+	return longest
+}
+
+// volumeSlaveWait describes a slave that has the volumes of a waiting instance and makes no offers.
+func (a *app) volumeSlaveWait() string {
+	if a.survey == nil || a.survey.list == nil {
+		return ""
+	}
+	for _, i := range a.instancesWhere((*instance).awaitsVolumes) {
+		h := i.reused
+		if h == nil || h.Unused {
+			continue
+		}
+		switch found := a.survey.list.Find(h.ID, h.Slave); {
+		case found == nil, found.Withheld && found.Unconfirmed:
+			return fmt.Sprintf("slave %s, which has its volumes, has left or is away (if it will not return: meros gone %[1]s)", h.Slave)
+		case found.Withheld:
+			return fmt.Sprintf("slave %s, which has its volumes, takes no work (after a drain: meros reactivate %[1]s)", h.Slave)
+		}
+	}
+	return ""
 }
 
 // roomAdvice names meros explain, because a tenant does not see Marathon's demands in meros queue.

@@ -106,3 +106,27 @@ func TestProblems_AnAppLacksInstancesOnHold(t *testing.T) {
 	do("end", "web2")
 	require.Contains(t, shortageAfter(10*time.Second), "critical: has 0 of 2")
 }
+
+func TestProblems_ASlowStartIsANoticeWithinItsGrace(t *testing.T) {
+	w := newWorld(t, Config{Seed: 1})
+	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
+	after := func(d time.Duration) (list []string) {
+		w.pass(d)
+		for _, p := range w.c.problems {
+			list = append(list, p.Code+" "+string(p.Severity))
+		}
+		return list
+	}
+	const check = `"healthChecks":[{"protocol":"COMMAND","command":{"value":"ok"},"gracePeriodSeconds":120}]`
+	w.begin()
+	do("create", `{"id":"web","cmd":"old"}`)
+	do("place", "")
+	do("run", "web1")
+
+	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{` + check + `}`)})
+	do("create", `{"id":"new","cmd":"slow",`+check+`}`)
+	do("place", "")
+	do("run", "web2 new1")
+	require.ElementsMatch(t, []string{"service-unavailable info", "deployment-stuck info"}, after(75*time.Second))
+	require.ElementsMatch(t, []string{"service-unavailable critical", "deployment-stuck warning"}, after(50*time.Second))
+}
