@@ -43,12 +43,14 @@ write_files:
 
       [Service]
       # systemd removes a cgroup without a process. If this one is killed, the tasks go on.
-      # At a shutdown it asks for more time while a task that the slave has listed is within its grace.
-      ExecStart=-/bin/sh -c 'trap : TERM; sleep infinity; t=0; \
+      # At a shutdown it must outlast the tasks, because systemd sends them a second SIGTERM when it exits.
+      # It waits 90 s, or for a longer grace that the slave has listed.
+      ExecStart=-/bin/sh -c 'trap : TERM; sleep infinity; trap "" TERM; \
+        t=0; tasks=/sys/fs/cgroup/meros-tasks.service/containers; \
+        tick() { systemd-notify --no-block EXTEND_TIMEOUT_USEC=30000000; sleep 1; t=$$((t + 1)); }; \
+        while [ $$t -lt 90 ] && grep -qs "populated 1" $$tasks/cgroup.events; do tick; done; \
         for f in "$$RUNTIME_DIRECTORY"/*; do read pid grace < "$$f" || continue; \
-          while [ $$t -lt $$grace ] && { kill -0 $$pid || grep -qF "$${f##*/}" /proc/*/cgroup; }; do \
-            systemd-notify --no-block EXTEND_TIMEOUT_USEC=30000000; sleep 1; t=$$((t + 1)); \
-          done; \
+          while [ $$t -lt $$grace ] && { kill -0 $$pid || grep -qF "$${f##*/}" /proc/*/cgroup; }; do tick; done; \
         done 2> /dev/null'
       NotifyAccess=main
       RuntimeDirectory=meros-tasks

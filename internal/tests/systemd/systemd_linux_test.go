@@ -33,7 +33,7 @@ const (
 
 // newGuest returns a guest that can run deploy/install.
 func newGuest(t *testing.T) *vm.Systemd {
-	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "cksum", "mktemp", "systemd-run", "systemd-sysusers")
+	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "cksum", "mktemp", "grep", "systemd-notify", "systemd-run", "systemd-sysusers")
 	binary := filepath.Join(t.TempDir(), "meros")
 	require.NoError(t, harness.BuildMeros(t.Context(), binary))
 	guest.Program("/kit/meros", binary)
@@ -109,10 +109,25 @@ func TestFirstBoot(t *testing.T) {
 	require.NotContains(t, read(t, vm.SystemdLog), "has no cgroup")
 	require.Equal(t, 2, strings.Count(run(t, "meros", "tasks"), "RUNNING"))
 	write(t, "/root/slaves", run(t, "meros", "slaves", "--json"))
+
+	t.Log("a task that saves its state on SIGTERM is running at the shutdown")
+	saver := exec.Command("meros", "submit", "--on", "hostname=guest", "--cpus", "0.2", "--mem", "48", "--", "sh", "-c", saveOnTerm)
+	require.NoError(t, saver.Run())
+	await(t, "its trap", func() bool { return inAnySandbox("trapped") })
+}
+
+// saveOnTerm dies of a second SIGTERM. It counts before it forks, because systemd also signals the
+// processes that appear while it sends the first.
+const saveOnTerm = `trap 'trap - TERM; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done; sleep 2; : > saved; exit' TERM; : > trapped; sleep 1000 & wait`
+
+func inAnySandbox(file string) bool {
+	found, _ := filepath.Glob("/var/lib/meros-slave/slaves/*/frameworks/*/tasks/*/" + file)
+	return len(found) > 0
 }
 
 func TestSecondBoot(t *testing.T) {
 	inGuest(t)
+	require.True(t, inAnySandbox("saved"), "the shutdown let the task save its state")
 	awaitRegistration(t, 8)
 	start(t, "after", "guest", "/meros-tasks.service/containers")
 	require.NotRegexp(t, ` new +TASK_`, run(t, "meros", "tasks"), "the reboot has ended it")
