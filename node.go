@@ -140,7 +140,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if s := n.Slave(); s != nil && n.leaving.Load() {
 		s.Leave()
 	}
-	return p.stopAll()
+	return n.cfg.adviseGoneSlave(p.stopAll())
 }
 
 func (n *Node) startParts(p *parts, dir string) error {

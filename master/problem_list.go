@@ -179,7 +179,7 @@ func visibleProblems(ctx context.Context, list []mastercore.Problem) []mastercor
 
 func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 	switch f := p.Framework; {
-	case f == nil && p.Kind == items.HolderKind: // it names the principal of any tenant's framework
+	case f == nil && (p.Kind == items.HolderKind || p.Kind == items.TokenKind): // it names the principal of any tenant's framework
 		return access.Can(ctx, access.ViewFramework, access.Object{})
 	case f == nil && p.Kind == fileserver.PrincipalKind:
 		return fileserver.TenantOf(ctx) == p.Subject || access.Can(ctx, access.ViewFramework, access.Object{})

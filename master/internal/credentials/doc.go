@@ -20,4 +20,5 @@
 //   - problems.go: when a certificate is a problem.
 //   - watched_holders.go: which holders the problems look at.
 //   - unregistered_slaves.go: when a node that has joined and never registered is a problem.
+//   - refused_joins.go: when a spent join token is a problem.
 package credentials

@@ -31,15 +31,21 @@ func ParseCSR(der []byte) (*x509.CertificateRequest, error) {
 // because its answer was lost, does not use the token again.
 func (s *Service) Join(r *http.Request, in ca.Request) (ca.Response, error) {
 	answer, holder, err := s.admitHolder(r, in)
+	unauthenticated := errors.Is(err, &offer.Refusal{Reason: offer.ReasonUnauthenticated})
+	if unauthenticated {
+		s.refused.add(s.env.Items.Current(), in.Token, time.Now())
+	} else if err == nil {
+		s.refused.forget(holder.Principal)
+	}
+
 	if s.env.Auditor != nil {
 		record := access.Record{Time: time.Now(), Component: "master", From: r.RemoteAddr, Request: "POST " + ca.JoinPath, Result: access.Allowed}
-		refusal, _ := errors.AsType[*offer.Refusal](err)
 		switch {
 		case err == nil:
 			record.Principal, record.Groups, record.Credential = holder.Principal, holder.Groups, TokenPrefix+holder.Token
 			record.Object.Name = CertificatePrefix + holder.ID
 			s.env.Auditor.Audit(record)
-		case refusal != nil && refusal.Reason == offer.ReasonUnauthenticated:
+		case unauthenticated:
 			record.Result = access.Unauthenticated
 			s.env.Auditor.Audit(record)
 		}

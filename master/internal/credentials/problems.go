@@ -71,6 +71,7 @@ func (s *Service) WithHolders(list []mastercore.Problem) []mastercore.Problem {
 	if !id.BuiltIn() {
 		return list
 	}
+	list = append(list, s.refused.problems(s.env.Items.Current(), time.Now())...)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.scanned) >= certificateInterval {

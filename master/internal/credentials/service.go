@@ -56,6 +56,7 @@ type Clock struct {
 type Service struct {
 	env     Env
 	watch   certificateWatch
+	refused refusedJoins
 	joining sync.Mutex // so that joins do not compete for a token's uses
 
 	// These belong to Run.
@@ -72,4 +73,6 @@ type Service struct {
 }
 
 // New returns a Service.
-func New(env Env) *Service { return &Service{env: env, awaitingRoom: map[string]bool{}} }
+func New(env Env) *Service {
+	return &Service{env: env, awaitingRoom: map[string]bool{}, refused: refusedJoins{byToken: map[string]refusedJoin{}}}
+}
