@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
@@ -34,6 +35,9 @@ func (unix) Listen(ctx context.Context, path string) (net.Listener, error) {
 }
 
 func (unix) Dial(ctx context.Context, path string) (net.Conn, error) {
+	if dial.Substitute != nil {
+		return dial.Substitute(ctx, path)
+	}
 	return (&net.Dialer{}).DialContext(ctx, "unix", path)
 }
 
