@@ -118,7 +118,7 @@ func (n *Node) runFrameworks(ctx context.Context) error {
 	failed := make(chan error, 1)
 	run := func(f func() error) {
 		running.Go(func() {
-			if err := goexit.Call(f); err != nil {
+			if err := goexit.Await(f); err != nil {
 				select {
 				case failed <- err:
 				default:

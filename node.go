@@ -304,7 +304,7 @@ func (p *parts) run(run func(context.Context) error) {
 	})
 	go func() {
 		defer close(done)
-		if err := goexit.Call(func() error { return run(ctx) }); err != nil {
+		if err := goexit.Await(func() error { return run(ctx) }); err != nil {
 			p.fail(err)
 		}
 		p.stop()

@@ -147,7 +147,7 @@ func (c *storeCalls) tellFailed() {
 		c.mu.Unlock()
 		var exit error
 		for _, answered := range batch {
-			exit = cmp.Or(exit, goexit.Call(func() error {
+			exit = cmp.Or(exit, goexit.Await(func() error {
 				answered(&message.StoreAnswer{Reason: reason})
 				return nil
 			}))

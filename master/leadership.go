@@ -159,7 +159,7 @@ func (ep *epoch) run(ctx context.Context) error {
 			d.lead(ctx, ep)
 		}
 	}
-	err := goexit.Call(func() error { return ep.runLoop(ctx) }) // hooks and allocators run there
+	err := goexit.Await(func() error { return ep.runLoop(ctx) }) // hooks and allocators run there
 	cancel()
 	<-stop
 	<-raised

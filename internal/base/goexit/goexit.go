@@ -45,22 +45,31 @@ func callback() string {
 	}
 }
 
-// Call runs f on another goroutine, and returns its error or that of Notify. A panic goes on in the
-// caller's goroutine, with the first stack added to its value.
-func Call(f func() error) (err error) {
-	panicked := make(chan string, 1)
-	go func() {
-		defer close(panicked)
+// Await runs f on another goroutine, and returns its error or that of Notify. A panic ends the
+// program, so Await is for the library's own goroutines, where nobody could recover one.
+func Await(f func() error) error {
+	result := make(chan error, 1)
+	go Notify(func() { result <- f() }, func(exit error) { result <- exit })
+	return <-result
+}
+
+// Call is Await, except that a panic goes on in the caller's goroutine, with the same value.
+func Call(f func() error) error {
+	var value any
+	var stack []byte
+	err := Await(func() error {
 		defer func() {
-			if p := recover(); p != nil {
-				panicked <- fmt.Sprintf("%v\n\n%s", p, debug.Stack())
+			if value = recover(); value != nil {
+				stack = debug.Stack()
 			}
 		}()
-		Notify(func() { err = f() }, func(exit error) { err = exit })
-	}()
+		return f()
+	})
 
-	if p, ok := <-panicked; ok {
-		panic(p)
+	if value != nil {
+		// Of two panics, recover returns the later one, and a crash prints both.
+		defer panic(value)
+		panic(fmt.Sprintf("%v\n\n%s", value, stack))
 	}
 	return err
 }
