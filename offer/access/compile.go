@@ -19,8 +19,8 @@ const (
 	ownUser     = ":own" // Principal.User
 )
 
-// Compile checks a policy's values and indexes its rules. The table shares memory with p, which must
-// not be changed afterwards. Unlike Validate, it accepts a policy without an admin.
+// Compile checks a policy's values and indexes its rules. The table has its own copy of p.
+// Unlike Validate, it accepts a policy without an admin.
 func Compile(p *Policy) (*Table, error) {
 	p = plain.Clone(p)
 	t := &Table{policy: p, subjects: map[subjectName]*subject{}, assigned: map[string]bool{}}
