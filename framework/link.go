@@ -43,7 +43,9 @@ type link struct {
 }
 
 func newLink(cfg Config, log *slog.Logger) *link {
-	l := &link{detector: cfg.Detector, log: log, dialer: transport.Dialer{Network: cfg.Network, TLS: cfg.TLS, Domain: cfg.TLSDomain, Insecure: cfg.Insecure}}
+	l := &link{detector: cfg.Detector, log: log}
+	network := goexit.GuardDials(cfg.Network, func(exit error) { l.exited(exit) }) // which Run sets
+	l.dialer = transport.Dialer{Network: network, TLS: cfg.TLS, Domain: cfg.TLSDomain, Insecure: cfg.Insecure}
 	if own := transport.Leaders(cfg.Detector, cfg.Masters, l.dialer, log); own != nil {
 		l.detector, l.own = own, own
 		l.dialer.Network = own.Network()

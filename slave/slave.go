@@ -233,7 +233,8 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 	if s.listener != nil {
 		closers = append(closers, func() { _ = s.listener.Close() })
 	}
-	dialer := transport.Dialer{Network: s.cfg.Network, TLS: s.cfg.TLS, Domain: s.cfg.TLSDomain, Insecure: s.cfg.Insecure}
+	network := goexit.GuardDials(s.cfg.Network, s.wg.Exited)
+	dialer := transport.Dialer{Network: network, TLS: s.cfg.TLS, Domain: s.cfg.TLSDomain, Insecure: s.cfg.Insecure}
 	s.uplink = uplink.New(s.cfg.Detector, s.cfg.Masters, dialer, s.start.Logger())
 	s.dialer = s.uplink.Dialer
 	closers = append(closers, s.uplink.Close)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -49,6 +50,18 @@ func (leaderlessDetector) Detect(ctx context.Context, _ election.Peer) (election
 	return election.Peer{}, fmt.Errorf("%w: nothing at /typo", ctx.Err())
 }
 
+// A distantNetwork is in memory, but its peers seem to be on another host.
+type distantNetwork struct{ network }
+
+func (n distantNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	c, err := n.network.Dial(ctx, address)
+	return distantConn{c}, err
+}
+
+type distantConn struct{ net.Conn }
+
+func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 5050} }
+
 // A slave or framework without a logger says once why it has not started working.
 func TestStartWarning(t *testing.T) {
 	wrongPort := []string{"master:5051"}
@@ -71,6 +84,15 @@ func TestStartWarning(t *testing.T) {
 				earlier.pass(5 * time.Second)
 			}}.run(h.T, "", "")
 			h.runSlave(cfg)
+		}},
+		"slave without Insecure": {"slave has not.*plain text.*(?i:insecure)", func(h *host) {
+			cfg := h.slaveConfig()
+			cfg.Insecure = false
+			cfg.Network = distantNetwork{network{h: h}}
+			h.runSlave(cfg)
+		}},
+		"framework without Insecure": {"framework has not.*plain text.*(?i:insecure)", func(h *host) {
+			h.runFramework(func(c *framework.Config) { c.Insecure, c.Network = false, distantNetwork{network{h: h}} })
 		}},
 		"node": {"slave has not.*master:5051", func(h *host) {
 			cfg := meros.Config{NoMaster: true, Masters: wrongPort, Insecure: true, Slave: h.slaveConfig()}
