@@ -69,3 +69,20 @@ func TestAdmitRun_ChecksTheStoredTask(t *testing.T) {
 		require.Equal(t, c.user, stored.Task.Command.User)
 	}
 }
+
+func TestAdmitRun_ListsThePresentFunctions(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
+		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": [":default"], "jobs": ["a-*"]}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	l, err := New(Config{})
+	require.NoError(t, err)
+	ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), access.Principal{Name: "a"}, "", "")
+
+	stored := Task{Role: "a", Task: offer.Task{Name: "a-x", Function: "a-x"},
+		Headers: map[string]string{"trace": "7", "meros-functions": "a-* pay"}}
+	headers, err := (&api{l: l}).admitRun(ctx, &stored)
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"trace": "7", "meros-tenant": "a", "meros-functions": "a-*"}, headers)
+}

@@ -64,14 +64,20 @@ func (ld *leader) authorize(e queue.Authorize) {
 		ctx, cancel := context.WithTimeout(c.ctx, httpPatience)
 		defer cancel()
 		owner := access.Principal{Name: e.Owner.Name, Groups: e.Owner.Groups}
-		share, err := (&api{l: ld.l}).admitRun(c.checker.Context(ctx, owner, "", "run of a schedule"), e.Task)
+		a, asOwner := &api{l: ld.l}, c.checker.Context(ctx, owner, "", "run of a schedule")
+		var share *queue.Share
+		headers, err := a.admitRun(asOwner, e.Task)
+		if err == nil {
+			share, err = a.shareForRun(asOwner)
+		}
+
 		mayPass := ctx.Err() != nil || errors.Is(err, access.ErrUnavailable) || errors.Is(err, &offer.Refusal{Reason: offer.ReasonLimitReached})
-		answer(queue.Authorized{Asked: e, Share: share, Err: err, Denied: !mayPass})
+		answer(queue.Authorized{Asked: e, Share: share, Headers: headers, Err: err, Denied: !mayPass})
 	})
 }
 
-// admitRun checks a schedule's task as a submission of the caller of ctx, and returns that one's share.
-func (a *api) admitRun(ctx context.Context, stored *Task) (*queue.Share, error) {
+// admitRun checks a schedule's task as a submission of the caller of ctx, and returns the run's headers.
+func (a *api) admitRun(ctx context.Context, stored *Task) (map[string]string, error) {
 	var t Task // admission changes it
 	if err := json.Unmarshal(sparse.Encode(stored), &t); err != nil {
 		return nil, err
@@ -91,7 +97,12 @@ func (a *api) admitRun(ctx context.Context, stored *Task) (*queue.Share, error) 
 	if err := httpaccess.CheckTask(ctx, terms, access.Object{Name: queue.NameOf(stored), Task: stored.Task.ID}, &stored.Task); err != nil {
 		return nil, fmt.Errorf("%w; set the schedule again to give it your present defaults", err)
 	}
+	return t.Headers, nil
+}
 
+// shareForRun returns the share of the caller of ctx, if that one may have another job.
+func (a *api) shareForRun(ctx context.Context) (*queue.Share, error) {
+	r := new(http.Request).WithContext(ctx)
 	if err := a.checkShare(r, 1); err != nil {
 		return nil, err
 	}

@@ -240,6 +240,9 @@ func (q *Queue) firePeriodics() {
 
 func (q *Queue) firePeriodic(p *periodic) {
 	spec := periodicSpec(&p.Periodic, p.due)
+	if p.permit.headers != nil {
+		spec.Task.Headers = p.permit.headers
+	}
 	for id := &spec.Task.Task.ID; q.jobOf(*id) != nil; { // somebody has submitted a job of that ID
 		*id = periodicSpec(&p.Periodic, p.due).Task.Task.ID + offer.TaskID(fmt.Sprint("-", q.now, "-", q.seq))
 		q.seq++

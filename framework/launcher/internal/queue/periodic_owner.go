@@ -27,10 +27,11 @@ type Authorize struct {
 
 // Authorized answers Authorize. After an error the run is skipped if it is Denied, and otherwise waits.
 type Authorized struct {
-	Asked  Authorize
-	Share  *Share
-	Err    error
-	Denied bool
+	Asked   Authorize
+	Share   *Share
+	Headers map[string]string // of the run, with the present FunctionsHeader; nil keeps the stored ones
+	Err     error
+	Denied  bool
 }
 
 func (Authorize) effect() {}
@@ -41,15 +42,18 @@ type permit struct {
 	asked    bool
 	until    time.Time
 	share    *Share
+	headers  map[string]string
 	obstacle string // why the run waits
 }
 
 // mayFire reports whether a periodic that is due has the room and the permit for a run.
 func (q *Queue) mayFire(p *periodic) bool {
+	crowded := q.isOverShare(q.memory.byRole[p.Task.Role]) || q.isClogged(NameOf(&p.Task))
+	replaces := p.Overlap == job.OverlapReplace && q.openRun(p) != nil
 	switch {
 	case q.skips(p), p.Overlap == job.OverlapQueue && q.openRun(p) != nil: // it makes no job now
 		return true
-	case q.isOverShare(q.memory.byRole[p.Task.Role]) || q.isClogged(NameOf(&p.Task)):
+	case crowded && !replaces: // its last run may be what takes the room
 		return false
 	case p.Owner == nil || q.clock.Before(p.permit.until):
 		return true
@@ -67,7 +71,7 @@ func (q *Queue) authorized(ev Authorized) {
 		return
 	}
 	if ev.Err == nil {
-		p.permit = permit{until: q.clock.Add(permitFor), share: ev.Share}
+		p.permit = permit{until: q.clock.Add(permitFor), share: ev.Share, headers: ev.Headers}
 		q.periodicDue = q.now
 		return
 	}

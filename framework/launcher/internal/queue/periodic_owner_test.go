@@ -3,8 +3,12 @@ package queue
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/offer"
 )
 
 // The entries are as the first release with owners and shares wrote them.
@@ -39,4 +43,17 @@ func TestPeriodic_EachRunIsAuthorized(t *testing.T) {
 
 	p.verdict = Authorized{}
 	require.Equal(t, "kill p-20260101T000100Z\nlaunch p-20260101T000300Z\n", p.run("pass for=5s"))
+}
+
+func TestPeriodic_ARunMayCallWhatItsOwnerMayNow(t *testing.T) {
+	w := newWorld(t)
+	w.lead()
+	p := &job.Periodic{Name: "p", Every: time.Minute, Task: function("", "flow", "")}
+	p.Task.Headers = map[string]string{TenantHeader: "ann", FunctionsHeader: "flow pay"}
+	w.must(Action{Admin: &Admin{Op: SetPeriodic, Periodic: p, Owner: &Owner{Name: "ann"}}})
+
+	w.verdict.Headers = map[string]string{TenantHeader: "ann", FunctionsHeader: "flow"}
+	w.pass(time.Minute)
+	w.endAll(offer.Failed, suspension(t, calls("pay", 1)...))
+	require.Contains(t, w.q.periodics.Values()[0].Status.Error, `it calls "pay"`)
 }

@@ -151,7 +151,9 @@ func (w *world) perform(effects []Effect) {
 				w.stepCore(core.Updated{Status: offer.Status{TaskID: id, SlaveID: "s", State: offer.Running}})
 			}
 		case Authorize:
-			w.later(func() { w.step(Authorized{e, shareOfRole(e.Task.Role), w.verdict.Err, w.verdict.Denied}) })
+			w.later(func() {
+				w.step(Authorized{e, shareOfRole(e.Task.Role), w.verdict.Headers, w.verdict.Err, w.verdict.Denied})
+			})
 		case CollectReports:
 			if w.saved != nil { // other tests report by themselves
 				w.later(func() { w.step(Reported{}) })
