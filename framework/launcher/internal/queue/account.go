@@ -113,6 +113,7 @@ func (q *Queue) setFootprint(j *record, u usage, bytes int) {
 	}
 
 	q.stuck.add(j.workflow(), int64(bytes)-int64(j.footprint))
+	q.countInTree(j, u, bytes)
 	add(j.usage, -int(j.footprint))
 	add(u, bytes)
 	if t := j.template; t != nil {

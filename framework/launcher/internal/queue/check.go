@@ -19,6 +19,7 @@ func (q *Queue) Check() error {
 	c.checkWindows()
 	c.checkAccount()
 	c.checkStuck()
+	c.checkTrees()
 	return errors.Join(c.broken...)
 }
 
@@ -169,6 +170,20 @@ func (c *checker) checkAccount() {
 	c.compare("memory of all names", named, found.open())
 }
 
+func (c *checker) checkTrees() {
+	found := map[*record]int64{}
+	for _, j := range c.jobs {
+		if top := j.workflow(); top != j && j.usage.isOpen() {
+			found[top] += int64(j.footprint)
+		}
+	}
+	for _, j := range c.jobs {
+		if c.q.childrenOf(j.id) != nil {
+			c.compare("memory below "+j.id, c.q.treeBytes(j), found[j])
+		}
+	}
+}
+
 func (c *checker) checkStuck() {
 	var counted, found int64
 	for _, bytes := range c.q.stuck.bytes.Values() {
@@ -178,7 +193,9 @@ func (c *checker) checkStuck() {
 	for _, j := range c.jobs {
 		if top := j.workflow(); j.stuck && !seen[top] {
 			seen[top] = true
-			found += c.q.familyFootprint(top)
+			if !c.q.stuck.families[top].ofTenant {
+				found += c.q.familyFootprint(top)
+			}
 		}
 	}
 	c.compare("memory of stuck calls", counted, found)

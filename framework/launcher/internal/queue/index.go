@@ -45,7 +45,7 @@ type term struct {
 	nested *[stateCount]int
 	// bytes is the room that the open jobs of a name take in the store; see Share.
 	bytes int64
-	// memory is their part of the account.
+	// memory is their part of the account. For the children of a call, see treeBytes.
 	memory int64
 }
 

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -12,12 +13,13 @@ const (
 	beginBytes = runBytes + 2*partBytes
 )
 
-// A budget is the launcher's memory, or a tenant's share of it. It holds the accepted jobs that wait
-// for it. A tenant's job needs room in both.
+// A budget is the launcher's memory, or the share of a tenant or of one call's tree of workflows. It
+// holds the accepted jobs that wait for it. A job with a share needs room in both.
 type budget struct {
-	role    string  // of the tenant; empty for the launcher
+	role    string  // of the tenant; empty for the others
 	mib     int     // its Share.MiB
 	account account // its part of Queue.account
+	top     *record // of the tree; nil for the others
 
 	steps    heap      // children and members that have not begun, the oldest workflow's first
 	parents  heap      // whose next children do not fit, likewise
@@ -44,18 +46,19 @@ func (b *budget) lines() [3]line {
 
 func (b *budget) waiting() int { return b.steps.len() + b.parents.len() + b.topLevel.len() }
 
-// budgets has the launcher's budget and those of the tenants.
+// budgets has the launcher's budget and the shares.
 type budgets struct {
 	launcher budget
-	all      []*budget // the launcher's first
+	all      []*budget // the launcher's, the tenants', and then the trees'
 	byRole   map[string]*budget
+	byTop    map[*record]*budget
 
 	attempts heap      // of any job, until young records have gone; by priority
 	slotted  []*record // have joined a line in this step, and still have their key's slot
 	wakeAt   time.Time // zero while no job waits
 }
 
-func (m *budgets) tenants() []*budget { return m.all[1:] }
+func (m *budgets) tenants() []*budget { return m.all[1 : 1+len(m.byRole)] }
 
 // A memoryShortage is errNoRoom for children that need so many bytes.
 type memoryShortage int32
@@ -78,8 +81,10 @@ func (q *Queue) topLevelOf(j *record) *record {
 	return j
 }
 
-// budgetsOf returns those in which a job needs room. The first is nil unless it is a tenant's job.
-func (q *Queue) budgetsOf(j *record) [2]*budget { return [...]*budget{j.tenant(), &q.memory.launcher} }
+// budgetsOf returns those in which a job needs room. The first is nil unless it has a share.
+func (q *Queue) budgetsOf(j *record) [2]*budget {
+	return [...]*budget{cmp.Or(j.tenant(), q.treeOf(j)), &q.memory.launcher}
+}
 
 // shortForChildren returns the budget that has no room for children or members of this size, or nil.
 func (q *Queue) shortForChildren(parent *record, bytes int64) *budget {
@@ -104,6 +109,7 @@ func (q *Queue) memoryLine(j *record) *heap {
 	for _, b := range q.budgetsOf(j) {
 		switch {
 		case b == nil || q.roomIn(b, beginMark) >= 0 || q.withinCleanup(j):
+		case b.top != nil && q.parentOf(j) == b.top: // it is no step of a nested workflow
 		case q.awaitsEviction():
 			return &q.memory.attempts
 		case j.begun() || len(j.opts().after) > 0: // its end releases the records of its dependencies

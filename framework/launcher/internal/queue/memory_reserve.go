@@ -11,7 +11,7 @@ import "time"
 const reserveIdle = 30 * time.Second
 
 // drawsOnReserve reports whether a parent may use a budget's reserve. The holder of the launcher's may
-// use its tenant's too, or two holders could wait for each other.
+// use its share's too, or two holders could wait for each other.
 func (q *Queue) drawsOnReserve(b *budget, parent *record) bool {
 	if parent != b.holder && parent != q.memory.launcher.holder {
 		return false

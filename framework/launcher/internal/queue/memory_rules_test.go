@@ -330,3 +330,84 @@ func playHog(w *world, h hog, random *rand.Rand) {
 	require.Zero(w.t, w.q.open)
 	require.Equal(w.t, 5, w.retryAll("owed"))
 }
+
+func TestMemory_ATreeLeavesOtherFunctionsRoom(t *testing.T) {
+	w := newSmallWorld(t)
+	w.cfg.KeepAtLeast = time.Second
+	w.lead()
+	w.must(Action{}, calls("flow", 1)...)
+	for round := 0; w.q.open > 0; round++ {
+		require.Less(t, round, 300, "the tree does not end")
+		w.answerAttempts(20, w.tree(2, 40, 20))
+		w.pass(time.Second)
+		if round == 10 {
+			w.lead()
+		}
+
+		other := function(fmt.Sprint("other", round), "other", "")
+		other.Held = true
+		require.NoError(t, w.submitAs("", other))
+		w.must(Action{Cancel: string(other.Task.ID)})
+	}
+}
+
+// Its branches may wait for each other's signals.
+func TestMemory_AnIdleTreeMayExceedItsShare(t *testing.T) {
+	w := newSmallWorld(t)
+	w.setPaused("d1r0-", Pause)
+	w.must(Action{}, calls("flow", 1)...)
+	w.work(time.Minute, w.tree(1, 20, 22))
+	require.Equal(t, 1+20+20*22, w.q.open)
+	require.Greater(t, w.q.load(), w.q.bytesAt(evictMark))
+}
+
+func TestMemory_ATenantCannotClogASharedFunction(t *testing.T) {
+	w := newSmallWorld(t)
+	require.NoError(t, w.submitAs("a", function("hog", "shared", "")))
+	steps := calls("step", 190)
+	for i := range steps {
+		steps[i].Retry = &core.Retry{Failures: core.Forever, First: time.Hour, Max: time.Hour}
+	}
+	w.work(10*time.Second, func(j *record) []byte {
+		if j.id == "hog" {
+			return suspension(t, steps...)
+		}
+		return failWithStack(0)(j)
+	})
+	require.Greater(t, w.q.account.open(), w.q.bytesAt(submitMark)/2)
+
+	for i, role := range []string{"b", ""} {
+		require.NoError(t, w.submitAs(role, function(fmt.Sprint("other", i), "shared", "")))
+		w.lead()
+	}
+}
+
+func TestMemory_ARunThatFillsItsShareIsReplaced(t *testing.T) {
+	w := newSmallWorld(t)
+	w.setPaused("d0r0-", Pause)
+	p := &job.Periodic{Name: "p", Every: time.Minute, Overlap: job.OverlapReplace, Task: function("", "flow", "")}
+	p.Task.Role = "a"
+	w.must(Action{Admin: &Admin{Op: SetPeriodic, Periodic: p, Owner: &Owner{Name: "a"}}})
+	w.pass(time.Minute)
+	w.work(10*time.Second, w.tree(1, 150))
+	require.True(t, w.q.isOverShare(w.q.memory.byRole["a"]))
+
+	w.pass(time.Minute)
+	require.Contains(t, w.q.jobs, "p-20260101T000200Z")
+}
+
+// Steps that sleep fill their mark. The reserve can still be passed on.
+func TestMarks_StepsLeaveRoomToPassTheReserveOn(t *testing.T) {
+	w := newSmallWorld(t)
+	w.setPaused("d0r0-", Pause)
+	w.must(Action{}, calls("flow", 70)...)
+	w.work(time.Second, w.tree(1, 5))
+	require.Zero(t, w.q.memory.launcher.waiting())
+
+	w.setPaused("d0r0-", Unpause)
+	sleep := func(*record) []byte { return sleepFor(time.Hour) }
+	w.answerAttempts(1000, sleep)
+	waiting := w.q.memory.launcher.steps.len()
+	w.work(time.Minute, sleep)
+	require.Less(t, w.q.memory.launcher.steps.len(), waiting-15)
+}

@@ -18,6 +18,8 @@ type stuckCalls struct {
 type stuckFamily struct {
 	jobs  int // that are stuck
 	bytes int64
+	// A tenant's share bounds its calls. They must not clog a function that others call too.
+	ofTenant bool
 }
 
 // isStuck reports whether a call is parked, is being retried without end, or is a failed clean-up.
@@ -45,7 +47,7 @@ func (q *Queue) setStuck(j *record, stuck bool) {
 	top := j.workflow()
 	switch f := q.stuck.families[top]; {
 	case f == nil:
-		q.stuck.families[top] = &stuckFamily{jobs: 1}
+		q.stuck.families[top] = &stuckFamily{jobs: 1, ofTenant: q.memory.byRole[top.role()] != nil}
 		q.stuck.add(top, q.familyFootprint(top))
 	case stuck:
 		f.jobs++
@@ -63,7 +65,7 @@ func (q *Queue) setStuck(j *record, stuck bool) {
 // add counts bytes of a workflow if that is stuck.
 func (s *stuckCalls) add(top *record, bytes int64) {
 	f := s.families[top]
-	if f == nil {
+	if f == nil || f.ofTenant {
 		return
 	}
 	f.bytes += bytes

@@ -39,7 +39,7 @@ func (q *Queue) noteShare(role string, s *Share) {
 func (q *Queue) addTenant(role string) *budget {
 	b := &budget{role: role}
 	q.memory.byRole[role] = b
-	q.memory.all = append(q.memory.all, b)
+	q.memory.all = slices.Insert(q.memory.all, len(q.memory.byRole), b)
 	return b
 }
 
@@ -70,23 +70,24 @@ func (q *Queue) tenantOf(t *template) *budget {
 	return q.memory.byRole[t.role]
 }
 
-// forgetIdleTenants runs with each sweep.
-func (q *Queue) forgetIdleTenants() {
+// forgetIdleBudgets runs with each sweep.
+func (q *Queue) forgetIdleBudgets() {
 	q.memory.all = slices.DeleteFunc(q.memory.all, func(b *budget) bool {
-		idle := b.role != "" && b.account.total() == 0
-		if idle {
+		switch {
+		case b.top != nil && b.waiting() == 0 && q.roomInTree(b, submitMark) >= 0:
+			delete(q.memory.byTop, b.top)
+		case b.role != "" && b.account.total() == 0:
 			delete(q.memory.byRole, b.role)
 			q.writeSetting(sharePrefix+b.role, nil)
+		default:
+			return false
 		}
-		return idle
+		return true
 	})
 }
 
-// shareOf returns the memory that submissions may fill in a budget.
+// shareOf returns the memory that submissions may fill in a tenant's budget.
 func (q *Queue) shareOf(b *budget) int64 {
-	if b.role == "" {
-		return q.bytesAt(submitMark)
-	}
 	return Share{MiB: b.mib}.ofMemory(q.bytesAt(submitMark)).own
 }
 
@@ -98,6 +99,9 @@ func (q *Queue) isOverShare(tenant *budget) bool {
 // roomIn is roomBelow for any budget. A tenant's marks lie above its share, half as far as the
 // launcher's lie above submitMark. Its reserve reaches half of all memory.
 func (q *Queue) roomIn(b *budget, m mark) int64 {
+	if b.top != nil {
+		return q.roomInTree(b, m)
+	}
 	if b.role == "" {
 		return q.roomBelow(m)
 	}

@@ -120,7 +120,7 @@ func New(cfg Config) *Queue {
 		requests:  requests{throttledIDs: map[string]int{}},
 		stats:     stats{byName: map[string]*nameStats{}},
 		backlog:   backlog{ids: map[string]bool{}},
-		memory:    budgets{byRole: map[string]*budget{}},
+		memory:    budgets{byRole: map[string]*budget{}, byTop: map[*record]*budget{}},
 		stuck:     stuckCalls{families: map[*record]*stuckFamily{}, bytes: ordered.NewMap[string, int64]()},
 
 		storeLimit: cfg.StoreLimit,
@@ -248,7 +248,7 @@ func (q *Queue) tick() {
 		q.reportStalled()
 		q.reportFailures()
 		q.forgetIdleNames()
-		q.forgetIdleTenants()
+		q.forgetIdleBudgets()
 	}
 }
 

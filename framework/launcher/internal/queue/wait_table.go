@@ -62,6 +62,9 @@ func whyNoMemory(q *Queue, j *record) string {
 	if q.isOverShare(j.tenant()) {
 		return "waits until other jobs of its role end, because they exceed their share of the launcher's memory"
 	}
+	if b := q.treeOf(j); b != nil && (j.heap == &b.parents || j.heap == &b.steps) {
+		return "waits for earlier branches, because its tree of workflows takes much of the launcher's memory"
+	}
 	return "waits until other jobs end, because the launcher is near its memory budget"
 }
 
