@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/retry"
@@ -24,7 +25,8 @@ type MuxConfig struct {
 	Domain string
 	// Insecure allows plain text on addresses that are not loopback. Defaults to false.
 	Insecure bool
-	// PeekTimeout is how long a connection may take to say which protocol it speaks, TLS handshake included. Defaults to 5 s.
+	// PeekTimeout is how long a connection may take to say which protocol it speaks, TLS handshake included. It begins again
+	// when the mux answers a TLS hello. Defaults to 5 s.
 	PeekTimeout time.Duration
 	// MaxPending bounds the connections that have not said so yet. When it is reached, the oldest is cut as soon as it has had its
 	// Patience. Defaults to 1024.
@@ -45,6 +47,10 @@ type Mux struct {
 	once sync.Once
 	wg   sync.WaitGroup
 
+	turns      chan struct{}             // has an element for each TLS handshake that runs
+	queued     atomic.Int64              // handshakes that wait for a turn
+	missedTurn atomic.Pointer[time.Time] // when one last waited in vain
+
 	mu      sync.Mutex
 	pending *list.List // of *newcomer, oldest first
 	freed   chan struct{}
@@ -53,7 +59,10 @@ type Mux struct {
 // A newcomer has not said yet which protocol it speaks.
 type newcomer struct {
 	net.Conn
-	since time.Time
+	since     time.Time     // only its own goroutine changes it, under Mux.mu
+	place     *list.Element // in Mux.pending
+	cut       chan struct{} // signals that it must make room
+	computing atomic.Bool   // the mux works on the answer to its TLS hello
 }
 
 // NewMux makes a Mux of ln, which it owns. Nothing is accepted before Run. Close it, or end Run.
@@ -72,7 +81,9 @@ func NewMux(ln net.Listener, cfg MuxConfig) *Mux {
 	}
 	m := &Mux{ln: ln, cfg: cfg, done: make(chan struct{}), pending: list.New(), freed: make(chan struct{}, 1)}
 	if cfg.TLS != nil {
+		m.turns = make(chan struct{}, maxTurns)
 		m.tls = cfg.TLS.Clone()
+		takeTurns(m.tls)
 		m.tls.NextProtos = []string{alpns[Node], alpns[Raft], alpnHTTP2, alpns[HTTP]}
 		if m.tls.MinVersion == 0 {
 			m.tls.MinVersion = tls.VersionTLS13
@@ -143,8 +154,8 @@ func (m *Mux) Run(ctx context.Context) error {
 			continue
 		}
 		backoff.Reset()
-		if e := m.admit(nc); e != nil {
-			m.wg.Go(func() { m.serve(e) })
+		if n := m.admit(nc); n != nil {
+			m.wg.Go(func() { m.serve(n) })
 		}
 	}
 }
@@ -170,7 +181,7 @@ func (m *Mux) wait(d time.Duration) {
 }
 
 // admit makes nc a newcomer, as soon as there is room. It returns nil when the mux is closed.
-func (m *Mux) admit(nc net.Conn) *list.Element {
+func (m *Mux) admit(nc net.Conn) *newcomer {
 	for {
 		m.mu.Lock()
 		if m.isClosed() {
@@ -179,37 +190,55 @@ func (m *Mux) admit(nc net.Conn) *list.Element {
 			return nil
 		}
 		if m.pending.Len() < m.cfg.MaxPending {
-			e := m.pending.PushBack(&newcomer{nc, time.Now()})
+			n := &newcomer{Conn: nc, since: time.Now(), cut: make(chan struct{}, 1)}
+			n.place = m.pending.PushBack(n)
 			m.mu.Unlock()
-			return e
+			return n
 		}
-		oldest := m.pending.Front().Value.(*newcomer)
-		left := m.cfg.Patience - time.Since(oldest.since)
-		if left <= 0 {
-			_ = oldest.Close()
-			left = time.Millisecond // its goroutine is about to make room
-		}
+		left := m.cutOldest()
 		m.mu.Unlock()
 		m.wait(left)
 	}
 }
 
+// cutOldest closes the oldest newcomer that the mux does not work on, if that has had its Patience.
+// It returns how long to wait for room. The caller holds m.mu.
+func (m *Mux) cutOldest() time.Duration {
+	for e := m.pending.Front(); e != nil; e = e.Next() {
+		n := e.Value.(*newcomer)
+		if n.computing.Load() {
+			continue
+		}
+		if left := m.cfg.Patience - time.Since(n.since); left > 0 {
+			return left
+		}
+
+		_ = n.Close()
+		select {
+		case n.cut <- struct{}{}:
+		default:
+		}
+		return time.Millisecond // its goroutine is about to make room
+	}
+	return m.cfg.Patience
+}
+
+func (m *Mux) deadline(n *newcomer) time.Time { return n.since.Add(m.cfg.PeekTimeout) }
+
 // serve finds out what a newcomer wants and hands it over.
-func (m *Mux) serve(e *list.Element) {
-	n := e.Value.(*newcomer)
+func (m *Mux) serve(n *newcomer) {
 	defer func() {
 		m.mu.Lock()
-		m.pending.Remove(e)
+		m.pending.Remove(n.place)
 		m.mu.Unlock()
 		select {
 		case m.freed <- struct{}{}:
 		default:
 		}
 	}()
-	deadline := n.since.Add(m.cfg.PeekTimeout)
-	p, conn, err := m.identify(n.Conn, deadline)
+	p, conn, err := m.identify(n)
 	if err == nil {
-		if err = m.hand(p, conn, deadline); err != nil {
+		if err = m.hand(p, conn, m.deadline(n)); err != nil {
 			abort(conn)
 		}
 	}
@@ -219,20 +248,20 @@ func (m *Mux) serve(e *list.Element) {
 	}
 }
 
-func (m *Mux) identify(nc net.Conn, deadline time.Time) (Protocol, net.Conn, error) {
-	if err := nc.SetDeadline(deadline); err != nil {
+func (m *Mux) identify(n *newcomer) (Protocol, net.Conn, error) {
+	if err := n.SetDeadline(m.deadline(n)); err != nil {
 		return 0, nil, err
 	}
 	var p Protocol
 	var conn net.Conn
 	var err error
 	if m.tls != nil {
-		p, conn, err = m.shake(nc)
+		p, conn, err = m.shake(n)
 	} else {
-		p, conn, err = peek(nc)
+		p, conn, err = peek(n.Conn)
 	}
 	if err == nil {
-		err = nc.SetDeadline(time.Time{})
+		err = n.SetDeadline(time.Time{})
 	}
 	return p, conn, err
 }
@@ -261,14 +290,15 @@ func peek(nc net.Conn) (Protocol, net.Conn, error) {
 	}
 }
 
-func (m *Mux) shake(nc net.Conn) (_ Protocol, _ net.Conn, err error) {
+func (m *Mux) shake(n *newcomer) (_ Protocol, _ net.Conn, err error) {
+	nc := &turnTaker{newcomer: n, mux: m}
 	t := server(nc, m.tls)
 	defer func() {
 		if err != nil {
 			abort(t)
 		}
 	}()
-	if err := t.Handshake(); err != nil {
+	if err := nc.handshake(t); err != nil {
 		return 0, nil, err
 	}
 	state := t.ConnectionState()

@@ -44,12 +44,12 @@ type failedDial struct {
 	err   error
 	retry time.Time
 	// overloads counts the handshakes in a row that the master was too slow for. Each doubles the next
-	// wait: a master that gets more than it can finish in time finishes none.
+	// wait: even a refusal costs the master something.
 	overloads int
 }
 
 const (
-	maxDoublings  = 4
+	maxDoublings  = 2
 	maxRedialWait = 2 * time.Minute
 )
 

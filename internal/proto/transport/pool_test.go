@@ -172,6 +172,23 @@ func TestPool_BacksOffOnlyFromAnOverloadedMaster(t *testing.T) {
 			return time.Since(began) / dials
 		}
 		require.Less(t, meanInterval("down:1"), time.Second)
-		require.Greater(t, meanInterval("overloaded:1"), 3*time.Second)
+		require.InDelta(t, 3, meanInterval("overloaded:1").Seconds(), 1, "a longer wait would outlast the leader's")
 	})
+}
+
+func TestPool_FinishesAHandshakeThatHasBegun(t *testing.T) {
+	for _, cost := range []time.Duration{time.Second, 8 * time.Second} {
+		t.Run(cost.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := startSlowMaster(t, cost, MuxConfig{})
+				d := Addresses([]string{"master:1"}, m.dialer, nil)
+				defer d.Close()
+				d.Pool().SetSpread(30 * time.Second)
+
+				openStandby(d.Pool(), "master:1")
+				promote(t, d.Pool(), "master:1").Close()
+				require.EqualValues(t, 1, m.handshakes.Load())
+			})
+		})
+	}
 }

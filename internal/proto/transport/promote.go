@@ -69,7 +69,7 @@ func (p *Pool) aimAt(addr string) time.Duration {
 	defer p.mu.Unlock()
 	if w := p.watches[addr]; w != nil {
 		w.endIfRenewed(leaf)
-		if w.conn == nil && !w.mayDetour && p.detector != nil { // behind NAT, this dial hangs
+		if !w.connected.Load() && !w.mayDetour && p.detector != nil { // behind NAT, this dial hangs
 			w.end(net.ErrClosed)
 		}
 	}

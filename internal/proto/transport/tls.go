@@ -63,6 +63,7 @@ func server(nc net.Conn, cfg *tls.Config) *tls.Conn {
 		}
 		return lenient, nil
 	}
+	takeTurns(cfg)
 	return tls.Server(nc, cfg)
 }
 

@@ -24,6 +24,8 @@ func boundUnacknowledged(nc net.Conn) {
 		boundUnacknowledged(c.NetConn())
 	case *ca.Conn:
 		boundUnacknowledged(c.Conn)
+	case *turnTaker:
+		boundUnacknowledged(c.Conn)
 	case *prefixConn:
 		boundUnacknowledged(c.Conn)
 	case *net.TCPConn:

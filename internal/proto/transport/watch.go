@@ -1,11 +1,13 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/dial"
@@ -20,6 +22,7 @@ type watch struct {
 	opened    time.Time
 	mayDetour bool
 	cancel    context.CancelFunc // ends the dial, or closes conn
+	connected atomic.Bool        // the dial has reached a port
 
 	// pool.mu guards the rest.
 	conn      *Conn             // nil while it dials
@@ -51,6 +54,8 @@ func (w *watch) run(ctx context.Context) {
 	if w.mayDetour {
 		dialer.Network = p.detector.Network()
 	}
+	dialer.Network = notingNetwork{cmp.Or(dialer.Network, TCP()), &w.connected}
+	dialer.Timeout = cmp.Or(dialer.Timeout, dial.Timeout) + p.Spread()/2 // as in ask
 	nc, err := dialer.Dial(ctx, w.addr, Node)
 	if err != nil {
 		w.fail(err)
@@ -77,6 +82,18 @@ func (w *watch) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// A notingNetwork records whether its last dial has succeeded.
+type notingNetwork struct {
+	Network
+	connected *atomic.Bool
+}
+
+func (n notingNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	nc, err := n.Network.Dial(ctx, addr)
+	n.connected.Store(err == nil)
+	return nc, err
 }
 
 // observe records the answers in envs. It returns the watch's Uplink, if it has one.
