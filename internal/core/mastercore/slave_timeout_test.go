@@ -1,7 +1,9 @@
 package mastercore
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,4 +78,47 @@ func TestBrake_ElectionsDoNotRestartTheHold(t *testing.T) {
 		w.line("wait 1m")
 	}
 	require.Positive(t, unreachable())
+}
+
+func TestRecovery_WaitsWhileALargeFleetReturns(t *testing.T) {
+	const fleet = 110
+	for name, c := range map[string]struct {
+		atOnce  int
+		timeout time.Duration
+		marks   bool
+	}{
+		"AfterTheBrake":   {atOnce: 10},
+		"WithoutTheBrake": {atOnce: 85},
+		"ExplicitTimeout": {atOnce: 85, timeout: 15 * time.Second, marks: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, Config{PingMisses: DefaultPingMisses, ReregisterTimeout: c.timeout})
+			send := func(n int, verb string, args ...string) {
+				w.step(Received{Conn: ConnID(n), Message: w.message(verb, args)})
+				w.settle()
+			}
+			for n := 1; n <= fleet; n++ {
+				send(n, "register", fmt.Sprint("host-", n), "cpus:1")
+			}
+			w.line("leader")
+
+			back, marked := 0, false
+			wait := func() {
+				marked = strings.Contains(w.line("idle 5s"), "MarkUnreachable") || marked
+			}
+			for back < fleet-1 { // the last one is dead
+				back++
+				send(back, "reregister", fmt.Sprint("s-", back), fmt.Sprint("host-", back), "cpus:1")
+				if back >= c.atOnce && back%5 == 0 {
+					wait()
+				}
+			}
+			require.Equal(t, c.marks, marked)
+
+			for range 4 {
+				wait()
+			}
+			require.True(t, marked)
+		})
+	}
 }

@@ -11,6 +11,9 @@ import (
 // returnGrace is how long the other slaves get when one returns during a hold.
 const returnGrace = 15 * time.Second
 
+// queuingFleet is the number of slaves above which they return to a new leader in turn.
+const queuingFleet = 100
+
 // witness is how a slave is counted in the hold. The zero value is not counted.
 type witness struct {
 	counted    bool
@@ -32,7 +35,7 @@ type hold struct {
 
 	active   bool   // most witnesses are mute
 	since    moment // when they fell silent
-	graceEnd moment // of the last returnGrace
+	graceEnd moment // of the last returnGrace or extendRecovery
 }
 
 type census struct{ permanent, ephemeral tally }
@@ -102,7 +105,10 @@ func (c *Core) countWitness(s *slave, silent bool) {
 	// Registering in time after an election is no return: it must not delay a dead slave's verdict.
 	returned := was.mute && !s.witness.mute && s.state == slaveRegistered && (!was.recovering || len(c.brake.held) > 0)
 	if returned && (c.braking() && c.brakedFor() < c.cfg.BrakeHold || c.doubtsItself()) {
-		h.graceEnd = c.in(returnGrace)
+		h.graceEnd = max(h.graceEnd, c.in(returnGrace))
+	}
+	if was.recovering && s.state == slaveRegistered {
+		c.extendRecovery()
 	}
 	h.add(was, -1)
 	h.add(s.witness, 1)
@@ -113,6 +119,18 @@ func (c *Core) countWitness(s *slave, silent bool) {
 		h.since = c.tick - moment(multiplyDuration(c.pingInterval(), max(int(s.misses)-1, 0)))
 	}
 	h.active = active
+}
+
+// extendRecovery restarts a new leader's default wait when a slave of a large fleet registers late.
+// The others may be queued behind it, for as long as the leader is overloaded.
+func (c *Core) extendRecovery() {
+	interval, wait := c.cfg.Timeouts(c.counts.atStart)
+	othersMayQueue := c.counts.atStart > queuingFleet && c.counts.recovering > 0
+	isLate := c.tick > moment(interval/2)
+	mayExtend := c.cfg.ReregisterTimeout == 0 && c.tick < moment(c.cfg.BrakeHold)
+	if othersMayQueue && isLate && mayExtend {
+		c.hold.graceEnd = max(c.hold.graceEnd, c.in(wait))
+	}
 }
 
 // mutedFor is how long most witnesses have been mute, while hold.active is set.
