@@ -22,7 +22,8 @@ func (v *viewData) takenDownProblem(s *slave) offer.Problem {
 	}
 
 	window := offer.Unavailability{Start: p.Since, Duration: drainWindow}
-	if s.maintenance != nil {
+	windowIsNear := s.maintenance != nil && s.maintenance.Unavailability.Start.Sub(p.Since) < drainWindow
+	if s.down() || windowIsNear {
 		window = s.maintenance.Unavailability
 	}
 	if window.Duration > 0 && v.at.Sub(window.Start) >= window.Duration {

@@ -3,6 +3,7 @@ package mastercore
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,4 +37,14 @@ func TestTakenDown_DrainedSlaves(t *testing.T) {
 
 	w.line("wait 25h")
 	require.Equal(t, offer.SeverityWarning, severities(w)["slave-unreachable"])
+}
+
+func TestTakenDown_ADistantWindowExcusesNothing(t *testing.T) {
+	lost := time.Unix(1e9, 0)
+	v := &viewData{at: lost.Add(25 * time.Hour)}
+	for ahead, want := range map[time.Duration]offer.Severity{time.Hour: offer.SeverityInfo, 720 * time.Hour: offer.SeverityWarning} {
+		window := offer.Unavailability{Start: lost.Add(ahead), Duration: 48 * time.Hour}
+		s := &slave{state: slaveUnreachable, since: lost, drained: true, maintenance: &Maintenance{Unavailability: window}}
+		require.Equal(t, want, v.takenDownProblem(s).Severity, "a window in %v", ahead)
+	}
 }
