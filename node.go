@@ -133,6 +133,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		p.fail(err)
 	}
 	if n.awaitCluster(ctx) {
+		n.forgetExpulsion()
 		close(n.ready)
 	}
 	<-ctx.Done()
@@ -140,7 +141,9 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if s := n.Slave(); s != nil && n.leaving.Load() {
 		s.Leave()
 	}
-	return n.cfg.adviseGoneSlave(p.stopAll())
+	err = p.stopAll()
+	n.recordExpulsion(err)
+	return n.cfg.adviseGoneSlave(err)
 }
 
 func (n *Node) startParts(p *parts, dir string) error {

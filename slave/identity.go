@@ -6,12 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/uplink"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave/internal/journal"
 )
 
 // clusterName returns the name in a cluster's id, which is NAME-DIGITS.
@@ -22,15 +24,35 @@ func clusterName(id offer.ClusterID) string {
 	return string(id)
 }
 
+func lastRegistration(records []slavecore.Record) (last *slavecore.Registered) {
+	for _, r := range records {
+		if r, ok := r.(*slavecore.Registered); ok {
+			last = r
+		}
+	}
+	return last
+}
+
+// openJournal begins a new journal in place of a gone slave's, if the masters have readmitted its host.
+func (s *Slave) openJournal() (*journal.Journal, []slavecore.Record, error) {
+	j, records, err := journal.Open(s.workDir.Journal())
+	was, gone := lastRegistration(records), ca.Of(s.cfg.TLS).GoneSlave()
+	if gone == "" || was == nil || string(was.Slave.ID) != gone {
+		return j, records, err
+	}
+
+	s.cfg.Logger.Warn("the slave was marked gone and has a new token; registering as a new slave", "former", gone)
+	_ = j.Close() // nothing was written
+	if err := s.workDir.RetireJournal(); err != nil {
+		return nil, nil, fmt.Errorf("slave: retire the journal of %s: %w", gone, err)
+	}
+	return journal.Open(s.workDir.Journal())
+}
+
 // checkIdentity refuses a configuration that contradicts the registration in the journal. It runs
 // before any contact with a master, which would order the slave to kill its tasks.
 func (s *Slave) checkIdentity(records []slavecore.Record) error {
-	var was *slavecore.Registered
-	for _, r := range records {
-		if r, ok := r.(*slavecore.Registered); ok {
-			was = r
-		}
-	}
+	was := lastRegistration(records)
 	if name := s.cfg.PreferredHostname; name != "" && (was == nil || was.Slave.Hostname == name) {
 		s.cfg.Hostname = name
 	}

@@ -24,7 +24,7 @@ import (
 // recover replays the journal, creates the core and opens the runner. It sends nothing and starts
 // no framework's task.
 func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
-	j, records, err := journal.Open(s.workDir.Journal())
+	j, records, err := s.openJournal()
 	if err != nil {
 		return nil, err
 	}

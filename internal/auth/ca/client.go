@@ -50,6 +50,8 @@ type Request struct {
 	Groups  []string `json:"groups,omitempty"` // that the token must grant
 	Address string   `json:"address,omitempty"`
 	Hosts   []string `json:"hosts,omitempty"`
+
+	Readmission *Readmission `json:"readmission,omitempty"`
 }
 
 // A Response answers a Request.

@@ -36,6 +36,7 @@ type Identity struct {
 	replicas *Replicas // nil without a secret
 
 	tokenMasters []string // of the join token that the node was started with; never stored
+	goneSlave    string   // see GoneSlave; never stored
 
 	contactsMu sync.Mutex
 	contacts   []string

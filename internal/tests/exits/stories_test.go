@@ -5,6 +5,7 @@ package exits
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
@@ -151,4 +152,67 @@ func TestJoin_AdviceForAGoneSlave(t *testing.T) {
 			require.NoError(t, m.start())
 		})
 	}
+}
+
+func TestJoin_OnlyItsOwnNewTokenReadmitsAGoneSlave(t *testing.T) {
+	const create = "token create --join --group slave"
+	for name, tc := range map[string]struct {
+		uses     string // of the token with which it first joins
+		wasOff   bool
+		rotated  bool // the fleet has got another shared token since
+		restarts int
+	}{
+		"ToldWhileRunning":   {uses: "1"},
+		"WasOff":             {uses: "1", wasOff: true, restarts: 1},
+		"LastUseOfSameToken": {uses: "2", restarts: 3},
+		"SharedToken":        {uses: "9", rotated: true, restarts: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, func(t *testing.T, c *cluster) {
+				c.slaveToken = c.newToken(create + " --uses " + tc.uses)
+				m := c.join("going", permanent)
+				c.apply(appWithVolume("db", ""))
+				volumes, _ := filepath.Glob(c.path("going", "slave", "volumes", "roles", "*", "*"))
+				require.Len(t, volumes, 1)
+				if tc.rotated {
+					m.token = c.newToken(create + " --uses 9")
+				}
+				if tc.wasOff {
+					require.NoError(t, m.stop())
+				}
+
+				c.run("gone --yes going")
+				time.Sleep(20 * time.Second)
+				for range tc.restarts {
+					require.Error(t, m.start(), "a restart must not undo meros gone")
+				}
+
+				m.token = c.newToken(create)
+				require.NoError(t, m.start())
+				require.EqualValues(t, "s-2", m.Slave().ID())
+				require.DirExists(t, volumes[0])
+
+				require.NoError(t, m.stop())
+				m.token = c.newToken(create)
+				require.NoError(t, m.start())
+				require.EqualValues(t, "s-2", m.Slave().ID())
+			})
+		})
+	}
+}
+
+func TestJoin_ARevokedSlaveKeepsItsID(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		m := c.join("ash", permanent)
+		require.NoError(t, m.stop())
+		id, err := ca.Open(c.path("ash", "pki"), nil)
+		require.NoError(t, err)
+		c.run("ca revoke " + ca.SubjectOf(id.Leaf()).ID)
+		time.Sleep(5 * time.Second)
+		require.ErrorIs(t, m.start(), ca.ErrRevoked)
+
+		m.token = c.newToken("token create --join --group slave")
+		require.NoError(t, m.start())
+		require.EqualValues(t, "s-1", m.Slave().ID())
+	})
 }

@@ -94,6 +94,9 @@ func (s *Service) admitHolder(r *http.Request, in ca.Request) (answer ca.Respons
 	default:
 		g.Uses--
 	}
+	if err := s.checkReadmission(in.Readmission, it.Key, g.Uses); err != nil {
+		return answer, h, offer.Refuse(offer.ReasonInvalidField, "readmission: "+err.Error())
+	}
 	if answer, h, err = s.Issue(state, subject, csr); err != nil {
 		return answer, h, err
 	}
@@ -106,6 +109,26 @@ func (s *Service) admitHolder(r *http.Request, in ca.Request) (answer ca.Respons
 	}
 	s.env.Log.Info("issued a certificate", "certificate", h.ID, "principal", h.Principal, "hosts", h.Hosts, "token", it.Key, "remote", r.RemoteAddr)
 	return answer, h, nil
+}
+
+// checkReadmission lets the host of a gone slave return only with a token that was made for it. With
+// its old token, or one that a fleet shares, a mere restart would undo the operator's decision.
+func (s *Service) checkReadmission(r *ca.Readmission, token string, usesLeft int) error {
+	if r == nil {
+		return nil
+	}
+
+	var former ca.Holder
+	known := items.Get(s.env.Items.Current(), items.HolderKind, r.Holder, &former) != nil
+	switch {
+	case !s.env.Registry().Gone(offer.SlaveID(r.Slave)):
+		return fmt.Errorf("slave %.64q is not gone", r.Slave)
+	case !known:
+		return fmt.Errorf("certificate %.64q is not on record", r.Holder)
+	case former.Token == token, usesLeft > 0:
+		return errors.New("the token is shared, or the slave has used it before (allowed: a new token with one use)")
+	}
+	return nil
 }
 
 func checkJoin(in ca.Request, g ca.Grant) error {

@@ -60,8 +60,8 @@ type Config struct {
 	// Dir holds the credentials, for one process at a time. It is created with mode 0700. Required.
 	Dir string
 	// Token is a join token. It is spent only if Dir has no credentials, or they have expired or were
-	// refused by the masters. A master with a log asks the token's masters whether a restore has
-	// replaced it. Defaults to none.
+	// refused by the masters, or to readmit a node's slave that was marked gone. A master with a log
+	// asks the token's masters whether a restore has replaced it. Defaults to none.
 	Token string
 	// Address is the HOST:PORT that the node advertises. Its host goes into the certificate. It is
 	// required for a master, a slave that is to be dialled, and a framework that serves HTTPS. A
@@ -102,8 +102,11 @@ func Open(ctx context.Context, cfg Config) (*Credentials, error) {
 	case cfg.Token == "":
 		return nil, fmt.Errorf("pki: %s: %w", cfg.Dir, ErrNoCredentials)
 	}
+	if id != nil && cfg.Token != "" {
+		id = cmp.Or(readmit(ctx, cfg, id, log), id)
+	}
 	if id == nil || id.Unusable() && cfg.Token != "" {
-		switch joined, err := join(ctx, cfg, log); {
+		switch joined, err := join(ctx, cfg, nil, log); {
 		case err == nil:
 			id = joined
 		case id == nil:
@@ -158,7 +161,31 @@ func adviceForOtherHost(cfg Config, id *ca.Identity) string {
 		"to restore or copy a cluster on other hosts, see meros backup restore --help and meros backup copy --help", cfg.Address, member)
 }
 
-func join(ctx context.Context, cfg Config, log *slog.Logger) (*ca.Identity, error) {
+// readmit returns a new identity if the node's slave is gone and the token lets it return, or else nil.
+func readmit(ctx context.Context, cfg Config, former *ca.Identity, log *slog.Logger) *ca.Identity {
+	wanted := former.WantedReadmission()
+	if wanted == nil {
+		return nil
+	}
+
+	// The token may name masters that no longer exist, while the certificate still works.
+	const patience = 15 * time.Second
+	if !former.Unusable() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
+	}
+
+	id, err := join(ctx, cfg, wanted, log)
+	if err != nil {
+		log.Info("keeping the slave's ID", "slave", wanted.Slave, "err", err)
+		return nil
+	}
+	id.SetGoneSlave(wanted.Slave)
+	return id
+}
+
+func join(ctx context.Context, cfg Config, readmission *ca.Readmission, log *slog.Logger) (*ca.Identity, error) {
 	token, err := ca.ParseToken(cfg.Token)
 	if err != nil {
 		return nil, err
@@ -174,7 +201,8 @@ func join(ctx context.Context, cfg Config, log *slog.Logger) (*ca.Identity, erro
 	if len(token.Masters) == 1 && token.Masters[0] == cfg.Address {
 		log.Warn("the join token names only this node's own address, where no master can answer; make a new token", "address", cfg.Address)
 	}
-	if err := ca.Join(ctx, cfg.Dir, token, ca.Request{Groups: cfg.Groups, Address: cfg.Address, Hosts: hosts}, log); err != nil {
+	request := ca.Request{Groups: cfg.Groups, Address: cfg.Address, Hosts: hosts, Readmission: readmission}
+	if err := ca.Join(ctx, cfg.Dir, token, request, log); err != nil {
 		return nil, err
 	}
 	id, err := ca.Open(cfg.Dir, log)

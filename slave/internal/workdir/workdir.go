@@ -25,6 +25,7 @@ import (
 //	meta/journal                                  what the slave must remember
 //	meta/journal.end                              how much of the journal is flushed
 //	meta/reservations                             a backup of the slave's ID, reservations and volumes
+//	meta/*.gone                                   those three, of a gone slave whose host was readmitted
 //	meta/instance                                 the name of its cgroups during this boot
 //	meta/history/...                              records of ended tasks
 //	slaves/SLAVE/frameworks/F/tasks/T             sandboxes of tasks,
@@ -131,6 +132,17 @@ func (d *Dir) Journal() string { return filepath.Join(d.Path, "meta", "journal")
 
 // Reservations returns the path of the backup of reservations.
 func (d *Dir) Reservations() string { return filepath.Join(d.Path, "meta", "reservations") }
+
+// RetireJournal renames the files that have the slave's ID. The journal goes last, so that a crash
+// leaves either the old slave or none.
+func (d *Dir) RetireJournal() error {
+	for _, path := range []string{d.Reservations(), d.Journal() + ".end", d.Journal()} {
+		if err := os.Rename(path, path+".gone"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return osfile.SyncDir(filepath.Dir(d.Journal()))
+}
 
 // History returns the directory with the records of ended tasks.
 func (d *Dir) History() string { return filepath.Join(d.Path, "meta", "history") }
