@@ -29,15 +29,14 @@ func TestConcurrency_CallsShareResources(t *testing.T) {
 	}
 }
 
-// The launcher encodes resources again unless they are the same as the last call's.
-func TestConcurrency_DividesResourcesOnce(t *testing.T) {
+func TestConcurrency_TasksAreTheCallers(t *testing.T) {
 	f := obey.With(task.Options{Warm: true, Concurrency: 100})
 	first, err := f.Task("a", order{})
 	require.NoError(t, err)
 	first.Task.Limits[0].Amount = offer.NoLimit
 	second, err := f.Task("b", order{})
 	require.NoError(t, err)
-	require.True(t, first.Task.Resources.Same(second.Task.Resources))
+	require.False(t, first.Task.Resources.Same(second.Task.Resources))
 	require.EqualValues(t, 1000, second.Task.Limits[0].Amount, "each task has its own limits")
 }
 
