@@ -306,6 +306,9 @@ func (c *call) do(r Request) (Result, *spec.Error) {
 	if bad == nil && (c.r.Method == http.MethodDelete || r.Do == KillInstances) {
 		httpguard.LogDeletion(c.m.log, c.r)
 	}
+	if bad == nil && !r.DryRun && len(result.Destroyed) > 0 {
+		c.nameDestroyed(result.Destroyed)
+	}
 	for _, w := range lenient.WarningHeaders(append(slips, result.Warnings...)) {
 		c.w.Header().Add("Warning", w)
 	}

@@ -17,14 +17,29 @@ import (
 // checkDryRun refuses a request for a dry run that would not be served as one.
 func (c *call) checkDryRun(body []byte) *spec.Error {
 	dry, _ := c.flag("dryRun", false) // any other value is refused below
-	putsGroup := c.r.Method == http.MethodPut && strings.HasPrefix(c.path+"/", "/v2/groups/")
-	if dry && putsGroup || strings.HasPrefix(c.path, "/v2/plan/") {
+	if dry && c.putsGroup() || strings.HasPrefix(c.path, "/v2/plan/") {
 		return nil
 	}
 	if err := httpguard.CheckDryRun(c.r, body); err != nil {
 		return spec.Errorf(400, "%v (allowed: PUT /v2/groups/ID?dryRun=true, and POST /v2/plan/apps, /pods or /groups/ID).", err)
 	}
 	return nil
+}
+
+func (c *call) putsGroup() bool {
+	return c.r.Method == http.MethodPut && strings.HasPrefix(c.path+"/", "/v2/groups/")
+}
+
+// maxDestroyedNamed keeps the header within what proxies accept.
+const maxDestroyedNamed = 10
+
+// nameDestroyed uses a header, because some clients fail on a field that they do not know.
+func (c *call) nameDestroyed(volumes []string) {
+	named := strings.Join(volumes[:min(len(volumes), maxDestroyedNamed)], ", ")
+	if more := len(volumes) - maxDestroyedNamed; more > 0 {
+		named += fmt.Sprintf(", and %d more", more)
+	}
+	c.w.Header().Set("Meros-Destroyed-Volumes", named)
 }
 
 // checkNoBody is for routes that act on everything unless their path or query limits them.
@@ -65,7 +80,11 @@ func (c *call) querySlips() (slips []string) {
 	if c.bodyRead { // meros apply sends it with every definition
 		c.known = append(c.known, "partialUpdate")
 	}
-	allowed := strings.Join(slices.Compact(slices.Sorted(slices.Values(c.known))), ", ")
+	useful := slices.Compact(slices.Sorted(slices.Values(c.known)))
+	if !c.putsGroup() { // other routes only tolerate dryRun=false
+		useful = slices.DeleteFunc(useful, func(name string) bool { return name == "dryRun" })
+	}
+	allowed := strings.Join(useful, ", ")
 
 	query, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 func (s *site) send(request string) (status int, answer string) {
 	words := append(strings.SplitN(request, " ", 3), "")
 	status, header, answer := s.call(words[0], words[1], words[2])
-	return status, answer + header.Get("Warning")
+	return status, answer + header.Get("Warning") + header.Get("Meros-Destroyed-Volumes")
 }
 
 // internal/tests/slips derives many more.
@@ -34,12 +34,12 @@ func TestSlips_DestroyNoVolume(t *testing.T) {
 		{`DELETE /v2/apps/shop/db/tasks?wipe=true&wipe=false`, 400, `several values`},
 		{`DELETE /v2/apps/shop/db/tasks?wipe=true {"host":"x"}`, 400, `would be ignored`},
 		{`DELETE /v2/apps/shop//db`, 400, `send DELETE /v2/apps/shop/db"`},
-		{`DELETE /v2/apps/shop/db?wipe=false`, 400, `is not known`},
+		{`DELETE /v2/apps/shop/db?wipe=false`, 400, `is not known (allowed: extensions, force`},
 		{`DELETE /v2/apps/shop/db?dryRun=true`, 400, `dry run`},
 		{`DELETE /v2/groups/?force`, 400, `ends in /`},
 		{`PUT /v2/groups?force {"id":"/shop/","apps":[]}`, 400, `should be \"/shop\"`},
 		{`PUT /v2/groups/shop/?force {"id":"shop/","apps":[]}`, 400, `ends in /`},
-		{`PUT /v2/groups/shop?force&dry_run=true {"apps":[]}`, 400, `dry run`},
+		{`PUT /v2/groups/shop?force&dry_run=true {"apps":[]}`, 400, `dry run in a way that`},
 		{`PUT /v2/groups/shop?force&dryRun= {"apps":[]}`, 200, `"destroyedVolumes":["shop_db.`},
 		{`PUT /v2/apps/web?force {"cpus":1000,"instances":1}`, 200, `deploymentId`},
 		{`PUT /v2/apps/web?force= {"instances":2}`, 409, `locked`},
@@ -54,6 +54,7 @@ func TestSlips_DestroyNoVolume(t *testing.T) {
 
 	status, answer = s.send("DELETE /v2/apps//shop/db?force=true&dryRun=false {}")
 	require.Equal(t, 200, status, answer)
+	require.Contains(t, answer, "shop_db.")
 }
 
 func TestGroups_IDInTheBody(t *testing.T) {

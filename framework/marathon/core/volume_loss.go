@@ -71,14 +71,28 @@ func (c *Core) lostVolume(a *app) string {
 	return ""
 }
 
-func restoreAdvice(volume string) string {
-	return fmt.Sprintf("Bring the data back with meros volumes restore %s FILE, or start empty with meros volumes delete %[1]s", volume)
+func awaitsOperatorProblem(h *idleVolume) offer.Problem {
+	id := h.volumeID(h.Empty[0])
+	p := offer.Problem{Code: "volume-awaits-operator", Severity: offer.SeverityCritical, Kind: "service", Subject: h.App,
+		Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", id),
+		Advice:  fmt.Sprintf("Bring the data back with meros volumes restore %s FILE, or start empty with meros volumes delete %[1]s", id)}
+	if !h.Gone { // another of its volumes is back, and the record does not say how they were lost
+		p.Message = fmt.Sprintf("has an instance that does not start: volume %s has yet to get its data back", id)
+		p.Advice = recoverAdvice(id)
+	}
+	return p
+}
+
+func recoverAdvice(volume string) string {
+	return fmt.Sprintf("While the data are in their slave's trash, an operator brings them back with meros volumes recover %s. "+
+		"Otherwise use a backup with meros volumes restore %[1]s FILE, or start empty with meros volumes delete %[1]s", volume)
 }
 
 // missingVolumeAdvice begins with absent slaves, because a restored store knows nothing of later moves.
 func missingVolumeAdvice(volume string) string {
 	return fmt.Sprintf("After a restore, first start every slave that is away, also those that joined after the backup: "+
-		"if the volume was moved to one, the instance follows it. Otherwise bring the data back with meros volumes restore %s FILE. "+
+		"if the volume was moved to one, the instance follows it. If it was deleted and is still in the trash, an operator runs meros volumes recover %s. "+
+		"Otherwise bring the data back with meros volumes restore %[1]s FILE. "+
 		"Only if no slave has the data, start empty with meros volumes delete %[1]s", volume)
 }
 
@@ -97,10 +111,7 @@ func (c *Core) volumeProblems(a *app) []offer.Problem {
 		out = append(out, placeholderProblem(h))
 	}
 	if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.awaitsOperator() && !h.isPlaceholder() }); n >= 0 {
-		h := a.idleVolumes[n]
-		out = append(out, offer.Problem{Code: "volume-awaits-operator", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id,
-			Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", h.volumeID(h.Empty[0])),
-			Advice:  restoreAdvice(h.volumeID(h.Empty[0]))})
+		out = append(out, awaitsOperatorProblem(a.idleVolumes[n]))
 	}
 	if i := a.firstResident(func(i *instance) bool { return i.notResized != "" }); i != nil {
 		p := inventory.NotResized(i.notResized)
@@ -146,7 +157,7 @@ func (c *Core) volumeWait(a *app) string {
 			return fmt.Sprintf("an instance's volumes were deleted: bring the data back with meros volumes recover %s, or start empty with meros volumes delete %[1]s", h.volumeID(0))
 		}
 		if id := c.lostVolume(a); id != "" {
-			return fmt.Sprintf("an instance has lost its volumes, and needs meros volumes restore %s FILE or meros volumes delete %[1]s", id)
+			return fmt.Sprintf("an instance has lost its volumes, and needs meros volumes recover %s (from the trash), meros volumes restore %[1]s FILE or meros volumes delete %[1]s", id)
 		}
 		if slices.ContainsFunc(a.idleVolumes, c.stoppedByHold) {
 			return "an instance is held by a command that copies or deletes its volumes"

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -75,6 +74,5 @@ func (c *Core) addPlaceholders(f *draft) {
 func placeholderProblem(h *idleVolume) offer.Problem {
 	return offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical, Kind: "service", Subject: h.App,
 		Message: "has an instance that does not start: its volumes were deleted with the app, which a cancel or a rollback has brought back",
-		Advice: fmt.Sprintf("While the data are in their slave's trash, an operator brings them back with meros volumes recover %s. "+
-			"Otherwise use a backup with meros volumes restore %[1]s FILE, or start empty with meros volumes delete %[1]s", h.volumeID(0))}
+		Advice:  recoverAdvice(h.volumeID(0))}
 }

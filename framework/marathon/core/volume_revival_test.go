@@ -100,3 +100,9 @@ func TestDryRun_KillsAndCancelsNothing(t *testing.T) {
 	do("run", "db1") // it stores the instance again
 	require.NotContains(t, do("next-leader", ""), "kill db1")
 }
+
+func TestRevival_AdvisesRecoveringTheSecondVolume(t *testing.T) {
+	p := awaitsOperatorProblem(&idleVolume{ID: "db.x", App: "/db", Slave: "s1", Empty: []int{1}})
+	require.NotContains(t, p.Message, "gone")
+	require.Contains(t, p.Advice, "meros volumes recover db.x.1")
+}

@@ -36,7 +36,7 @@ func TestSurvey_AppStoppedByRelease4WaitsForItsLostVolumes(t *testing.T) {
 	require.Empty(t, w.waits)
 	require.Contains(t, w.problemCodes(), "volume-missing")
 	missing := w.c.problems[slices.Index(w.problemCodes(), "volume-missing")]
-	require.Regexp(t, "first start every slave that is away.*Only if no slave has the data, start empty", missing.Advice)
+	require.Regexp(t, "first start every slave that is away.*meros volumes recover .*Only if no slave has the data, start empty", missing.Advice)
 	require.Contains(t, do("change-volumes", `{"action":"acknowledge"}`, "/db", "db1"), "answer 409")
 
 	do("change-volumes", `{"action":"hold","stop":true}`, "/db", "db1")

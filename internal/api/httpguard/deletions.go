@@ -15,10 +15,10 @@ func LogDeletion(log *slog.Logger, r *http.Request, details ...any) {
 	log.Info("deleted on request", append(request, details...)...)
 }
 
-// LogDeletions calls LogDeletion for each DELETE that next answers with success.
+// LogDeletions calls LogDeletion for each DELETE that next answers with success, except dry runs.
 func LogDeletions(log *slog.Logger, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodDelete {
+		if r.Method != http.MethodDelete || dryRunParameter(r.URL.RawQuery) != "" {
 			next.ServeHTTP(w, r)
 			return
 		}

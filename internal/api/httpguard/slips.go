@@ -23,7 +23,7 @@ func CheckDryRun(r *http.Request, body []byte) error {
 	if name == "" {
 		return nil
 	}
-	return fmt.Errorf("%.40q asks for a dry run that this route does not have, so nothing was changed", name)
+	return fmt.Errorf("%.40q asks for a dry run in a way that this route does not support, so nothing was changed", name)
 }
 
 // asksForDryRun accepts dryRun, dry_run, --dry-run and their misspellings.

@@ -3,6 +3,8 @@ package httpguard
 import (
 	"bytes"
 	"io"
+	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -41,4 +43,13 @@ func FuzzPeekBody(f *testing.F) {
 		require.ErrorIs(t, err, ErrBusy)
 		require.Equal(t, string(body), string(read))
 	})
+}
+
+func TestLogDeletions_LeavesDryRunsOut(t *testing.T) {
+	for query, logged := range map[string]bool{"": true, "dry_run=false": true, "dry_run=true": false} {
+		var log bytes.Buffer
+		h := LogDeletions(slog.New(slog.NewTextHandler(&log, nil)), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("DELETE", "/?"+query, nil))
+		assert.Equal(t, logged, log.Len() > 0, query)
+	}
 }

@@ -68,18 +68,21 @@ func (c Client) ChangeVolumes(ctx context.Context, app string, q VolumeRequest) 
 	return h, err
 }
 
-// DescribeVolumes names the volumes that are destroyed with an app or a pod.
-func DescribeVolumes(sets []Volumes, app string) (described []string) {
+// DescribeVolumes names the volumes that are destroyed with an app or a pod. nameSlave may be nil.
+func DescribeVolumes(sets []Volumes, app string, nameSlave func(offer.SlaveID) string) (described []string) {
+	if nameSlave == nil {
+		nameSlave = func(id offer.SlaveID) string { return string(id) }
+	}
 	for _, set := range sets {
 		if set.App != app || set.State == "orphaned" {
 			continue
 		}
 		if len(set.Paths) == 0 { // a rollback has taken them out of the definition
-			described = append(described, fmt.Sprintf("the volumes of instance %s (on slave %s)", set.ID, set.Slave))
+			described = append(described, fmt.Sprintf("the volumes of instance %s (on slave %s)", set.ID, nameSlave(set.Slave)))
 		}
 		for n, path := range set.Paths {
 			if !slices.Contains(set.Empty, n) {
-				described = append(described, fmt.Sprintf("volume %s.%d (%s, %d MiB on slave %s)", set.ID, n, path, set.Sizes[n], set.Slave))
+				described = append(described, fmt.Sprintf("volume %s.%d (%s, %d MiB on slave %s)", set.ID, n, path, set.Sizes[n], nameSlave(set.Slave)))
 			}
 		}
 	}

@@ -29,13 +29,13 @@ To get them back, apply their files again, or restore a backup of the masters. P
 
 FRAMEWORK is an id or a name. It can never register with the same id again. To stop a framework and keep
 its state, stop its process instead.`
-	cmdutil.AddYes(cmd)
+	cmdutil.AddConfirmationFlags(cmd)
 	return cmd
 }
 
 func teardown(cmd *cobra.Command, c *client.Client, args []string) error {
 	id, err := cmdutil.FrameworkID(cmd.Context(), c, args[0])
-	if errors.Is(err, client.ErrNotFound) {
+	if errors.Is(err, client.ErrNotFound) && !cmdutil.IsDryRun(cmd) {
 		return teardownUnseen(cmd, c, offer.FrameworkID(args[0]), err)
 	}
 	if err != nil {
@@ -51,7 +51,11 @@ func teardown(cmd *cobra.Command, c *client.Client, args []string) error {
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "and %d more", more)
 	}
 	cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", teardownWayBack)
-	if err := confirmRemoval(cmd, args[0], string(id), f.Name, fmt.Sprintf("framework %s can never come back: %s", id, teardownLoss)); err != nil {
+	what := fmt.Sprintf("framework %s can never come back: %s", id, teardownLoss)
+	if cmdutil.IsDryRun(cmd) {
+		return cmdutil.PrintDryRun(cmd, what)
+	}
+	if err := confirmRemoval(cmd, args[0], string(id), f.Name, what); err != nil {
 		return err
 	}
 

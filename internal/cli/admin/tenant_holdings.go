@@ -87,6 +87,13 @@ func (s tenantScope) remedy(item work.Item) (command string, owned bool) {
 	return "meros apps delete", s.may(access.WriteApp, o)
 }
 
+// hasDataOf reports whether the volumes of an app or an object are the tenant's. One that an operator
+// has applied for the tenant may run in another role.
+func (s tenantScope) hasDataOf(owner work.Item) bool {
+	_, owned := s.remedy(owner)
+	return s.hasRole(owner.Role) || owner.Name != "" && owned
+}
+
 // maxHoldingsShown is how many things of one kind a refusal names.
 const maxHoldingsShown = 5
 

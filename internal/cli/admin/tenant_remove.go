@@ -43,7 +43,7 @@ func newTenantRemove() *cobra.Command {
 It deletes no work and no data: while the tenant has any, it lists them and changes nothing.
 If it is interrupted, run it again.`
 	cmd.Flags().BoolVar(&ignoreAbsent, "ignore-absent-slaves", false, "go on although slaves that are not connected may have tasks or volumes of the tenant")
-	cmdutil.AddYes(cmd)
+	cmdutil.AddConfirmationFlags(cmd)
 	cmdutil.AddJSON(cmd)
 	return cmd
 }
@@ -85,11 +85,15 @@ func (r *tenantRemoval) run(ctx context.Context, name string) (err error) {
 	if err := r.checkEmpty(ctx); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
-	trash, err := r.catalog.NameTrash(r.hasRole) // it is no obstacle: a later tenant of the name cannot read it
+	trash, err := r.catalog.NameTrash(r.hasDataOf) // it is no obstacle: a later tenant of the name cannot read it
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
-	if err := cmdutil.Confirm(r.cmd, "This removes the tenant "+name+", and revokes its members' tokens and certificates"); err != nil {
+	what := "This removes the tenant " + name + ", and revokes its members' tokens and certificates"
+	if cmdutil.IsDryRun(r.cmd) {
+		return cmdutil.PrintDryRun(r.cmd, what)
+	}
+	if err := cmdutil.Confirm(r.cmd, what); err != nil {
 		return err
 	}
 	roles, err := r.client.Roles(ctx)

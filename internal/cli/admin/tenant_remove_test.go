@@ -82,3 +82,17 @@ func TestTenantRules_UnfinishedRemovalWithAFurtherRole(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, scope.hasRole("legacy"))
 }
+
+func TestTenantScope_HasTheDataOfItsAppsInAnyRole(t *testing.T) {
+	scope, err := scopeOf(policyWithTenants(t, "a", "aa"), "a")
+	require.NoError(t, err)
+	for owner, want := range map[work.Item]bool{
+		{Kind: "app", Name: "/a/g/db", Role: "marathon"}:   true,
+		{Kind: "app", Name: "/aa/db", Role: "marathon"}:    false,
+		{Kind: "object", Name: "cache/a-x", Role: "cache"}: true,
+		{Kind: "object", Role: "a"}:                        true,
+		{Kind: "object", Role: "aa"}:                       false,
+	} {
+		assert.Equal(t, want, scope.hasDataOf(owner), "%v", owner)
+	}
+}

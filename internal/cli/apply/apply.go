@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/base/jsondiff"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
 )
 
 // An API sends one request to Marathon or Chronos, as client.Client.Do does.
@@ -29,6 +30,8 @@ type Options struct {
 	Connect func(ctx context.Context, framework string) (API, error)
 	// Warn receives each warning about a definition, such as a field that is ignored.
 	Warn func(string)
+	// NameSlave, if set, says what messages call a slave.
+	NameSlave func(offer.SlaveID) string
 	// Force cancels deployments of the same apps that are in progress, and Prune lets a group remove
 	// members. DryRun plans as if both were set.
 	Force, Prune, DryRun bool

@@ -84,6 +84,9 @@ func (a *Applier) planObject(ctx context.Context, d *definition) (err error) {
 	if m := faultyField().FindStringSubmatch(message); m != nil {
 		field = m[1] + "." + m[2]
 	}
+	if strings.HasPrefix(message, "has generation 0,") || strings.HasSuffix(message, "that object was deleted") {
+		message += `; to create a deleted object again, remove "generation" and "uid" from the file`
+	}
 	a.problems = append(a.problems, fmt.Sprintf("%s: object %s: %s", d.at(field), d.id, strings.TrimPrefix(message, "body: ")))
 	return nil
 }

@@ -26,7 +26,7 @@ func (a *Applier) planRemovals(ctx context.Context, d *definition) error {
 
 		switch sets, err := listVolumes(); {
 		case err == nil:
-			c.Destroys = marathonapi.DescribeVolumes(sets, c.ID)
+			c.Destroys = marathonapi.DescribeVolumes(sets, c.ID, a.NameSlave)
 		case !errors.Is(err, client.ErrNotFound):
 			return fmt.Errorf("nothing was applied: ask Marathon for the volumes of %s: %w", c.ID, err)
 		case bytes.Contains(c.Before, []byte(`"persistent"`)): // Marathon of release 3 or older lists no volumes
@@ -44,10 +44,13 @@ func (a *Applier) planRemovals(ctx context.Context, d *definition) error {
 	return nil
 }
 
-// Destroyed describes the volumes that applying destroys.
-func (a *Applier) Destroyed() (volumes []string) {
+// Destroyed describes the volumes that applying destroys, and lists their apps.
+func (a *Applier) Destroyed() (volumes, apps []string) {
 	for _, c := range a.Changes() {
-		volumes = append(volumes, c.Destroys...)
+		if len(c.Destroys) > 0 {
+			volumes = append(volumes, c.Destroys...)
+			apps = append(apps, c.ID)
+		}
 	}
-	return volumes
+	return volumes, apps
 }

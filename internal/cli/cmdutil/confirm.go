@@ -15,6 +15,22 @@ func AddYes(cmd *cobra.Command) {
 	cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation; without a terminal there is none anyway")
 }
 
+// AddConfirmationFlags adds --dry-run and --yes to a command that destroys something.
+func AddConfirmationFlags(cmd *cobra.Command) {
+	cmd.Flags().Bool("dry-run", false, "say what would be destroyed, and change nothing")
+	AddYes(cmd)
+}
+
+func IsDryRun(cmd *cobra.Command) bool {
+	dryRun, _ := cmd.Flags().GetBool("dry-run")
+	return dryRun
+}
+
+// PrintDryRun prints what the prompt would say.
+func PrintDryRun(cmd *cobra.Command, what string) error {
+	return PrintResult(cmd, map[string]any{"dry_run": true, "message": what}, "%s (dry run: nothing was changed)", what)
+}
+
 // Confirm asks for confirmation at a terminal, unless --yes is set.
 func Confirm(cmd *cobra.Command, what string) error {
 	if yes, _ := cmd.Flags().GetBool("yes"); yes || !atTerminal(cmd) {

@@ -59,7 +59,7 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 		return api.do, err
 	}
 	a, err := apply.Plan(ctx, cmd.InOrStdin(), slices.Concat(f.files, args),
-		apply.Options{Connect: connect, Warn: warn, Force: f.force, Prune: f.prune, DryRun: f.dryRun})
+		apply.Options{Connect: connect, Warn: warn, NameSlave: s.slaveNamer(ctx), Force: f.force, Prune: f.prune, DryRun: f.dryRun})
 	if problems, ok := errors.AsType[apply.Problems](err); ok {
 		for _, p := range problems {
 			warn(p)
@@ -77,17 +77,20 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 		warn("warning: " + text)
 	}
 	warnIfApplyUndoesScale(cmd, a)
+	destroyed, owners := a.Destroyed()
+	if len(destroyed) > 0 {
+		wayBack := s.wayBackOfOwners(cmd, owners...)
+		defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", wayBack)
+	}
+
 	var started []apply.Rollout
 	if f.dryRun {
 		err = a.EstimateFit(ctx, s.master)
 	} else {
 		started, err = a.Submit(ctx)
 	}
-	if destroyed := a.Destroyed(); len(destroyed) > 0 {
-		if err != nil && !f.dryRun {
-			warn("warning: the part that was applied may have destroyed " + strings.Join(destroyed, ", "))
-		}
-		defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", appWayBack)
+	if err != nil && !f.dryRun && len(destroyed) > 0 {
+		warn("warning: the part that was applied may have destroyed " + strings.Join(destroyed, ", "))
 	}
 	if err == nil {
 		err = f.print(cmd, a.Changes())

@@ -20,7 +20,7 @@ func newApps() *cobra.Command {
 	remove.Long = `Delete an app or a pod, kill its instances, and destroy its persistent volumes, which it names first.
 To stop an app and keep its data, scale it to 0. To undo a deletion, apply the definition again, and have
 an operator run meros volumes recover while the data are in the slave's trash: up to a day by default.`
-	cmdutil.AddYes(remove)
+	cmdutil.AddConfirmationFlags(remove)
 	show := apiCommand("show APP", "Print the definition of an app or a pod as JSON", marathonName, showApp)
 	cmdutil.AddJSON(show)
 	cmd.AddCommand(show, remove, newAppsVersions(), newAppsRollback(),
@@ -50,6 +50,7 @@ func countOrDash(n *int) string {
 type foundApp struct {
 	marathonapi.Status
 	marathon marathonapi.Client
+	session  *restSession // set only for an appChange
 }
 
 func findApp(ctx context.Context, api *restAPI, name string) (*foundApp, error) {
@@ -58,7 +59,7 @@ func findApp(ctx context.Context, api *restAPI, name string) (*foundApp, error) 
 		return nil, err
 	}
 	app, err := pickByName("app", name, apps, func(a marathonapi.Status) string { return a.ID })
-	return &foundApp{app, api.marathon()}, err
+	return &foundApp{Status: app, marathon: api.marathon()}, err
 }
 
 func showApp(cmd *cobra.Command, api *restAPI, args []string) error {
@@ -91,8 +92,9 @@ func deployCommand(use, short string, change appChange) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		app.session = s
 		version, err := change(cmd, app, f.force, args[1:])
-		if err != nil {
+		if err != nil || cmdutil.IsDryRun(cmd) {
 			return err
 		}
 		outcome := f.follow(cmd, s, app.marathon, apply.Rollout{Version: version, IDs: []string{app.ID}})

@@ -32,12 +32,12 @@ func newJobs() *cobra.Command {
 	cmdutil.AddJSON(cmd)
 	remove := jobCommand("delete JOB", "Delete a job with its history, and kill its runs", func(cmd *cobra.Command, api *restAPI, job chronos.Job) error {
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "deleting job %s removes its definition and its history; to define it again, apply its file", job.Name)
-		if err := cmdutil.ConfirmDeletion(cmd, cmd.Flags().Arg(0), job.Name, "This deletes the job "+job.Name+" and kills its runs"); err != nil {
+		if goOn, err := confirmDestruction(cmd, cmd.Flags().Arg(0), job.Name, "This deletes the job "+job.Name+" and kills its runs"); !goOn {
 			return err
 		}
 		return changeJob(cmd, api, http.MethodDelete, job.Name, "deleted")
 	})
-	cmdutil.AddYes(remove)
+	cmdutil.AddConfirmationFlags(remove)
 	show := jobCommand("show JOB", "Print a job as JSON", func(cmd *cobra.Command, _ *restAPI, job chronos.Job) error {
 		return cmdutil.PrintJSON(cmd.OutOrStdout(), job)
 	})

@@ -183,7 +183,7 @@ Their data then wait in the trash: apply the object again, and use meros volumes
 	cmd.Flags().BoolVar(&f.force, "force", false, "skip the kind's finalizer, and remove the object before its tasks have ended")
 	cmd.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait until the object is gone")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "fail if the object is not gone after this long; the deletion continues; by default no limit")
-	addConfirmationFlags(cmd)
+	cmdutil.AddConfirmationFlags(cmd)
 	return cmd
 }
 
@@ -214,7 +214,7 @@ func (f *deleteFlags) run(cmd *cobra.Command, s *restSession, args []string) err
 	what := fmt.Sprintf("This deletes %s and stops its tasks (%d)", id, o.TaskCount)
 	var destroyed string
 	if f.wipe && len(o.Volumes) > 0 {
-		destroyed = nameObjectVolumes(cmd, s, o) + "; " + cmdutil.VolumeWayBack
+		destroyed = nameObjectVolumes(cmd, s, o) + "; " + s.wayBackOfOwners(cmd, kind+"/"+name)
 		what += ", and destroys " + destroyed
 	} else if len(o.Volumes) > 0 && !o.Deleting {
 		return fmt.Errorf("%s has persistent volumes; --wipe deletes it with their data", id)

@@ -46,6 +46,7 @@ type volume struct {
 	n    int                  // its number in set
 
 	controller *restAPI    // nil unless it is a controller's
+	running    bool        // its controller has a running task on it
 	entry      *trashEntry // nil unless save was given an entry of the trash
 }
 
@@ -56,7 +57,10 @@ type volumeList struct {
 	marathon  marathonapi.Client
 	volumes   []*volume
 	connected []client.Slave // those with an HTTP address
+	absent    []client.Slave // those that are away, but not gone
 	unasked   error          // why Marathon, which runs, did not answer
+
+	trashHidden bool // findTrash has learned that the caller is no operator
 }
 
 func newVolumes() *cobra.Command {
@@ -106,6 +110,8 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 		hosts[row.ID] = row.Slave
 		if row.State == "connected" && row.Address != "" {
 			inv.connected = append(inv.connected, row.Slave)
+		} else if row.State != "connected" && row.State != "gone" {
+			inv.absent = append(inv.absent, row.Slave)
 		}
 		for _, r := range row.Full.Volumes() {
 			if row.State == "gone" {
@@ -158,9 +164,13 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 // connect returns a client of a slave.
 func (inv *volumeList) connect(s client.Slave) (*client.Client, error) {
 	if s.State == "gone" || s.State == "unreachable" || s.Address == "" {
-		return nil, fmt.Errorf("slave %s (%s) is %s and cannot be asked", s.Hostname, s.ID, s.State)
+		return nil, errAbsent(s)
 	}
 	return inv.master.Slave(s)
+}
+
+func errAbsent(s client.Slave) error {
+	return fmt.Errorf("slave %s (%s) is %s and cannot be asked", s.Hostname, s.ID, s.State)
 }
 
 // slaveVolumes is a slave's list of its volumes.
@@ -172,6 +182,7 @@ type slaveVolumes struct {
 	KeepsAttributes bool `json:"keeps_attributes"`
 
 	Trash        []trashEntry
+	TrashHidden  bool  `json:"trash_hidden"`
 	TrashSeconds int64 `json:"trash_seconds"` // zero if it has no trash
 	TrashRoom    int64 `json:"trash_room"`    // bytes that may be written before the last entry is purged
 }
@@ -221,7 +232,11 @@ func listVolumes(cmd *cobra.Command, s *restSession, _ []string) error {
 		return err
 	}
 	if onlyTrash, _ := cmd.Flags().GetBool("trash"); onlyTrash {
-		return printTrash(cmd, inv.findTrash(""))
+		entries := inv.findTrash("")
+		if inv.trashHidden {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", trashIsHidden)
+		}
+		return printTrash(cmd, entries)
 	}
 
 	var hosts []client.Slave
@@ -233,14 +248,23 @@ func listVolumes(cmd *cobra.Command, s *restSession, _ []string) error {
 		}
 	}
 	failures := askSlaves(cmd.Context(), hosts, func(ctx context.Context, s client.Slave) error { return inv.measure(ctx, s, "") })
+	unlisted := slices.DeleteFunc(slices.Clone(inv.absent), func(s client.Slave) bool { return asked[s.ID] })
+	if len(unlisted) > 0 { // a new leader does not know their volumes
+		failures = append(failures, fmt.Errorf("volumes of absent slaves (%d) may be missing: %w", len(unlisted), errAbsent(unlisted[0])))
+	}
 	for _, err := range append(failures, inv.unasked) {
 		if err != nil {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s", cmdutil.OneLine(err))
 		}
 	}
 
+	for _, v := range inv.volumes {
+		if v.State == "unknown" && v.running { // a slave tells only those who may copy the volume
+			v.State = "in-use"
+		}
+	}
 	err = cmdutil.PrintList(cmd, inv.volumes, "ID\tOWNER\tPATH\tSLAVE\tSIZE\tUSED\tGENERATION\tSTATE", func(v *volume) []string {
-		return []string{v.ID, cmdutil.OrDash(v.Owner), cmdutil.OrDash(v.Path), cmdutil.OrDash(v.Hostname), fmt.Sprint(v.Size, " MiB"), usedBytes(v.Bytes), v.describeGeneration(), v.State}
+		return []string{v.ID, cmdutil.OrDash(v.ownerName()), cmdutil.OrDash(v.Path), cmdutil.OrDash(v.Hostname), fmt.Sprint(v.Size, " MiB"), usedBytes(v.Bytes), v.describeGeneration(), v.State}
 	})
 	if err != nil || cmdutil.WantsJSON(cmd) {
 		return err
@@ -260,6 +284,9 @@ func usedBytes(n *int64) string {
 	return byteSize(*n)
 }
 
+// ownerName prefers an object's name to the ID of its task.
+func (v *volume) ownerName() string { return cmp.Or(v.ownerOfKind(""), v.Owner) }
+
 func (v *volume) String() string {
 	if v.entry != nil {
 		return v.entry.String()
@@ -267,7 +294,7 @@ func (v *volume) String() string {
 	if v.Owner == "" {
 		return fmt.Sprintf("volume %s (%v MiB on %s)", v.ID, v.Size, v.Hostname)
 	}
-	return fmt.Sprintf("volume %s of %s (%v MiB on %s)", v.ID, v.Owner, v.Size, cmp.Or(v.Hostname, "no slave"))
+	return fmt.Sprintf("volume %s of %s (%v MiB on %s)", v.ID, v.ownerName(), v.Size, cmp.Or(v.Hostname, "no slave"))
 }
 
 // surveyVolumes asks the master and the frameworks, for a command made by cmdutil.ClientCommand.

@@ -45,7 +45,8 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 		}
 		switch {
 		case err != nil && cmd.Name() == "recover":
-			return fmt.Errorf("%w; VOLUME receives the data, so apply a deleted app or object again first", err)
+			inv.offerEntriesOf(args[0])
+			return fmt.Errorf("%w; VOLUME receives the data, so apply a deleted app or object again first, or name its successor", err)
 		case err != nil:
 			return err
 		case inv.unasked != nil && (cmd.Name() != "save" || cmd.Flags().Changed("stop")):
@@ -196,7 +197,7 @@ that succeeds they are in the trash, for meros volumes recover.`
 	cmd.Flags().String("to", "", "the `slave` for the new volume, if the old one's is gone; by default any that fits")
 	cmdutil.AddJSON(cmd)
 	addTargetFlags(cmd)
-	addConfirmationFlags(cmd)
+	cmdutil.AddConfirmationFlags(cmd)
 	return cmd
 }
 
@@ -367,7 +368,7 @@ restarts on empty ones. The data wait in the trash, for meros volumes recover or
 			return err
 		})
 	})
-	addConfirmationFlags(cmd)
+	cmdutil.AddConfirmationFlags(cmd)
 	return cmd
 }
 

@@ -83,6 +83,9 @@ func markObjectOrphans(ctx context.Context, s *restSession, kind string, volumes
 		o, err := getObject(ctx, api, kind, url.PathEscape(name))
 		unrecorded := slices.Contains(o.Orphans, v.task()) || !slices.Contains(o.Volumes, key)
 		v.controller = api
+		v.running = v.host.State == "connected" && slices.ContainsFunc(o.Tasks, func(t kindapi.Task) bool {
+			return t.Key == key && t.State == offer.Running.String()
+		})
 		if err == nil && unrecorded || errors.Is(err, client.ErrNotFound) {
 			v.State = "orphaned"
 		}

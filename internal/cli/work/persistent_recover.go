@@ -29,7 +29,7 @@ slave this is a rename, which needs no room. To another slave the data are copie
 	cmd.Flags().String("to", "", "the `slave` for the new volume, if the old one is lost; by default the entry's")
 	cmdutil.AddJSON(cmd)
 	addTargetFlags(cmd)
-	addConfirmationFlags(cmd)
+	cmdutil.AddConfirmationFlags(cmd)
 	return cmd
 }
 
@@ -94,7 +94,8 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 	if len(names) > 0 {
 		return inv.findEntry(names[0])
 	}
-	entries := slices.DeleteFunc(inv.findTrash(""), func(e *trashEntry) bool {
+	all := inv.findTrash("")
+	entries := slices.DeleteFunc(slices.Clone(all), func(e *trashEntry) bool {
 		sameOwner := e.Owner != "" && e.Owner == ownerOfVolume(v.ID) && e.Path == v.Path
 		return e.Role != v.Role || e.Volume != v.ID && !sameOwner
 	})
@@ -108,18 +109,38 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 		return w != v && w.Owner == v.Owner && w.Path == v.Path && w.State != "deleting"
 	})
 	switch {
-	case len(entries) == 0:
-		return nil, fmt.Errorf("found no entry for %v; only operators see the trash, and meros volumes lists all of it", v)
 	case v.State == "lost" && own >= 0:
 		return deleted[own], nil
 	case revived && !hasReplica && len(deleted) == 1:
 		return deleted[0], nil
 	}
 
-	for _, e := range entries[:min(len(entries), maxEntriesOffered)] {
-		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "for %v, run: meros volumes recover %s %s", e, v.ID, e.ID)
+	if len(entries) == 0 { // its owner may have had another ID
+		entries = slices.DeleteFunc(all, func(e *trashEntry) bool { return e.Role != v.Role || inv.hasVolumes(e.Owner) })
 	}
+	if len(entries) == 0 {
+		return nil, fmt.Errorf("found no entry for %v; only operators see the trash, and meros volumes lists all of it", v)
+	}
+	inv.offerEntries(entries, v.ID)
 	return nil, cmdutil.Usagef("recover: nothing was changed: name the ENTRY for %v", v)
+}
+
+func (inv *volumeList) hasVolumes(owner string) bool {
+	return owner != "" && slices.ContainsFunc(inv.volumes, func(v *volume) bool { return v.ownerOfKind("") == owner })
+}
+
+func (inv *volumeList) offerEntries(entries []*trashEntry, target string) {
+	for _, e := range entries[:min(len(entries), maxEntriesOffered)] {
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "for %v, run: meros volumes recover %s %s", e, target, e.ID)
+	}
+}
+
+// offerEntriesOf prints the entries of an app, an object or a volume that no longer exists.
+func (inv *volumeList) offerEntriesOf(name string) {
+	entries := slices.DeleteFunc(inv.findTrash(""), func(e *trashEntry) bool {
+		return e.Owner != name && e.Owner != "/"+name && e.Volume != name
+	})
+	inv.offerEntries(entries, "VOLUME")
 }
 
 // transferEntry makes an entry the content of a volume that no task has.

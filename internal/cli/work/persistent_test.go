@@ -19,7 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
-// onVolumes runs meros volumes on /db, whose slave "old" is in a state. The slave "spot" is reclaimable.
+// onVolumes runs meros volumes or apps on /db, whose slave "old" is in a state. The slave "spot" is reclaimable.
 // One server stands for the masters, Marathon and both slaves; put gets the upload. The states that are
 // listed below change other answers.
 func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...string) (string, error) {
@@ -32,6 +32,9 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 	changes := strings.NewReplacer(map[string][]string{
 		"forgotten": {`"slaveId":"s-1","state":"idle"`, `"slaveId":"s-9","state":"in-use"`},
 		"release-4": {state, "connected", `,"keeps_attributes":true`, ""},
+		"tenant":    {state, "connected", `"keeps_attributes"`, `"trash_hidden":true,"keeps_attributes"`},
+		"renamed":   {state, "connected", trash[0], strings.Replace(trash[1], `"db.1`, `"former.1`, 1)},
+		"spot-down": {state, "connected", `"spot","state":"connected"`, `"spot","state":"disconnected"`},
 		"moved":     trash, // from spot to a slave that is now gone
 		"revived":   append([]string{`"slaveId":"s-1"`, revived, `["data"],"sizes":[1]`, twoPaths}, trash...),
 	}[state]...)
@@ -62,6 +65,9 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 	defer server.Close()
 	var out strings.Builder
 	cmd := newVolumes()
+	if len(args) > 0 && args[0] == "apps" {
+		cmd, args = newApps(), args[1:]
+	}
 	cmd.SetArgs(append(args, "--master", server.URL))
 	var archive bytes.Buffer
 	if err := tar.NewWriter(&archive).WriteHeader(&tar.Header{Name: "a"}); err != nil {
@@ -130,6 +136,38 @@ func TestVolumes_WarnsOfASlaveWithoutATrash(t *testing.T) {
 		require.NoError(t, err)
 		require.Regexp(t, `(?s)slave old keeps no deleted data.*volume v\.0 of /db.*nothing was changed\)\n$`, out)
 		require.NotContains(t, out, "recover")
+	}
+}
+
+func TestVolumes_AppsDeletePromisesNoUndoWithoutATrash(t *testing.T) {
+	t.Parallel()
+	out, err := onVolumes(t.Context(), "connected", nil, "apps", "delete", "/db", "--dry-run")
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)1 MiB on slave old.*slave old keeps no deleted data.*nothing was changed`, out)
+	require.NotContains(t, out, "recover")
+}
+
+func TestVolumes_ListsSayWhatTheyLack(t *testing.T) {
+	t.Parallel()
+	for _, x := range []struct{ state, flag, want string }{
+		{"spot-down", "--trash", "slave spot (s-2) is disconnected"},
+		{"spot-down", "--json", "slave spot (s-2) is disconnected"},
+		{"tenant", "--trash", "only for operators"},
+	} {
+		out, err := onVolumes(t.Context(), x.state, nil, x.flag)
+		require.NoError(t, err)
+		require.Contains(t, out, x.want)
+	}
+	_, err := onVolumes(t.Context(), "tenant", nil, "purge", "trash-1")
+	require.ErrorContains(t, err, "only for operators")
+}
+
+func TestVolumes_RecoverNamesTheEntryAfterARename(t *testing.T) {
+	t.Parallel()
+	for app, want := range map[string]string{"/db": "recover v.0 trash-1", "/former": "recover VOLUME trash-1"} {
+		out, err := onVolumes(t.Context(), "renamed", nil, "recover", app)
+		require.Error(t, err)
+		require.Contains(t, out, want)
 	}
 }
 

@@ -21,6 +21,11 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
+const (
+	trashIsHidden  = "the trash is only for operators: ask one to run meros volumes --trash"
+	maxSlavesNamed = 5
+)
+
 // A trashEntry is the former content of a volume, in its slave's trash.
 type trashEntry struct {
 	ID       string            `json:"entry"`
@@ -77,6 +82,7 @@ func (inv *volumeList) findTrash(id string) (entries []*trashEntry) {
 		answer, err := inv.askSlave(ctx, s, url.Values{"id": {noVolume}, "trash": {id}})
 		mu.Lock()
 		defer mu.Unlock()
+		inv.trashHidden = inv.trashHidden || answer.TrashHidden
 		for _, e := range answer.Trash {
 			e.host, e.Slave, e.Hostname = s, s.ID, s.Hostname
 			e.Owner = ownerOfVolume(e.Volume)
@@ -84,12 +90,22 @@ func (inv *volumeList) findTrash(id string) (entries []*trashEntry) {
 		}
 		return err
 	})
-	if len(failures) > 0 {
-		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "warning: the trash of %d of %d slaves is unknown: %s",
-			len(failures), len(inv.connected), cmdutil.OneLine(failures[0]))
-	}
+	inv.warnOfUnknownTrash(failures)
 	slices.SortFunc(entries, func(a, b *trashEntry) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.ID, b.ID)) })
 	return entries
+}
+
+// warnOfUnknownTrash names the slaves that have failed to answer, and those that are away.
+func (inv *volumeList) warnOfUnknownTrash(failures []error) {
+	for _, s := range inv.absent {
+		failures = append(failures, errAbsent(s))
+	}
+	for _, err := range failures[:min(len(failures), maxSlavesNamed)] {
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "warning: entries of the trash may be missing: %s", cmdutil.OneLine(err))
+	}
+	if more := len(failures) - maxSlavesNamed; more > 0 {
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "warning: the trash of %d more slaves is unknown", more)
+	}
 }
 
 func (inv *volumeList) findEntry(id string) (*trashEntry, error) {
@@ -98,18 +114,25 @@ func (inv *volumeList) findEntry(id string) (*trashEntry, error) {
 			return e, nil
 		}
 	}
+	if inv.trashHidden {
+		return nil, fmt.Errorf("entry %.200q: %s", id, trashIsHidden)
+	}
 	return nil, fmt.Errorf("entry %.200q: is in no connected slave's trash (allowed: a whole ID, as meros volumes lists it for operators)", id)
 }
 
-// NameTrash prints the trash entries of some roles, and returns their IDs.
-func (c Catalog) NameTrash(hasRole func(string) bool) ([]string, error) {
+// NameTrash prints the trash entries of some apps, objects and roles, and returns their IDs.
+func (c Catalog) NameTrash(selects func(owner Item) bool) ([]string, error) {
 	inv, err := findVolumes(c.cmd.Context(), c.cmd, c.session)
 	if err != nil {
 		return nil, err
 	}
 	ids := []string{}
 	for _, e := range inv.findTrash("") {
-		if hasRole(e.Role) {
+		owner := Item{Kind: kindObject, Name: e.Owner, Role: e.Role}
+		if isAppID(e.Owner) {
+			owner.Kind = kindApp
+		}
+		if selects(owner) {
 			cmdutil.PrintNotice(c.cmd.ErrOrStderr(), "the trash keeps %v until it expires, or an operator purges it", e)
 			ids = append(ids, e.ID)
 		}
@@ -129,45 +152,10 @@ func (inv *volumeList) downloadEntry(ctx context.Context, e *trashEntry) (savedV
 	return savedVolume{resp}, err
 }
 
-// wayBack says whether v's slave will keep the present data, if so many bytes are written beside them.
-// It prints a warning if not.
-func (inv *volumeList) wayBack(v *volume, incoming int64) string {
-	if v.State == "lost" {
-		return "it holds no data now"
-	}
-	ctx, cancel := silence.Limit(inv.cmd.Context(), lookupTimeout)
-	defer cancel()
-	answer, err := inv.askSlave(ctx, v.host, url.Values{"id": {noVolume}})
-
-	var why string
-	switch {
-	case err != nil:
-		why = cmdutil.OneLine(err)
-	case answer.TrashSeconds == 0:
-		why = fmt.Sprintf("slave %s keeps no deleted data", v.Hostname)
-	case answer.TrashRoom < incoming:
-		why = fmt.Sprintf("the disk of slave %s is too full to keep them", v.Hostname)
-	default:
-		return fmt.Sprintf("its slave keeps the old data for up to %v: meros volumes lists the entry, and an operator gives it back with meros volumes recover VOLUME ENTRY",
-			time.Duration(answer.TrashSeconds)*time.Second)
-	}
-	cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "warning: the present data may be lost for good: %s", why)
-	return "the way back is an archive from meros volumes save VOLUME FILE"
-}
-
-func addConfirmationFlags(cmd *cobra.Command) {
-	cmd.Flags().Bool("dry-run", false, "say what would be destroyed, and change nothing")
-	cmdutil.AddYes(cmd)
-}
-
 // confirmDestruction reports whether to go on. A dry run prints what the prompt would say.
 func confirmDestruction(cmd *cobra.Command, typed, id, what string) (bool, error) {
-	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
-		if cmdutil.WantsJSON(cmd) {
-			return false, cmdutil.PrintJSON(cmd.OutOrStdout(), map[string]any{"dry_run": true, "message": what})
-		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "%s (dry run: nothing was changed)", what)
-		return false, nil
+	if cmdutil.IsDryRun(cmd) {
+		return false, cmdutil.PrintDryRun(cmd, what)
 	}
 	err := cmdutil.ConfirmDeletion(cmd, typed, id, what)
 	return err == nil, err
@@ -195,6 +183,6 @@ func newVolumePurge() *cobra.Command {
 		return resp.Body.Close()
 	})
 	cmd.Long = "Erase deleted or replaced data now. ENTRY is a whole ID, as meros volumes lists it. Only operators may."
-	addConfirmationFlags(cmd)
+	cmdutil.AddConfirmationFlags(cmd)
 	return cmd
 }

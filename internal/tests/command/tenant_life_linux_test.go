@@ -230,7 +230,9 @@ func (l *tenantLife) removal() {
 		return entry != ""
 	})
 	assert.NotContains(t, l.a.must("volumes"), entry)
-	l.a.fails("for operators", "volumes", "save", entry, "-")
+	l.a.fails("only for operators", "volumes", "save", entry, "-")
+	assert.Contains(t, l.succeeds(admin, "tenant", "remove", "team-a", "--dry-run"), "nothing was changed")
+	require.Equal(t, policy, admin.must("acl", "show"))
 	assert.Contains(t, l.succeeds(admin, "tenant", "remove", "team-a", "--json"), entry)
 	assert.NotContains(t, admin.must("acl", "show")+admin.must("tenant", "list"), "team-a")
 	testenv.Eventually(t, "its role leaves the list", func() bool { return !strings.Contains(admin.must("roles"), "team-a") })

@@ -157,6 +157,7 @@ func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.URL.Query().Has("trash") {
 		answer["trash"] = s.listTrash(r.Context(), r.URL.Query().Get("trash"))
+		answer["trash_hidden"] = !seesTrash(r.Context())
 	}
 	reply.JSON(w, answer)
 }

@@ -21,10 +21,14 @@ type entryRow struct {
 	Bytes *int64 `json:"used_bytes,omitempty"`
 }
 
+func seesTrash(ctx context.Context) bool {
+	return access.Can(ctx, access.ManageSlaves, access.Object{})
+}
+
 // listTrash returns the entries that the caller may see, newest first, or the one with an ID.
 func (s *Set) listTrash(ctx context.Context, only string) []entryRow {
 	rows := []entryRow{}
-	if !access.Can(ctx, access.ManageSlaves, access.Object{}) {
+	if !seesTrash(ctx) {
 		return rows
 	}
 	for _, e := range slices.Backward(s.trash.matching(func(e *entry) bool { return only == "" || only == e.id() })) {
@@ -141,8 +145,14 @@ func (s *Set) recoverEntry(conn patientConn, c *volumeCopy, e *entry) error {
 	if e.Role != "" && e.Role != c.volume.Role() {
 		return errUnchanged(http.StatusConflict, fmt.Errorf("the entry has the role %q (allowed: the volume's, %q)", e.Role, c.volume.Role()))
 	}
-	if used := s.trash.measuredBytes(e); used != nil && e.Size > c.volume.Scalar && *used > c.size {
-		return errUnchanged(http.StatusConflict, fmt.Errorf("the entry has %d bytes (allowed: the volume's %v MiB)", *used, c.volume.Scalar))
+	if e.Size > c.volume.Scalar {
+		used, err := measureVolume(conn.r.Context(), e.data()) // the sweep may not have got to it
+		if err != nil {
+			return errUnchanged(http.StatusConflict, fmt.Errorf("measure the entry, which is of a larger volume (%v MiB): %w", e.Size, err))
+		}
+		if used > c.size {
+			return errUnchanged(http.StatusConflict, fmt.Errorf("the entry has %d bytes (allowed: the volume's %v MiB)", used, c.volume.Scalar))
+		}
 	}
 	if err := c.noteDir(); err != nil {
 		return errUnchanged(http.StatusInternalServerError, err)

@@ -187,6 +187,7 @@ func TestTrash_RefusalsChangeNothing(t *testing.T) {
 	x.destroy("web", "foreign")
 	x.destroy("db", large)
 	x.destroy("db", "fits")
+	x.restart() // no entry is measured yet
 	view := x.env.View
 	x.env.View = func(ctx context.Context) *slavecore.View {
 		x.NoteLaunch(x.dir)
@@ -265,7 +266,7 @@ func TestTrash_IsClosedToTenants(t *testing.T) {
 	require.Contains(t, x.ask("ops", x.ServeList, "GET", "trash", nil).Body.String(), id)
 	require.Contains(t, x.ask("ops", x.SaveEntryHandler(), "GET", "entry="+id, nil).Body.String(), "secret")
 
-	require.Contains(t, x.ask("ann", x.ServeList, "GET", "trash="+id, nil).Body.String(), `"trash":[]`)
+	require.Contains(t, x.ask("ann", x.ServeList, "GET", "trash="+id, nil).Body.String(), `"trash":[],"trash_hidden":true`)
 	require.Equal(t, 404, x.ask("ann", x.SaveHandler(), "GET", "role=db&id="+id, nil).Code)
 	for method, h := range map[string]http.HandlerFunc{"GET": x.SaveEntryHandler(), "POST": x.RecoverHandler(), "DELETE": x.PurgeHandler()} {
 		require.Equal(t, 403, x.ask("ann", h, method, "entry="+id, nil).Code)

@@ -1,0 +1,91 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/base/silence"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+// What commands that destroy volumes say about undoing that.
+const (
+	undoByArchive = "the way back is an archive from meros volumes save VOLUME FILE"
+	undoByTrash   = "apply the definition again, which starts on empty volumes, and have an operator run meros volumes recover VOLUME ENTRY; " +
+		"meros volumes lists the entries, which last for up to a day by default, while the disk has room"
+)
+
+// trashPeriod returns how long a slave will keep deleted data if so many bytes are written beside
+// them, or why it may not.
+func (inv *volumeList) trashPeriod(ctx context.Context, s client.Slave, incoming int64) (time.Duration, error) {
+	ctx, cancel := silence.Limit(ctx, lookupTimeout)
+	defer cancel()
+	answer, err := inv.askSlave(ctx, s, url.Values{"id": {noVolume}})
+	switch {
+	case err != nil:
+		return 0, err
+	case answer.TrashSeconds == 0:
+		return 0, fmt.Errorf("slave %s keeps no deleted data", s.Hostname)
+	case answer.TrashRoom < incoming:
+		return 0, fmt.Errorf("the disk of slave %s is too full to keep them", s.Hostname)
+	}
+	return time.Duration(answer.TrashSeconds) * time.Second, nil
+}
+
+func warnOfLoss(cmd *cobra.Command, why error) {
+	cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: the present data may be lost for good: %s", cmdutil.OneLine(why))
+}
+
+// wayBack says whether v's slave will keep the present data, and prints a warning if not.
+func (inv *volumeList) wayBack(v *volume, incoming int64) string {
+	if v.State == "lost" {
+		return "it holds no data now"
+	}
+	period, err := inv.trashPeriod(inv.cmd.Context(), v.host, incoming)
+	if err != nil {
+		warnOfLoss(inv.cmd, err)
+		return undoByArchive
+	}
+	return fmt.Sprintf("its slave keeps the old data for up to %v: meros volumes lists the entry, and an operator gives it back with meros volumes recover VOLUME ENTRY", period)
+}
+
+// wayBackOfOwners is wayBack for all volumes of some apps or objects, before these are deleted.
+func (s *restSession) wayBackOfOwners(cmd *cobra.Command, owners ...string) string {
+	inv := &volumeList{}
+	if s.master != nil {
+		inv = surveyVolumes(cmd, s.master)
+	}
+	var hosts []client.Slave
+	for _, v := range inv.volumes {
+		owned := slices.Contains(owners, cmp.Or(v.Owner, ownerOfVolume(v.ID)))
+		listed := slices.ContainsFunc(hosts, func(host client.Slave) bool { return host.ID == v.Slave })
+		if owned && !listed && v.State != "lost" && v.State != "orphaned" {
+			hosts = append(hosts, v.host)
+		}
+	}
+
+	failures := askSlaves(cmd.Context(), hosts, func(ctx context.Context, host client.Slave) error {
+		_, err := inv.trashPeriod(ctx, host, 0)
+		return err
+	})
+	for _, err := range failures {
+		warnOfLoss(cmd, err)
+	}
+
+	switch {
+	case len(hosts) == 0:
+		return "to undo a deletion, provided that the slaves keep deleted data, " + undoByTrash
+	case len(failures) == 0:
+		return "to undo a deletion, " + undoByTrash
+	case len(failures) < len(hosts):
+		return "to undo a deletion on the slaves without a warning, " + undoByTrash
+	}
+	return undoByArchive
+}
