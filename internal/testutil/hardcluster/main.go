@@ -42,7 +42,7 @@ func Main(args []string) error {
 		return startDetached()
 	}
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	ctx, stop := untilInterrupted()
 	defer stop()
 	c, err := Start(ctx, cfg, os.Stdout)
 	if err != nil {
@@ -97,4 +97,11 @@ func redirectOutput(path string) error {
 	}
 	defer log.Close()
 	return errors.Join(unix.Dup3(int(log.Fd()), unix.Stdout, 0), unix.Dup3(int(log.Fd()), unix.Stderr, 0))
+}
+
+// untilInterrupted returns a context that ends when the lab is told to stop. It survives SIGPIPE,
+// which also comes from answering a client that has left.
+func untilInterrupted() (context.Context, context.CancelFunc) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // children would inherit signal.Ignore
+	return signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 }
