@@ -90,9 +90,8 @@ func recoverAdvice(volume string) string {
 
 // missingVolumeAdvice begins with absent slaves, because a restored store knows nothing of later moves.
 func missingVolumeAdvice(volume string) string {
-	return fmt.Sprintf("After a restore, first start every slave that is away, also those that joined after the backup: "+
-		"if the volume was moved to one, the instance follows it. If it was deleted and is still in the trash, an operator runs meros volumes recover %s. "+
-		"Otherwise bring the data back with meros volumes restore %[1]s FILE. "+
+	return fmt.Sprintf("After a restore, first start every slave that is away, also those newer than the backup: the volume may have moved. "+
+		"Otherwise try the trash with meros volumes recover %s, or meros volumes restore VOLUME FILE. "+
 		"Only if no slave has the data, start empty with meros volumes delete %[1]s", volume)
 }
 

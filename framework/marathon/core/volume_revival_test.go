@@ -2,10 +2,13 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 // newDeletedDatabase has two instances that are being killed.
@@ -105,4 +108,10 @@ func TestRevival_AdvisesRecoveringTheSecondVolume(t *testing.T) {
 	p := awaitsOperatorProblem(&idleVolume{ID: "db.x", App: "/db", Slave: "s1", Empty: []int{1}})
 	require.NotContains(t, p.Message, "gone")
 	require.Contains(t, p.Advice, "meros volumes recover db.x.1")
+}
+
+func TestVolumes_AdviceForALongIDIsNotCutOff(t *testing.T) {
+	id := strings.Repeat("x", 100)
+	require.LessOrEqual(t, len(missingVolumeAdvice(id)), offer.MaxProblemText)
+	require.LessOrEqual(t, len(recoverAdvice(id)), offer.MaxProblemText)
 }
