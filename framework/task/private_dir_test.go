@@ -33,5 +33,5 @@ func TestWarmCall_InAPrivateDirOfRoot(t *testing.T) {
 	used := testenv.WorkDir(t)
 	require.NoError(t, os.WriteFile(filepath.Join(used, "private"), nil, 0o644))
 	startIn(used)
-	require.Regexp(t, `chmod o\+x.* dir=`+used+`\n`, log.String())
+	require.Contains(t, log.String(), "chmod o+x "+used+`"`)
 }
