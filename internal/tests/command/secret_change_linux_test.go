@@ -55,7 +55,9 @@ func TestSecrets_AChangeRestartsTheApp(t *testing.T) {
 	require.Regexp(t, `(?m)^team-a/key .* /team-a/web$`, tenant.must("secret", "list"))
 	require.Contains(t, tenant.notices("secret", "delete", "team-a/key"), "warning: it is used by /team-a/web")
 	tenant.must("apps", "delete", "/team-a/web", "--yes")
-	require.Empty(t, tenant.notices("secret", "delete", "team-a/db"))
+	notices := tenant.notices("secret", "delete", "team-a/db")
+	require.NotContains(t, notices, "warning")
+	require.Contains(t, notices, "to undo this, run meros secret set team-a/db")
 }
 
 // notices returns the standard error of a command that succeeds.
