@@ -141,6 +141,12 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		"go test ./internal/tests/synccluster -seed 7 -seeds 100": func(t *testing.T, line string) {
 			shell(t, strings.Replace(line, "-seeds 100", "-seeds 1", 1))
 		},
+		"go test ./election/discovery -run Rejoin_Seeds -seeds 100": func(t *testing.T, line string) {
+			shell(t, strings.Replace(line, "100", "1", 1))
+		},
+		"go test ./framework/launcher/internal/queue -run TestHistories -histories.seeds 500": func(t *testing.T, line string) {
+			shell(t, strings.Replace(line, "500", "1", 1))
+		},
 		"go test -tags integration ./internal/tests/sharing -run Neighbour -neighbour.seeds 100": there("internal/tests/sharing/neighbour_test.go"),
 		"go test ./framework/marathon -run Histories -histories.seeds 500": func(t *testing.T, line string) {
 			shell(t, strings.Replace(line, "500", "1", 1))
