@@ -42,6 +42,10 @@ func options(opts []Option) (o callOptions) {
 // larger than offer.MaxTaskBytes, or a group larger than offer.MaxGroupBytes, fails the whole call
 // with offer.ReasonTooLarge.
 func (s *Session) Accept(offers []offer.OfferID, ops []offer.Operation, opts ...Option) error {
+	return s.accept(offers, plain.Clone(ops), options(opts).filter)
+}
+
+func (s *Session) accept(offers []offer.OfferID, ops []offer.Operation, filter offer.Filter) error {
 	if err := validateOffers("accept", offers); err != nil {
 		return err
 	}
@@ -50,7 +54,7 @@ func (s *Session) Accept(offers []offer.OfferID, ops []offer.Operation, opts ...
 			return err
 		}
 	}
-	return s.call(&message.Accept{Last: true, Offers: plain.Clone(offers), Operations: plain.Clone(ops), Filter: options(opts).filter})
+	return s.call(&message.Accept{Last: true, Offers: plain.Clone(offers), Operations: ops, Filter: filter})
 }
 
 // Launch starts independent tasks on one offer, and declines the rest of it for offer.DefaultRefuse.

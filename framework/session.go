@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/frameworkcore"
@@ -20,11 +21,14 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
+type nocopySlot = nocopy.Slot
+
 // A Session is a framework's connection to the cluster, across master failovers. Its methods are
 // safe for concurrent use, also from handlers. They return as soon as the call is queued, or with an
 // *offer.Refusal for invalid input, or with ErrEnded. Launches and messages first wait while 8 MiB
 // are queued for the master. They copy their arguments, so the caller may reuse those.
 type Session struct {
+	nocopySlot
 	cfg        Config
 	scheduler  Scheduler
 	log        *slog.Logger
@@ -91,6 +95,7 @@ func New(cfg Config, scheduler Scheduler) (*Session, error) {
 		s.log = startwatch.NoLogger()
 	}
 	s.id.Store(cfg.ID)
+	nocopy.Bind(&s.nocopySlot, nocopy.Calls{Accept: s.accept, CommitStore: s.commitStore})
 	core, err := newCore(cfg, scheduler)
 	if err != nil {
 		return nil, err

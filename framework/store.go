@@ -22,18 +22,18 @@ import (
 // reason is ReasonShuttingDown, or ReasonFrameworkConflict after a takeover, and the changes may
 // have been applied.
 func (s *Session) CommitStore(changes []keyvalue.Change, done func(keyvalue.Outcome)) {
-	s.commitStore(changes, false, done)
+	s.commitStore(plain.Clone(changes), false, done)
 }
 
 // AdmitToStore is CommitStore for changes that add new work. Masters refuse those before the store
 // is full, and while they are short of memory or disk, so that accepted work has room to end.
 func (s *Session) AdmitToStore(changes []keyvalue.Change, done func(keyvalue.Outcome)) {
-	s.commitStore(changes, true, done)
+	s.commitStore(plain.Clone(changes), true, done)
 }
 
 func (s *Session) commitStore(changes []keyvalue.Change, admits bool, done func(keyvalue.Outcome)) {
 	s.callStore(func(token uint64) message.Message {
-		return &message.CommitStore{Seq: token, Last: true, Commits: [][]keyvalue.Change{plain.Clone(changes)}, Admits: admits}
+		return &message.CommitStore{Seq: token, Last: true, Commits: [][]keyvalue.Change{changes}, Admits: admits}
 	}, func(m *message.StoreAnswer) {
 		if len(m.Outcomes) == 0 {
 			done(keyvalue.Outcome{Reason: m.Reason})

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/plain"
@@ -176,7 +177,7 @@ func (l *Launcher) launch(e core.Accept, tasks []offer.Task) {
 		l.note("decline", l.session.Decline(e.Offers, framework.Refuse(e.Refuse)))
 		return
 	}
-	err := l.session.Accept(e.Offers, ops, framework.Refuse(e.Refuse))
+	err := nocopy.Of(l.session).Accept(e.Offers, ops, offer.Filter{Refuse: e.Refuse})
 	var refusal *offer.Refusal
 	if !errors.As(err, &refusal) {
 		l.note("accept", err)
@@ -209,7 +210,9 @@ func (l *Launcher) prepare(t *offer.Task, at core.Placed) error {
 	l.mu.Unlock()
 	defer l.mu.Lock()
 	*t = plain.Clone(*t) // it shares memory with its later attempts, and with stored jobs of its kind
-	return l.cfg.Prepare(t, plain.Clone(at))
+	err := l.cfg.Prepare(t, plain.Clone(at))
+	*t = plain.Clone(*t) // Prepare may reuse what it has put there
+	return err
 }
 
 // fail ends attempts that will never be launched, and drops their kills. The master's answer to such a

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -167,6 +168,9 @@ func (l *Launcher) Resume(ctx context.Context) error {
 
 // Call sends any request and waits for its answer, as [Launcher.Enqueue] does.
 func (l *Launcher) Call(ctx context.Context, r Request) (Result, error) {
+	if !nocopy.Allowed(ctx) {
+		r = plain.Clone(r)
+	}
 	a, err := l.await(ctx, r.action(), r.specs())
 	return resultOf(&a.Result), err
 }
@@ -213,6 +217,7 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 // at once or later and on any goroutine; done must not block. Stop gives up waiting. The requests
 // of one Launcher are carried out in order.
 func (l *Launcher) Send(r Request, done func(Result, error)) (stop func()) {
+	r = plain.Clone(r)
 	c, err := l.send(r.action(), r.specs(), func(a queue.Answer, err error) { done(resultOf(&a.Result), err) })
 	if err != nil {
 		done(Result{}, err)
@@ -222,17 +227,17 @@ func (l *Launcher) Send(r Request, done func(Result, error)) (stop func()) {
 }
 
 func (r *Request) action() queue.Action {
-	return queue.Action{Wait: r.Wait, Lookup: r.Lookup, Cancel: r.Cancel, Policy: plain.Clone(r.Policy), Forget: r.Forget, Resume: r.Resume,
+	return queue.Action{Wait: r.Wait, Lookup: r.Lookup, Cancel: r.Cancel, Policy: r.Policy, Forget: r.Forget, Resume: r.Resume,
 		CancelIfAbandoned: r.CancelIfAbandoned}
 }
 
 func (r *Request) specs() []queue.Spec {
 	specs := make([]queue.Spec, 0, len(r.Tasks)+len(r.Groups))
 	for _, t := range r.Tasks {
-		specs = append(specs, queue.Spec{Task: plain.Clone(&t)})
+		specs = append(specs, queue.Spec{Task: &t})
 	}
 	for _, g := range r.Groups {
-		specs = append(specs, queue.Spec{Group: plain.Clone(&g)})
+		specs = append(specs, queue.Spec{Group: &g})
 	}
 	return specs
 }
@@ -257,6 +262,7 @@ func (l *Launcher) newCall(action queue.Action, specs []queue.Spec, done func(qu
 
 // post sends a request whose answer nobody waits for. Later errors are logged.
 func (l *Launcher) post(r Request) error {
+	r = plain.Clone(r)
 	_, err := l.send(r.action(), r.specs(), func(_ queue.Answer, err error) {
 		if err != nil && !errors.Is(err, ErrStopped) && (r.Cancel == "" || !errors.Is(err, ErrUnknownTask)) {
 			l.log.Error("a submission or a kill was refused", "err", err)

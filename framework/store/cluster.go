@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -50,13 +51,14 @@ func (c *cluster) call(f func(*framework.Session)) {
 
 // Commit implements Store.
 func (c *cluster) Commit(changes []Change, done func(uint64, error)) {
-	changes = plain.Clone(changes) // for the watchers, and while there is no session
-	c.call(func(s *framework.Session) { s.CommitStore(changes, c.committed(changes, done)) })
+	changes = plain.Clone(changes)
+	c.call(func(s *framework.Session) { nocopy.Of(s).CommitStore(changes, false, c.committed(changes, done)) })
 }
 
-// Admit is Commit for changes that add new work; see framework.Session.AdmitToStore.
+// Admit is Commit for changes that add new work; see framework.Session.AdmitToStore. Only our own
+// frameworks call it, so it keeps the changes without a copy.
 func (c *cluster) Admit(changes []Change, done func(uint64, error)) {
-	c.call(func(s *framework.Session) { s.AdmitToStore(changes, c.committed(changes, done)) })
+	c.call(func(s *framework.Session) { nocopy.Of(s).CommitStore(changes, true, c.committed(changes, done)) })
 }
 
 func (c *cluster) committed(changes []Change, done func(uint64, error)) func(keyvalue.Outcome) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -147,7 +148,7 @@ func (f *Function[In, Out]) Call(ctx context.Context, l *launcher.Launcher, id s
 	}
 	tasks := []launcher.Task{t}
 	err = submit(ctx, &tasks[0], func(ctx context.Context) error {
-		r, err := l.Call(ctx, launcher.Request{Tasks: tasks, Wait: id, CancelIfAbandoned: true})
+		r, err := l.Call(nocopy.Allow(ctx), launcher.Request{Tasks: tasks, Wait: id, CancelIfAbandoned: true})
 		if err == nil {
 			err = loadResult(ctx, l, &r)
 		}
@@ -170,7 +171,7 @@ func (f *Function[In, Out]) Submit(ctx context.Context, l *launcher.Launcher, id
 	if err != nil {
 		return err
 	}
-	return f.wrap(id, submit(ctx, &t, func(ctx context.Context) error { return l.Enqueue(ctx, t) }))
+	return f.wrap(id, submit(ctx, &t, func(ctx context.Context) error { return l.Enqueue(nocopy.Allow(ctx), t) }))
 }
 
 // A Schedule says when a periodic function is called. Exactly one of Every and Cron is set.
