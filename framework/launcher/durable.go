@@ -27,7 +27,7 @@ type durable struct {
 	zones   calendar.Zones
 	inbox   inbox
 
-	runChecks atomic.Pointer[runChecks] // nil before Run
+	runChecks atomic.Value // *runChecks, from Run on; an atomic.Pointer would compile in every importer
 
 	// Launcher.mu guards the rest.
 	calls   map[uint64]*call

@@ -46,7 +46,8 @@ func ownerOf(r *http.Request) *queue.Owner {
 }
 
 func (ld *leader) authorize(e queue.Authorize) {
-	session, c := ld.session, ld.runChecks.Load()
+	session := ld.session
+	c, _ := ld.runChecks.Load().(*runChecks)
 	answer := func(ev queue.Authorized) {
 		session.After(0, func(context.Context, *framework.Session) error {
 			ld.l.mu.Lock()
