@@ -161,11 +161,12 @@ func (l *lab) build(ctx context.Context) (err error) {
 	if err := l.certificates(); err != nil {
 		return err
 	}
-	for _, name := range []string{smallMaster, smallSlave} {
+	// The cluster refuses new jobs while a master has less than 128 MiB free.
+	for name, size := range map[string]string{smallMaster: "512m", smallSlave: "64m"} {
 		if err := os.Mkdir(l.path(name), 0o755); err != nil {
 			return err
 		}
-		if err := netns.Tool("", "mount", "-t", "tmpfs", "-o", "size=64m,mode=755", "meros-lab", l.path(name)); err != nil {
+		if err := netns.Tool("", "mount", "-t", "tmpfs", "-o", "mode=755,size="+size, "meros-lab", l.path(name)); err != nil {
 			return err
 		}
 	}
