@@ -31,8 +31,8 @@ func TestLaterRestore_IsNamedInTheLog(t *testing.T) {
 	network := memtransport.New()
 	newer := newMaster(t, network, "master:5050", 1<<50)
 	log := &phraseWatch{phrase: "this slave has followed a later restore"}
-	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Runner: &isolationtest.Runner{}},
-		func(s *Slave) { s.cfg.Logger = slog.New(slog.NewTextHandler(log, nil)) })
+	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Runner: &isolationtest.Runner{},
+		Logger: slog.New(slog.NewTextHandler(log, nil))})
 	take(t, "a registration", newer.register)
 	<-s.Ready()
 	newer.kill()
