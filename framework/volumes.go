@@ -59,6 +59,7 @@ func (all *volumeQueries) handlePage(s *Session, page *message.VolumePage) {
 	q.list.Complete = append(q.list.Complete, page.Complete...)
 	q.list.Gone = append(q.list.Gone, page.Gone...)
 	q.list.TakenDown = append(q.list.TakenDown, page.TakenDown...)
+	q.list.Unscheduled = append(q.list.Unscheduled, page.Unscheduled...)
 	q.list.Settling = q.list.Settling || page.Settling
 	if page.Next != 0 {
 		q.request.From = page.Next

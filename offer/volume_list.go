@@ -29,6 +29,9 @@ type VolumeList struct {
 	// TakenDown has those of Slaves that are drained or down for maintenance, until their window ends, or
 	// for a day without one. Masters of release 7 name none.
 	TakenDown []SlaveID
+	// Unscheduled has those of TakenDown that are drained without a maintenance window. Masters of
+	// release 8 name none.
+	Unscheduled []SlaveID
 }
 
 // A ListedVolume is a persistent volume on a slave.

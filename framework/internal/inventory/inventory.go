@@ -73,15 +73,16 @@ func (s *Set) deleteAdvice() string {
 
 // A List is an indexed offer.VolumeList. It leaves out volumes that no launcher has made.
 type List struct {
-	Sets      []*Set
-	TakenDown []offer.SlaveID
-	byTask    map[string][]*Set
-	complete  map[offer.SlaveID]bool
+	Sets        []*Set
+	TakenDown   []offer.SlaveID
+	Unscheduled []offer.SlaveID
+	byTask      map[string][]*Set
+	complete    map[offer.SlaveID]bool
 }
 
 // Index groups volumes by task and slave.
 func Index(from offer.VolumeList) *List {
-	l := &List{TakenDown: from.TakenDown, byTask: map[string][]*Set{}, complete: map[offer.SlaveID]bool{}}
+	l := &List{TakenDown: from.TakenDown, Unscheduled: from.Unscheduled, byTask: map[string][]*Set{}, complete: map[offer.SlaveID]bool{}}
 	for _, slave := range from.Complete {
 		l.complete[slave] = true
 	}

@@ -29,11 +29,16 @@ func (v *viewData) takenDownProblem(s *slave) offer.Problem {
 	return p
 }
 
+// hasWindow reports whether a window was scheduled for a maintenance that began at since.
+func (s *slave) hasWindow(since time.Time) bool {
+	windowIsNear := s.maintenance != nil && s.maintenance.Unavailability.Start.Sub(since) < drainWindow
+	return s.down() || windowIsNear
+}
+
 // windowHasEnded reports whether the time is over for a maintenance that began at since.
 func (s *slave) windowHasEnded(since, now time.Time) bool {
 	window := offer.Unavailability{Start: since, Duration: drainWindow}
-	windowIsNear := s.maintenance != nil && s.maintenance.Unavailability.Start.Sub(since) < drainWindow
-	if s.down() || windowIsNear {
+	if s.hasWindow(since) {
 		window = s.maintenance.Unavailability
 	}
 	return window.Duration > 0 && now.Sub(window.Start) >= window.Duration
@@ -45,10 +50,13 @@ func (c *Core) inMaintenance(s *slave) bool {
 	if !s.exists() || s.replaced || !s.takenDown() && !draining {
 		return false
 	}
+	return !s.windowHasEnded(c.maintenanceStart(s), c.now)
+}
 
-	since := c.base.Add(time.Duration(s.suspendedAt))
+// maintenanceStart returns the time from which a slave's maintenance is counted.
+func (c *Core) maintenanceStart(s *slave) time.Time {
 	if s.state == slaveUnreachable {
-		since = s.since
+		return s.since
 	}
-	return !s.windowHasEnded(since, c.now)
+	return c.base.Add(time.Duration(s.suspendedAt))
 }

@@ -50,6 +50,9 @@ func (c *Core) listVolumes(f *framework, m *message.ListVolumes) {
 		}
 		if c.inMaintenance(s) {
 			page.TakenDown = append(page.TakenDown, id)
+			if !s.hasWindow(c.maintenanceStart(s)) {
+				page.Unscheduled = append(page.Unscheduled, id)
+			}
 		}
 	}
 	c.sendToFramework(f, page)

@@ -13,7 +13,7 @@ func volumeListMessages(t *[256]kind[message.Message]) {
 		list(c, &v.Slaves, text)
 		c.flag(&v.Own)
 	}))
-	t[message.KindVolumePage] = msg(fields(9, func(c *codec, v *message.VolumePage) {
+	t[message.KindVolumePage] = msg(fields(10, func(c *codec, v *message.VolumePage) {
 		number(c, &v.Serial)
 		number(c, &v.From)
 		number(c, &v.Next)
@@ -23,6 +23,7 @@ func volumeListMessages(t *[256]kind[message.Message]) {
 		text(c, &v.Refused)
 		list(c, &v.Gone, text)
 		list(c, &v.TakenDown, text)
+		list(c, &v.Unscheduled, text)
 	}))
 }
 
