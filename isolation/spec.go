@@ -172,7 +172,7 @@ type Cgroups struct {
 }
 
 // SandboxPath is where a container with its own root file system finds its sandbox, as in Mesos.
-// Other containers see the sandbox at its host path.
+// Other containers see the sandbox at its host path, or at Namespaces.SandboxAt.
 const SandboxPath = "/mnt/mesos/sandbox"
 
 // Namespaces configures a container's Linux PID, mount, IPC and UTS namespaces.
@@ -184,6 +184,9 @@ type Namespaces struct {
 	Cgroups bool `json:",omitempty"`
 	// Sandbox is the host path of the container's sandbox.
 	Sandbox string
+	// SandboxAt is where a container on the host's root file system has its sandbox; empty means at
+	// Sandbox. Its directory must exist, and shows nothing else. Within Among, Sandbox is a link to it.
+	SandboxAt string `json:",omitempty"`
 	// Among is the directory of all sandboxes. A container on the host's root file system sees only
 	// its own sandbox in it. Empty lets it see them all.
 	Among string

@@ -38,3 +38,11 @@ func TestStoredPlanWithACgroupNamespace(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &got))
 	require.Equal(t, Plan{Namespaces: &Namespaces{Cgroups: true}, Cgroups: &Cgroups{Folder: "/sys/fs/cgroup/meros/s.c"}}, got)
 }
+
+func TestPlan_ReadsAStoredSandboxPath(t *testing.T) {
+	stored, err := os.ReadFile("testdata/plan_sandbox_at.json")
+	require.NoError(t, err)
+	var got Plan
+	require.NoError(t, json.Unmarshal(stored, &got))
+	require.Equal(t, Plan{Namespaces: &Namespaces{Sandbox: "/w/slaves/s/t", SandboxAt: "/w/links/0123456789ab", Among: "/w/slaves"}}, got)
+}

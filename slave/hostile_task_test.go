@@ -147,7 +147,7 @@ func TestAFolderWithAnyNameWillDo(t *testing.T) {
 	box := filepath.Join(work, "slaves/s-1/frameworks/f-1/tasks/t-1")
 	where, err := os.ReadFile(filepath.Join(box, "where"))
 	require.NoError(t, err)
-	require.Equal(t, box+"\n", string(where))
+	require.Contains(t, append(s.sandboxLinks.paths(st.Container.ID), box), strings.TrimSuffix(string(where), "\n"))
 	s.stop()
 }
 

@@ -136,7 +136,7 @@ func TestAsUser_TasksAreKeptFromTheUserAndTheSlave(t *testing.T) {
 func TestAsUser_ShortHome(t *testing.T) {
 	s := startUserSlave(t, Config{})
 	require.Equal(t, s.dir+"/links\nsame\nread-only",
-		s.run(`dirname ${HOME%/.}; : >$TMPDIR/a && ln $HOME/a b && echo same; ln -sfn / ${HOME%/.} 2>&- || echo read-only`))
+		s.run(`dirname $(pwd -P); : >$TMPDIR/a && ln $HOME/a b && echo same; touch $HOME/../other 2>&- || echo read-only`))
 	s.stop()
 }
 

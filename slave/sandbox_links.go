@@ -16,9 +16,9 @@ import (
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
-// sandboxLinks is the isolator that makes HOME and TMPDIR a short symbolic link to the sandbox.
-// Programs put Unix sockets there, whose paths may have only 107 bytes. A mount would not do: a
-// rename from it to the working directory fails. The slave itself never follows these links.
+// sandboxLinks is the isolator that gives a sandbox a short path, because programs put Unix sockets
+// there, whose paths may have only 107 bytes. On the host it is a symbolic link, which the slave itself
+// never follows. A container with namespaces has its sandbox mounted at that path.
 type sandboxLinks struct {
 	// Each link's path is one of these prefixes and linkName. inRun is empty unless it is the shorter.
 	inRun, inWorkDir string
@@ -88,12 +88,32 @@ func (l sandboxLinks) Prepare(_ context.Context, spec *isolation.Spec, plan *iso
 	}
 
 	link := l.create(spec, plan)
-	for _, name := range []string{"HOME", "TMPDIR"} {
-		if link != "" && plan.Getenv(name) == spec.Sandbox {
-			plan.Setenv(name, link+intoLink)
+	if link == "" {
+		return nil
+	}
+	replace := func(path string, variables ...string) {
+		for _, name := range variables {
+			if plan.Getenv(name) == spec.Sandbox {
+				plan.Setenv(name, path)
+			}
 		}
 	}
+
+	if !mountsSandbox(plan) { // HOME stays, since many programs do not take a link for a directory
+		replace(link+intoLink, "TMPDIR")
+		return nil
+	}
+	plan.Namespaces.SandboxAt = link
+	if plan.Directory == spec.Sandbox {
+		plan.Directory = link
+	}
+	replace(link, "HOME", "TMPDIR", "MESOS_SANDBOX", "MESOS_DIRECTORY")
 	return nil
+}
+
+// mountsSandbox reports whether a container sees its sandbox only through a mount of its own.
+func mountsSandbox(plan *isolation.Plan) bool {
+	return plan.Namespaces != nil && plan.Namespaces.Among != ""
 }
 
 // create returns a new link that the container can reach, or "".
@@ -104,7 +124,7 @@ func (l sandboxLinks) create(spec *isolation.Spec, plan *isolation.Plan) string 
 		}
 	}
 
-	if n := plan.Namespaces; n != nil && len(n.Hidden) > 0 { // without root, the work directory is among them
+	if n := plan.Namespaces; n != nil && len(n.Hidden) > 0 && !mountsSandbox(plan) { // the work directory may be among them
 		n.ShownReadOnly = append(slices.Clip(n.ShownReadOnly), filepath.Dir(l.inWorkDir))
 	}
 	return makeLink(l.inWorkDir, spec)
@@ -114,6 +134,9 @@ func (l sandboxLinks) create(spec *isolation.Spec, plan *isolation.Plan) string 
 func canReach(plan *isolation.Plan, dir string) bool {
 	hides := func(hidden string) bool { return isWithin(dir, workdir.ResolveLinks(hidden)) }
 	if plan.Namespaces != nil && slices.ContainsFunc(plan.Namespaces.Hidden, hides) {
+		return false
+	}
+	if slices.ContainsFunc(plan.Mounts, func(m isolation.Mount) bool { return filepath.IsAbs(m.Target) && hides(m.Target) }) {
 		return false
 	}
 	return plan.User == nil || len(closedDirs(plan.User, dir)) == 0

@@ -3,6 +3,7 @@ package slave
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// HOME and TMPDIR are a short link to the sandbox, which outlasts the slave's restart and goes with the task.
+// TMPDIR is a short path to the sandbox, which outlasts the slave's restart and goes with the task.
 func TestSandboxLinks(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
@@ -41,12 +42,12 @@ func TestSandboxLinks(t *testing.T) {
 			take(t, "a registration", m.register)
 
 			// ln fails across mounts, as a rename does. find, like cp -r and tar, stops at a link.
-			m.send(launch(command("t", `echo $HOME $TMPDIR; until [ -e end ]; do sleep 0.05; done
-: >$TMPDIR/a && ln $HOME/a b && ! rm ${HOME%/.} && find $HOME -name a | grep -q /a$`)))
+			m.send(launch(command("t", `echo $TMPDIR $HOME $(pwd -P) $MESOS_SANDBOX $MESOS_DIRECTORY; until [ -e end ]; do sleep 0.05; done
+: >$TMPDIR/a && ln $HOME/a b && ln $(cat end)/a c && ! rm ${TMPDIR%/.} && find $HOME -name a | grep -q /a$`)))
 			sandbox := m.state("t", offer.Running).Container.Sandbox
 			testenv.Eventually(t, "the task has printed", func() bool { return stdoutOf(t, cfg.WorkDir, "t") != "" })
-			home, tmpdir, _ := strings.Cut(strings.TrimSpace(stdoutOf(t, cfg.WorkDir, "t")), " ")
-			link := filepath.Clean(home)
+			paths := strings.Fields(stdoutOf(t, cfg.WorkDir, "t"))
+			link := filepath.Clean(paths[0])
 			s.stop()
 
 			require.True(t, strings.HasSuffix(filepath.Dir(link), c.want), link)
@@ -54,10 +55,15 @@ func TestSandboxLinks(t *testing.T) {
 			require.NoError(t, os.Symlink(sandbox, stale))
 			s = startSlave(t, cfg)
 			<-s.Ready()
-			require.NoError(t, os.WriteFile(filepath.Join(sandbox, "end"), nil, 0o644))
+			require.NoError(t, os.WriteFile(link+"/end.new", []byte(sandbox), 0o644), "the host has the path too")
+			require.NoError(t, os.Rename(sandbox+"/end.new", sandbox+"/end"))
 			m.state("t", offer.Finished)
 
-			require.Equal(t, home, tmpdir)
+			if cfg.Isolators == nil {
+				require.Equal(t, []string{link, link, link, link, link}, paths)
+			} else {
+				require.Equal(t, []string{link + "/.", sandbox, sandbox, sandbox, sandbox}, paths)
+			}
 			require.NoFileExists(t, stale)
 			testenv.Eventually(t, "the link is removed", func() bool { return len(globbed(link)) == 0 })
 			s.stop()
@@ -68,19 +74,26 @@ func TestSandboxLinks(t *testing.T) {
 func TestSandboxLinks_WhichValuesAreReplaced(t *testing.T) {
 	links := sandboxLinks{inWorkDir: t.TempDir() + "/"}
 	link := links.paths("c")[0]
-	prepare := func(image *offer.Image, argv ...string) []string {
-		plan := &isolation.Plan{Argv: argv, Environment: []string{"HOME=/sandbox", "TMPDIR=/chosen", "MESOS_SANDBOX=/sandbox"}}
+	defaults := []string{"HOME=/sandbox", "TMPDIR=/sandbox", "MESOS_SANDBOX=/sandbox", "MESOS_DIRECTORY=/chosen"}
+	prepare := func(image *offer.Image, namespaces *isolation.Namespaces, program string) []string {
+		plan := &isolation.Plan{Argv: []string{program}, Environment: slices.Clone(defaults), Namespaces: namespaces}
 		require.NoError(t, links.Prepare(t.Context(), &isolation.Spec{Container: "c", Sandbox: "/sandbox", Image: image}, plan))
 		return plan.Environment
 	}
-	for range 2 { // as after a restart
-		require.Equal(t, []string{"HOME=" + link + "/.", "TMPDIR=/chosen", "MESOS_SANDBOX=/sandbox"}, prepare(nil, "true"))
-	}
-	require.Contains(t, prepare(&offer.Image{}, "true"), "HOME=/sandbox")
-	require.Contains(t, prepare(nil, jobvars.SlurmAgent), "HOME=/sandbox")
+	mounted := func() *isolation.Namespaces { return &isolation.Namespaces{Among: "/"} }
+
+	require.Equal(t, []string{"HOME=" + link, "TMPDIR=" + link, "MESOS_SANDBOX=" + link, "MESOS_DIRECTORY=/chosen"}, prepare(nil, mounted(), "true"))
+	require.Equal(t, []string{"HOME=/sandbox", "TMPDIR=" + link + "/.", "MESOS_SANDBOX=/sandbox", "MESOS_DIRECTORY=/chosen"}, prepare(nil, nil, "true"))
+	require.Equal(t, defaults, prepare(&offer.Image{}, mounted(), "true"))
+	require.Equal(t, defaults, prepare(nil, mounted(), jobvars.SlurmAgent))
 
 	links.inWorkDir = "/dev/null/links/"
-	require.Contains(t, prepare(nil, "true"), "HOME=/sandbox", "without a link")
+	require.Equal(t, defaults, prepare(nil, mounted(), "true"), "without a link")
+}
+
+func TestSandboxLinks_AreNotPutUnderAVolume(t *testing.T) {
+	require.True(t, canReach(&isolation.Plan{Mounts: []isolation.Mount{{Target: "run"}, {Target: "/run/key"}}}, runLinksDir))
+	require.False(t, canReach(&isolation.Plan{Mounts: []isolation.Mount{{Target: "/run"}}}, runLinksDir))
 }
 
 func TestSandboxLinks_OfOtherSlavesStay(t *testing.T) {

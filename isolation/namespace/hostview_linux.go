@@ -29,6 +29,7 @@ const (
 type pathRule struct {
 	treatment
 	name, real string // as configured, and without links
+	at         string // where the container finds it; real, except for a sandbox with SandboxAt
 	tree       int    // the detached mount to put there; unused for a hidden path
 }
 
@@ -58,7 +59,11 @@ func (r *room) restrictHostView() error {
 		}
 	}
 	for _, rule := range rules {
-		if err := r.alias(rule); err != nil {
+		addName := r.alias
+		if rule.at != rule.real {
+			addName = r.linkHostPath
+		}
+		if err := addName(rule); err != nil {
 			return fmt.Errorf("%s: %w", rule.name, err)
 		}
 	}
@@ -76,20 +81,30 @@ func (r *room) pathRules() (rules []pathRule) {
 	add := func(t treatment, names ...string) {
 		for _, name := range names {
 			if real, err := filepath.EvalSymlinks(name); name != "" && err == nil && real != "/" {
-				rules = append(rules, pathRule{treatment: t, name: name, real: real})
+				rules = append(rules, pathRule{treatment: t, name: name, real: real, at: real})
 			}
 		}
 	}
 	add(temporary, n.Temporary...)
 	add(hidden, n.Among)
 	add(hidden, n.Hidden...)
+	if n.SandboxAt != "" { // on the host it is a link, on which no directory can be mounted
+		add(hidden, filepath.Dir(n.SandboxAt))
+	}
 	if len(rules) > 0 {
 		add(shown, n.Shown...)
 		add(ownSandbox, n.Sandbox)
 	}
 	add(shownReadOnly, n.ShownReadOnly...)
+
+	for i := range rules {
+		if rules[i].treatment == ownSandbox && n.SandboxAt != "" {
+			dir, name := filepath.Split(n.SandboxAt)
+			rules[i].at = filepath.Join(realPath(dir), name)
+		}
+	}
 	slices.SortStableFunc(rules, func(a, b pathRule) int {
-		return cmp.Or(cmp.Compare(len(a.real), len(b.real)), cmp.Compare(a.treatment, b.treatment))
+		return cmp.Or(cmp.Compare(len(a.at), len(b.at)), cmp.Compare(a.treatment, b.treatment))
 	})
 	return rules
 }
@@ -102,7 +117,7 @@ func (r *room) detach(rule *pathRule) error {
 	case hidden:
 		return nil
 	case temporary:
-		from, err = r.openTemporary(rule.name, true)
+		from, err = openTemporary(r.plan.Namespaces.Sandbox, rule.name, true)
 	default:
 		from, err = r.root.open(rule.real)
 	}
@@ -120,8 +135,8 @@ func (r *room) detach(rule *pathRule) error {
 
 // openTemporary opens the directory in the sandbox that stands for one of the host's. It follows no
 // link, because other tasks may run as the sandbox's user.
-func (r *room) openTemporary(name string, create bool) (int, error) {
-	sandbox, err := unix.Open(r.plan.Namespaces.Sandbox, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+func openTemporary(sandboxPath, name string, create bool) (int, error) {
+	sandbox, err := unix.Open(sandboxPath, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return -1, err
 	}
@@ -134,11 +149,20 @@ func (r *room) openTemporary(name string, create bool) (int, error) {
 	return view{fd: sandbox, resolve: noLinks}.open(TemporaryName(name))
 }
 
+// sandboxPath returns where the sandbox is once restrictHostView has attached its mounts.
+func (r *room) sandboxPath() string {
+	n := r.plan.Namespaces
+	if r.plan.Rootfs != "" {
+		return n.Sandbox
+	}
+	return cmp.Or(n.SandboxAt, n.Sandbox)
+}
+
 // pinTemporary makes mount points of the temporary directories in the sandbox, so that the container
 // cannot remove them.
 func (r *room) pinTemporary() error {
 	for _, name := range r.plan.Namespaces.Temporary {
-		dir, err := r.openTemporary(name, false)
+		dir, err := openTemporary(r.sandboxPath(), name, false)
 		if err != nil {
 			return err
 		}
@@ -191,7 +215,7 @@ func (r *room) show(rule pathRule) error {
 	if err != nil {
 		return err
 	}
-	fd, err := view{fd: r.root.fd, resolve: noLinks, makes: true}.ensure(rule.real, folder, owner{})
+	fd, err := view{fd: r.root.fd, resolve: noLinks, makes: true}.ensure(rule.at, folder, owner{})
 	if err != nil {
 		return err
 	}
@@ -210,8 +234,23 @@ func (r *room) alias(rule pathRule) error {
 	if err := r.detach(&rule); err != nil {
 		return err
 	}
-	rule.real = realPath(rule.name)
+	rule.at = realPath(rule.name)
 	return r.show(rule)
+}
+
+// linkHostPath makes the host path of a sandbox a link to its mount. A second mount would not do,
+// because renames between the two would fail. A host path that is not covered stays as it is.
+func (r *room) linkHostPath(rule pathRule) error {
+	dir, name := filepath.Split(rule.real)
+	fd, err := view{fd: r.root.fd, resolve: noLinks, makes: true}.ensure(dir, true, owner{})
+	if err != nil {
+		return err
+	}
+
+	if err := unix.Symlinkat(rule.at, r.keep(fd), name); !errors.Is(err, unix.EEXIST) {
+		return err
+	}
+	return nil
 }
 
 // TemporaryName is what a directory of isolation.Namespaces.Temporary is called in the sandbox:

@@ -303,7 +303,7 @@ func (r *room) name() error {
 // sandbox is where the container's sandbox is looked up, mounted in its own root folder if it has one.
 func (r *room) sandbox() (view, error) {
 	v := view{resolve: noLinks, makes: true}
-	from, err := unix.Open(r.plan.Namespaces.Sandbox, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	from, err := unix.Open(r.sandboxPath(), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return v, err
 	}
@@ -405,6 +405,9 @@ func (r *room) mount(m *isolation.Mount, source int, sandbox view) error {
 		where.resolve = withLinks // but not absolute ones, which a fetched archive may hold
 	case r.plan.Rootfs == "":
 		where.resolve = noLinks // which could be another task's
+		if rest, inSandbox := strings.CutPrefix(m.Target, r.plan.Namespaces.Sandbox+"/"); inSandbox {
+			target = filepath.Join(r.sandboxPath(), rest)
+		}
 		for _, folder := range r.plan.Namespaces.Temporary {
 			if below(folder, m.Target) { // which is empty
 				where.makes, owner = true, r.owner()

@@ -161,7 +161,7 @@ func runFramework(t *testing.T, c *clustertest.Cluster, name string) (query, san
 	query = fmt.Sprintf("?framework=%s&id=%s-task", l.Session().ID(), name)
 	r := newReader(t, c, 0)
 	r.page("task"+query, http.StatusOK, "Running")
-	return query, strings.TrimSpace(r.follow("log" + query + "&file=stderr")("/tasks/").Text)
+	return query, strings.TrimSpace(r.follow("log" + query + "&file=stderr")("/").Text)
 }
 
 func TestRequests(t *testing.T) {

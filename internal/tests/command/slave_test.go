@@ -126,10 +126,11 @@ func TestDevGivesEachTaskItsOwnTmp(t *testing.T) {
 		}
 	})
 	out, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
-		"touch /tmp/a /var/tmp/b; echo /tmp/* /var/tmp/* $MESOS_SANDBOX")
+		"touch /tmp/a /var/tmp/b; echo /tmp/* /var/tmp/* /var/cache/$(grep -o 'meros-dev-[0-9]*' /proc/self/mountinfo | head -n 1)")
 	require.Zero(t, code, errs)
 	seen := strings.Fields(out)
 	require.Equal(t, []string{"/tmp/a", "/var/tmp/b"}, seen[:len(seen)-1])
+	require.DirExists(t, seen[2])
 	dev.signal(os.Interrupt)
 	require.Zero(t, dev.exit())
 	require.NoDirExists(t, seen[2])

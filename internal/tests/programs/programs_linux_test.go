@@ -36,15 +36,15 @@ var places = map[string]place{
 	"traced":   {tracingSlave, "host"},
 }
 
-// TestPrograms_Sample runs each case of testdata/programs.sh in one place.
+// TestPrograms_Sample runs each case of testdata/programs.sh in the places that it names.
 func TestPrograms_Sample(t *testing.T) {
-	runPrograms(t, func(sample string) []string { return []string{sample} })
+	runPrograms(t, strings.Fields)
 }
 
 // TestPrograms_OtherPlaces runs what the sample leaves out. .ci/run keeps it for --slow.
 func TestPrograms_OtherPlaces(t *testing.T) {
 	runPrograms(t, func(sample string) []string {
-		return slices.DeleteFunc([]string{"host", "bridge", "rootless"}, func(name string) bool { return name == sample })
+		return slices.DeleteFunc([]string{"host", "bridge", "rootless"}, func(name string) bool { return strings.Contains(sample, name) })
 	})
 }
 

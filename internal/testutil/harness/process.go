@@ -142,7 +142,17 @@ func usesPath(procDir, prefix string) bool {
 	}
 	args, _ := os.ReadFile(filepath.Join(procDir, "cmdline"))
 	env, _ := os.ReadFile(filepath.Join(procDir, "environ"))
-	return bytes.Contains(args, []byte(prefix)) || bytes.Contains(env, []byte("MESOS_SANDBOX="+prefix))
+	return bytes.Contains(args, []byte(prefix)) || strings.HasPrefix(sandboxIn(env), prefix)
+}
+
+// sandboxIn returns the host path of the sandbox that a task's environment names, or "".
+func sandboxIn(environ []byte) string {
+	_, rest, _ := strings.Cut("\x00"+string(environ), "\x00MESOS_SANDBOX=")
+	path, _, _ := strings.Cut(rest, "\x00")
+	if target, err := os.Readlink(path); err == nil && strings.HasPrefix(path, "/run/") {
+		return target
+	}
+	return path
 }
 
 func commandLine(pid int) string {

@@ -1,4 +1,4 @@
-# Each case begins with ###, its name, and the place where the sample runs it. It is the script of a
+# Each case begins with ###, its name, and the places where the sample runs it. It is the script of a
 # task with one cpu and 1024 MB, and runs with bash -e after these functions. LIMITED is empty on a
 # slave that has no cgroups. The cases of one slave share its loopback, so no two have the same port.
 
@@ -57,6 +57,20 @@ sees 'the number of cpus' "$cpus" 1
 
 ### multiprocessing host
 is "$(/usr/bin/python3 -c 'import multiprocessing; print(multiprocessing.Manager().list([1, 2]))')" '[1, 2]'
+
+### directories host rootless
+# Given a link, tar and find see no files, and Node's main module has another name.
+mkdir -p .cache src
+echo 'import {fileURLToPath} from "url"; console.log(process.argv[1] === fileURLToPath(import.meta.url))' >src/main.mjs
+files() { tar -tf "$1" | grep -c main.mjs; }
+tar --exclude='.*' -cf /tmp/home.tar "$HOME"
+is "$(files /tmp/home.tar)" 1
+(cd; tar -cf /tmp/pwd.tar "$PWD")
+is "$(files /tmp/pwd.tar)" 1
+is "$(find "$(/usr/bin/python3 -c 'import tempfile; print(tempfile.gettempdir())')" -name main.mjs | wc -l)" 1
+is "$(node "$HOME/src/main.mjs") $(node "$TMPDIR/src/main.mjs")" 'true true'
+is "$HOME $TMPDIR $MESOS_SANDBOX $MESOS_DIRECTORY" "$(pwd -P) $PWD $PWD $(realpath ~)"
+/usr/bin/python3 -c 'import os, tempfile; os.rename(tempfile.mkstemp()[1], "renamed"); os.rename("renamed", os.path.expanduser("~/.cache/kept"))'
 
 ### chromium host
 # Its own sandbox needs user namespaces, which tasks are denied. The other flags keep it off the network.
