@@ -28,6 +28,7 @@ import (
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 func TestMain(m *testing.M) {
@@ -220,6 +221,22 @@ func TestArchive_AbsoluteLinkIsRefusedForACustomRunner(t *testing.T) {
 	err := fetcher(t, Config{Allow: loopback}).Provide(t.Context(), spec, &isolation.Plan{User: nobody()})
 	require.ErrorContains(t, err, "is a link that leads out")
 	require.NoFileExists(t, filepath.Join(spec.Sandbox, "data"))
+}
+
+func TestFetch_DoesNotReplaceTheLinkToAVolume(t *testing.T) {
+	archive := tgz(tar.Header{Name: "./data", Typeflag: tar.TypeSymlink, Linkname: "/elsewhere"})
+	s := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(archive) })
+	for _, uri := range []offer.URI{{Value: s.URL + "/a.tgz", Extract: true}, {Value: s.URL + "/data"}} {
+		spec := &isolation.Spec{Container: "c", Sandbox: sandbox(t), Command: &offer.Command{Value: "true", URIs: []offer.URI{uri}},
+			Resources: resource.Resources{{Name: resource.Disk, Scalar: resource.Units(1), Volume: &resource.Volume{ID: "v", ContainerPath: "data"}}}}
+		link := filepath.Join(spec.Sandbox, "data")
+		require.NoError(t, os.Symlink("/volume", link))
+
+		err := fetcher(t, Config{Allow: loopback}).Provide(t.Context(), spec, &isolation.Plan{User: nobody(), Directory: spec.Sandbox})
+		require.ErrorContains(t, err, "has a name that is reserved")
+		target, _ := os.Readlink(link)
+		require.Equal(t, "/volume", target)
+	}
 }
 
 func TestTheWayToTheSandboxMayBeClosedToTheTasksUser(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -139,6 +140,7 @@ func (f *Isolator) fetch(ctx context.Context, t *turns, spec *isolation.Spec, pl
 	j.Sandbox, j.Items = spec.Sandbox, items
 	// A custom runner, whose plan has no directory, might follow an absolute link with the slave's rights.
 	j.AbsoluteLinks = plan.Directory != ""
+	j.VolumeLinks = volumeLinks(spec)
 	if f.cfg.DiskLimit != nil {
 		j.Disk = f.cfg.DiskLimit(spec.Container)
 	}
@@ -148,6 +150,22 @@ func (f *Isolator) fetch(ctx context.Context, t *turns, spec *isolation.Spec, pl
 		return err
 	}
 	return t.work(ctx, j, files, nil)
+}
+
+// volumeLinks returns the links in a sandbox that stand for persistent volumes, on a slave that mounts none.
+func volumeLinks(spec *isolation.Spec) (links []string) {
+	add := func(name string) {
+		if info, err := os.Lstat(filepath.Join(spec.Sandbox, name)); err == nil && info.Mode()&os.ModeSymlink != 0 {
+			links = append(links, name)
+		}
+	}
+	for _, r := range spec.Resources.Volumes() {
+		add(r.Volume.ContainerPath)
+	}
+	for _, v := range spec.Volumes {
+		add(v.ContainerPath)
+	}
+	return links
 }
 
 // turns are those of one task, whose time runs while it has one.

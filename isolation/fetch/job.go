@@ -27,7 +27,8 @@ type job struct {
 	AskRoom bool          // before bytes are written
 	Disk    int64         // bytes that the sandbox may hold; 0 means no limit
 
-	AbsoluteLinks bool // archives may hold them
+	AbsoluteLinks bool     // archives may hold them
+	VolumeLinks   []string // in the sandbox; nothing may replace them
 
 	authorities []byte // what CAFile holds
 	used        int64  // of Disk
@@ -58,7 +59,7 @@ func (j *job) late() error {
 
 func (j *job) unpacking() unpack.Options {
 	return unpack.Options{MaxBytes: j.MaxUnpacked, MaxEntries: j.MaxEntries, Reserve: j.charge, AbsoluteLinks: j.AbsoluteLinks,
-		Reserved: []string{"stdout", "stderr", ".meros-tmp", ".meros-var-tmp"}}
+		Reserved: append([]string{"stdout", "stderr", ".meros-tmp", ".meros-var-tmp"}, j.VolumeLinks...)}
 }
 
 // fileName is what a URI is called in the sandbox.
