@@ -1,6 +1,8 @@
 package mastercore
 
 import (
+	"time"
+
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/planner"
@@ -40,9 +42,12 @@ func (s *slave) provesDisposable() bool {
 // mayPruneEarly is false for a drained or deactivated slave, which would return as an active one.
 func (s *slave) mayPruneEarly() bool { return s.disposable && !s.inactive }
 
-// silenceSeverity is that of a slave that is silent, and not unreachable yet.
-func (s *slave) silenceSeverity() offer.Severity {
-	if s.restarting || s.lossIsRoutine() {
+// restartAllowance is how long a slave's clean stop is only a notice. A host's shutdown looks the same.
+const restartAllowance = 45 * time.Second
+
+// silenceSeverity is that of a slave that has been silent for a time, and is not unreachable yet.
+func (s *slave) silenceSeverity(silent time.Duration) offer.Severity {
+	if s.restarting && silent < restartAllowance || s.lossIsRoutine() {
 		return offer.SeverityInfo
 	}
 	return offer.SeverityWarning

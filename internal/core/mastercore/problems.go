@@ -103,7 +103,7 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 		case s.state == slaveUnreachable:
 			add(unreachableProblem(s))
 		case s.silent:
-			text, severity := "is "+string(s.viewState()), s.silenceSeverity()
+			text, severity := "is "+string(s.viewState()), s.silenceSeverity(v.at.Sub(v.timeOf(s.silentSince)))
 			if s.connected() {
 				text = "does not answer pings"
 			}
