@@ -13,6 +13,10 @@ import (
 // maxLag is how long a voter may take to store the leader's entries before that is a problem.
 const maxLag = 5 * time.Second
 
+// returnLag is how long the lag of a follower that has just returned is only a notice. The library
+// backs off for up to 10.24 s before it sends entries to a follower that has failed.
+const returnLag = maxLag + 10*time.Second
+
 // A followerLag measures how long each follower takes to reach the point where the leader's log
 // ended. It holds only the latest term, and its zero value is ready for use.
 type followerLag struct {
@@ -25,6 +29,7 @@ type followerLag struct {
 type lap struct {
 	stored, goal uint64
 	absent       bool // its next answer begins a lap
+	returned     bool // it is the first lap after an absence
 	began        time.Time
 	previous     time.Duration // how long the last one took
 	lateSince    time.Time     // the start of the first of the latest late laps; zero if the last was in time
@@ -34,20 +39,17 @@ type lap struct {
 func (f *followerLag) record(id hraft.ServerID, term, stored, leaderLast uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if term > f.term {
-		f.term, f.laps = term, map[hraft.ServerID]lap{}
-	}
-	if term != f.term || f.laps == nil {
+	if !f.enter(term) {
 		return
 	}
 	l, known := f.laps[id]
 	if !known || l.absent {
-		l = lap{stored: l.stored, goal: leaderLast, began: time.Now()}
+		l = lap{stored: l.stored, goal: leaderLast, began: time.Now(), returned: l.absent}
 	}
 	l.stored = max(l.stored, stored)
 	if l.stored >= l.goal {
 		next := lap{stored: l.stored, goal: leaderLast, began: time.Now()}
-		if took := time.Since(l.began); took > maxLag && l.stored < leaderLast {
+		if took := time.Since(l.began); took > l.allowance() && l.stored < leaderLast {
 			next.previous, next.lateSince = took, l.since()
 		}
 		l = next
@@ -56,12 +58,28 @@ func (f *followerLag) record(id hraft.ServerID, term, stored, leaderLast uint64)
 }
 
 // forget ends the lap of a follower that does not answer, so that its absence does not count as lag.
-func (f *followerLag) forget(id hraft.ServerID) {
+func (f *followerLag) forget(id hraft.ServerID, term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if l, known := f.laps[id]; known {
-		f.laps[id] = lap{stored: l.stored, absent: true}
+	if f.enter(term) {
+		f.laps[id] = lap{stored: f.laps[id].stored, absent: true}
 	}
+}
+
+// enter moves on to a later term, and reports whether term is the latest. The caller holds the mutex.
+func (f *followerLag) enter(term uint64) bool {
+	if term > f.term {
+		f.term, f.laps = term, map[hraft.ServerID]lap{}
+	}
+	return term == f.term && f.laps != nil
+}
+
+// allowance is how long the lap may take without a warning.
+func (l lap) allowance() time.Duration {
+	if l.returned {
+		return returnLag
+	}
+	return maxLag
 }
 
 func (l lap) since() time.Time {
@@ -99,11 +117,16 @@ func (f *followerLag) problems(followers []hraft.Server, term, last uint64) (lis
 		if s.Suffrage != hraft.Voter || lag <= maxLag {
 			continue
 		}
+
+		severity := offer.SeverityWarning
+		if lag <= l.allowance() {
+			severity = offer.SeverityInfo
+		}
 		behind := lag.Round(time.Second).String()
 		if l.stored > 0 && last > l.stored {
 			behind += fmt.Sprintf(" and %d entries", last-l.stored)
 		}
-		list = append(list, offer.Problem{Code: "master-lagging", Severity: offer.SeverityWarning, Kind: "master",
+		list = append(list, offer.Problem{Code: "master-lagging", Severity: severity, Kind: "master",
 			Subject: string(s.Address), Since: l.since(),
 			Message: "is " + behind + " behind the leader's log; if another master fails, writes wait until it has caught up",
 			Advice:  "Check its disk, and the latency and bandwidth of its link to the leader. Restart no other master meanwhile."})

@@ -108,6 +108,42 @@ func TestFarFollower_LagsVisiblyAndCatchesUp(t *testing.T) {
 	})
 }
 
+// The library waits for up to 10 s before it sends entries to a follower that has been away.
+func TestFollowerLag_AReturnIsOnlyANotice(t *testing.T) {
+	withFarFollower(t, delayline.Link{}, func(t *testing.T, c farCluster) {
+		var severities []offer.Severity
+		for away := 10 * time.Second; away < 30*time.Second; away += 3 * time.Second {
+			c.far.stop()
+			c.write(time.Millisecond, 1, 8)
+			time.Sleep(away)
+			c.far = c.start(c.far.addr, c.far.dir, c.far.disk)
+			for range 20 {
+				time.Sleep(time.Second)
+				for _, p := range c.head.Problems() {
+					if p.Code == "master-lagging" {
+						severities = append(severities, p.Severity)
+					}
+				}
+			}
+			require.Equal(t, c.head.raft.LastIndex(), c.far.raft.LastIndex())
+		}
+		c.nodes = []*master{c.head, c.near, c.far}
+		require.Equal(t, []offer.Severity{offer.SeverityInfo}, slices.Compact(severities))
+	})
+}
+
+func TestFollowerLag_AReturnIsExcusedForALimitedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lag followerLag
+		lag.forget("f", 1)
+		lag.record("f", 1, 0, 9)
+		time.Sleep(returnLag + time.Second)
+		problems := lag.problems([]hraft.Server{{ID: "f", Suffrage: hraft.Voter}}, 1, 9)
+		require.Len(t, problems, 1)
+		require.Equal(t, offer.SeverityWarning, problems[0].Severity)
+	})
+}
+
 // appendInParts relies on this: the library takes the entries that a request has after the call for
 // those that the follower has stored.
 func TestLibrary_SendsWhatWasRemovedFromARequestAgain(t *testing.T) {

@@ -203,7 +203,7 @@ func (t *transport) appendOnce(id hraft.ServerID, target hraft.ServerAddress, ar
 	t.health.recordRequest(id, args.Term)
 	if err := t.NetworkTransport.AppendEntries(id, peerTarget(id, target), args, resp); err != nil {
 		if isHeartbeat {
-			t.health.lag.forget(id)
+			t.health.lag.forget(id, args.Term)
 		}
 		return err
 	}
