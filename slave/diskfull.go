@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/journal"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -47,7 +48,7 @@ func (s *Slave) reportSpace(d workdir.Space) {
 type spaceNeed struct {
 	bytes uint64
 	share float64
-	// allocated means that the space may never be written to, so the volumes' trash counts as free.
+	// allocated means that the space may never be written to, so the volumes' trash is not purged for it.
 	allocated bool
 }
 
@@ -59,13 +60,7 @@ func (n spaceNeed) metBy(d workdir.Space) bool {
 	return d.Total == 0 || d.Free >= n.bytesOn(d) && !d.NoInodes
 }
 
-func (s *Slave) hasRoom(need spaceNeed) bool {
-	d := s.collector.space(s.workDir.Path)
-	if need.allocated && !need.metBy(d) {
-		d.Free += s.volumes.TrashBytes()
-	}
-	return need.metBy(d)
-}
+func (s *Slave) hasRoom(need spaceNeed) bool { return need.metBy(s.collector.space(s.workDir.Path)) }
 
 // launchNeed is the space for a container's sandbox: its disk without persistent volumes.
 func launchNeed(rs resource.Resources) spaceNeed {
@@ -78,47 +73,79 @@ func launchNeed(rs resource.Resources) spaceNeed {
 	return need
 }
 
-// makeRoom purges the volumes' trash and then deletes the sandboxes of ended tasks, oldest first and
-// whatever their age, until need is met or none is left. It costs one system call when there is room.
+// makeRoomToLaunch makes room for a container's sandbox, and warns if the rest of it is in the trash.
+func (s *Slave) makeRoomToLaunch(ctx context.Context, spec *isolation.Spec) {
+	need := launchNeed(spec.Resources)
+	s.makeRoom(ctx, need)
+
+	space := s.collector.space(s.workDir.Path)
+	s.live.recordFree(spec.Container, space.Free)
+
+	lacksBytes := space.Total > 0 && space.Free < need.bytes
+	if lacksBytes && space.Free+s.volumes.TrashBytes() >= need.bytes {
+		s.volumes.WarnOfTrash(spec.Container, need.bytes, space.Free)
+	}
+}
+
+// makeRoom empties the cache of files, deletes the sandboxes of ended tasks and then purges the volumes'
+// trash, until need is met or nothing is left. It costs one system call when there is room.
 func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
-	c := &s.collector
-	if s.hasRoom(need) {
+	if s.hasRoom(need) || !s.collector.awaitRecovery(ctx) {
 		return
 	}
-	select {
-	case <-c.recovered: // before that, sandboxes of running tasks look unused
-	case <-ctx.Done():
-		return
+
+	s.fileStore.EmptyCache()
+	exhausted := s.deleteSandboxesUntil(ctx, func() bool { return s.hasRoom(need) })
+	if exhausted && !need.allocated {
+		s.volumes.PurgeForSpace(ctx, need.bytesOn(s.collector.space(s.workDir.Path)))
+	}
+}
+
+// deleteSandboxesUntil deletes the sandboxes of ended tasks, oldest first and whatever their age, until
+// enough returns true. It reports whether it has tried them all in vain.
+func (s *Slave) deleteSandboxesUntil(ctx context.Context, enough func() bool) (exhausted bool) {
+	c := &s.collector
+	if !c.awaitRecovery(ctx) {
+		return false
 	}
 	c.reclaiming.Lock()
 	defer c.reclaiming.Unlock()
 	s.eraseDeleted(ctx)
-	s.fileStore.EmptyCache()
-	if need.allocated {
-		s.volumes.PurgeForSpace(ctx, 0)
-	} else {
-		s.volumes.PurgeForSpace(ctx, need.bytesOn(c.space(s.workDir.Path)))
-	}
 
-	var all []unusedSandbox
-	s.eachUnused(ctx, func(u unusedSandbox) { all = append(all, u) })
-	sortOldestFirst(all)
 	deleted := 0
-	for _, u := range all {
-		if ctx.Err() != nil || s.hasRoom(need) {
-			break
+	defer func() {
+		if deleted > 0 {
+			s.cfg.Logger.Warn("disk is nearly full: deleted sandboxes of ended tasks early", "sandboxes", deleted, "dir", s.workDir.Path)
 		}
-		gone, err := s.deleteSandbox(ctx, u.path)
+	}()
+	for _, path := range s.endedSandboxes(ctx) {
+		if ctx.Err() != nil || enough() {
+			return false
+		}
+		gone, err := s.deleteSandbox(ctx, path)
 		if err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("failed to delete the sandbox of an ended task", "path", u.path, "err", err)
+			s.cfg.Logger.Warn("failed to delete the sandbox of an ended task", "path", path, "err", err)
 		}
 		if gone {
 			deleted++
 		}
 	}
-	if deleted > 0 {
-		s.cfg.Logger.Warn("disk is nearly full: deleted sandboxes of ended tasks early", "sandboxes", deleted, "dir", s.workDir.Path)
+	return ctx.Err() == nil && !enough()
+}
+
+// endedSandboxes returns the sandboxes that are not in use, oldest first.
+func (s *Slave) endedSandboxes(ctx context.Context) (paths []string) {
+	if !s.collector.awaitRecovery(ctx) {
+		return nil
 	}
+
+	var all []unusedSandbox
+	s.eachUnused(ctx, func(u unusedSandbox) { all = append(all, u) })
+	sortOldestFirst(all)
+	for _, u := range all {
+		paths = append(paths, u.path)
+	}
+	return paths
 }
 
 func sortOldestFirst(list []unusedSandbox) {

@@ -3,13 +3,17 @@ package slave
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -46,4 +50,80 @@ func TestLaunchDeletesOldestEndedSandboxesUntilItFits(t *testing.T) {
 	run("large", "disk:50")
 	require.Equal(t, []string{tasks + "/large", tasks + "/running", tasks + "/young"}, globbed(tasks+"/*"))
 	s.stop()
+}
+
+// A trashSlave has a disk of 1,000 MiB with a headroom of 200. Its one entry takes 300, and each
+// sandbox 250.
+type trashSlave struct {
+	*Slave
+	dir      string
+	problems []slavecore.SetProblem
+}
+
+func newTrashSlave(t *testing.T, sandboxes ...string) *trashSlave {
+	l := newStillLife(t)
+	x := &trashSlave{Slave: l.Slave, dir: l.workDir.Path}
+	x.cfg.DiskHeadroom, x.cfg.MinFreeDisk = 0.2, -1
+	x.report = func(events ...slavecore.Event) { x.problems = append(x.problems, events[0].(slavecore.SetProblem)) }
+	x.volumes, x.fileStore = x.newVolumes(), x.openFileStore()
+	t.Cleanup(x.fileStore.Stop)
+	close(x.collector.recovered)
+	x.collector.space = func(string) workdir.Space {
+		used := uint64(300*len(x.entries())+250*len(l.left())) << 20
+		return workdir.Space{Total: 1000 << 20, Used: used, Free: 1000<<20 - min(used, 1000<<20)}
+	}
+
+	volume := resource.Resources{{Name: resource.Disk, Scalar: resource.Units(300), Reservations: []resource.Reservation{{Role: "db"}},
+		Volume: &resource.Volume{ID: "v"}}}
+	x.volumes.Apply(volume, nil)
+	require.NoError(t, os.WriteFile(x.dir+"/volumes/roles/db/v/file", []byte("data"), 0o600))
+	x.volumes.Apply(nil, volume)
+	for i, name := range sandboxes {
+		path := l.sandbox("s-1/frameworks/f-1/tasks/"+name, time.Duration(len(sandboxes)-i)*time.Minute)
+		if strings.HasPrefix(name, "running") {
+			x.live.add(&isolation.Spec{Container: name, Sandbox: path})
+		}
+	}
+	return x
+}
+
+func (x *trashSlave) entries() []string { return globbed(x.dir + "/volumes/*/*/data") }
+
+func (x *trashSlave) sandboxNames() (names []string) {
+	for _, path := range globbed(x.dir + "/slaves/s-1/frameworks/f-1/tasks/*") {
+		names = append(names, filepath.Base(path))
+	}
+	return names
+}
+
+func TestTrash_GoesAfterEndedSandboxes(t *testing.T) {
+	t.Parallel()
+	x := newTrashSlave(t, "old", "running", "young")
+	x.volumes.PurgeForSpace(t.Context(), 0)
+	require.Len(t, x.entries(), 1)
+	require.Equal(t, []string{"running", "young"}, x.sandboxNames())
+
+	x.makeRoom(t.Context(), spaceNeed{bytes: 500 << 20})
+	require.Empty(t, x.entries())
+	require.Equal(t, []string{"running"}, x.sandboxNames())
+}
+
+func TestTrash_IsNamedWhenALaunchFitsOnlyWithIt(t *testing.T) {
+	t.Parallel()
+	x := newTrashSlave(t, "ended", "running")
+	launch := func(disk string) {
+		x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:" + disk)})
+	}
+
+	launch("400")
+	require.Equal(t, []string{"running"}, x.sandboxNames())
+	launch("900")
+	require.Empty(t, x.problems, "one fits, and the other would not fit without the trash either")
+
+	launch("700")
+	require.Len(t, x.entries(), 1)
+	require.NoError(t, (&sandboxes{s: x.Slave}).Cleanup(t.Context(), "c"))
+	require.Len(t, x.problems, 2)
+	require.Contains(t, x.problems[0].Problem.Advice, "meros volumes --trash")
+	require.True(t, x.problems[1].Event)
 }

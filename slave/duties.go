@@ -21,6 +21,7 @@ func (s *Slave) duties() []func(context.Context) {
 		func(ctx context.Context) { watchGossip(ctx, s.cfg.Detector, s.masterAddress, s.report.SetProblem) },
 		s.watchSpace,
 		s.volumes.WatchTrash,
+		s.volumes.WatchLeftBehind,
 		s.watchWrites,
 		s.probeDisk,
 		s.watchClosedDirs,

@@ -44,11 +44,19 @@ func (c *collector) wake() {
 	}
 }
 
+// awaitRecovery reports false if ctx ends first. Before recovery, sandboxes of running tasks look unused.
+func (c *collector) awaitRecovery(ctx context.Context) bool {
+	select {
+	case <-c.recovered:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // runCollector collects garbage until ctx ends.
 func (s *Slave) runCollector(ctx context.Context) {
-	select {
-	case <-s.collector.recovered:
-	case <-ctx.Done():
+	if !s.collector.awaitRecovery(ctx) {
 		return
 	}
 	t := time.NewTicker(s.cfg.CollectEvery)
@@ -58,7 +66,6 @@ func (s *Slave) runCollector(ctx context.Context) {
 		s.eraseDeleted(ctx)
 		s.collector.reclaiming.Unlock()
 		s.volumes.SweepTrash(ctx)
-		s.volumes.PurgeForSpace(ctx, 0)
 		s.collectOnce(ctx)
 		s.collectImages()
 		select {
@@ -96,7 +103,7 @@ func (s *Slave) currentSandboxAge() time.Duration {
 	if err != nil {
 		s.cfg.Logger.Warn("failed to read the disk usage", "err", err)
 	}
-	if trash := s.volumes.TrashBytes(); trash > 0 { // it gives way first, so it shortens no sandbox's life
+	if trash := s.volumes.TrashBytes(); trash > 0 { // it evicts no image, and sandboxes only below the headroom
 		d := s.collector.space(s.workDir.Path)
 		usage = max(d.InodeUsage, usage-float64(trash)/float64(d.Used+d.Free))
 	}

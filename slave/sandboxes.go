@@ -38,8 +38,7 @@ func (x *sandboxes) Recover(_ context.Context, running []isolation.Recovered) er
 }
 
 func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
-	x.s.makeRoom(ctx, launchNeed(spec.Resources))
-	x.s.live.recordFree(spec.Container, x.s.collector.space(x.s.workDir.Path).Free)
+	x.s.makeRoomToLaunch(ctx, spec)
 	x.s.live.deleting.RLock()
 	defer x.s.live.deleting.RUnlock()
 	// The collector may concurrently remove parent directories that are empty.
@@ -170,5 +169,6 @@ func (x *sandboxes) Attach(_ context.Context, container string, pid int) error {
 func (x *sandboxes) Cleanup(_ context.Context, container string) error {
 	x.s.live.graces.unlist(container)
 	x.s.functionLogs.Finish(container)
+	x.s.volumes.Ended(container)
 	return nil
 }

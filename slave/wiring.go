@@ -80,6 +80,9 @@ func (s *Slave) newVolumes() *volumes.Set {
 		Headroom: max(0, s.cfg.DiskHeadroom),
 		Now:      func() time.Time { return s.collector.now() },
 		Cutoff:   s.running.cutoff,
+
+		DeleteSandboxes: s.deleteSandboxesUntil,
+		EndedSandboxes:  s.endedSandboxes,
 	})
 }
 

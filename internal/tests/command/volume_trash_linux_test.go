@@ -176,10 +176,10 @@ func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 	const run = "meros run --cpus 0.1 --mem 256 --disk 150 -- "
 	c.sh(0, run+"true")
 	require.Contains(t, c.entries(), entry)
+	c.awaitOutput("trash-holds-space", "status")
 	c.sh(0, run+`sh -c 'for i in $(seq 140); do head -c 1M /dev/zero >>file || exit; done'`)
 	require.NotContains(t, c.entries(), entry)
-	require.Regexp(t, "purging a trash entry.*"+entry, slave.said())
-	require.NotContains(t, slave.said()[logged:], "deleted sandboxes of ended tasks early")
+	require.Regexp(t, "(?s)deleted sandboxes of ended tasks early.*purging a trash entry.*"+entry, slave.said()[logged:])
 }
 
 func TestTrash_BringsAnObjectsDataBack(t *testing.T) {

@@ -115,7 +115,8 @@ func isVolume(r *resource.Resource, role, id string) bool {
 
 // ServeList answers with the volumes that the caller may copy, or with the one that the parameter
 // "id" names. The bytes in a volume's files are left out if there was no time to add them up.
-// The parameter "trash" adds the entries of the trash, or the one that it names.
+// The parameter "trash" adds the entries of the trash, or the one that it names, and the volumes that
+// were left behind.
 func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 	type row struct {
 		ID    string       `json:"id"`
@@ -153,10 +154,11 @@ func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 	answer := map[string]any{"volumes": rows, "keeps_attributes": volumetar.KeepsAttributes}
 	if s.env.Keep > 0 {
 		answer["trash_seconds"] = int64(math.Ceil(s.env.Keep.Seconds()))
-		answer["trash_room"] = s.spareBytes(s.env.Space()) + int64(s.TrashBytes())
+		answer["trash_room"] = s.trashRoom(r.Context())
 	}
 	if r.URL.Query().Has("trash") {
 		answer["trash"] = s.listTrash(r.Context(), r.URL.Query().Get("trash"))
+		answer["left_behind"] = s.listLeftBehind(r.Context(), v)
 		answer["trash_hidden"] = !seesTrash(r.Context())
 	}
 	reply.JSON(w, answer)

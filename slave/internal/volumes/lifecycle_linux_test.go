@@ -1,10 +1,13 @@
 package volumes
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -132,4 +135,93 @@ func TestTrash_GivesWayWhileItIsWatched(t *testing.T) {
 		synctest.Wait()
 		x.requireContents("live")
 	})
+}
+
+// While sandboxes are being deleted, entries go only after a second below the minimum, and only up to it.
+func TestTrash_WaitsForSandboxesUnlessTheDiskIsFull(t *testing.T) {
+	x := newTrashTest(t)
+	x.destroy("db", "older")
+	x.destroy("db", "newer")
+	synctest.Test(t, func(t *testing.T) {
+		x.env.DeleteSandboxes = func(ctx context.Context, _ func() bool) bool {
+			<-ctx.Done()
+			return false
+		}
+		x.restart()
+		full := time.Now().Add(time.Minute)
+		x.space = func() workdir.Space {
+			if onDisk, _ := filepath.Glob(x.env.WorkDir() + "/volumes/*/*/data"); len(onDisk) < 2 || time.Now().Before(full) {
+				return withFree(100)
+			}
+			return withFree(9)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go x.WatchTrash(ctx)
+
+		time.Sleep(time.Until(full) + 900*time.Millisecond)
+		synctest.Wait()
+		x.requireContents("live", "older", "newer")
+
+		time.Sleep(200 * time.Millisecond)
+		synctest.Wait()
+		x.requireContents("live", "newer")
+	})
+}
+
+func TestTrash_RoomCountsEndedSandboxes(t *testing.T) {
+	x := newTrashTest(t)
+	x.space = func() workdir.Space { return withFree(199) }
+	require.Negative(t, x.trashRoom(t.Context()))
+
+	sandbox := t.TempDir()
+	require.NoError(t, os.WriteFile(sandbox+"/stdout", bytes.Repeat([]byte("x"), 2<<20), 0o600))
+	x.env.EndedSandboxes = func(context.Context) []string { return []string{sandbox} }
+	require.Positive(t, x.trashRoom(t.Context()))
+}
+
+func TestTrash_WarningOutlastsTheLastTask(t *testing.T) {
+	x := newTrashTest(t)
+	var last slavecore.SetProblem
+	x.env.Report = func(events ...slavecore.Event) { last = events[0].(slavecore.SetProblem) }
+	x.WarnOfTrash("a", 300<<20, 250<<20)
+	x.WarnOfTrash("b", 300<<20, 250<<20)
+
+	x.Ended("a")
+	x.Ended("another")
+	require.False(t, last.Event)
+
+	x.Ended("b")
+	require.True(t, last.Event)
+	require.Contains(t, last.Problem.Message, "300 MiB of disk while 250 MiB were free")
+}
+
+func TestLeftBehind_IsNamedUntilItIsRemoved(t *testing.T) {
+	x := newTrashTest(t)
+	_, former := volumeOf("db", "former", 1)
+	_, unused := volumeOf("db", "unused", 1)
+	dir := x.create(former, "data")
+	x.create(unused)
+	var last offer.Problem
+	x.env.Report = func(events ...slavecore.Event) { last = events[0].(slavecore.SetProblem).Problem }
+	x.restart()
+	require.Contains(t, x.ask("ops", x.ServeList, "GET", "trash", nil).Body.String(), dir)
+	require.NotContains(t, x.ask("ann", x.ServeList, "GET", "trash", nil).Body.String(), "former")
+
+	synctest.Test(t, func(t *testing.T) {
+		go x.WatchLeftBehind(t.Context())
+		synctest.Wait()
+		require.Equal(t, "has data of volumes that it no longer offers: "+dir, last.Message)
+
+		require.NoError(t, os.RemoveAll(dir))
+		time.Sleep(leftBehindEvery)
+		synctest.Wait()
+		require.Equal(t, offer.Problem{Code: leftBehindCode}, last)
+	})
+}
+
+func TestLeftBehind_ProblemFitsItsLimit(t *testing.T) {
+	p := leftBehindProblem(slices.Repeat([]foundVolume{{Dir: strings.Repeat("d", 80)}}, 1000))
+	require.LessOrEqual(t, max(len(p.Message), len(p.Advice)), offer.MaxProblemText)
+	require.Contains(t, p.Message, fmt.Sprintf("and %d more", 1000-strings.Count(p.Message, ",")))
 }

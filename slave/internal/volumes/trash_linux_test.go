@@ -50,7 +50,10 @@ func newTrashTest(t *testing.T) *trashTest {
 		View:    func(context.Context) *slavecore.View { return &slavecore.View{Slave: offer.Slave{Resources: x.volume}} },
 		Space:   func() (workdir.Space, uint64) { return x.space(), 10 << 20 },
 		Now:     func() time.Time { return x.now },
-		Cutoff:  func(age time.Duration) time.Time { return x.now.Add(-age) }})
+		Cutoff:  func(age time.Duration) time.Time { return x.now.Add(-age) },
+
+		DeleteSandboxes: func(context.Context, func() bool) bool { return true },
+		EndedSandboxes:  func(context.Context) []string { return nil }})
 	x.dir = x.create(x.volume, "live")
 	return x
 }

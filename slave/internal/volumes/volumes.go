@@ -1,7 +1,8 @@
 // Package volumes keeps the directories of persistent volumes. It creates, destroys, saves and
 // restores them, decides who may copy one and which accounts reach it, objects to operations that
 // would harm its content, and reports one that is nearly full. Destroyed and replaced content waits
-// in a trash (trash.go) until its age or a lack of space purges it (trash_purge.go).
+// in a trash (trash.go) until its age or a lack of space purges it (trash_purge.go); a task that lacks
+// that space causes a warning (trash_warning.go). left_behind.go names the volumes of a former identity.
 package volumes
 
 import (
@@ -40,6 +41,11 @@ type Env struct {
 	Space func() (space workdir.Space, minFree uint64)
 	// Collect has SweepTrash and Erase called soon.
 	Collect func()
+	// DeleteSandboxes deletes the sandboxes of ended tasks until enough returns true. It reports whether
+	// it has run out of them before that.
+	DeleteSandboxes func(ctx context.Context, enough func() bool) (exhausted bool)
+	// EndedSandboxes returns the directories that DeleteSandboxes may delete.
+	EndedSandboxes func(context.Context) []string
 	// While Launches is locked, no container is given a volume.
 	Launches sync.Locker
 
@@ -59,6 +65,9 @@ type Set struct {
 	full   fullVolumes
 	trash  trash
 
+	crowded crowdedTasks
+	found   []foundVolume // on the disk when the slave started; not changed after Recover
+
 	purging sync.Mutex // so that one shortage purges no more than it needs
 	erasing sync.Mutex
 }
@@ -74,6 +83,7 @@ func (s *Set) Recover(records []slavecore.Record) {
 	s.loadTrash()
 	s.Apply(nil, destroyedVolumes(records)) // that run may have ended before it had deleted them
 	_ = s.discard(s.incomingVolumes())      // or in the middle of a restore
+	s.found = s.findVolumes()
 }
 
 func (s *Set) discardedDir() string { return filepath.Join(s.env.WorkDir(), "volumes", "deleted") }

@@ -1,0 +1,50 @@
+package volumes
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// crowdedTasks are the live containers whose disk fitted only by counting the trash. The trash gives
+// way as they write, but one large allocation fails before it can.
+type crowdedTasks struct {
+	mu         sync.Mutex
+	containers map[string]bool
+	problem    offer.Problem // of the latest
+}
+
+// WarnOfTrash reports that the trash holds space that a container has been promised. The problem lasts
+// until offer.ProblemEventTime after the last such container has been passed to Ended.
+func (s *Set) WarnOfTrash(container string, need, free uint64) {
+	c := &s.crowded
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.containers == nil {
+		c.containers = map[string]bool{}
+	}
+	c.containers[container] = true
+
+	c.problem = offer.Problem{Code: "trash-holds-space", Severity: offer.SeverityWarning,
+		Message: fmt.Sprintf("has started a task with %d MiB of disk while %d MiB were free and the volumes' trash held %d MiB; "+
+			"the task fails if it allocates its space at once", need>>20, free>>20, s.TrashBytes()>>20),
+		Advice: "List the entries with meros volumes --trash. Save what you may need with meros volumes save ENTRY FILE, " +
+			"and only then run: meros volumes purge ENTRY"}
+	s.env.Report.SetProblem(c.problem)
+}
+
+// Ended notes the end of a container.
+func (s *Set) Ended(container string) {
+	c := &s.crowded
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.containers[container] {
+		return
+	}
+
+	delete(c.containers, container)
+	if len(c.containers) == 0 {
+		s.env.Report.PassingProblem(c.problem)
+	}
+}
