@@ -24,7 +24,7 @@ Without a command it lists the newest. A JOB is an ID, or a name, which stands f
   meros batch list render --state failed
   meros batch retry render --failed
   meros batch --launcher jobs --name resize`
-	show := batchCommand("show JOB", "Show a job with its attempts, and why it waits or has failed", showBatchJob)
+	show := launcherCommand("show JOB", "Show a job with its attempts, and why it waits or has failed", showBatchJob)
 	cmdutil.AddJSON(show)
 	cmd.AddCommand(newBatchList("list [JOB]", "List jobs, or the members or children of one"), show, newBatchCancel(), newBatchRetry(),
 		newBatchWait(),

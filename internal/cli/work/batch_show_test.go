@@ -1,6 +1,9 @@
 package work
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -8,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/master/client"
 )
 
 func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
@@ -36,4 +40,29 @@ func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
 		j.Children[jobapi.BackingOff] = 1
 		require.Contains(t, show(j), "run: meros batch list o-1 --launcher orders\n")
 	})
+}
+
+func TestBatchShow_DropsItsWarningOnceTheSlaveIsBack(t *testing.T) {
+	show := func(slaveState, tasks string) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"slaves":[{"id":"s-1","state":%q}],"tasks":[%s]}`, slaveState, tasks)
+		}))
+		defer server.Close()
+		master, err := client.New(client.Config{Masters: []string{server.URL}})
+		require.NoError(t, err)
+		defer master.Close()
+
+		var out strings.Builder
+		cmd := &cobra.Command{}
+		cmd.SetOut(&out)
+		cmd.SetContext(t.Context())
+		j := jobapi.Job{ID: "j", State: jobapi.Cancelled, Error: unconfirmedKill, History: []jobapi.Attempt{{Task: "j", Slave: "s-1", Error: unconfirmedKill}}}
+		(&resolver{restSession: &restSession{master: master}, cmd: cmd}).reviewUnconfirmedKills(&j)
+		require.NoError(t, printBatchJob(cmd, j))
+		return out.String()
+	}
+
+	require.Equal(t, 2, strings.Count(show("unreachable", ""), "may still run"))
+	require.Equal(t, 2, strings.Count(show("connected", `{"id":"j","state":"TASK_RUNNING"}`), "may still run"))
+	require.NotContains(t, show("connected", ""), "may still run")
 }

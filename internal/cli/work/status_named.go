@@ -90,6 +90,7 @@ func (r *resolver) show(name string) error {
 // does not reach it.
 func (r *resolver) showBatch(s *subject) error {
 	t, found := r.endedTask(s)
+	r.reviewUnconfirmedKills(&s.batch)
 	out := r.cmd.OutOrStdout()
 	if cmdutil.WantsJSON(r.cmd) {
 		return cmdutil.PrintJSON(out, struct {
