@@ -60,7 +60,8 @@ type volumeList struct {
 	absent    []client.Slave // those that are away, but not gone
 	unasked   error          // why Marathon, which runs, did not answer
 
-	trashHidden bool // findTrash has learned that the caller is no operator
+	trashHidden bool         // findTrash has learned that the caller is no operator
+	leftBehind  []leftVolume // what findTrash has found beside the trash
 }
 
 func newVolumes() *cobra.Command {
@@ -182,9 +183,10 @@ type slaveVolumes struct {
 	KeepsAttributes bool `json:"keeps_attributes"`
 
 	Trash        []trashEntry
-	TrashHidden  bool  `json:"trash_hidden"`
-	TrashSeconds int64 `json:"trash_seconds"` // zero if it has no trash
-	TrashRoom    int64 `json:"trash_room"`    // bytes that may be written before the last entry is purged
+	LeftBehind   []leftVolume `json:"left_behind"`
+	TrashHidden  bool         `json:"trash_hidden"`
+	TrashSeconds int64        `json:"trash_seconds"` // zero if it has no trash
+	TrashRoom    int64        `json:"trash_room"`    // bytes that may be written before the last entry is purged
 }
 
 // noVolume is no volume's ID, so a slave that is asked for it measures none.
@@ -236,6 +238,7 @@ func listVolumes(cmd *cobra.Command, s *restSession, _ []string) error {
 		if inv.trashHidden {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", trashIsHidden)
 		}
+		inv.nameLeftBehind(func(leftVolume) bool { return true })
 		return printTrash(cmd, entries)
 	}
 
@@ -270,6 +273,7 @@ func listVolumes(cmd *cobra.Command, s *restSession, _ []string) error {
 		return err
 	}
 	entries := inv.findTrash("")
+	inv.nameLeftBehind(func(leftVolume) bool { return true })
 	if len(entries) == 0 {
 		return nil
 	}

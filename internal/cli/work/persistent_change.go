@@ -67,19 +67,26 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 
 // addTargetFlags adds the flags that checkTarget, checkAttributes and upload read.
 func addTargetFlags(cmd *cobra.Command) {
-	cmd.Flags().Bool("reclaimable", false, "accept a slave that its provider may take back, with the data")
+	cmd.Flags().Bool("reclaimable", false, "accept an ephemeral slave, or one that its provider may take back, with the data")
 	cmd.Flags().Bool("allow-attribute-loss", false, "accept a slave that drops extended attributes, as older ones do")
 	cmd.Flags().Bool("numeric-owner", false, "keep the numbers of owners and ignore their names, for an app with an image or a numeric user")
 }
 
-// checkTarget refuses a slave that is too old or reclaimable. Naming a slave lifts the constraint
-// that keeps volumes off reclaimable ones.
+// checkTarget refuses a slave that is too old, reclaimable or ephemeral. Naming a slave lifts the
+// rules that keep volumes off those.
 func (inv *volumeList) checkTarget(to client.Slave) error {
 	if to.Old {
 		return fmt.Errorf("slave %s is too old to receive a volume; upgrade it, or choose another", to.Hostname)
 	}
-	if accepted, _ := inv.cmd.Flags().GetBool("reclaimable"); !accepted && to.Attributes[poolnames.Reclaimable] == "true" {
+
+	accepted, _ := inv.cmd.Flags().GetBool("reclaimable")
+	anyPermanent := slices.ContainsFunc(inv.connected, func(s client.Slave) bool { return !s.Ephemeral })
+	switch {
+	case accepted:
+	case to.Attributes[poolnames.Reclaimable] == "true":
 		return fmt.Errorf("slave %s is reclaimable: its provider may take it back, with the data; choose another, or add --reclaimable", to.Hostname)
+	case to.Ephemeral && anyPermanent:
+		return fmt.Errorf("slave %s is ephemeral: it will not return once it is lost, nor will the data; choose another, or add --reclaimable", to.Hostname)
 	}
 	return nil
 }

@@ -36,6 +36,43 @@ func (inv *volumeList) compareGenerations(sets []marathonapi.Volumes) {
 	}
 }
 
+// markMoved gives the reason "moved" to deleted entries of which a later generation is known. A slave
+// does not learn why its volume is destroyed.
+func (inv *volumeList) markMoved(entries []*trashEntry) {
+	type lineage struct{ role, task string }
+	newest := map[lineage]int{}
+	for _, v := range inv.volumes {
+		if key := (lineage{v.Role, v.Lineage}); v.Standing != "unfinished" {
+			newest[key] = max(newest[key], v.Generation)
+		}
+	}
+	for _, e := range entries {
+		task, generation := e.generation()
+		key := lineage{e.Role, task}
+		newest[key] = max(newest[key], generation)
+	}
+
+	for _, e := range entries {
+		task, generation := e.generation()
+		if e.Reason == "deleted" && generation > 0 && generation < newest[lineage{e.Role, task}] {
+			e.Reason = "moved"
+		}
+	}
+}
+
+// generation returns zero for an unfinished copy, and for a volume that cannot move.
+func (e *trashEntry) generation() (lineage string, generation int) {
+	recorded, _ := strconv.Atoi(e.Labels["meros.generation"])
+	switch {
+	case access.AppOfVolume(e.Volume) == "" || e.Labels["meros.copy-state"] != "":
+	case recorded > 0:
+		return e.Labels["meros.lineage"], recorded
+	case e.Labels["meros.copy-of"] == "":
+		return (&volume{ID: e.Volume}).task(), 1
+	}
+	return "", 0
+}
+
 func (v *volume) describeGeneration() string {
 	text := "-"
 	if v.Generation > 0 {

@@ -91,10 +91,18 @@ func (inv *volumeList) printStillLost(v *volume, filled string) {
 
 // chooseEntry returns the named entry. Without a name it chooses only where no data are replaced.
 func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, error) {
+	isRival := func(l leftVolume) bool { return l.mayBeOf(v) }
 	if len(names) > 0 {
-		return inv.findEntry(names[0])
+		e, err := inv.findEntry(names[0])
+		inv.nameLeftBehind(isRival)
+		return e, err
 	}
+
 	all := inv.findTrash("")
+	if inv.nameLeftBehind(isRival) > 0 {
+		return nil, cmdutil.Usagef("recover: nothing was changed: entries of the trash may be older than the data that %v has left behind; "+
+			"restore those, or name an ENTRY from meros volumes --trash", v)
+	}
 	entries := slices.DeleteFunc(slices.Clone(all), func(e *trashEntry) bool {
 		sameOwner := e.Owner != "" && e.Owner == ownerOfVolume(v.ID) && e.Path == v.Path
 		return e.Role != v.Role || e.Volume != v.ID && !sameOwner
@@ -141,6 +149,10 @@ func (inv *volumeList) offerEntriesOf(name string) {
 		return e.Owner != name && e.Owner != "/"+name && e.Volume != name
 	})
 	inv.offerEntries(entries, "VOLUME")
+	inv.nameLeftBehind(func(l leftVolume) bool {
+		owner := ownerOfVolume(l.Volume)
+		return owner == name || owner == "/"+name || l.Volume == name
+	})
 }
 
 // transferEntry makes an entry the content of a volume that no task has.

@@ -36,7 +36,10 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 		"renamed":   {state, "connected", trash[0], strings.Replace(trash[1], `"db.1`, `"former.1`, 1)},
 		"spot-down": {state, "connected", `"spot","state":"connected"`, `"spot","state":"disconnected"`},
 		"moved":     trash, // from spot to a slave that is now gone
-		"revived":   append([]string{`"slaveId":"s-1"`, revived, `["data"],"sizes":[1]`, twoPaths}, trash...),
+		"ephemeral": {state, "connected", `"attributes":{"meros.reclaimable":"true"}`, `"ephemeral":true`},
+		"returned": append([]string{`"slaveId":"s-1"`, `"slaveId":"","empty":[0]`, trash[0],
+			`"left_behind":[{"volume":"db.22222222-2222-4222-8222-222222222222.0","role":"db","directory":"/work dir/v"}],` + trash[1]}, trash...),
+		"revived": append([]string{`"slaveId":"s-1"`, revived, `["data"],"sizes":[1]`, twoPaths}, trash...),
 	}[state]...)
 	for path, answer := range map[string]string{
 		"/slaves": `{"slaves":[{"id":"s-1","hostname":"old","state":"` + state + `","pid":"slave@HOST"},
@@ -177,6 +180,48 @@ func TestVolumes_RecoverDoesNotGuessAfterTheLossOfASlave(t *testing.T) {
 	out, err := onVolumes(t.Context(), "moved", nil, "recover", "/db")
 	require.ErrorContains(t, err, "name the ENTRY")
 	require.Regexp(t, `meros volumes recover db\.\S+ trash-1`, out)
+}
+
+func TestVolumes_NamesWhatASlaveHasLeftBehind(t *testing.T) {
+	t.Parallel()
+	const advice = "tar -C '/work dir/v' -cf old.tar . && meros volumes restore db.22222222-2222-4222-8222-222222222222.0 old.tar"
+	out, err := onVolumes(t.Context(), "returned", nil, "recover", "/db")
+	require.ErrorContains(t, err, "nothing was changed")
+	require.Contains(t, out, advice)
+	require.NotContains(t, out, "trash-1")
+
+	out, err = onVolumes(t.Context(), "returned", nil)
+	require.NoError(t, err)
+	require.Contains(t, out, advice)
+}
+
+func TestVolumes_MoveAsksBeforeAnEphemeralSlave(t *testing.T) {
+	t.Parallel()
+	put := func(http.ResponseWriter, *http.Request) {}
+	_, err := onVolumes(t.Context(), "ephemeral", put, "move", "/db", "spot")
+	require.ErrorContains(t, err, "slave spot is ephemeral")
+	_, err = onVolumes(t.Context(), "ephemeral", put, "move", "/db", "spot", "--reclaimable")
+	require.NoError(t, err)
+}
+
+func TestVolumes_TheEntryOfAMoveSaysSo(t *testing.T) {
+	const first = "db.11111111-1111-4111-8111-111111111111"
+	entry := func(generation, state string) *trashEntry {
+		return &trashEntry{Volume: first + ".0", Role: "db", Reason: "deleted",
+			Labels: map[string]string{"meros.generation": generation, "meros.lineage": first, "meros.copy-state": state}}
+	}
+	reasons := func(volumes []*volume, entries ...*trashEntry) (all []string) {
+		(&volumeList{volumes: volumes}).markMoved(entries)
+		for _, e := range entries {
+			all = append(all, e.Reason)
+		}
+		return all
+	}
+
+	require.Equal(t, []string{"moved"}, reasons([]*volume{{Role: "db", Lineage: first, Generation: 2}}, entry("", "")))
+	require.Equal(t, []string{"deleted"}, reasons([]*volume{{Role: "db", Lineage: "another", Generation: 2}}, entry("", "")))
+	require.Equal(t, []string{"moved", "deleted"}, reasons(nil, entry("", ""), entry("2", "")))
+	require.Equal(t, []string{"deleted", "deleted"}, reasons(nil, entry("", ""), entry("2", "filling")), "a move that has failed")
 }
 
 func TestVolumes_RecoverNamesTheVolumesThatAreStillLost(t *testing.T) {

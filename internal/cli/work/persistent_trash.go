@@ -75,9 +75,10 @@ func askSlaves(ctx context.Context, slaves []client.Slave, ask func(context.Cont
 }
 
 // findTrash returns the entries of all slaves, newest first, or the one with an ID. The masters know
-// nothing of them.
+// nothing of them. It also sets leftBehind.
 func (inv *volumeList) findTrash(id string) (entries []*trashEntry) {
 	var mu sync.Mutex
+	inv.leftBehind = nil
 	failures := askSlaves(inv.cmd.Context(), inv.connected, func(ctx context.Context, s client.Slave) error {
 		answer, err := inv.askSlave(ctx, s, url.Values{"id": {noVolume}, "trash": {id}})
 		mu.Lock()
@@ -88,9 +89,18 @@ func (inv *volumeList) findTrash(id string) (entries []*trashEntry) {
 			e.Owner = ownerOfVolume(e.Volume)
 			entries = append(entries, &e)
 		}
+		for _, l := range answer.LeftBehind {
+			l.hostname = s.Hostname
+			inv.leftBehind = append(inv.leftBehind, l)
+		}
 		return err
 	})
 	inv.warnOfUnknownTrash(failures)
+
+	inv.markMoved(entries)
+	slices.SortFunc(inv.leftBehind, func(a, b leftVolume) int {
+		return cmp.Or(cmp.Compare(a.hostname, b.hostname), cmp.Compare(a.Directory, b.Directory))
+	})
 	slices.SortFunc(entries, func(a, b *trashEntry) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.ID, b.ID)) })
 	return entries
 }
@@ -120,21 +130,31 @@ func (inv *volumeList) findEntry(id string) (*trashEntry, error) {
 	return nil, fmt.Errorf("entry %.200q: is in no connected slave's trash (allowed: a whole ID, as meros volumes lists it for operators)", id)
 }
 
-// NameTrash prints the trash entries of some apps, objects and roles, and returns their IDs.
+// NameTrash prints the trash entries of some apps, objects and roles, and returns their IDs. It also
+// prints their volumes that slaves have left behind.
 func (c Catalog) NameTrash(selects func(owner Item) bool) ([]string, error) {
 	inv, err := findVolumes(c.cmd.Context(), c.cmd, c.session)
 	if err != nil {
 		return nil, err
 	}
-	ids := []string{}
-	for _, e := range inv.findTrash("") {
-		owner := Item{Kind: kindObject, Name: e.Owner, Role: e.Role}
-		if isAppID(e.Owner) {
+	isSelected := func(name, role string) bool {
+		owner := Item{Kind: kindObject, Name: name, Role: role}
+		if isAppID(name) {
 			owner.Kind = kindApp
 		}
-		if selects(owner) {
+		return selects(owner)
+	}
+
+	ids := []string{}
+	for _, e := range inv.findTrash("") {
+		if isSelected(e.Owner, e.Role) {
 			cmdutil.PrintNotice(c.cmd.ErrOrStderr(), "the trash keeps %v until it expires, or an operator purges it", e)
 			ids = append(ids, e.ID)
+		}
+	}
+	for _, l := range inv.leftBehind {
+		if isSelected(ownerOfVolume(l.Volume), l.Role) {
+			cmdutil.PrintNotice(c.cmd.ErrOrStderr(), "a former slave has left %v; they stay until that directory is removed", l)
 		}
 	}
 	return ids, nil
