@@ -219,7 +219,7 @@ func (h *history) started(s *slave, c *container, key string) {
 	if !onDisk && !c.transient { // T5: checkpoint before fork
 		w.violate("T5", "%s was started before its launch was on the disk of %s", key, s.id)
 	}
-	left, fits := s.resources, true
+	left, fits := s.resources.Unstacked(), true
 	for _, x := range append(slices.Clone(s.runtime.running), r) { // R1, R6: what runs on the machine fits it, ports included
 		if left, fits = left.Sub(message.Firm(x.resources, s.resources).NonShared().Unstacked()); !fits { // D7 and D8 judge loans
 			rule := "R1"

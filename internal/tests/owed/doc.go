@@ -1,0 +1,23 @@
+// Package owed checks that every role gets what docs/scheduling.md promises it. It plays small random
+// worlds in the simulator, with real launchers, and judges them with an oracle that shares no code
+// with the planner or the allocator.
+//
+// The rules, by the names that a failure prints:
+//
+//   - owed: work that is owed starts within a minute, unless a sentence of the manual excuses the wait.
+//   - kept: no limit is exceeded, and no start takes room that an unlent guarantee needs.
+//   - kill: each preemption is justified by the claim that it names.
+//   - ends: preemption comes to an end.
+//   - explain: the reason that the queue gives for a wait is true.
+//   - idle-limit: a limit above the cluster's total changes nothing.
+//
+// The files:
+//
+//   - world_test.go, format_test.go: a world, and its text.
+//   - generate_test.go, shrink_test.go: a seed's world, and a smaller one that fails likewise.
+//   - play_test.go, observe_test.go: running a world, and recording what its leader does.
+//   - books_test.go, claims_test.go, victims_test.go: the oracle's accounting, its claims, and its
+//     exhaustive search for victims.
+//   - rule_*_test.go, excuses_test.go: the rules, and the manual's exceptions to them.
+//   - owed_test.go, plants_test.go: the campaign, the worlds in testdata, and the planted bugs.
+package owed

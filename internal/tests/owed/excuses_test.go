@@ -1,0 +1,62 @@
+package owed
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// An excuse is the sentence of docs/scheduling.md that allows owed work to wait.
+type excuse string
+
+const (
+	excuseGrace      excuse = "Owed work starts within a minute after its victims' graces and protections end."
+	excusePlan       excuse = "It yields to a planned start or to one hold, never to holds in turn."
+	excuseFragments  excuse = "Fragmentation, lost slaves and tasks older than the guarantee excuse a wait."
+	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt `web`."
+	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
+	excuseBudget     excuse = "Preemption breaks a budget only when the budget has kept a role from its guarantee for 10 minutes."
+	excuseStrikeBack excuse = "could then preempt the new task"
+	excuseBacklog    excuse = "first demand for each resource"
+	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
+)
+
+var excuses = []excuse{excuseGrace, excusePlan, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
+	excuseBacklog, excusePlain}
+
+// A tally counts excuses, by the looks at which they applied to a work, and kills, by their ground.
+type tally map[any]int
+
+// A kill is the key under which a tally counts the victims of a ground.
+type kill ground
+
+func (t tally) add(other tally) {
+	for key, n := range other {
+		t[key] += n
+	}
+}
+
+func (t tally) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "victims: %d for guarantees, %d for fair shares, %d for priorities\n", t[kill(byGuarantee)], t[kill(byShare)], t[kill(byPriority)])
+	for _, e := range excuses {
+		fmt.Fprintf(&b, "%8d  %s\n", t[e], e)
+	}
+	return b.String()
+}
+
+func TestExcuses_AreInTheManual(t *testing.T) {
+	if *seeds == 0 {
+		t.Skip("needs -owed.seeds")
+	}
+	text, err := os.ReadFile("../../../docs/scheduling.md")
+	require.NoError(t, err)
+	manual := strings.Join(strings.Fields(string(text)), " ")
+	for _, e := range excuses {
+		assert.True(t, strings.Contains(manual, string(e)), "docs/scheduling.md does not say: %s", e)
+	}
+}

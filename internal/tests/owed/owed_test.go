@@ -1,0 +1,91 @@
+package owed
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	firstSeed = flag.Uint64("owed.seed", 1, "the seed of the first world")
+	seeds     = flag.Int("owed.seeds", 0, "how many worlds to play")
+	worldFile = flag.String("owed.world", "", "play only the world in this file, and print its log")
+	shrinks   = flag.Int("owed.shrink", 1, "how many failing worlds of each rule to shrink and print")
+)
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(800) // a world is small, and makes much garbage
+	m.Run()
+}
+
+// judge plays a world under all rules.
+func judge(w *world) *run {
+	r := play(w, nil)
+	if r.failed == nil && w.seed%4 == 0 { // it doubles the cost
+		r.failed = checkIdleLimit(r)
+	}
+	return r
+}
+
+func describeFailure(r *run) string {
+	return r.failed.String() + "\n\n" + r.w.String() + "\n" + r.report()
+}
+
+func TestWorlds(t *testing.T) {
+	sum, failures := tally{}, map[string]int{}
+	for seed := *firstSeed; seed < *firstSeed+uint64(*seeds); seed++ {
+		r := judge(generate(seed))
+		sum.add(r.tally)
+		if r.failed == nil {
+			continue
+		}
+
+		rule := r.failed.rule
+		failures[rule]++
+		if failures[rule] > *shrinks {
+			t.Errorf("seed %d: %v", seed, r.failed)
+			continue
+		}
+		small := shrink(r.w, func(w *world) bool {
+			again := judge(w).failed
+			return again != nil && again.rule == rule
+		})
+		t.Errorf("seed %d, shrunk; save the world and pass it to -owed.world:\n%s", seed, describeFailure(judge(small)))
+	}
+	t.Logf("%d worlds; failures by rule: %v\n%v", *seeds, failures, sum)
+}
+
+// The worlds in testdata once broke a rule.
+func TestSavedWorlds(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.world")
+	require.NoError(t, err)
+	if *worldFile != "" {
+		files = []string{*worldFile}
+	} else if *seeds == 0 {
+		t.Skip("needs -owed.seeds")
+	}
+
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			r := judge(readWorld(t, file))
+			if r.failed != nil {
+				t.Error(describeFailure(r))
+			} else if *worldFile != "" {
+				t.Logf("\n%s%v", r.report(), r.tally)
+			}
+		})
+	}
+}
+
+func readWorld(t *testing.T, file string) *world {
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	w, err := parseWorld(string(text))
+	require.NoError(t, err)
+	require.True(t, w.playable(), "%s has a line without a size, a count or a name", file)
+	return w
+}

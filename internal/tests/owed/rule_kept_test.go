@@ -1,0 +1,40 @@
+package owed
+
+// keptRule is the memory of checkKept. It begins anew when a quota changes.
+type keptRule struct {
+	known bool
+	// short and consumed are as they were after the change: older tasks may be in a new quota's way.
+	short    scopes
+	consumed [maxRoles]vec
+}
+
+// checkKept fails if a role has grown beyond its limit, or less is free for unlent guarantees than
+// when the quotas were set.
+func (r *run) checkKept() {
+	b := r.booksOf(anyTask)
+	if !r.known {
+		if r.lastQuota == 0 {
+			b = r.emptyBooks()
+		} else if r.now < r.lastQuota+lookEvery { // grants may be on their way
+			return
+		}
+		r.keptRule = keptRule{known: true, short: r.shortfalls(&b), consumed: b.consumed}
+		return
+	}
+
+	short := r.shortfalls(&b)
+	for role, name := range r.names {
+		for k := range kinds {
+			limit := r.quotas[role].limit[k]
+			switch {
+			case limit > 0 && b.consumed[role][k] > max(limit, r.consumed[role][k]):
+				r.fail("kept", "role %s has %d %s, above its limit", name, b.consumed[role][k], kindNames[k])
+			case short[role][k] <= r.short[role][k]:
+			case role == root:
+				r.fail("kept", "%d %s too few are free for the unlent guarantees", short[role][k], kindNames[k])
+			default:
+				r.fail("kept", "the limit of role %s leaves %d %s too few for the unlent guarantees below it", name, short[role][k], kindNames[k])
+			}
+		}
+	}
+}

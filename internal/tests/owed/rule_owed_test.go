@@ -1,0 +1,287 @@
+package owed
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/offer"
+)
+
+// A wait is the time since a work was last not owed, or had a start.
+type wait struct {
+	open      bool          // it is owed, though perhaps excused
+	unexcused time.Duration // in a row
+	held      time.Duration // by holds
+	budgeted  time.Duration // by budgets, in a row
+	// settled is the run's version at which the work was found not to be owed, with the excuse, if any.
+	settled int
+	why     excuse
+}
+
+// checkOwed fails if work has been owed for too long without an excuse.
+func (r *run) checkOwed(queue []mastercore.QueuedDemand) {
+	leaving := slices.ContainsFunc(r.tasks, func(t task) bool { return t.killed })
+	for work := range r.w.work {
+		w := &r.waits[work]
+		switch {
+		case r.waiting[work] == 0:
+			*w = wait{}
+		case leaving: // the clock stands still, so that kills for others cannot excuse a wait for ever
+			w.settled = 0
+			if w.open {
+				r.tally[excuseGrace]++
+			}
+		default:
+			r.judgeWait(work, w, queue)
+		}
+	}
+}
+
+func (r *run) judgeWait(work int, w *wait, queue []mastercore.QueuedDemand) {
+	if w.settled != r.version {
+		if owed, why := r.owed(work); !owed {
+			*w = wait{settled: r.version, why: why}
+		}
+	}
+	if w.settled == r.version {
+		if w.why != "" {
+			r.tally[w.why]++
+		}
+		return
+	}
+
+	w.open = true
+	how, why := r.howToStart(work, w, queue)
+	if why != "" {
+		r.tally[why]++
+		w.unexcused = 0
+		return
+	}
+	w.unexcused += lookEvery
+	if w.unexcused > startWithin+lookEvery {
+		r.fail("owed", "w%d in role %s has been owed for over a minute: %s", work, r.w.work[work].role, how)
+	}
+}
+
+// owed reports whether a work can start, or could with legal victims once all that protects them has
+// ended. If not, it may return the sentence that makes the exception.
+func (r *run) owed(work int) (bool, excuse) {
+	possible := func(t terms) bool { return r.canStart(r.booksOf(anyTask), work) || r.findVictims(work, t) != "" }
+	switch {
+	case !possible(terms{}) && r.withinUnlentGuarantee(work):
+		return false, excuseFragments // checkKept sees to it that the room is there in sum
+	case !possible(terms{}):
+		return false, ""
+	case !possible(terms{strikeBack: true}):
+		return false, excuseStrikeBack
+	case r.deepInBacklog(work):
+		return false, excuseBacklog
+	}
+
+	r.unlent = r.plainTakers()
+	defer clear(r.unlent[:])
+	if r.unlent != (roleSet{}) && !possible(terms{strikeBack: true}) {
+		return false, excusePlain
+	}
+	return true, ""
+}
+
+// howToStart says how an owed work could start now, or returns what excuses its wait for the time being.
+func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (string, excuse) {
+	if b := r.booksOf(anyTask); r.canStart(b, work) {
+		if r.yields(b, work, w, queue) {
+			return "", excusePlan
+		}
+		return "it can start without victims", ""
+	}
+
+	t := terms{strikeBack: true, truce: true}
+	if r.findVictims(work, t) == "" {
+		return "", excuseTruce
+	}
+	t.protection = true
+	if r.findVictims(work, t) == "" {
+		return "", excuseProtection
+	}
+	t.budgets = true
+	if r.findVictims(work, t) == "" {
+		return "", excuseBudget
+	}
+	t.guaranteeBudgets = true
+	if r.findVictims(work, t) != "" {
+		w.budgeted = 0
+	} else if w.budgeted += lookEvery; w.budgeted <= budgetLasts {
+		return "", excuseBudget
+	} else {
+		t.guaranteeBudgets = false
+	}
+
+	// A claim by priority yields to the plans of other roles, and to those of no lower priority.
+	for _, q := range queue {
+		outranked := q.Role == r.w.work[work].role && q.Priority < r.w.work[work].priority
+		for _, id := range q.Slaves {
+			if !outranked {
+				t.planned[r.slaveNumbers[id]] = true
+			}
+		}
+	}
+	how := r.findVictims(work, t)
+	if how == "" {
+		return "", excusePlan
+	}
+	return how, ""
+}
+
+// yields reports whether a work that can start leaves the room to a planned start, or to a hold that
+// has not lasted longer than one hold may.
+func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand) bool {
+	if !r.startsBeside(b, work, queue, func(q *mastercore.QueuedDemand) bool { return !q.Start.IsZero() }) {
+		return true
+	}
+	if r.startsBeside(b, work, queue, r.mayHold) {
+		return false
+	}
+	w.held += lookEvery
+	return w.held <= max(minHold, r.now/16)+lookEvery
+}
+
+// mayHold reports whether a demand has slaves reserved, or waits for quota room. The queue does not
+// show when such room is held.
+func (r *run) mayHold(q *mastercore.QueuedDemand) bool {
+	if len(q.Slaves) > 0 {
+		return true
+	}
+	return q.State == offer.DemandWaiting && (limitPhrase.MatchString(q.Message) || headroomPhrase.MatchString(q.Message))
+}
+
+// startsBeside reports whether a work could start if the demands that pass a test had their room.
+func (r *run) startsBeside(b books, work int, queue []mastercore.QueuedDemand, counts func(*mastercore.QueuedDemand) bool) bool {
+	before := r.shortfalls(&b)
+	for i := range queue {
+		q := &queue[i]
+		if other := workOf(string(q.ID)); other != work && counts(q) {
+			r.reserve(&b, other, q)
+		}
+	}
+	return r.fits(b, &before, work, r.w.work[work].units())
+}
+
+// reserve enters the most that a demand's plans can keep from other work.
+func (r *run) reserve(b *books, work int, q *mastercore.QueuedDemand) {
+	k := &r.w.work[work]
+	need := k.size.times(max(k.units(), q.Waiting))
+	if len(q.Slaves) == 0 {
+		need = k.size.times(k.units())
+		b.promised = b.promised.plus(need, 1)
+	}
+	for _, id := range q.Slaves {
+		i := r.slaveNumbers[id]
+		for kind := range need {
+			b.free[i][kind] = max(0, b.free[i][kind]-need[kind])
+		}
+		if r.w.slaves[i].owner == k.role {
+			b.reserved[i] = 0
+		}
+	}
+	for role := range r.lineage(r.roleOf[work]) {
+		b.consumed[role] = b.consumed[role].plus(need, 1)
+	}
+}
+
+// withinUnlentGuarantee reports whether a work would use room that is kept free for its role.
+func (s *state) withinUnlentGuarantee(work int) bool {
+	k := &s.w.work[work]
+	b := s.booksOf(anyTask)
+	before := s.kept(&b)
+	charged := s.place(&b, work, make([]int, k.units()))
+	after := s.kept(&b)
+	for kind := range kinds {
+		if charged[kind] > 0 && before[root][kind]-after[root][kind] == charged[kind] {
+			return s.feasible(work)
+		}
+	}
+	return false
+}
+
+// demandsOf returns how many demands a work needs at most. A task that is queued again gets its own.
+func (r *run) demandsOf(work int) int {
+	k := &r.w.work[work]
+	switch {
+	case k.separate:
+		return r.waiting[work]
+	case k.gang:
+		return min(r.waiting[work], 1)
+	}
+	return min(r.waiting[work], 1+r.preempted[work])
+}
+
+func (r *run) demandsIn(role int) (n int) {
+	for work := range r.w.work {
+		if r.roleOf[work] == role {
+			n += r.demandsOf(work)
+		}
+	}
+	return n
+}
+
+// overflows reports whether the launcher of a role has more demands than its window holds.
+func (r *run) overflows(role int) bool {
+	n := 0
+	for other := range r.names {
+		if other == role || r.w.joined {
+			n += r.demandsIn(other)
+		}
+	}
+	return r.w.window > 0 && n > r.w.window && r.demandsIn(role) > 1
+}
+
+// plainTakers returns the roles with work beyond a launcher's window, which uses plain offers, and their ancestors.
+func (r *run) plainTakers() (takers roleSet) {
+	for role := range r.names {
+		if r.overflows(role) {
+			for above := range r.lineage(role) {
+				takers[above] = true
+			}
+		}
+	}
+	return takers
+}
+
+// deepInBacklog reports whether so much of its own role comes before a work that the master need not
+// consider it. Other roles' backlogs do not count.
+func (r *run) deepInBacklog(work int) bool {
+	role := r.roleOf[work]
+	deep := r.overflows(role) || r.w.depth > 0 && r.demandsIn(role) > r.w.depth
+	if !deep {
+		return false
+	}
+
+	// A task that is queued again may lose its age, so equal priorities can then be in any order.
+	k := &r.w.work[work]
+	firstOf := func(needs func(*vec) bool) bool {
+		for other := range r.w.work {
+			o := &r.w.work[other]
+			if other == work || r.roleOf[other] != role || r.waiting[other] == 0 || !needs(&o.size) {
+				continue
+			}
+			earlier := cmp.Or(cmp.Compare(k.priority, o.priority), cmp.Compare(o.at, k.at), cmp.Compare(other, work)) < 0
+			if earlier || o.priority == k.priority && r.preempted[work] > 0 {
+				return false
+			}
+		}
+		return needs(&k.size)
+	}
+	if firstOf(func(*vec) bool { return true }) {
+		return false
+	}
+	for above := range r.lineage(role) {
+		for kind, amount := range r.quotas[above].guarantee {
+			if amount > 0 && firstOf(func(size *vec) bool { return size[kind] > 0 }) {
+				return false
+			}
+		}
+	}
+	return true
+}
