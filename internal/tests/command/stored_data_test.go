@@ -22,9 +22,9 @@ import (
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
-// The archives in testdata/v1 to v7 were written by builds of the releasedCommits, with
+// The archives in testdata/v1 to v8 were written by builds of the releasedCommits, with
 //
-//	go test -tags integration ./internal/tests/command -run 'Stored(Data|Ephemeral)' -binary BUILD -write-fixtures testdata/v7
+//	go test -tags integration ./internal/tests/command -run 'Stored(Data|Trash|Expulsion)' -binary BUILD -write-fixtures testdata/v8
 //
 // They are never written again. A new format gets a directory of its own.
 var writeFixtures = flag.String("write-fixtures", "", "write the fixtures of stored data to this `directory`")
@@ -170,7 +170,7 @@ func (c *storedCluster) cutPowerAndArchive(archive string) {
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
 	out, err := exec.Command("tar", "-czf", archive, "-C", c.dir, "--numeric-owner", "--exclude=*.log", "--exclude=zk-1/log",
-		"--exclude=*.cfg", "--exclude=slave/run", "--exclude=slave/slaves/*/data", ".").CombinedOutput()
+		"--exclude=*.cfg", "--exclude=slave/run", "--exclude=s/run", "--exclude=slave/slaves/*/data", ".").CombinedOutput()
 	require.NoError(c.t, err, "%s", out)
 }
 
@@ -308,7 +308,7 @@ func TestStoredData(t *testing.T) {
 
 // forEachFormat runs test for one format version after the other: their masters share an address.
 func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
-	for _, version := range []string{"v1", "v2", "v3", "v4", "v5", "v6", "v7"} {
+	for _, version := range []string{"v1", "v2", "v3", "v4", "v5", "v6", "v7", "v8"} {
 		t.Run(version, func(t *testing.T) { test(t, version) })
 	}
 }

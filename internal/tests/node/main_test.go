@@ -15,7 +15,7 @@ import (
 const repository = "../../../"
 
 func TestMain(m *testing.M) {
-	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, holdRoom, releaseRoom, checkIn))
+	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, holdRoom, releaseRoom, checkIn, chargeCard, checkOut))
 	if plan := os.Getenv(crashVariable); plan != "" {
 		runCrashingReplica(plan)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // lastRelease is the commit that one slave runs.
-const lastRelease = "c09dc71a"
+const lastRelease = "7e539736"
 
 // The names of the programs in DIR/bin.
 const (
