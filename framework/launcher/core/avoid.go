@@ -154,7 +154,7 @@ func (c *Core) avoidedChanged() {
 			c.avoidUntil = r.Until
 		}
 	}
-	c.demands.declared.Scan(func(d *demand) bool { c.demands.touch(d); return true })
+	c.eachDeclared(c.demands.touch)
 	for _, r := range c.order {
 		r.changed()
 	}

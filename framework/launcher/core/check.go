@@ -94,7 +94,7 @@ func (c *Core) checkDemands() (err error) {
 		if d.declared {
 			declared++
 		}
-		if d.listed {
+		if d.listed() {
 			listed++
 		}
 		return err == nil
@@ -103,9 +103,9 @@ func (c *Core) checkDemands() (err error) {
 		return err
 	}
 	delete(counts, nil)
-	if len(counts) != len(all.byID) || declared != all.declared.Len() || listed != declared+all.backlog.Len() || declared > maxDeclared {
+	if len(counts) != len(all.byID) || declared != all.declared || listed != declared+all.backlog || declared > all.size {
 		return fmt.Errorf("%d demands wait (%d declared, %d listed), and %d are known (%d declared, %d in the backlog)",
-			len(counts), declared, listed, len(all.byID), all.declared.Len(), all.backlog.Len())
+			len(counts), declared, listed, len(all.byID), all.declared, all.backlog)
 	}
 	for _, r := range c.order {
 		if r.plain != plain[r] {

@@ -48,6 +48,9 @@ type Config struct {
 	MaxTasks int
 	// MaxGroup bounds the members of a group. Defaults to 1,000.
 	MaxGroup int
+	// MaxDeclared bounds the demands that the master is sent, at most 10,000. The roles share them
+	// equally, and further tasks wait their turn. Defaults to 4,096.
+	MaxDeclared int
 	// Work bounds how many tasks one Step looks for a place for; the rest is for the next. Defaults to 5,000.
 	Work int
 	// Look is how many offers that are large enough are compared for a task before the best is
@@ -97,7 +100,8 @@ func (cfg Config) Validate() error {
 	for _, f := range []struct {
 		name         string
 		value, limit int
-	}{{"MaxTasks", cfg.MaxTasks, 10_000_000}, {"MaxGroup", cfg.MaxGroup, 100_000}, {"Work", cfg.Work, 1_000_000}, {"Look", cfg.Look, 1_000_000}} {
+	}{{"MaxTasks", cfg.MaxTasks, 10_000_000}, {"MaxGroup", cfg.MaxGroup, 100_000}, {"MaxDeclared", cfg.MaxDeclared, offer.MaxDemands},
+		{"Work", cfg.Work, 1_000_000}, {"Look", cfg.Look, 1_000_000}} {
 		if f.value < 0 || f.value > f.limit {
 			return invalidField("Config."+f.name, f.value, fmt.Sprintf("must be 1 to %d, or 0 for the default", f.limit))
 		}
@@ -118,6 +122,7 @@ func (cfg Config) withDefaults() Config {
 	cfg.Silence = cmp.Or(cfg.Silence, time.Minute)
 	cfg.MaxTasks = cmp.Or(cfg.MaxTasks, 200_000)
 	cfg.MaxGroup = cmp.Or(cfg.MaxGroup, 1_000)
+	cfg.MaxDeclared = cmp.Or(cfg.MaxDeclared, 4_096)
 	cfg.Work = cmp.Or(cfg.Work, 5_000)
 	cfg.Look = cmp.Or(cfg.Look, 64)
 	return cfg

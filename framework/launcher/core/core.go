@@ -83,7 +83,7 @@ func New(cfg Config) (*Core, error) {
 	c.timers = ordered.NewTree(unitTimer.before)
 	c.pool.reset()
 	c.tooFull = map[string]string{}
-	c.demands.init()
+	c.demands.init(c.cfg.MaxDeclared)
 	for _, name := range c.cfg.Roles {
 		r := &role{name: name}
 		c.roles[name] = r

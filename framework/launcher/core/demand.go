@@ -6,20 +6,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
 const (
-	// maxDeclared bounds the demands that the master is sent. The least urgent ones beyond it use
-	// plain offers until there is room.
-	maxDeclared = 4096
 	// joinWindow bounds how much later than its first task a task may join a demand. Without it a
 	// steady stream of tasks would keep one old demand ahead of all newer ones.
 	joinWindow = time.Second
 	// volumeSearch is how long a task with Volumes and no Home looks at plain offers before it is
 	// declared. Its volumes may exist already, and only a plain offer shows them.
 	volumeSearch = time.Second
+	// glanceEvery bounds how often an infeasible demand looks at plain offers for a second. They show
+	// the user what is wrong with each slave, but stop the role's lending.
+	glanceEvery = time.Minute
 )
 
 // A demand is one group, or a run of interchangeable tasks, that waits in the queue.
@@ -39,13 +38,17 @@ type demand struct {
 	shapes     [][]*member // of a group: the members for each entry of Demand.Units
 
 	dirty     bool      // it is in demands.dirty
-	listed    bool      // it is in demands.declared or demands.backlog
+	line      *line     // nil unless it is in the window or the backlog
 	declared  bool      // the master has it
 	notBefore time.Time // it is not declared earlier
+	glanced   time.Time // when it last began to look at plain offers while infeasible
+	glancing  bool      // and it still looks
 	inexact   bool      // a grant was unusable, so the demand omits some requirement
 	plain     bool      // it is counted in role.plain
 	status    *offer.DemandStatus
 }
+
+func (d *demand) listed() bool { return d.line != nil }
 
 func (d *demand) before(o *demand) bool {
 	switch {
@@ -61,20 +64,32 @@ func (d *demand) before(o *demand) bool {
 
 // demands mirrors the queue at the master. It is empty while the master does not plan.
 type demands struct {
+	window
 	enabled  bool
 	serial   uint64
 	byID     map[offer.DemandID]*demand
-	declared ordered.Tree[*demand]
-	backlog  ordered.Tree[*demand] // could be declared, but there is no room
-	dirty    []*demand             // changed since they were last sent to the master
-	delayed  []*demand             // in the order of notBefore
+	dirty    []*demand       // changed since they were last sent to the master
+	delayed  []delayedDemand // the next first
 	withdraw []offer.DemandID
 }
 
-func (all *demands) init() {
+// A delayedDemand is looked at again at a time.
+type delayedDemand struct {
+	*demand
+	at time.Time
+}
+
+func (all *demands) init(size int) {
+	all.size = size
 	all.byID = map[offer.DemandID]*demand{}
-	all.declared = ordered.NewTree((*demand).before)
-	all.backlog = ordered.NewTree((*demand).before)
+}
+
+// delay has a demand looked at again after volumeSearch, and returns that time. The same delay for
+// all keeps the list in order.
+func (c *Core) delay(d *demand) time.Time {
+	at := c.now.Add(volumeSearch)
+	c.demands.delayed = append(c.demands.delayed, delayedDemand{d, at})
+	return at
 }
 
 func (all *demands) touch(d *demand) {
@@ -159,8 +174,8 @@ func (c *Core) newDemand(r *role, u *unit) *demand {
 		}
 	}
 	if u.first.task.resident() {
-		d.notBefore = c.now.Add(volumeSearch)
-		all.delayed = append(all.delayed, d)
+		d.notBefore = c.delay(d)
+		d.wantPlain(true)
 	}
 	return d
 }
@@ -203,18 +218,6 @@ func (c *Core) leaveDemand(u *unit) {
 	}
 }
 
-// unlist withdraws a demand, or takes it out of the backlog.
-func (all *demands) unlist(d *demand) {
-	switch {
-	case d.declared:
-		all.declared.Delete(d)
-		all.withdraw = append(all.withdraw, d.id)
-	case d.listed:
-		all.backlog.Delete(d)
-	}
-	d.declared, d.listed = false, false
-}
-
 // wantPlain counts the demand among those for which its role takes plain offers, or stops that.
 func (d *demand) wantPlain(plain bool) {
 	switch {
@@ -227,10 +230,11 @@ func (d *demand) wantPlain(plain bool) {
 	d.plain = plain
 }
 
-// updatePlain decides whether grants alone can be relied on. Plain offers for an infeasible demand
-// also show the user, in Considered, what is wrong with each slave.
+// updatePlain decides whether grants alone can be relied on.
 func (d *demand) updatePlain() {
-	d.wantPlain(!d.declared || d.inexact || d.hasCostlyExecutor() || d.is(offer.DemandInfeasible))
+	grantsSuffice := d.declared && !d.inexact && !d.hasCostlyExecutor()
+	mayFindVolumes := d.head.first.task.resident()
+	d.wantPlain(!grantsSuffice || d.is(offer.DemandInfeasible) && (d.glancing || mayFindVolumes))
 }
 
 // leaveToMaster reports whether a unit waits for a grant, whatever is offered. A private one does if
@@ -248,7 +252,7 @@ func (c *Core) leaveToMaster(u *unit) bool {
 	if d.inexact || d.is(offer.DemandRefused) || d.hasCostlyExecutor() || !d.expressible() {
 		return false
 	}
-	if !d.listed { // it may have become expressible by losing its Home
+	if !d.listed() { // it may have become expressible by losing its Home
 		c.demands.touch(d)
 	}
 	return true
@@ -262,7 +266,7 @@ func (m *member) callAwaitsGrant() bool {
 	if m.class.function == "" || m.unit.group || d == nil || !d.role.planned {
 		return false
 	}
-	isNew := d.dirty && !d.listed && d.expressible()
+	isNew := d.dirty && !d.listed() && d.expressible()
 	if !d.declared && !isNew || d.is(offer.DemandRefused) {
 		return false
 	}
@@ -282,7 +286,7 @@ func (c *Core) declarationDue() time.Time {
 	case len(all.dirty) > 0 || len(all.withdraw) > 0:
 		return c.now
 	case len(all.delayed) > 0:
-		return all.delayed[0].notBefore
+		return all.delayed[0].at
 	}
 	return time.Time{}
 }
@@ -293,11 +297,13 @@ func (c *Core) declare() {
 	if due := c.declarationDue(); due.IsZero() || due.After(c.now) {
 		return
 	}
-	for len(all.delayed) > 0 && !all.delayed[0].notBefore.After(c.now) {
-		all.touch(all.delayed[0])
-		all.delayed[0], all.delayed = nil, all.delayed[1:]
+	for len(all.delayed) > 0 && !all.delayed[0].at.After(c.now) {
+		d := all.delayed[0].demand
+		d.glancing = false
+		all.touch(d)
+		all.delayed[0], all.delayed = delayedDemand{}, all.delayed[1:]
 	}
-	all.fillWindow()
+	c.fillWindow()
 	var changed []*demand
 	for n := 0; n < c.cfg.Work && len(all.dirty) > 0; n++ {
 		d := all.dirty[0]
@@ -307,13 +313,13 @@ func (c *Core) declare() {
 		}
 		if d.notBefore.After(c.now) || d.is(offer.DemandRefused) && !d.awaitsRole() || !d.expressible() {
 			all.unlist(d)
-		} else if !d.listed {
-			all.list(d)
+		} else if !d.listed() {
+			c.list(d)
 		}
 		d.updatePlain()
 		changed = append(changed, d)
 	}
-	all.fillWindow()
+	c.fillWindow()
 	out := Declare{Withdraw: all.withdraw}
 	all.withdraw = nil
 	for _, d := range changed {
@@ -323,34 +329,6 @@ func (c *Core) declare() {
 	}
 	if len(out.Demands)+len(out.Withdraw) > 0 {
 		c.effect(out)
-	}
-}
-
-// list declares a demand. If that makes too many, the least urgent one moves to the backlog.
-func (all *demands) list(d *demand) {
-	d.listed = true
-	if all.declared.Len() >= maxDeclared {
-		last, _ := all.declared.Max()
-		if last.before(d) {
-			all.backlog.Set(d)
-			return
-		}
-		all.unlist(last)
-		last.listed, last.status = true, nil
-		all.backlog.Set(last)
-		last.updatePlain()
-	}
-	d.declared = true
-	all.declared.Set(d)
-}
-
-// fillWindow moves the most urgent demands of the backlog into the room that others have left.
-func (all *demands) fillWindow() {
-	for all.backlog.Len() > 0 && all.declared.Len() < maxDeclared {
-		d, _ := all.backlog.PopMin()
-		d.declared = true
-		all.declared.Set(d)
-		all.touch(d)
 	}
 }
 
@@ -365,18 +343,32 @@ func (c *Core) handleDemandStatuses(statuses []offer.DemandStatus) {
 			c.failDemand(d, &st)
 			continue
 		}
+		if st.State == offer.DemandInfeasible {
+			c.glance(d, st.Message)
+		}
 		d.status = &st
 		if st.State == offer.DemandRefused {
 			c.demands.unlist(d)
+		} else {
+			d.role.confirmed = true
 		}
 		if d.awaitsRole() {
 			if strings.Contains(st.Message, "is not among the framework's") {
 				st.Message = "waits for its framework to join role " + d.role.name + "; if this lasts, the access policy does not allow that"
 			}
-			d.notBefore = c.now.Add(volumeSearch) // the same delay keeps the list in order
-			c.demands.delayed = append(c.demands.delayed, d)
+			d.notBefore = c.delay(d)
 		}
 		d.updatePlain()
+	}
+}
+
+// glance lets a demand look at plain offers if it has become infeasible, or is so for a new reason.
+func (c *Core) glance(d *demand, why string) {
+	isNews := !d.is(offer.DemandInfeasible) || d.status.Message != why
+	if isNews && c.now.Sub(d.glanced) >= glanceEvery {
+		d.glanced = c.now
+		d.glancing = true
+		c.delay(d)
 	}
 }
 

@@ -115,19 +115,19 @@ func (m *model) demandsMatchQueue() {
 	if !m.c.declarationDue().IsZero() {
 		return
 	}
-	require.Len(m.t, m.demands, m.c.demands.declared.Len())
-	m.c.demands.declared.Scan(func(d *demand) bool {
+	require.Len(m.t, m.demands, m.c.demands.declared)
+	m.c.eachDeclared(func(d *demand) {
 		has, want := m.demands[d.id], d.count*len(d.head.members)
 		if k := d.head.first.class; k.limited && k.rules[0].Op == Cluster && len(k.set.placed) == 0 {
 			want = 1
 		}
 		require.Equal(m.t, want, has.Count(), d.id)
-		return true
 	})
 }
 
-// Beyond maxDeclared, the most urgent demands are declared and the others use plain offers.
+// Beyond MaxDeclared, the most urgent demands are declared and the others use plain offers.
 func TestDemandsBeyondTheLimitWaitForRoom(t *testing.T) {
+	const maxDeclared = 4096
 	c, err := New(Config{})
 	require.NoError(t, err)
 	now, master, revived := time.Unix(1000, 0), map[offer.DemandID]bool{}, false

@@ -230,10 +230,11 @@ func (c *Core) waitingOf(m *member) Waiting {
 		w.Demand = d.statusOf(u)
 		// What single offers lacked only obscures a resource that no slave has.
 		compared := u.waitReason != "" || m.class.diagnosis.blocker != noOffers
+		sawOffers := d.plain || d.is(offer.DemandInfeasible)
 		switch {
-		case d.plain && u.waitReason == "" && m.class.diagnosis.blocker == unableSlaves && w.Demand.State == offer.DemandInfeasible:
+		case u.waitReason == "" && m.class.diagnosis.blocker == unableSlaves && w.Demand.State == offer.DemandInfeasible:
 			w.Why = w.Demand.Message // it names the abilities too
-		case d.plain && compared && !strings.Contains(w.Demand.Message, "no slave has the resource"):
+		case sawOffers && compared && !strings.Contains(w.Demand.Message, "no slave has the resource"):
 			w.Why += "; " + w.Demand.Message
 		default:
 			w.Why = w.Demand.Message

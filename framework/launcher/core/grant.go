@@ -29,6 +29,7 @@ func (c *Core) handleGrants(offers []offer.Offer) {
 			c.demands.withdraw = append(c.demands.withdraw, id)
 			continue
 		}
+		d.role.confirmed = true
 		c.demands.touch(d)
 		if d.head.group {
 			c.launchGang(d, grants[id])

@@ -20,7 +20,7 @@ func (Join) effect() {}
 // roleNamed returns a role, and adds it if it is new.
 func (c *Core) roleNamed(name string) *role {
 	if c.roles[name] == nil {
-		c.roles[name] = &role{name: name, joined: true, used: true}
+		c.roles[name] = &role{name: name, joined: true, used: true, planned: c.demands.enabled}
 		c.order = append(c.order, c.roles[name])
 		c.reviewRolesLater()
 	}
@@ -62,9 +62,12 @@ func (c *Core) leaveUnusedRoles() {
 func (c *Core) join() {
 	last := c.order[len(c.order)-1]
 	changed := c.rolesLeft || last.joined && !last.stateSent
-	if !c.subscribed || !changed {
-		return
+	if c.subscribed && changed {
+		c.sendJoin()
 	}
+}
+
+func (c *Core) sendJoin() {
 	c.rolesLeft = false
 	var out Join
 	for _, r := range c.order {
@@ -72,7 +75,7 @@ func (c *Core) join() {
 			out.Roles = append(out.Roles, r.name)
 		}
 		if r.joined && !r.stateSent {
-			r.stateSent, r.suppressed = true, false
+			r.stateSent, r.suppressed = true, r.idle()
 		}
 		if r.suppressed {
 			out.Suppressed = append(out.Suppressed, r.name)

@@ -95,7 +95,7 @@ func (c *Core) handleOffers(offers []offer.Offer) {
 		}
 		r := c.roles[o.Role]
 		if r != nil {
-			r.offered, r.mayBeLent = true, o.GuaranteesLent
+			r.confirmed, r.mayBeLent = true, o.GuaranteesLent
 		}
 		away := outOfService(o.Unavailability, c.now)
 		if away && r != nil {

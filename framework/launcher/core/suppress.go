@@ -10,12 +10,15 @@ type role struct {
 	wipes             int // tasks whose volumes are to be destroyed
 	maintenanceOffers int // offers of slaves in maintenance, since the last run
 
-	joined  bool // it is not a configured one
-	used    bool // since the last review of joined roles
-	offered bool // in this subscription, which proves that the framework is in the role
-	planned bool // the master plans for demands
-	plain   int  // demands that need plain offers too
-	newest  map[lane]*demand
+	joined    bool // it is not a configured one
+	used      bool // since the last review of joined roles
+	confirmed bool // in this subscription the master has shown that the framework is in the role
+	planned   bool // the master plans for demands
+	plain     int  // demands that need plain offers too
+	newest    map[lane]*demand
+
+	lines    []*line
+	declared int // its demands in the window
 
 	mayBeLent bool // as its last offer said
 
@@ -41,7 +44,8 @@ func (r *role) changed() { r.fresh = true }
 
 // resetSubscription forgets the calls that an earlier master has received.
 func (r *role) resetSubscription() {
-	r.stateSent, r.offered, r.refused, r.revived = false, false, false, time.Time{}
+	r.stateSent, r.confirmed, r.revived = false, false, time.Time{}
+	r.refused = r.refused && r.joined // filters outlast a subscription, and a Join may not clear them
 }
 
 // idleRefuse is how long offers are declined while no unit waits. A revive ends it.
@@ -58,10 +62,18 @@ func (c *Core) refuseFor(r *role) time.Duration {
 
 // suppressOrRevive stops plain offers in roles that have no use for them, and revives the others.
 func (c *Core) suppressOrRevive() {
+	joinAgain := false
 	for _, r := range c.order {
 		r.reviveAt = time.Time{}
 		switch {
-		case !c.subscribed || r.joined && !r.offered: // the master might refuse the call
+		case !c.subscribed:
+		case r.joined && !r.confirmed:
+			// The master might refuse a Revive, but never a Join. Each Join is a write to its log, so
+			// none is sent to suppress a role again.
+			if r.suppressed && !r.idle() {
+				r.suppressed = false
+				joinAgain = true
+			}
 		case r.idle():
 			if !r.stateSent || !r.suppressed {
 				r.stateSent, r.suppressed = true, true
@@ -76,5 +88,8 @@ func (c *Core) suppressOrRevive() {
 			r.stateSent, r.suppressed, r.refused, r.fresh, r.revived = true, false, false, false, c.now
 			c.effect(Revive{r.name})
 		}
+	}
+	if joinAgain {
+		c.sendJoin()
 	}
 }
