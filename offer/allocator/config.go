@@ -135,9 +135,10 @@ func (c *Config) Validate() error {
 // roles. Create one with New. It is not safe for concurrent use. It keeps no reference to its
 // arguments, except to resources, which are immutable.
 type Hierarchical struct {
-	cfg   Config
-	kinds kinds
-	min   []minSet
+	cfg          Config
+	kinds        kinds
+	min          []minSet
+	countsValues bool // a minimum or a need may name ranges or a set
 
 	slaves     []*slave // by handle; nil where free
 	slaveSeqs  []uint64 // slave.seq by handle

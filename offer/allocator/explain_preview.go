@@ -74,23 +74,23 @@ func (x *explainer) compile(sets []resource.Quantities) []minSet {
 	return out
 }
 
-// scalars sums up the scalars of r by kind.
-func (x *explainer) scalars(r resource.Resources) (v vec) {
+// amounts sums up r by kind. Ranges and sets count by their number of values.
+func (x *explainer) amounts(r resource.Resources) (v vec) {
 	for i := range r {
-		if k := x.kind(r[i].Name); k >= 0 && r[i].Type == resource.ScalarType {
-			v.add(k, int64(r[i].Scalar))
+		if k := x.kind(r[i].Name); k >= 0 {
+			v.add(k, amountOf(&r[i]))
 		}
 	}
 	return v
 }
 
-// resourceSum is a set of resources with its scalars summed by kind.
+// resourceSum is a set of resources with its amounts summed by kind.
 type resourceSum struct {
 	res resource.Resources
 	qty vec
 }
 
-func (x *explainer) sum(r resource.Resources) resourceSum { return resourceSum{r, x.scalars(r)} }
+func (x *explainer) sum(r resource.Resources) resourceSum { return resourceSum{r, x.amounts(r)} }
 
 // satisfies reports whether v is not empty and contains one of sets, if any are given.
 func (v *resourceSum) satisfies(sets []minSet) bool {
@@ -101,7 +101,7 @@ func (v *resourceSum) satisfies(sets []minSet) bool {
 func (x *explainer) offerable(s *slave) resourceSum {
 	in := x.a.info(s.free)
 	if s.shared == 0 {
-		return resourceSum{in.res, in.all}
+		return x.sum(in.res)
 	}
 	return x.sum(in.res.Add(x.a.value(s.shared)))
 }
@@ -285,7 +285,7 @@ func (x *explainer) limitToOfferShare(u *subject, s *slave, all resourceSum) res
 		}
 		out = append(out, e)
 	}
-	qty := x.scalars(out)
+	qty := x.amounts(out)
 	a.raiseToMinimum(out, &qty, u.min, all.res, all.qty)
 	a.raiseToMinimum(out, &qty, u.needs, all.res, all.qty)
 	return resourceSum{out, qty}

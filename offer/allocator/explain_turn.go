@@ -134,7 +134,7 @@ func (x *explainer) explainHolder(u *subject, s *slave, missing []amount) {
 		}
 		sum := int64(0)
 		for _, m := range missing {
-			sum += a.info(holding(h).resID()).all.at(m.kind)
+			sum += x.amounts(a.value(holding(h).resID())).at(m.kind)
 		}
 		if sum > amount {
 			most, amount = c, sum

@@ -85,7 +85,7 @@ func (x *explainer) explainShortfall(u *subject, s *slave, v *preview) {
 		}
 		f.Cause, sets = NotNeeded, u.needs
 	}
-	all := resourceSum{x.a.value(s.total), x.a.info(s.total).all}
+	all := x.sum(x.a.value(s.total))
 	total := x.visible(u, s, all)
 	inOpen, inTotal := v.open.satisfies(sets), total.satisfies(sets)
 	within := all.qty
@@ -196,7 +196,7 @@ func (x *explainer) explainOwnHolding(u *subject, s *slave, v *preview, sets []m
 		return false
 	}
 	mine := a.value(a.holding(s, i).resID())
-	own := x.scalars(mine)
+	own := x.amounts(mine)
 	both := slices.Clone(v.view.qty)
 	both.addVec(own, 1)
 	if !allocatable(sets, both) {

@@ -14,14 +14,15 @@ const maxDedupEntries = 128
 
 // resInfo is an interned value and the data derived from it.
 type resInfo struct {
-	res    resource.Resources
-	all    vec // its scalars
-	plain  vec // those that are neither reserved nor revocable
-	hash   uint64
-	used   bool // mark bit of collectGarbage
-	traits traits
-	owner  string // the role that all entries are reserved to, or ""
-	scarce uint64 // scarce kinds that it has any of
+	res     resource.Resources
+	all     vec // its scalars
+	plain   vec // those that are neither reserved nor revocable
+	counted vec // see Hierarchical.countedOf; nil until it is needed
+	hash    uint64
+	used    bool // mark bit of collectGarbage
+	traits  traits
+	owner   string // the role that all entries are reserved to, or ""
+	scarce  uint64 // scarce kinds that it has any of
 }
 
 // internTable interns resource values and memoizes operations on them. An ID stays valid across

@@ -1,6 +1,8 @@
 package allocator
 
 import (
+	"slices"
+
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -135,6 +137,7 @@ func (a *Hierarchical) compileMin(sets []resource.Quantities) []minSet {
 		for i := range q {
 			set = append(set, amount{a.kinds.intern(q[i].Name), int64(q[i].Amount)})
 		}
+		a.noteValueKinds(set)
 		out = append(out, set)
 	}
 	return out
@@ -155,6 +158,46 @@ func allocatable(sets []minSet, qty vec) bool {
 		}
 	}
 	return len(sets) == 0
+}
+
+// noteValueKinds turns on the counting of ranges and sets if a set may name one.
+func (a *Hierarchical) noteValueKinds(set minSet) {
+	for _, m := range set {
+		if m.kind < 0 || m.kind > gpuKind {
+			a.countsValues = true
+		}
+	}
+}
+
+// countedOf returns the amounts of a value as minimums and needs see them: ranges and sets count
+// by their number of values.
+func (a *Hierarchical) countedOf(id resID) vec {
+	in := a.info(id)
+	if !a.countsValues {
+		return in.all
+	}
+	if in.counted == nil {
+		in.counted = slices.Clone(in.all)
+		a.addValues(&in.counted, in.res)
+	}
+	return in.counted
+}
+
+// addValues adds the number of values of each range and set in r.
+func (a *Hierarchical) addValues(v *vec, r resource.Resources) {
+	for i := range r {
+		if e := &r[i]; e.Type != resource.ScalarType {
+			if k := a.kinds.of(e.Name); k >= 0 {
+				v.add(k, amountOf(e))
+			}
+		}
+	}
+}
+
+// amountOf returns an entry's scalar, or its number of values, in thousandths.
+func amountOf(e *resource.Resource) int64 {
+	const mostValues = 1 << 32
+	return int64(e.Scalar) + 1000*int64(min(e.Ranges.Count()+uint64(len(e.Set)), mostValues))
 }
 
 // addScalars adds all scalars of r, sign times.

@@ -266,7 +266,12 @@ func where(text string) (groups []offer.ConstraintGroup) {
 func sets(t testing.TB, text string) []resource.Quantities {
 	var out []resource.Quantities
 	for part := range strings.SplitSeq(text, "|") {
-		out = append(out, quantities(t, strings.TrimPrefix(part, "any")))
+		// Only a minimum may give ports as a number.
+		set := quantities(t, strings.ReplaceAll(strings.TrimPrefix(part, "any"), "ports:", "portz:"))
+		for i := range set {
+			set[i].Name = strings.Replace(set[i].Name, "portz", "ports", 1)
+		}
+		out = append(out, set)
 	}
 	return out
 }

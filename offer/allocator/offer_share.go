@@ -21,7 +21,7 @@ func (a *Hierarchical) tryClientPartial(c *client, strip traits, guaranteed bool
 	s, p := x.slave, &x.proposal
 	s.splitSensitive = true // the next part differs, in its ports for example, and may pass a filter
 	x.visible = a.viewOf(c.role, strip)
-	if all := a.info(x.visible).all; !allocatable(c.min, all) || !allocatable(c.needs, all) {
+	if all := a.countedOf(x.visible); !allocatable(c.min, all) || !allocatable(c.needs, all) {
 		return false
 	}
 	a.computeProposal(a.limitToOfferShare(c), c.role, strip, guaranteed)
@@ -51,9 +51,12 @@ func (a *Hierarchical) limitToOfferShare(c *client) resID {
 	x.scratch = out
 	qty.clear()
 	a.addScalars(qty, out, 1)
-	in := a.info(x.visible)
-	a.raiseToMinimum(out, qty, c.min, in.res, in.all)
-	a.raiseToMinimum(out, qty, c.needs, in.res, in.all)
+	if a.countsValues {
+		a.addValues(qty, out)
+	}
+	enough := a.countedOf(x.visible)
+	a.raiseToMinimum(out, qty, c.min, all, enough)
+	a.raiseToMinimum(out, qty, c.needs, all, enough)
 	return a.internScratch(out)
 }
 
@@ -85,7 +88,7 @@ func wholeGPUs(name string, x resource.Scalar) resource.Scalar {
 
 // raiseToMinimum grows out until it contains the first of sets that all can satisfy. It does
 // nothing if out already contains a set. out[i] must be part of all[i]; qty and enough are the
-// scalar sums of out and all.
+// amounts of out and all.
 func (a *Hierarchical) raiseToMinimum(out resource.Resources, qty *vec, sets []minSet, all resource.Resources, enough vec) {
 	if allocatable(sets, *qty) {
 		return
@@ -98,12 +101,26 @@ func (a *Hierarchical) raiseToMinimum(out resource.Resources, qty *vec, sets []m
 		for j := range out {
 			e := &out[j]
 			lack := m.min - qty.at(m.kind)
-			if lack <= 0 || e.Type != resource.ScalarType || a.kinds.of(e.Name) != m.kind {
+			if lack <= 0 || a.kinds.of(e.Name) != m.kind {
 				continue
 			}
-			more := min(wholeGPUs(e.Name, resource.Scalar(lack)), all[j].Scalar-e.Scalar)
-			e.Scalar += more
-			qty.add(m.kind, int64(more))
+			had := amountOf(e)
+			growEntry(e, &all[j], lack)
+			qty.add(m.kind, amountOf(e)-had)
 		}
+	}
+}
+
+// growEntry adds lack to e, which is the first part of all, as far as all has it.
+func growEntry(e, all *resource.Resource, lack int64) {
+	values := (amountOf(e) + lack + 999) / 1000
+	switch e.Type {
+	case resource.RangesType:
+		e.Ranges = all.Ranges.Take(uint64(values))
+	case resource.SetType:
+		n := min(len(all.Set), int(values))
+		e.Set = all.Set[:n:n]
+	default:
+		e.Scalar += min(wholeGPUs(e.Name, resource.Scalar(lack)), all.Scalar-e.Scalar)
 	}
 }

@@ -156,6 +156,9 @@ func (a *Hierarchical) markExhausted(r *role) {
 	for _, set := range a.min {
 		lacks := false
 		for _, m := range set {
+			if m.kind > gpuKind && a.total.at(m.kind) == 0 { // ranges or a set, which quotas never cut
+				continue
+			}
 			room, short := int64(math.MaxInt64), false
 			for n := r; n != a.root; n = n.parent {
 				if m.kind < len(n.limit) && n.limit[m.kind] != noLimit {

@@ -84,6 +84,7 @@ func (a *Hierarchical) compileSets(sets []resource.Quantities) []minSet {
 			}
 			set = append(set, amount{k, int64(q[i].Amount)})
 		}
+		a.noteValueKinds(set)
 		out = append(out, set)
 	}
 	return out
@@ -128,5 +129,5 @@ func (a *Hierarchical) meetsNoNeed(s *slave) bool {
 	if len(a.run.needs) == 0 {
 		return false
 	}
-	return !allocatable(a.run.needs, a.info(s.free).all)
+	return !allocatable(a.run.needs, a.countedOf(s.free))
 }

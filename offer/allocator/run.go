@@ -200,7 +200,7 @@ func (a *Hierarchical) allocateSlave(s *slave, full bool) {
 // clients that already have one come last.
 func (a *Hierarchical) pickClient() bool {
 	x := &a.run
-	if a.ownMins == 0 && !allocatable(a.min, a.info(x.offerable).all) {
+	if a.ownMins == 0 && !allocatable(a.min, a.countedOf(x.offerable)) {
 		return false // below every client's minimum
 	}
 	x.secondPass = false
@@ -324,7 +324,7 @@ func (a *Hierarchical) visitClients(r *role, guaranteed bool) bool {
 	if r.exhausted && a.info(x.offerable).traits == 0 {
 		return false
 	}
-	if r.ownMin == 0 && !allocatable(a.min, a.info(a.viewOf(r, 0)).all) {
+	if r.ownMin == 0 && !allocatable(a.min, a.countedOf(a.viewOf(r, 0))) {
 		return false
 	}
 	refreshOrder(&r.clients, a.epoch, clientsOf{a})
@@ -398,7 +398,7 @@ func (a *Hierarchical) tryClient(c *client, guaranteed bool) bool {
 func (a *Hierarchical) computeProposal(v resID, r *role, strip traits, guaranteed bool) {
 	p := &a.run.proposal
 	p.ok, p.role, p.strip, p.guaranteed = true, r, strip, guaranteed
-	p.view, p.cut, p.trimmed, p.qty = v, false, 0, a.info(v).all
+	p.view, p.cut, p.trimmed, p.qty = v, false, 0, a.countedOf(v)
 	p.empty = v == 0
 	if p.empty || !guaranteed && a.guarantees == 0 && !a.limited(r) {
 		return
@@ -428,6 +428,9 @@ func (a *Hierarchical) computeProposal(v resID, r *role, strip traits, guarantee
 		if k := a.kinds.of(e.Name); k >= 0 {
 			q.add(k, amount)
 		}
+	}
+	if a.countsValues {
+		a.addValues(q, a.value(v)) // quotas never cut these
 	}
 	p.qty = *q
 }

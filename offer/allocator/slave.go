@@ -147,6 +147,9 @@ func (a *Hierarchical) setSlaveInfo(s *slave, from offer.Slave) {
 func (a *Hierarchical) setTotal(s *slave, total resID) {
 	a.total.addVec(a.info(s.total).all, -1)
 	a.total.addVec(a.info(total).all, 1)
+	for _, e := range a.value(total) {
+		a.kinds.of(e.Name) // a minimum may name ranges and sets too
+	}
 	a.epoch++
 	old := s.total
 	s.total = total

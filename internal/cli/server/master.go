@@ -51,6 +51,7 @@ type masterNodeFlags struct {
 	heartbeat   time.Duration
 	diskStall   time.Duration
 	offers      time.Duration
+	minOffer    minAllocatableFlag
 	overdue     time.Duration
 	resumeAfter time.Duration
 	maxYield    time.Duration
@@ -119,6 +120,7 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.DurationVar(&f.overdue, "overdue-after", 0, "how long a demand may be among the first of its role before it precedes all others, negative for never; 4h by default")
 	flags.DurationVar(&f.halfLife, "fair-share-half-life", 0, "add a role's past use to its share, with use of this age counting half; off by default")
 	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, negative for no limit; 2m by default")
+	flags.Var(&f.minOffer, "min-allocatable", "the smallest offer: `sets` of amounts, of which it must contain one; 'cpus:0.01|mem:32' by default")
 	flags.StringVar(&f.record, "record", "", "`directory`, not shared, in which the leader records its inputs for meros replay, with tasks' environments but without secrets; none by default")
 	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "approximate `size` in MiB of each --record file")
 	flags.IntVar(&f.recordN, "record-files", recording.DefaultMaxFiles, "`number` of files that --record keeps; the oldest are removed")
@@ -227,7 +229,7 @@ func (f *masterNodeFlags) check() error {
 func (f *masterNodeFlags) settings() master.Config {
 	cfg := master.Config{Version: cmdutil.Version(), OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
 		OverdueAfter: f.overdue, ResumeAfter: f.resumeAfter, MaxYield: f.maxYield, MaxPreemptGrace: f.maxGrace,
-		FairShareHalfLife: f.halfLife, Batch: batch.New()}
+		FairShareHalfLife: f.halfLife, MinAllocatable: f.minOffer, Batch: batch.New()}
 	f.timeouts.apply(&cfg)
 	return cfg
 }
