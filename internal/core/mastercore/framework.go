@@ -203,11 +203,20 @@ func (c *Core) replaceInfo(f *framework, info offer.Framework, suppressed []stri
 	if sameFramework(&f.info, &info) && slices.Equal(f.suppressed, suppressed) {
 		return
 	}
+	wasSuppressed := f.suppressed
 	f.info, f.suppressed = info, suppressed
 	c.rescindRoles(f)
 	c.dropDemands(f, f.info.Roles)
 	c.holdQuotaRoles(f)
 	c.apply(allocator.FrameworkUpdated{Framework: f.info, Suppressed: union(f.suppressed, f.held)})
+
+	// As in Mesos, a role that is no longer suppressed loses its filters.
+	revived := slices.DeleteFunc(slices.Clone(wasSuppressed), func(role string) bool {
+		return !slices.Contains(info.Roles, role) || slices.Contains(suppressed, role) || slices.Contains(f.held, role)
+	})
+	if len(revived) > 0 {
+		c.apply(allocator.Revived{Framework: f.info.ID, Roles: revived})
+	}
 }
 
 func (c *Core) revive(f *framework, roles []string) {

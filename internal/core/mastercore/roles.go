@@ -126,8 +126,34 @@ func (r *roleChange) committed(c *Core, results []registry.Result) {
 	}
 	if next, bad := registry.ValidateRole(r.op, &was); bad == nil {
 		c.setRole(next, r.quota())
+		for _, raised := range next.Guarantee.Sub(was.Guarantee) {
+			c.rescindForGuarantee(next.Role, raised.Name)
+		}
 	}
 	c.answer(r.to, nil)
+}
+
+// rescindForGuarantee takes back other roles' plain offers of a resource until the guarantees fit in
+// what is free. Otherwise those roles could launch into a guarantee that is older than their tasks.
+func (c *Core) rescindForGuarantee(role, name string) {
+	var candidates []*outstanding
+	c.offers.Scan(func(_ uint64, o *outstanding) bool {
+		isOthers := o.role != role && !resource.IsDescendant(o.role, role)
+		hasResource := slices.ContainsFunc(o.resources, func(r resource.Resource) bool {
+			return r.Name == name && !r.Reserved() && !r.Revocable
+		})
+		if o.grant == nil && isOthers && hasResource {
+			candidates = append(candidates, o)
+		}
+		return true
+	})
+
+	for _, o := range candidates {
+		// An allocator that does not plan cannot say what is lacking.
+		if c.planner.alloc == nil || c.planner.alloc.Room(o.role, name).Deficit > 0 {
+			c.rescind([]uint64{o.number}, offer.ReasonNone)
+		}
+	}
 }
 
 // setRole stores a role's new record and updates the allocator. A quota change rescinds the role's
