@@ -55,7 +55,8 @@ func (q Quantities) Validate(limits Limits) error {
 	return nil
 }
 
-// ParseQuantities reads scalars in the text form, such as "cpus:4;mem:8192". Zero amounts are dropped.
+// ParseQuantities reads scalars in the text form, such as "cpus:4;mem:8192". Zero amounts are dropped,
+// so read a role's limit with ParseLimit.
 func ParseQuantities(text string) (Quantities, error) {
 	r, err := Parse(text)
 	if err != nil {
@@ -67,6 +68,22 @@ func ParseQuantities(text string) (Quantities, error) {
 		}
 	}
 	return r.Quantities(), nil
+}
+
+// ParseLimit is ParseQuantities for the limit of a role's quota. It keeps zero amounts: "gpus:0" denies the role all GPUs,
+// while a resource that is not named has no limit. With a zero, the result is not in the form that the methods require.
+func ParseLimit(text string) (Quantities, error) {
+	amounts, err := ParseQuantities(text)
+	if err != nil {
+		return nil, err
+	}
+	_, names, err := ParseWithNames(text)
+
+	var limit Quantities
+	for _, name := range names {
+		limit = append(limit, Quantity{name, amounts.Get(name)})
+	}
+	return limit, err
 }
 
 // Get returns the amount of name, zero when there is none.

@@ -74,6 +74,8 @@ func TestCompatWriteEndpoints(t *testing.T) {
 		{"POST", "/reserve", `slaveId=s-1&resources=[],"type":"TEARDOWN"`, 400, nil},
 		{"PUT", "/weights", "{", 400, nil},
 		{"POST", "/quota", `{"role":"web"}`, 400, nil},
+		{"POST", "/quota", `{"role":"web","guarantee":[{"name":"ports","type":"RANGES","ranges":{"range":[{"begin":1,"end":2}]}}]}`, 400, nil},
+		{"POST", "/quota", `{"role":"web","guarantee":[{"name":"cpus","type":"SCALAR","scalar":{"value":2},"role":"web"}]}`, 400, nil},
 	} {
 		made = nil
 		w := serve(h, c.method, c.path, c.body)

@@ -63,7 +63,7 @@ func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, catalog work.Cat
 	if user == "root" && f.user == "" {
 		return cmdutil.Usagef("tenant %q: its tasks would run as root; choose a user with --user", name)
 	}
-	limit, err := resource.ParseQuantities(f.limit)
+	limit, err := resource.ParseLimit(f.limit)
 	if err != nil && f.limit != "" {
 		return cmdutil.BadFlag("limit", f.limit, err.Error())
 	}

@@ -64,14 +64,15 @@ func (f *whatIfFlags) parse() error {
 	for _, list := range []struct {
 		flag   string
 		values []string
+		parse  func(string) (resource.Quantities, error)
 		set    func(*whatif.Quota, resource.Quantities)
 	}{
-		{"quota", f.quotas, func(q *whatif.Quota, to resource.Quantities) { q.Guarantee = to }},
-		{"limit", f.limits, func(q *whatif.Quota, to resource.Quantities) { q.Limit = to }},
+		{"quota", f.quotas, resource.ParseQuantities, func(q *whatif.Quota, to resource.Quantities) { q.Guarantee = to }},
+		{"limit", f.limits, resource.ParseLimit, func(q *whatif.Quota, to resource.Quantities) { q.Limit = to }},
 	} {
 		for _, v := range list.values {
 			role, text, _ := strings.Cut(v, "=")
-			to, err := resource.ParseQuantities(cmdutil.ListInMB(text))
+			to, err := list.parse(cmdutil.ListInMB(text))
 			if err != nil || role == "" || text == "" {
 				return cmdutil.BadFlag(list.flag, v, "must be ROLE=RESOURCES, as in web=cpus:8;mem:4096")
 			}

@@ -130,6 +130,12 @@ func (u *OperatorCall_UpdateQuota) change() (message.Operate, error) {
 func (q *QuotaRequest) change() (message.Operate, error) {
 	guarantee, err := readResources("guarantee", q.GetGuarantee())
 	amounts := guarantee.Quantities()
+	for _, r := range guarantee {
+		isPlainScalar := r.Type == resource.ScalarType && !r.Reserved() && !r.Revocable && r.Volume == nil
+		if err == nil && !isPlainScalar {
+			err = fmt.Errorf("guarantee: %.80q is not valid (allowed: scalars that are neither reserved nor revocable)", r.String())
+		}
+	}
 	if err == nil && len(amounts) == 0 {
 		err = errors.New("guarantee: is empty (allowed: at least one scalar resource)")
 	}
