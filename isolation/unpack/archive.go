@@ -21,13 +21,13 @@ const maxDirectory = 32 << 20
 
 // Tar unpacks a tar archive.
 func Tar(ctx context.Context, root *os.Root, r io.Reader, o Options) error {
-	m := &meter{ctx: ctx, o: o.withDefaults()}
+	m := newMeter(ctx, o.withDefaults(), r)
 	return untar(newTree(m, root), packed{r, m})
 }
 
 // TarGzip unpacks a tar archive that was packed with gzip.
 func TarGzip(ctx context.Context, root *os.Root, r io.Reader, o Options) error {
-	m := &meter{ctx: ctx, o: o.withDefaults()}
+	m := newMeter(ctx, o.withDefaults(), r)
 	z, err := gzip.NewReader(packed{r, m})
 	if err != nil {
 		return fmt.Errorf("gzip: %w", err)
@@ -87,8 +87,8 @@ func (d *drain) Read(b []byte) (int, error) {
 	if d.n > limit {
 		return n, fmt.Errorf("more than %d bytes when unpacked, the most that is allowed", d.m.o.MaxBytes)
 	}
-	if d.n > FreeBytes && d.n/d.m.o.MaxRatio > d.m.packed {
-		return n, fmt.Errorf("unpacks to more than %d times its size, the most that is allowed", d.m.o.MaxRatio)
+	if tooMuch := d.m.checkRatio(d.n); tooMuch != nil {
+		return n, tooMuch
 	}
 	return n, err
 }
@@ -125,7 +125,7 @@ func (t *tree) tarEntry(h *tar.Header, content io.Reader) error {
 
 // Zip unpacks a zip archive of size bytes.
 func Zip(ctx context.Context, root *os.Root, r io.ReaderAt, size int64, o Options) error {
-	m := &meter{ctx: ctx, o: o.withDefaults(), packed: size}
+	m := &meter{ctx: ctx, o: o.withDefaults(), size: size}
 	list := &directory{r: r, left: maxDirectory}
 	z, err := zip.NewReader(list, size)
 	if err != nil {
@@ -225,12 +225,12 @@ func tarGzip(ctx context.Context, root *os.Root, _ string, f *os.File, o Options
 }
 
 func tarBzip2(ctx context.Context, root *os.Root, _ string, f *os.File, o Options) error {
-	m := &meter{ctx: ctx, o: o.withDefaults()}
+	m := newMeter(ctx, o.withDefaults(), f)
 	return untar(newTree(m, root), bzip2.NewReader(packed{f, m}))
 }
 
 func gunzip(ctx context.Context, root *os.Root, name string, f *os.File, o Options) error {
-	m := &meter{ctx: ctx, o: o.withDefaults()}
+	m := newMeter(ctx, o.withDefaults(), f)
 	z, err := gzip.NewReader(packed{f, m})
 	if err != nil {
 		return fmt.Errorf("gzip: %w", err)

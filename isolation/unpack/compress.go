@@ -18,7 +18,7 @@ const maxWindow = 128 << 20
 
 // TarZstd unpacks a tar archive that was compressed with zstd.
 func TarZstd(ctx context.Context, root *os.Root, r io.Reader, o Options) error {
-	m := &meter{ctx: ctx, o: o.withChecksum()}
+	m := newMeter(ctx, o.withChecksum(), r)
 	z, err := zstd.NewReader(packed{r, m}, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
 		return fmt.Errorf("zstd: %w", err)
@@ -28,7 +28,7 @@ func TarZstd(ctx context.Context, root *os.Root, r io.Reader, o Options) error {
 }
 
 func tarXZ(ctx context.Context, root *os.Root, _ string, f *os.File, o Options) error {
-	m := &meter{ctx: ctx, o: o.withChecksum()}
+	m := newMeter(ctx, o.withChecksum(), f)
 	r := bufio.NewReaderSize(packed{f, m}, 64<<10)
 	head, _ := r.Peek(64)
 	if size := xzDictionary(head); size > maxWindow {

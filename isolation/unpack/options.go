@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/meros-project/meros/internal/storage/volumetar"
 )
@@ -18,6 +19,8 @@ type Options struct {
 	// to 200,000.
 	MaxEntries int
 	// MaxRatio bounds how many times larger than the archive its content is, once that has FreeBytes. Defaults to 200.
+	// The archive's size is that of its *os.File, or what its reader's method Size() int64 returns.
+	// Of any other reader, only the bytes read so far count.
 	MaxRatio int64
 
 	// AbsoluteLinks allows symbolic links with an absolute target, such as a Python venv's to its
@@ -63,10 +66,33 @@ func (o Options) withDefaults() Options {
 type meter struct {
 	ctx     context.Context
 	o       Options
+	size    int64 // of the whole archive; zero if unknown
 	packed  int64 // read so far
 	out     int64 // written so far
 	entries int
 	folders int // made so far
+}
+
+func newMeter(ctx context.Context, o Options, archive io.Reader) *meter {
+	m := &meter{ctx: ctx, o: o}
+	switch r := archive.(type) {
+	case *os.File:
+		if st, err := r.Stat(); err == nil { // otherwise the reads fail too
+			m.size = st.Size()
+		}
+	case interface{ Size() int64 }:
+		m.size = r.Size()
+	}
+	return m
+}
+
+// checkRatio compares n unpacked bytes with the whole archive, whose beginning may be compressed far
+// better than the rest.
+func (m *meter) checkRatio(n int64) error {
+	if n > FreeBytes && n/m.o.MaxRatio > max(m.size, m.packed) {
+		return fmt.Errorf("unpacks to more than %d times its size, the most that is allowed", m.o.MaxRatio)
+	}
+	return nil
 }
 
 func (m *meter) entry() error {
@@ -90,8 +116,9 @@ func (m *meter) wrote(n int) error {
 		return volumetar.TooLarge(m.o.MaxBytes)
 	case m.out > m.o.MaxBytes:
 		return fmt.Errorf("more than %d bytes when unpacked, the most that is allowed", m.o.MaxBytes)
-	case m.out > FreeBytes && m.out/m.o.MaxRatio > m.packed:
-		return fmt.Errorf("unpacks to more than %d times its size, the most that is allowed", m.o.MaxRatio)
+	}
+	if err := m.checkRatio(m.out); err != nil {
+		return err
 	}
 	if m.o.Reserve != nil {
 		if err := m.o.Reserve(int64(n)); err != nil {

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -285,6 +286,30 @@ func TestBombsAreStopped(t *testing.T) {
 	require.ErrorContains(t, p.archive("bomb.tgz", b.Bytes(), unpack.Options{Entry: func(string) (bool, error) { return false, nil }}),
 		"unpacks to more than 200 times its size")
 	p.unharmed(false)
+}
+
+func TestRatio_IsOfTheWholeArchive(t *testing.T) {
+	const sparse, dense = unpack.FreeBytes + 1<<20, 1 << 20
+	var b bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
+	w := tar.NewWriter(z)
+	require.NoError(t, w.WriteHeader(&tar.Header{Name: "model", Mode: 0o644, Size: sparse + dense}))
+	_, err := io.Copy(w, io.MultiReader(io.LimitReader(zeros{}, sparse), io.LimitReader(rand.NewChaCha8([32]byte{}), dense)))
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+	require.NoError(t, z.Close())
+
+	for _, name := range []string{"a.tgz", "a.gz"} {
+		require.NoError(t, newPlace(t).archive(name, b.Bytes(), unpack.Options{}), name)
+	}
+
+	var written int64
+	strict := unpack.Options{MaxRatio: 20, Reserve: func(n int64) error {
+		written += n
+		return nil
+	}}
+	require.ErrorContains(t, newPlace(t).archive("a.tgz", b.Bytes(), strict), "more than 20 times its size")
+	require.LessOrEqual(t, written, int64(unpack.FreeBytes), "it is refused while it is unpacked")
 }
 
 func TestFoldersThatAreOnlyImpliedAreBoundedToo(t *testing.T) {
