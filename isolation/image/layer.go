@@ -1,8 +1,6 @@
 package image
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -99,18 +97,9 @@ func (c StoreConfig) stream(ctx context.Context, l *layer, root *os.Root, w *whi
 	}
 	content := sha256.New()
 	o := unpack.Options{Rootfs: true, Setuid: c.Setuid, MaxBytes: most, MaxEntries: c.MaxEntries, Entry: w.entry, Sum: content}
-	buffered := bufio.NewReaderSize(in, 64<<10)
-	start, _ := buffered.Peek(4)
-	switch {
-	case bytes.HasPrefix(start, []byte{0x1f, 0x8b}):
-		err = unpack.TarGzip(ctx, root, buffered, o)
-	case bytes.Equal(start, []byte{0x28, 0xb5, 0x2f, 0xfd}), len(start) == 4 && start[0]&0xf0 == 0x50 && string(start[1:]) == "\x2a\x4d\x18":
-		err = unpack.TarZstd(ctx, root, buffered, o) // a frame, or a skippable frame
-	default:
-		err = unpack.Tar(ctx, root, buffered, o)
-	}
+	err = untar(ctx, root, in, body.archiveSize(), o)
 	if err == nil {
-		_, err = io.Copy(io.Discard, buffered) // what follows is part of what the digest is of
+		_, err = io.Copy(io.Discard, in) // what follows is part of what the digest is of
 	}
 	switch {
 	case ctx.Err() != nil:

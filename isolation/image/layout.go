@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,11 +34,28 @@ func (l *layout) top(context.Context) (descriptor, []byte, error) {
 			b, err := document(context.Background(), l, m)
 			return m, b, err
 		}
-		if len(names) < 10 {
-			names = append(names, fmt.Sprintf("%.60s", name))
-		}
+		names = append(names, name)
 	}
-	return descriptor{}, nil, fmt.Errorf("has no image of tag %.60q (there: %s)", l.tag, strings.Join(names, ", "))
+	return descriptor{}, nil, noSuchTag(l.tag, names)
+}
+
+// noSuchTag lists the first names of the images that a layout or an archive has. Those of images
+// without a name are empty.
+func noSuchTag(tag string, names []string) error {
+	const maxListed = 10
+	var listed []string
+	for _, name := range names[:min(len(names), maxListed)] {
+		listed = append(listed, fmt.Sprintf("%.100s", cmp.Or(name, "one without a tag")))
+	}
+	if len(names) > maxListed {
+		listed = append(listed, "...")
+	}
+
+	there := cmp.Or(strings.Join(listed, ", "), "none")
+	if tag == "" && len(names) > 1 {
+		return fmt.Errorf("has several images; add :TAG to the reference, without the image's name (there: %s)", there)
+	}
+	return fmt.Errorf("has no image of tag %.60q (there: %s)", tag, there)
 }
 
 func (l *layout) open(_ context.Context, d descriptor) (io.ReadCloser, error) {
@@ -96,9 +114,14 @@ func (c StoreConfig) planFolder(ctx context.Context, root *os.Root, tag string) 
 	if err != nil {
 		return nil, err
 	}
+	var names []string
 	for _, s := range saved {
 		found := tag == "" && len(saved) == 1 || slices.ContainsFunc(s.RepoTags, func(t string) bool { return t == tag || strings.HasSuffix(t, ":"+tag) })
 		if !found {
+			names = append(names, s.RepoTags...)
+			if len(s.RepoTags) == 0 {
+				names = append(names, "")
+			}
 			continue
 		}
 		if len(s.Layers) > c.MaxLayers {
@@ -114,5 +137,5 @@ func (c StoreConfig) planFolder(ctx context.Context, root *os.Root, tag string) 
 		}
 		return p, p.configure(raw)
 	}
-	return nil, fmt.Errorf("has no image of tag %.60q", tag)
+	return nil, noSuchTag(tag, names)
 }
