@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
@@ -125,6 +126,17 @@ func tooBig(argv, environment []string) error {
 	}
 	return fmt.Errorf("%w: the arguments and the environment have %d bytes, the longest one %d (allowed: %s)",
 		syscall.E2BIG, size, longest, argumentLimits())
+}
+
+// wrongFormat adds the likely causes to ENOEXEC. An image of another architecture is not refused
+// earlier, because the host may emulate that architecture, and images are often labelled wrongly.
+func wrongFormat(p *isolation.Plan) error {
+	subject := "program"
+	if p.Rootfs != "" {
+		subject = "image"
+	}
+	return fmt.Errorf("%w: the %s is probably built for another architecture than this slave's %s/%s, or a script lacks its #! line",
+		syscall.ENOEXEC, subject, runtime.GOOS, runtime.GOARCH)
 }
 
 // programOf returns what a plan executes. For a function, a member of an MPI job or a Slurm job that is

@@ -256,6 +256,8 @@ func (c *child) addExec(s *script) error {
 			return notFound(fs.ErrNotExist)
 		case f.errno == syscall.E2BIG:
 			return fmt.Sprintf("%.200s: %v", argv[0], tooBig(argv, p.Environment))
+		case f.errno == syscall.ENOEXEC:
+			return fmt.Sprintf("%.200s: %v", argv[0], wrongFormat(p))
 		}
 		return fmt.Sprintf("%.200s: %v", argv[0], f.errno)
 	}

@@ -311,12 +311,14 @@ func TestWhatCannotBeExecutedIsAnErrorAndHarmsNobody(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	b.running("a")
+	b.exec("a", shell(`printf '\177ELF of no machine' >foreign && chmod +x foreign`))
 	for _, c := range []struct {
 		command offer.Command
 		says    string
 	}{
 		{offer.Command{Value: "no-such-program"}, `no-such-program: file does not exist in PATH`},
 		{offer.Command{Value: "/etc/passwd"}, "permission denied"},
+		{offer.Command{Value: "./foreign"}, "exec format error: the program is probably built for another architecture than this slave's linux/"},
 		{offer.Command{}, "command.value: is empty"},
 		{offer.Command{Value: "echo", Arguments: []string{"echo", "a\x00b"}}, "has a NUL byte at 1 of 3"},
 		{offer.Command{Value: "true", Environment: []offer.Variable{{Name: "A=B", Value: "c"}}}, "has a '='"},

@@ -106,8 +106,11 @@ func runStage() int {
 	}
 	fmt.Fprint(out, aboutToExec)
 	err = syscall.Exec(program, argv, sp.Plan.Environment)
-	if errors.Is(err, syscall.E2BIG) {
+	switch {
+	case errors.Is(err, syscall.E2BIG):
 		err = tooBig(argv, sp.Plan.Environment)
+	case errors.Is(err, syscall.ENOEXEC):
+		err = wrongFormat(sp.Plan)
 	}
 	fmt.Fprintf(out, "%.200s: %v", argv[0], err)
 	return exitNotStarted
