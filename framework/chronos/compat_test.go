@@ -133,3 +133,29 @@ func TestFullStoreRefusesOnlyNewJobs(t *testing.T) {
 	storetest.Fill(t, c.state, func(done func() bool) { c.cluster.Until(time.Minute, done) })
 	c.add(job(0, `,"disabled":true`))
 }
+
+// The answer to a GET has the lease that the old schedule gave.
+func TestLease_WarnsBeyondThePeriod(t *testing.T) {
+	x := startIdleSite(t, chronos.Config{})
+	post := func(body string) string {
+		answer, err := http.Post(x.url+"/scheduler/iso8601", "application/json", strings.NewReader(body))
+		require.NoError(t, err)
+		require.NoError(t, answer.Body.Close())
+		require.Equal(t, 204, answer.StatusCode)
+		return answer.Header.Get("Warning")
+	}
+	stored := func() string {
+		text, err := json.Marshal(x.job("a"))
+		require.NoError(t, err)
+		return string(text)
+	}
+	require.Empty(t, post(`{"name":"a","command":"true","schedule":"R/2040-01-01T00:00:00Z/P1D"}`))
+	require.Empty(t, post(stored()))
+
+	edited := strings.Replace(stored(), "/P1D", "/PT30S", 1)
+	const warning = "lease: PT600S is longer than the period, PT30S"
+	require.Contains(t, x.ok("POST", "/scheduler/plan", edited), warning)
+	require.Contains(t, post(edited), warning)
+	require.Equal(t, "PT600S", x.job("a").Lease)
+	require.Empty(t, post(`{"name":"a","command":"true","schedule":"R/2040-01-01T00:00:00Z/PT10S"}`), "it states none")
+}

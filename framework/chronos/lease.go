@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/meros-project/meros/framework/chronos/core"
@@ -15,10 +16,27 @@ func (cfg Config) leaseFor(s *core.Schedule) time.Duration {
 	if cfg.Lease != 0 {
 		return max(cfg.Lease, 0)
 	}
-	if repeats := s != nil && (s.Count == core.Forever || s.Count > 1); !repeats {
+	if !repeats(s) {
 		return maxDefaultLease
 	}
 	return min(max(periodOf(s)/2, minDefaultLease), maxDefaultLease)
+}
+
+func repeats(s *core.Schedule) bool { return s != nil && (s.Count == core.Forever || s.Count > 1) }
+
+// leaseWarnings is about a job that states a lease beyond its period. A client that edits the answer
+// to a GET does so unawares, since that has the default for the old schedule.
+func (c *Chronos) leaseWarnings(j Job) []string {
+	if j.Lease == "" || j.Concurrent {
+		return nil
+	}
+	def, bad := c.check(j, c.clock())
+	if bad != nil || !repeats(def.Schedule) || def.Lease <= periodOf(def.Schedule) {
+		return nil
+	}
+	return []string{fmt.Sprintf("lease: %s is longer than the period, %s: if a slave vanishes during a run, the job misses "+
+		"all runs until the lease ends; shorten it, or leave it out for the default of %s",
+		span(def.Lease), span(periodOf(def.Schedule)), span(c.cfg.leaseFor(def.Schedule)))}
 }
 
 // periodOf returns the time between two runs. For a crontab expression it is the shortest of a sample

@@ -48,7 +48,8 @@ func (c *Chronos) servePlan(w http.ResponseWriter, r *http.Request) error {
 		}
 		before = &old
 	}
-	return answer(w, map[string]any{"before": before, "after": after, "warnings": append([]string{}, d.warnings[:min(len(d.warnings), 100)]...)})
+	warnings := append(c.leaseWarnings(j), d.warnings[:min(len(d.warnings), 100)]...)
+	return answer(w, map[string]any{"before": before, "after": after, "warnings": append([]string{}, warnings...)})
 }
 
 // startsNow reports whether a job's schedule begins whenever it is submitted.

@@ -245,7 +245,7 @@ func (c *Chronos) serveAdd(w http.ResponseWriter, r *http.Request, kind string, 
 	if len(d.warnings) > 0 {
 		c.log.Warn("ignored fields of a job", "job", j.Name, "fields", d.warnings[:min(len(d.warnings), 100)])
 	}
-	for _, warning := range lenient.WarningHeaders(d.warnings) {
+	for _, warning := range lenient.WarningHeaders(append(c.leaseWarnings(j), d.warnings...)) {
 		w.Header().Add("Warning", warning)
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -99,16 +99,17 @@ func (j *job) enabled() bool { return !j.def.Disabled && !j.state.Off && !j.remo
 // A run is one execution of a job, from when it is due until its last attempt has ended.
 type run struct {
 	Run
-	job        *job
-	generation uint32 // of the job when the run was submitted
-	unrecorded bool   // it is still the schedule's next target, and has no record
-	stored     bool   // it may have a record
-	dirty      bool
-	withdrawn  bool // it must not start any more
-	unsure     bool // an earlier leader stored it as Launching; see neverLaunched
-	why        string
-	reportBy   int64 // see reportDeadline
-	tries      uint8 // launches that never started, for the backoff
+	job         *job
+	generation  uint32 // of the job when the run was submitted
+	unrecorded  bool   // it is still the schedule's next target, and has no record
+	stored      bool   // it may have a record
+	dirty       bool
+	withdrawn   bool // it must not start any more
+	unsure      bool // an earlier leader stored it as Launching; see neverLaunched
+	unreachable bool // the master has lost its slave
+	why         string
+	reportBy    int64 // see reportDeadline
+	tries       uint8 // launches that never started, for the backoff
 }
 
 func (r *run) task() string { return TaskID(r.Due, r.Attempt, r.job.def.Name) }

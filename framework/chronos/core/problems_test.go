@@ -3,9 +3,11 @@ package core
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -31,4 +33,18 @@ func TestProblems_RolesTakeTurns(t *testing.T) {
 	c.reportFailures()
 	require.Len(t, c.failures.reported, offer.MaxProblems)
 	require.NotContains(t, fmt.Sprint(c.failures.reported), "b-1")
+}
+
+func TestProblems_AdviceForAnOverrun(t *testing.T) {
+	c := New(Config{})
+	c.Step(epoch, Loaded{Framework: "f1"}, nil)
+	r := &run{job: &job{def: &Job{Name: "a"}}, Run: Run{Stage: Running, Lease: 10 * time.Minute, Placed: core.Placed{Slave: "s-1"}}}
+	c.runs[r.task()] = r
+	adviceAfter := func(state offer.State) string {
+		c.handleOutcomes([]core.Outcome{{Kind: core.Changed, Task: offer.TaskID(r.task()), Status: offer.Status{State: state}}})
+		return r.overrunAdvice()
+	}
+
+	require.Regexp(t, "lease of 10m0s.*meros gone s-1$", adviceAfter(offer.Unreachable))
+	require.Regexp(t, "meros kill job:a$", adviceAfter(offer.Running))
 }

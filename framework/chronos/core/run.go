@@ -155,6 +155,7 @@ func (c *Core) handleOutcomes(outcomes []core.Outcome) {
 			continue
 		}
 		c.touch(r.job)
+		r.unreachable = o.Status.State == offer.Unreachable
 		switch {
 		case o.Kind == core.Launching:
 			if !r.withdrawn { // a withdrawn run is vetoed later

@@ -38,7 +38,7 @@ func (c *Core) stall(j *job) offer.Problem {
 	if r, from := j.overrun(); from != 0 && from <= c.ms && !c.hold.active {
 		return offer.Problem{Code: "job-overrun", Severity: offer.SeverityWarning, Kind: "job", Subject: j.def.Name,
 			Message: fmt.Sprintf("starts no runs, because that of %s has not ended", Time(r.Due).Format(time.RFC3339)),
-			Advice:  "If the run hangs, give the job a maxCompletionTime, and run: meros kill " + r.task()}
+			Advice:  r.overrunAdvice()}
 	}
 	if !j.enabled() || j.def.Schedule == nil || j.state.Last-c.ms <= clockTolerance {
 		return offer.Problem{}
@@ -50,4 +50,17 @@ func (c *Core) stall(j *job) offer.Problem {
 	return offer.Problem{Code: "job-ahead-of-clock", Severity: offer.SeverityWarning, Kind: "job", Subject: j.def.Name,
 		Message: fmt.Sprintf("starts no runs before %s: the clock was set back, and the earlier ones have run", Time(next).Format(time.RFC3339)),
 		Advice:  "Correct the clock of Chronos' host. If it is right, run the job by hand meanwhile."}
+}
+
+// overrunAdvice names the job and not its task, because the master refuses to kill a task whose slave
+// is silent.
+func (r *run) overrunAdvice() string {
+	if !r.unreachable {
+		return "If the run hangs, give the job a maxCompletionTime, and run: meros kill job:" + r.job.def.Name
+	}
+	advice := "Its slave is unreachable"
+	if r.Lease > 0 {
+		advice += fmt.Sprintf(", so the job waits for the run's lease of %v to end", r.Lease)
+	}
+	return advice + ". Only if the machine is off for good, run: meros gone " + string(r.Placed.Slave)
 }
