@@ -3,6 +3,8 @@ package marathon_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +24,9 @@ import (
 
 func TestHistories(t *testing.T) {
 	histories.Run(t, func(t testing.TB, cfg frameworktest.Config, play func(*frameworktest.Cluster, histories.Subject)) {
-		d := &database{t: t, c: frameworktest.New(t, cfg), pod: cfg.Seed%4 == 3}
+		d := &database{t: t, pod: cfg.Seed%4 == 3}
+		cfg.Checks = d.checkBySlave
+		d.c = frameworktest.New(t, cfg)
 		d.start()
 		d.supervise()
 		d.c.Run(10 * time.Second)
@@ -43,7 +47,7 @@ type database struct {
 
 func (d *database) start() {
 	d.starts++
-	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: core.Config{Seed: d.starts},
+	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: core.Config{Seed: d.starts}, Probe: d.probe,
 		Framework: framework.Config{Name: "marathon", Roles: roles, StandBy: true}})
 	require.NoError(d.t, err)
 	d.m, d.restartAt = m, time.Time{}
@@ -161,6 +165,59 @@ func (d *database) DeployBesideFailure(s *histories.Spec, cancelAfter time.Durat
 	})
 	d.c.Run(30 * time.Second)
 	_, _ = d.ask(marathon.Delete, "/web", "")
+}
+
+// builtInPort is where the web app listens on its host, besides the port that is chosen for it.
+const builtInPort = 8080
+
+func (d *database) Release(instances int, check histories.Check, broken bool) {
+	fields := map[histories.Check]string{
+		histories.FixedPort:        fmt.Sprintf(`"port": %d`, builtInPort),
+		histories.FixedPortBySlave: fmt.Sprintf(`"protocol": "MESOS_TCP", "port": %d`, builtInPort),
+		histories.Command:          fmt.Sprintf(`"protocol": "COMMAND", "command": {"value": "curl localhost:%d"}`, builtInPort),
+		histories.OwnPort:          `"portIndex": 0`,
+	}[check]
+	cmd := "listen"
+	if broken {
+		cmd = "hang"
+	}
+	_, err := d.ask(marathon.Put, "/site", fmt.Sprintf(`{"cmd": %q, "instances": %d, "cpus": 0.1, "mem": 32,
+		"constraints": [["hostname", "UNIQUE"]], "healthChecks": [{%s, "intervalSeconds": 15, "timeoutSeconds": 5, "delaySeconds": 0}]}`, cmd, instances, fields))
+	require.NoError(d.t, err)
+}
+
+func (d *database) DeleteWeb() { _, _ = d.ask(marathon.Delete, "/site", "") } // a repetition is refused
+
+func (d *database) listeners() []frameworktest.Process {
+	return slices.DeleteFunc(d.process.Processes(), func(p frameworktest.Process) bool {
+		return !p.Ended.IsZero() || p.Task.Command.Value != "listen"
+	})
+}
+
+func (d *database) Listening() int { return len(d.listeners()) }
+
+// answers reports whether a check of a task passes. Any listener on its host answers at the built-in port.
+func (d *database) answers(task offer.TaskID, port int) bool {
+	all := d.process.Processes()
+	checked := slices.IndexFunc(all, func(p frameworktest.Process) bool { return p.Task.ID == task })
+	return checked >= 0 && slices.ContainsFunc(d.listeners(), func(p frameworktest.Process) bool {
+		return p.Task.ID == task || port == builtInPort && p.Slave == all[checked].Slave
+	})
+}
+
+func (d *database) probe(p marathon.Probe, done func(marathon.Probed)) {
+	if d.answers(offer.TaskID(p.Instance), p.Port) {
+		done(marathon.Probed{OK: true, Status: 200})
+	} else {
+		done(marathon.Probed{Cause: "connection refused"})
+	}
+}
+
+func (d *database) checkBySlave(_ *rand.Rand, task *offer.Task, check *offer.Check, _ time.Duration) offer.CheckResult {
+	if d.answers(task.ID, builtInPort) {
+		return offer.CheckResult{Kind: check.Kind, Known: true, Succeeded: true}
+	}
+	return offer.CheckResult{Kind: check.Kind, Known: true, ExitCode: 1}
 }
 
 // changeVolume returns nil unless the answer describes a hold.

@@ -234,7 +234,7 @@ func (c *call) flag(name string, def bool) (bool, *spec.Error) {
 	switch strings.ToLower(q.Get(name)) {
 	case "":
 		bare := slices.Contains(strings.Split(c.r.URL.RawQuery, "&"), name)
-		safer := name == "dryRun" || name == "strict"
+		safer := name == "dryRun" || name == "strict" || name == "awaitData"
 		return def || bare || safer, nil
 	case "true":
 		return true, nil
@@ -282,6 +282,11 @@ func (c *call) do(r Request) (Result, *spec.Error) {
 	}
 	if r.Strict, err = c.flag("strict", false); err != nil {
 		return Result{}, err
+	}
+	if defines := c.bodyRead && r.Do != KillInstances && r.Do != core.ChangeVolumes; defines {
+		if r.AwaitData, err = c.flag("awaitData", false); err != nil {
+			return Result{}, err
+		}
 	}
 	r.Force = force || r.DryRun && c.putsGroup() // no deployment locks out a dry run
 	r.URI = c.r.URL.Path

@@ -15,6 +15,8 @@ type plannedChange struct {
 	ID     string `json:"id"`
 	Before any    `json:"before"`
 	After  any    `json:"after"`
+	// AwaitsData tells a client that the parameter awaitData has an effect. An older Marathon ignores it.
+	AwaitsData bool `json:"awaitsData,omitempty"`
 }
 
 // plan serves POST /v2/plan/apps, /pods and /groups/ID: it checks the body as a PUT would, and
@@ -55,12 +57,14 @@ func (c *call) plan(path string) *spec.Error {
 	if err != nil {
 		return err
 	}
+	awaitData, _ := c.flag("awaitData", false) // do has checked it
 	changes := []plannedChange{}
 	for _, d := range result.Differences {
 		if !c.sees(d.ID) {
 			return spec.Errorf(403, "A plan for %s needs the right to view it.", d.ID)
 		}
-		changes = append(changes, plannedChange{d.ID, definition(d.Before), definition(d.After)})
+		getsVolumes := hasVolumes(d.After) && !hasVolumes(d.Before)
+		changes = append(changes, plannedChange{ID: d.ID, Before: definition(d.Before), After: definition(d.After), AwaitsData: awaitData && getsVolumes})
 		if d.After != nil && d.After.NeedsLease() {
 			result.Warnings = append(result.Warnings, "/leaseSeconds: is not set, so the single instance of "+d.ID+" runs twice while its slave is cut off")
 		}
@@ -68,6 +72,8 @@ func (c *call) plan(path string) *spec.Error {
 	c.reply(200, map[string]any{"changes": changes, "warnings": append([]string{}, result.Warnings...)})
 	return nil
 }
+
+func hasVolumes(a *spec.App) bool { return a != nil && a.Resident() }
 
 func definition(a *spec.App) any {
 	if a != nil && a.Pod != nil {

@@ -3,6 +3,7 @@
 package inventory
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/meros-project/meros/offer"
@@ -69,6 +70,12 @@ func (s *Set) Problem(blocking bool) offer.Problem {
 // deleteAdvice names an operator, because a tenant may delete only the volumes that its apps have.
 func (s *Set) deleteAdvice() string {
 	return "Otherwise have an operator run meros volumes delete " + s.ID + " to destroy it and free its reserved cpus and memory."
+}
+
+// RecoverAdvice says how a volume that waits for deleted data gets them.
+func RecoverAdvice(volume string) string {
+	return fmt.Sprintf("While the data are in their slave's trash, an operator brings them back with meros volumes recover %s. "+
+		"Otherwise use a backup with meros volumes restore %[1]s FILE, or start empty with meros volumes delete %[1]s", volume)
 }
 
 // A List is an indexed offer.VolumeList. It leaves out volumes that no launcher has made.

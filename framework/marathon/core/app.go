@@ -40,10 +40,11 @@ type app struct {
 	loss         *volumeLoss   // nil unless one is unacknowledged
 	survey       *appSurvey    // nil without persistent volumes
 	strays       []stray
-	indexed      *spec.App      // the definition that is counted in the totals
-	watch        *progressWatch // nil unless an upgrade may be rolled back
-	overlaps     bool           // constraints ignore its stale instances; see overlap.go
-	blockTimer   *timer         // of watchBlockage
+	indexed      *spec.App       // the definition that is counted in the totals
+	watch        *progressWatch  // nil unless an upgrade may be rolled back
+	overlaps     bool            // constraints ignore its stale instances; see overlap.go
+	blockTimer   *timer          // of watchBlockage; nil unless it is set
+	progress     upgradeProgress // when blockTimer was set
 	condition    appCondition
 	dirty        bool
 }
@@ -208,6 +209,7 @@ func (c *Core) setTarget(a *app, v *version, m mode) {
 	a.want, a.mode = v, m
 	a.overlaps = false
 	c.stopTimer(a.blockTimer)
+	a.blockTimer = nil
 	a.condition.best, a.condition.progressAt = 0, c.now
 	c.declareBudget(a)
 	a.instances.Scan(func(_ uint64, i *instance) bool {

@@ -196,7 +196,7 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 		c.effect(Answer{Ask: h.ask.Ask, Result: Result{Resizes: resizes}})
 		return nil
 	}
-	changes := append(c.planDeployment(h), c.planPlaceholders(f)...)
+	changes := append(c.planDeployment(h), c.planPlaceholders(f, h.ask.Request.AwaitData)...)
 	parts := len(changes) == 0 // kills alone need not be atomic
 	for _, i := range f.kill {
 		i.pendingKill = f

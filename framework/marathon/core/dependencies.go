@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -75,6 +76,22 @@ func (g *graph) depth(id string) int {
 	return most
 }
 
+// dependsOn reports whether an app is marked true, or depends on one that is. It marks each app that
+// it visits with the answer for that app.
+func (g *graph) dependsOn(id string, marks map[string]bool) bool {
+	if answer, known := marks[id]; known || g.c.defined(g.draft, id) == nil {
+		return answer
+	}
+	marks[id] = false // until the search returns
+	for _, dep := range g.dependencies(id) {
+		if slices.ContainsFunc(g.members(dep), func(other string) bool { return g.dependsOn(other, marks) }) {
+			marks[id] = true
+			break
+		}
+	}
+	return marks[id]
+}
+
 // dependencies are those of an app and of the groups that contain it.
 func (g *graph) dependencies(id string) []string {
 	all := g.c.defined(g.draft, id).Dependencies
@@ -102,4 +119,28 @@ func (c *Core) checkCycles(f *draft) *spec.Error {
 		}
 	}
 	return nil
+}
+
+// maxDependencyWarnings is how many dependencies of one request are named.
+const maxDependencyWarnings = 10
+
+// emptyDependencies returns a warning for each dependency of a group and its subgroups that names
+// nothing, and so orders nothing. A tenant does not learn what others have defined.
+func (c *Core) emptyDependencies(f *draft, group *spec.Group, tenant *Tenant) (warnings []string) {
+	g := c.graph(f)
+	var visit func(*spec.Group)
+	visit = func(from *spec.Group) {
+		for _, dep := range from.Dependencies {
+			mayKnow := tenant == nil || spec.Under(dep, group.ID) || tenant.Owns(dep)
+			if mayKnow && len(warnings) < maxDependencyWarnings && len(g.members(dep)) == 0 {
+				warnings = append(warnings, fmt.Sprintf("/dependencies: group %s depends on %s, which has no app or pod, so it does not wait "+
+					"(./NAME is inside the group, and NAME is beside it)", from.ID, dep))
+			}
+		}
+		for _, sub := range from.Groups {
+			visit(sub)
+		}
+	}
+	visit(group)
+	return warnings
 }

@@ -70,32 +70,90 @@ func (c *Core) beginStep(d *deployment) {
 	c.publishStep("deployment_info", d)
 }
 
-// stepDone reports whether every app of the current step has reached its target.
-func (c *Core) stepDone(d *deployment) bool {
-	if d.Step > len(d.Steps) {
+// actionDone reports whether the app of an action has reached its target.
+func (c *Core) actionDone(k action) bool {
+	a, ok := c.apps.Get(k.App)
+	if !ok || k.Do == actStart {
 		return true
 	}
-	for _, k := range d.Steps[d.Step-1] {
-		a, ok := c.apps.Get(k.App)
-		if !ok || k.Do == actStart {
-			continue
-		}
-		n, all := a.target(), a.count(0, 0)
-		switch {
-		case a.want != a.latest():
-			return false
-		case a.want.def == nil && all > 0, a.count(available, 0) != n, a.count(0, inactive) != n:
-			return false
-		case a.mode == restarting && a.count(available, stale) != n:
-			return false
-		}
+	n, all := a.target(), a.count(0, 0)
+	switch {
+	case a.want != a.latest():
+		return false
+	case a.want.def == nil && all > 0, a.count(available, 0) != n, a.count(0, inactive) != n:
+		return false
+	case a.mode == restarting && a.count(available, stale) != n:
+		return false
 	}
 	return true
 }
 
+// finishStep reports whether a deployment may leave its current step, and returns all of its steps
+// from then on. Apps that wait for their data hold back only those that depend on them.
+func (c *Core) finishStep(d *deployment) (steps [][]action, finished bool) {
+	if d.Step > len(d.Steps) {
+		return d.Steps, true
+	}
+	var waiting []action
+	for _, k := range d.Steps[d.Step-1] {
+		if c.actionDone(k) {
+			continue
+		}
+		if !c.waitsForData(c.appOf(k.App)) {
+			return nil, false
+		}
+		waiting = append(waiting, k)
+	}
+	if len(waiting) == 0 {
+		return d.Steps, true
+	}
+
+	unrelated, dependents := c.splitByDependence(d.Steps[d.Step:], waiting)
+	if len(unrelated) == 0 {
+		return nil, false
+	}
+	return slices.Concat(d.Steps[:d.Step], unrelated, [][]action{waiting}, dependents), true
+}
+
+// splitByDependence separates the actions on apps that depend on those of waiting, directly or not.
+// Both results keep the order of the steps, and have no empty ones.
+func (c *Core) splitByDependence(steps [][]action, waiting []action) (unrelated, dependents [][]action) {
+	g, held := c.graph(nil), map[string]bool{}
+	for _, k := range waiting {
+		held[k.App] = true
+	}
+	for _, k := range slices.Concat(steps...) { // two such apps would otherwise change places for ever
+		if a, ok := c.apps.Get(k.App); ok && c.waitsForData(a) {
+			held[k.App] = true
+		}
+	}
+
+	for _, step := range steps {
+		var free, behind []action
+		for _, k := range step {
+			if g.dependsOn(k.App, held) {
+				behind = append(behind, k)
+			} else {
+				free = append(free, k)
+			}
+		}
+		if len(free) > 0 {
+			unrelated = append(unrelated, free)
+		}
+		if len(behind) > 0 {
+			dependents = append(dependents, behind)
+		}
+	}
+	return unrelated, dependents
+}
+
 // advanceDeployment moves on if the current step is done. It stores the next step before it begins.
 func (c *Core) advanceDeployment(d *deployment) {
-	if d.committing || d.cancelling || d.over || !c.stepDone(d) {
+	if d.committing || d.cancelling || d.over {
+		return
+	}
+	steps, finished := c.finishStep(d)
+	if !finished {
 		return
 	}
 	if d.Step >= 1 && d.Step <= len(d.Steps) {
@@ -107,7 +165,7 @@ func (c *Core) advanceDeployment(d *deployment) {
 		}
 	}
 	d.committing = true
-	if d.Step >= len(d.Steps) {
+	if d.Step >= len(steps) {
 		c.commit([]Change{{Key: deploymentPrefix + d.ID}}, false, func(err string) {
 			c.mustSucceed(err)
 			if !d.over {
@@ -118,6 +176,7 @@ func (c *Core) advanceDeployment(d *deployment) {
 		return
 	}
 	next := *d
+	next.Steps = steps
 	next.Step++
 	c.commit([]Change{next.entry()}, false, func(err string) {
 		if !c.full { // in a full store, the next leader repeats a finished step
@@ -125,6 +184,7 @@ func (c *Core) advanceDeployment(d *deployment) {
 		}
 		d.committing = false
 		if !d.over {
+			d.Steps = steps
 			d.Step++
 			c.beginStep(d)
 		}

@@ -55,7 +55,11 @@ func (c *Core) editGroup(h *change) *spec.Error {
 	case g.ScaleBy != nil:
 		return c.scaleGroup(f, g.ID, *g.ScaleBy)
 	}
-	return c.putGroup(f, g)
+	if err := c.putGroup(f, g); err != nil {
+		return err
+	}
+	h.reader.Warnings = append(h.reader.Warnings, c.emptyDependencies(f, g, r.Tenant)...)
+	return nil
 }
 
 // scaleGroup multiplies the instances of a group's apps, rounding up. Pods stay as they are.

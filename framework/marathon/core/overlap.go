@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,20 +24,35 @@ const (
 // limitingOperators are those by which an instance keeps others away.
 var limitingOperators = []launcher.Operator{launcher.Unique, launcher.MaxPer, launcher.GroupBy}
 
-// watchBlockage starts the wait for blockedAfter again. It follows every change during an upgrade.
+// upgradeProgress is what changes when an upgrade moves on.
+type upgradeProgress struct{ waiting, old, newAvailable int }
+
+// watchBlockage follows every change during an upgrade. Only progress starts the wait for blockedAfter
+// again, and not the result of a probe.
 func (c *Core) watchBlockage(a *app) {
-	c.stopTimer(a.blockTimer)
-	if a.overlaps || len(constrainedFields(a.want.def, limitingOperators...)) == 0 {
+	if a.overlaps || !hasLimitingConstraints(a.want.def) {
 		return
 	}
+	progress := upgradeProgress{waiting: a.waiting, old: a.count(stale, 0), newAvailable: a.count(available, stale)}
+	if a.blockTimer != nil && progress == a.progress {
+		return
+	}
+
+	a.progress = progress
+	c.stopTimer(a.blockTimer)
 	a.blockTimer = c.setTimer(c.now.Add(blockedAfter), func() {
+		a.blockTimer = nil
 		switch {
 		case c.disconnected || c.onHold() || c.now.Sub(c.connectedAt) < slavesReturnWithin:
 			c.watchBlockage(a)
-		case a.blocked() && a.maySharePlaces():
+		case a.blocked() && a.maySharePlaces() && checksReachOnlyItself(a.want.def):
 			c.beginOverlap(a)
 		}
 	})
+}
+
+func hasLimitingConstraints(def *spec.App) bool {
+	return len(constrainedFields(def, limitingOperators...)) > 0
 }
 
 // blocked reports whether only a place for a new instance can move an upgrade on.
@@ -57,6 +73,56 @@ func writesToHost(def *spec.App) bool {
 	return def.Resident() || slices.ContainsFunc(def.FinishedTasks(), func(t offer.Task) bool {
 		return slices.ContainsFunc(t.Volumes, writable)
 	})
+}
+
+// checksReachOnlyItself reports whether no other instance on the same host could answer the health
+// and readiness checks of an instance. If an old one did, a broken release would take its place.
+func checksReachOnlyItself(def *spec.App) bool {
+	parts := []*spec.App{def}
+	if def.Pod != nil {
+		parts = def.Pod.Parts()
+	}
+
+	for n, task := range def.FinishedTasks() {
+		part := parts[n]
+		ownNetwork := task.Network == offer.NetworkBridge
+		fixedPorts := part.Ports(nil) // zero for those that are chosen for each task
+
+		for _, h := range part.HealthChecks {
+			chosenPort := h.Protocol != spec.COMMAND && part.CheckedPort(&h, fixedPorts) == 0
+			inside := ownNetwork && h.BySlave()
+			if !chosenPort && !inside {
+				return false
+			}
+		}
+		for _, r := range part.ReadinessChecks {
+			chosenPort := fixedPorts[part.PortNamed(r.PortName)] == 0
+			inside := ownNetwork && part.Access.Private()
+			if !chosenPort && !inside {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// overlapAdvice is for an upgrade that waits because its app must not overlap. It is "" for any other.
+func (a *app) overlapAdvice() string {
+	var why string
+	switch {
+	case a.mode != restarting || !hasLimitingConstraints(a.want.def):
+		return ""
+	case !a.maySharePlaces():
+		why = "both could write to a volume of the host"
+	case !checksReachOnlyItself(a.want.def):
+		why = "the old one could answer its checks"
+	default:
+		return ""
+	}
+
+	percent := 100 * (a.target() - 1) / a.target()
+	return fmt.Sprintf("Its constraints keep a new instance away from an old one, since %s. To stop an old instance first, "+
+		"set upgradeStrategy.minimumHealthCapacity to %v or less, and apply it with --force.", why, float64(percent)/100)
 }
 
 func (c *Core) beginOverlap(a *app) {

@@ -114,7 +114,7 @@ func ownerOf(a *app) string {
 
 func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	k := &a.condition
-	if n := len(a.instancesWhere(a.awaitsMaintenance)); n > 0 {
+	if n := len(a.instancesWhere(a.excusedByMaintenance)); n > 0 {
 		k.inMaintenance, k.maintenanceAt = n, c.now
 	}
 
@@ -211,6 +211,16 @@ func (a *app) awaitsMaintenance(i *instance) bool {
 	return listed && waits && slices.Contains(a.survey.list.TakenDown, i.reused.Slave)
 }
 
+// excusedByMaintenance is awaitsMaintenance, except that only a maintenance window excuses an outage.
+// A mere drain may have killed a database that someone forgot to move.
+func (a *app) excusedByMaintenance(i *instance) bool {
+	if !a.awaitsMaintenance(i) {
+		return false
+	}
+	scheduled := !slices.Contains(a.survey.list.Unscheduled, i.reused.Slave)
+	return scheduled || a.count(available, 0) > 0
+}
+
 // warmingUp counts the instances that are not healthy yet, and within their grace period.
 func (c *Core) warmingUp(a *app) int {
 	return len(a.instancesWhere(func(i *instance) bool {
@@ -258,10 +268,10 @@ func (a *app) roomAdvice() string {
 	advice := "See what it waits for with meros explain " + a.id + "."
 	least, _ := upgradeBounds(a.want.def)
 	startsFirst := least >= a.target() && a.count(available|stale, 0) > 0
-	if startsFirst {
-		advice += " On a full cluster, lower minimumHealthCapacity so that an old instance may stop first."
+	if !startsFirst {
+		return advice
 	}
-	return advice
+	return advice + " " + cmp.Or(a.overlapAdvice(), "On a full cluster, lower minimumHealthCapacity so that an old instance may stop first.")
 }
 
 // roomWait describes the instances that wait for a place, if any do.

@@ -35,8 +35,9 @@ func (c *Core) reconcileApp(a *app) (more bool) {
 	active := a.count(0, terminating|inactive|evacuating)
 	switch {
 	case restart:
+		more = c.stepRollingUpgrade(a, n)
 		c.watchBlockage(a)
-		return c.stepRollingUpgrade(a, n)
+		return more
 	case active < n:
 		_, most := upgradeBounds(a.want.def) // replacements for a drain stay within it
 		if room := min(n-active-a.endingLeases(), most-a.count(0, terminating|inactive)); room > 0 {

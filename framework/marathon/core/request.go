@@ -28,6 +28,9 @@ type Request struct {
 	DryRun bool
 	// ReportResizes has a request with Result.Resizes return only those, and change nothing.
 	ReportResizes bool
+	// AwaitData keeps the instances of an app or a pod that gets its first persistent volumes from
+	// starting on empty ones. They wait with the problem volume-missing, as after a rollback.
+	AwaitData bool
 	// Strict refuses fields of Body that would otherwise be ignored with a warning.
 	Strict bool
 	// Doubt says why the request may not be what its sender meant. A request with a doubt is

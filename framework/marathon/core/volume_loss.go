@@ -60,6 +60,12 @@ func (h *idleVolume) awaitsOperator() bool { return len(h.Empty) > 0 }
 
 func (c *Core) awaitsLostVolumes(a *app) bool { return c.lostVolume(a) != "" }
 
+// waitsForData reports whether an instance cannot start until an operator has given it its volumes.
+func (c *Core) waitsForData(a *app) bool {
+	lacksInstances := a.count(0, terminating|inactive) < a.target()
+	return lacksInstances && (c.awaitsLostVolumes(a) || c.blockingOrphan(a) != nil)
+}
+
 // lostVolume returns the ID of a lost volume that an instance waits for, or "".
 func (c *Core) lostVolume(a *app) string {
 	if h := c.missingVolume(a); h != nil {
@@ -78,14 +84,9 @@ func awaitsOperatorProblem(h *idleVolume) offer.Problem {
 		Advice:  fmt.Sprintf("Bring the data back with meros volumes restore %s FILE, or start empty with meros volumes delete %[1]s", id)}
 	if !h.Gone { // another of its volumes is back, and the record does not say how they were lost
 		p.Message = fmt.Sprintf("has an instance that does not start: volume %s has yet to get its data back", id)
-		p.Advice = recoverAdvice(id)
+		p.Advice = inventory.RecoverAdvice(id)
 	}
 	return p
-}
-
-func recoverAdvice(volume string) string {
-	return fmt.Sprintf("While the data are in their slave's trash, an operator brings them back with meros volumes recover %s. "+
-		"Otherwise use a backup with meros volumes restore %[1]s FILE, or start empty with meros volumes delete %[1]s", volume)
 }
 
 // missingVolumeAdvice begins with absent slaves, because a restored store knows nothing of later moves.

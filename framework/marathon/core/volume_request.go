@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -113,7 +114,7 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 	switch q.Action {
 	case "acknowledge":
 		if a.loss == nil && c.awaitsLostVolumes(a) {
-			return false, spec.Errorf(409, "App '%s' has not restarted, but waits for its lost volumes. %s.", a.id, recoverAdvice(c.lostVolume(a)))
+			return false, spec.Errorf(409, "App '%s' has not restarted, but waits for its lost volumes. %s.", a.id, inventory.RecoverAdvice(c.lostVolume(a)))
 		}
 		if a.loss == nil {
 			return true, nil

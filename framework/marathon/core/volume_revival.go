@@ -3,22 +3,29 @@ package core
 import (
 	"slices"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
-// A cancel or a rollback may bring back an app whose volumes were destroyed with it. Each instance
-// then gets a placeholder: a record of lost volumes without a slave, for which it waits.
+// A cancel, a rollback or a request with AwaitData may bring back an app whose volumes were destroyed
+// with it. Each instance then gets a placeholder: a record of lost volumes without a slave, for which
+// it waits.
 
 func (h *idleVolume) isPlaceholder() bool { return h.Gone && h.Slave == "" }
 
 // planPlaceholders adds them to the draft, and returns the changes to commit with it. Instances that
 // still have their volumes get one too, since they may end during the commit.
-func (c *Core) planPlaceholders(f *draft) (changes []Change) {
+func (c *Core) planPlaceholders(f *draft, awaitData bool) (changes []Change) {
 	for _, id := range f.ids() {
 		a, known := c.apps.Get(id)
+		if !known {
+			a = &app{}
+		}
 		v := f.apps[id]
-		if !known || !a.revivedBy(v) {
+		getsVolumes := v.resident() && !a.latest().resident()
+		revived := known && a.revivedBy(v)
+		if !getsVolumes || !awaitData && !revived {
 			continue
 		}
 
@@ -42,7 +49,7 @@ func (v *version) resident() bool { return v.def != nil && v.def.Resident() }
 // revivedBy reports whether a new version returns to volumes from before the app's deletion.
 func (a *app) revivedBy(v *version) bool {
 	reverts := v.configVersion != v.at
-	return reverts && v.resident() && !a.latest().resident() && a.deletedSince(v)
+	return reverts && a.deletedSince(v)
 }
 
 // scaleOf returns how many instances of a version have data. A stopped app has those of its last run.
@@ -73,6 +80,6 @@ func (c *Core) addPlaceholders(f *draft) {
 
 func placeholderProblem(h *idleVolume) offer.Problem {
 	return offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical, Kind: "service", Subject: h.App,
-		Message: "has an instance that does not start: its volumes were deleted with the app, which a cancel or a rollback has brought back",
-		Advice:  recoverAdvice(h.volumeID(0))}
+		Message: "has an instance that does not start: it waits for the data of volumes that were deleted with the app",
+		Advice:  inventory.RecoverAdvice(h.volumeID(0))}
 }

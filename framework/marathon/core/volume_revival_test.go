@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -113,5 +114,5 @@ func TestRevival_AdvisesRecoveringTheSecondVolume(t *testing.T) {
 func TestVolumes_AdviceForALongIDIsNotCutOff(t *testing.T) {
 	id := strings.Repeat("x", 100)
 	require.LessOrEqual(t, len(missingVolumeAdvice(id)), offer.MaxProblemText)
-	require.LessOrEqual(t, len(recoverAdvice(id)), offer.MaxProblemText)
+	require.LessOrEqual(t, len(inventory.RecoverAdvice(id)), offer.MaxProblemText)
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -100,4 +101,30 @@ func TestProblems_AVolumeThatKeptItsSize(t *testing.T) {
 	do("run", "db1")
 	w.pass(5 * time.Second)
 	require.Empty(t, w.c.problems)
+}
+
+func TestProblems_OnlyAWindowExcusesADrainedDatabase(t *testing.T) {
+	for name, tc := range map[string]struct {
+		instances   int
+		unscheduled []offer.SlaveID
+		want        offer.Severity
+	}{
+		"window":  {1, nil, offer.SeverityInfo},
+		"drain":   {1, []offer.SlaveID{"s1"}, offer.SeverityCritical},
+		"replica": {2, []offer.SlaveID{"s1"}, offer.SeverityInfo},
+	} {
+		w, do := newDatabase(t)
+		do("patch", fmt.Sprintf(`{"instances":%d}`, tc.instances), "/db", "force")
+		runWaiting(w)
+		w.volumes = &offer.VolumeList{TakenDown: []offer.SlaveID{"s1"}, Unscheduled: tc.unscheduled}
+		do("next-leader", "")
+		for n := range tc.instances {
+			do("run", fmt.Sprint("db", n+1))
+		}
+
+		do("kill-done", "db1")
+		w.pass(time.Minute)
+		require.Equal(t, []string{"service-unavailable"}, w.problemCodes(), name)
+		require.Equal(t, tc.want, w.c.problems[0].Severity, name)
+	}
 }

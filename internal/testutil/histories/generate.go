@@ -28,6 +28,7 @@ var (
 
 	failedApply   = action{"apply beside a failing app", (*user).applyBesideFailure}
 	failedRemoval = action{"delete beside a failing app", (*user).removeBesideFailure}
+	brokenRelease = action{"release a web app that never listens", (*user).releaseBroken}
 
 	// Each history draws from about half of these groups, so that rare sequences come up.
 	groups = [][]action{
@@ -81,6 +82,8 @@ var regressions = []history{
 	{{failedApply, 0, settle}, {failedApply, 4, settle}, {failedApply, 3, settle}},
 	// A rollback or a cancel brings the database back, with or without its data.
 	{{scale, 3, settle}, {failedRemoval, 0, settle}, {failedRemoval, 1, settle}, {failedRemoval, 5, settle}},
+	// An old instance could answer the check of a new one on its host.
+	{{brokenRelease, 0, settle}, {brokenRelease, 1, settle}, {brokenRelease, 2, settle}, {brokenRelease, 3, settle}},
 	// The slave with the newer copy returns late.
 	{{scale, 0, settle}, {save, 0, settle}, {twice, 0, settle},
 		{action{"power the database's slave off", (*user).powerOffHost}, 5, hurry}, {restore, 2, settle}},
@@ -128,6 +131,9 @@ func generate(seed uint64) history {
 	}
 	if seed%absenceEvery == 0 {
 		h[1+random.IntN(length/2)].action = absence
+	}
+	if seed%5 == 2 {
+		h = append(h, step{brokenRelease, random.IntN(6), settle})
 	}
 	return h
 }

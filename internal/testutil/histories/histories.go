@@ -6,6 +6,7 @@
 //   - A volume is destroyed only by a request that removes it, and never by an automatic rollback.
 //   - Once the faults have healed everything runs, if need be after the command that a problem names.
 //   - A new database starts on the rack that it prefers, and an old one stays with its data.
+//   - A broken release of a web app never takes its last healthy instance.
 //
 // A failing history is shrunk before it is reported.
 package histories

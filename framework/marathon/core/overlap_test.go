@@ -1,0 +1,88 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+func TestOverlap_WhichChecksAllowIt(t *testing.T) {
+	const (
+		bridge    = `"networks":[{"mode":"container/bridge"}],"container":{"type":"MESOS","portMappings":[{"name":"http-api","containerPort":80,"hostPort":%d}]},`
+		command   = `"healthChecks":[{"protocol":"COMMAND","command":{"value":"curl localhost:80"}}]`
+		fixedPort = `"requirePorts":true,"portDefinitions":[{"name":"http-api","port":31000}],`
+	)
+	for fields, want := range map[string]bool{
+		`"labels":{}`:                                           true,
+		`"healthChecks":[{}]`:                                   true,
+		`"healthChecks":[{"port":8080}]`:                        false,
+		`"healthChecks":[{},{"port":8080}]`:                     false,
+		`"healthChecks":[{"protocol":"MESOS_TCP"}]`:             true,
+		`"healthChecks":[{"protocol":"MESOS_TCP","port":8080}]`: false,
+		command: false,
+		`"portDefinitions":[{"name":"http-api"}],"readinessChecks":[{}]`:                true,
+		fixedPort + `"readinessChecks":[{}]`:                                            false,
+		fixedPort + `"healthChecks":[{}]`:                                               false,
+		fmt.Sprintf(bridge, 0) + command:                                                true,
+		fmt.Sprintf(bridge, 0) + `"healthChecks":[{}]`:                                  true,
+		fmt.Sprintf(bridge, 0) + `"healthChecks":[{"port":80}]`:                         false,
+		fmt.Sprintf(bridge, 31000) + `"healthChecks":[{}]`:                              false,
+		fmt.Sprintf(bridge, 0) + `"healthChecks":[{"protocol":"MESOS_HTTP","port":80}]`: true,
+		`"networks":[{"mode":"container"}],"healthChecks":[{"port":80}]`:                true,
+	} {
+		given, err := new(spec.Reader).App(spec.NewApp("/web"), "/", []byte(`{"cmd":"serve",`+fields+`}`))
+		require.Nil(t, err, fields)
+		assert.Equal(t, want, checksReachOnlyItself(given.App), fields)
+	}
+
+	for check, want := range map[string]bool{`{"tcp":{"endpoint":"api"}}`: true, `{"exec":{"command":{"shell":"true"}}}`: false} {
+		const container = `"exec":{"command":{"shell":"serve"}},"resources":{"cpus":0.1,"mem":32}`
+		pod, err := spec.ReadPod("/pod", fmt.Appendf(nil, `{"id":"/pod","containers":[{"name":"a",%s},
+			{"name":"b",%[1]s,"endpoints":[{"name":"api","hostPort":0}],"healthCheck":%s}]}`, container, check))
+		require.Nil(t, err, check)
+		assert.Equal(t, want, checksReachOnlyItself(pod), check)
+	}
+}
+
+// blockUpgrade leaves the new instance of an app without a place, while the old one passes a check
+// every 5 s.
+func blockUpgrade(t *testing.T, port string, lasting time.Duration) *world {
+	w := newWorld(t, Config{Seed: 1})
+	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
+	passChecks := func(d time.Duration) {
+		for range d / (5 * time.Second) {
+			w.pass(5 * time.Second)
+			do("well", "web1")
+		}
+	}
+	w.begin()
+	do("create", `{"id":"web","cmd":"old","constraints":[["hostname","UNIQUE"]],"healthChecks":[{"intervalSeconds":5,`+port+`}]}`)
+	do("place", "")
+	do("run", "web1")
+	passChecks(time.Minute)
+
+	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"cmd":"new"}`)})
+	passChecks(lasting)
+	return w
+}
+
+func TestOverlap_ProbesDoNotDelayIt(t *testing.T) {
+	require.False(t, blockUpgrade(t, `"portIndex":0`, 5*time.Second).c.appOf("/web").overlaps)
+	require.True(t, blockUpgrade(t, `"portIndex":0`, blockedAfter).c.appOf("/web").overlaps)
+}
+
+func TestOverlap_AdvisesStoppingFirst(t *testing.T) {
+	w := blockUpgrade(t, `"port":8080`, 2*time.Minute)
+	require.False(t, w.c.appOf("/web").overlaps)
+	require.Equal(t, []string{"deployment-stuck"}, w.problemCodes())
+	require.Regexp(t, "could answer its checks.*minimumHealthCapacity to 0 or less", w.c.problems[0].Advice)
+
+	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0}}`)})
+	require.True(t, w.c.instances[w.id("web1")].terminating)
+}
