@@ -43,7 +43,7 @@ func newHandler(c *client, in *instance, checker *access.Checker) http.Handler {
 	a, mux := &api{client: c, in: in, requests: access.Slots{Requests: true}}, http.NewServeMux()
 	mux.Handle("GET /v1/objects", a.route(access.ViewObject, a.get, "watch", "label", "prefix", "owner"))
 	mux.Handle("GET /v1/objects/{name}", a.route(access.ViewObject, a.get, "watch"))
-	mux.Handle("PUT /v1/objects/{name}", a.route(access.WriteObject, a.put, "dry_run"))
+	mux.Handle("PUT /v1/objects/{name}", a.route(access.WriteObject, a.put, "dry_run", "await_data"))
 	mux.Handle("DELETE /v1/objects/{name}", a.route(access.WriteObject, a.delete, "wipe", "force", "dry_run"))
 	mux.Handle("PUT /v1/objects/{name}/values/{input}", a.route(access.WriteObject, a.putValue))
 	mux.Handle("POST /v1/objects/{name}/events/{input}", a.route(access.WriteObject, a.postEvent))
@@ -232,6 +232,9 @@ func (a *api) put(x exchange) error {
 	}
 	q := ApplyOptions{Labels: body.Labels, Generation: body.Generation, UID: body.UID}.request(x.name, body.Spec)
 	q.DryRun = x.flags["dry_run"]
+	if x.flags["await_data"] {
+		q.Verb = core.ApplyAwaitingData
+	}
 	reply, err := a.write(x, q)
 	if reply.Result == kindapi.Created && !x.flags["dry_run"] {
 		return x.finish(http.StatusCreated, reply.Applied, err)

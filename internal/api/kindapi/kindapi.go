@@ -34,8 +34,9 @@ type Object struct {
 	Error      string            `json:"error,omitempty"`
 	Spec       json.RawMessage   `json:"spec,omitempty"`
 	Status     json.RawMessage   `json:"status,omitempty"`
-	Volumes    []string          `json:"volumes,omitempty"` // the keys that have some
-	Orphans    []string          `json:"orphans,omitempty"` // the tasks whose volumes exist without a record
+	Volumes    []string          `json:"volumes,omitempty"`       // the keys that have some
+	Orphans    []string          `json:"orphans,omitempty"`       // the tasks whose volumes exist without a record
+	Empty      []string          `json:"empty_volumes,omitempty"` // the IDs of the volumes that await data
 	TaskCount  int               `json:"task_count"`
 	ReadyCount int               `json:"ready_count"`
 	Finished   int               `json:"finished_count,omitempty"` // tasks that have ended with success
@@ -116,4 +117,6 @@ type Error struct {
 type Hold struct {
 	Token   string `json:"token"`
 	Release bool   `json:"release,omitempty"`
+	// Filled has the numbers of the task's volumes that no longer await data.
+	Filled []int `json:"filled,omitempty"`
 }

@@ -155,6 +155,11 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 	}
 	if s.Task != nil && len(s.Task.Volumes) > 0 {
 		t.VolumeRole = s.Task.Role
+		for n := range s.Task.Volumes {
+			if o.AwaitsData {
+				t.Empty = append(t.Empty, n)
+			}
+		}
 	}
 	if idle, _ := o.tasks.Get(s.Key); idle != nil {
 		if idle.VolumeRole != t.VolumeRole {
@@ -165,6 +170,7 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 		}
 		t.ID, t.Progress = idle.ID, idle.Progress // the launcher finds volumes by the task's ID
 		t.Outranks = idle.Outranks
+		t.Empty = slices.DeleteFunc(t.Empty, func(n int) bool { return !slices.Contains(idle.Empty, n) })
 	}
 	return t, text, nil
 }

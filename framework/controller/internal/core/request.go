@@ -34,11 +34,13 @@ const (
 	SendEvent Verb = "event"
 	// ApplyWithMetadata is Apply under a name that release 4 refuses, since it would ignore Labels and UID.
 	ApplyWithMetadata Verb = "apply with metadata"
+	// ApplyAwaitingData is Apply, except that an object which it creates starts no task on empty volumes.
+	ApplyAwaitingData Verb = "apply awaiting data"
 )
 
 // Writes reports whether a verb is one that changes an object.
 func (v Verb) Writes() bool {
-	return slices.Contains([]Verb{Apply, ApplyWithMetadata, Delete, SetValue, SendEvent, Adopt, Hold}, v)
+	return slices.Contains([]Verb{Apply, ApplyWithMetadata, ApplyAwaitingData, Delete, SetValue, SendEvent, Adopt, Hold}, v)
 }
 
 // A Caller is a principal. The zero value is the program itself, which is not checked.
@@ -156,6 +158,8 @@ func (c *Core) serveWrite(o *object, ask Asked) {
 		c.effect(Answer{ask.Token, Reply{Err: err}, true})
 	case verb == SetValue || verb == SendEvent:
 		c.receiveInput(o, ask)
+	case verb == Hold && len(ask.Request.Hold.Filled) > 0 && !ask.Request.Hold.Release:
+		c.serveFilled(o, ask)
 	case verb == Hold:
 		c.effect(Answer{ask.Token, c.serveHold(o, &ask.Request), true})
 	case verb == Adopt:
@@ -265,6 +269,11 @@ func (c *Core) planApply(o *object, q *Request, next *Record) (changed bool, _ *
 	}
 	next.Spec, next.Status, next.Version, next.Generation, next.Updated = spec, status, c.cfg.Version, o.Generation+1, q.Time
 	next.Owner, next.Editor = owner, editor
+	if o.Generation == 0 {
+		next.AwaitsData = q.Verb == ApplyAwaitingData
+	} else if o.AwaitsData && o.hasItsData() { // the keys that the new spec adds have no data to wait for
+		next.AwaitsData = false
+	}
 	return true, nil
 }
 

@@ -49,6 +49,8 @@ type Record struct {
 	// Protect is nil if the object has never had a budget. Zero overrides what tasks were launched with.
 	Protect                     *int `json:",omitempty"`
 	Deleting, Finalized, Forced bool `json:",omitempty"`
+	// AwaitsData has new volumes wait for their data; see volume_await.go.
+	AwaitsData bool `json:",omitempty"`
 	// OwnBytes and AllBytes are those of the Share at the last Start, and bound its tasks' results.
 	OwnBytes, AllBytes int `json:",omitempty"`
 	// Requests has the IDs of the last changes, so that one which is repeated is not applied again.
@@ -71,6 +73,8 @@ type taskRecord struct {
 	// Wipe destroys the volumes once the task has ended.
 	Wipe       bool   `json:",omitempty"`
 	VolumeRole string `json:",omitempty"` // empty without volumes
+	// Empty has the numbers of the volumes that await data.
+	Empty []int `json:",omitempty"`
 	// Outranks is the latest generation of the key's volumes that an operator has decided against.
 	Outranks int64 `json:",omitempty"`
 	// Crashes counts the failures up to Crashed that followed each other within crashWindow.

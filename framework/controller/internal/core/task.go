@@ -27,6 +27,7 @@ type task struct {
 	recalled   bool                // it is parked once the launcher has ended it
 	notResized string              // why its volumes kept their old sizes
 	listed     *offer.ListedVolume // its first volume, as of the last list that had it
+	createdBy  time.Time           // until then a list may lack volumes that await data, although they are being created
 
 	indexed []offer.SlaveID // under which slaveIndex has it
 }
@@ -99,6 +100,11 @@ func silent(s offer.State) bool { return s == offer.Unreachable || s == offer.Un
 
 func (c *Core) applyOutcome(ref memberRef, out *launcher.Outcome) {
 	o, t := ref.object, ref.task
+	if t.awaitsData() && !t.Stopping {
+		c.applyCreation(o, t, out)
+		return
+	}
+
 	m, last := &t.Members[ref.index], ref.index == len(t.Members)-1
 	switch out.Kind {
 	case launcher.Launching:
@@ -228,7 +234,7 @@ func (c *Core) settle(o *object, t *task) {
 	p := t.Progress
 	if p.Home != "" && !t.Wipe {
 		*t = task{key: t.key, taskRecord: taskRecord{ID: t.ID, Serial: t.Serial, VolumeRole: t.VolumeRole, Outranks: t.Outranks, Stopping: true, Ended: true, Idle: true,
-			Progress: launcher.Progress{Attempts: p.Attempts, Home: p.Home, HomeUnconfirmed: p.HomeUnconfirmed}}}
+			Empty: t.Empty, Progress: launcher.Progress{Attempts: p.Attempts, Home: p.Home, HomeUnconfirmed: p.HomeUnconfirmed}}}
 		c.save(o, o.key(taskPrefix, t), &t.taskRecord)
 		return
 	}

@@ -104,6 +104,7 @@ func (c *Core) describe(o *object, r *Record) kindapi.Object {
 		Updated: r.Updated, Deleting: r.Deleting, Error: c.errorOf(o), Spec: r.Spec, Status: r.Status, Volumes: o.volumes(),
 		UID: o.meta.UID, Created: o.meta.Created, Labels: o.meta.Labels}
 	d.Orphans = o.orphanIDs()
+	d.Empty = o.emptyVolumes()
 	for _, t := range o.tasks.Values() {
 		d.TaskCount += len(t.Members)
 		if t.ready() {

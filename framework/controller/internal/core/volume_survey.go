@@ -54,7 +54,7 @@ func (c *Core) launchOrPark(o *object, t *task) {
 		c.surveyNow()
 	}
 	createsVolumes := t.VolumeRole != "" && t.Progress.Home == ""
-	t.parked = !t.Live && (createsVolumes || c.volumesInDoubt(o, t))
+	t.parked = !t.Live && (createsVolumes || t.awaitsData() || c.volumesInDoubt(o, t))
 	if !t.parked {
 		c.launch(o, t)
 	}
@@ -175,6 +175,9 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 	// The launcher creates unconfirmed volumes again if they are missing. Beside an orphan it must not.
 	besideOrphan := t.parked && len(o.orphansOf(t)) > 0 && len(list.Of(string(t.ID))) == 0
 	leftToLauncher := t.Progress.HomeUnconfirmed && !besideOrphan
+	if t.awaitsData() {
+		leftToLauncher = !t.parked || c.now.Before(t.createdBy)
+	}
 	// Someone has destroyed its volumes or given up their slave, so the key starts anew.
 	if !leftToLauncher && list.Lacks(string(t.ID), t.Progress.Home) {
 		c.giveUpVolumes(t)
@@ -189,9 +192,10 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 		return
 	}
 	switch orphans := o.orphansOf(t); {
+	case t.Progress.Home != "" && t.awaitsData():
 	case t.Progress.Home != "", len(orphans) == 0, len(list.Of(string(t.ID))) > 0: // the launcher finds volumes with its ID
 		t.parked = false
-		c.launch(o, t)
+		c.launchOrCreate(o, t)
 	case len(orphans) == 1 && c.mayAdopt(o, t, orphans[0]):
 		c.adopt(o, t, orphans[0])
 		c.save(o, o.key(taskPrefix, t), &t.taskRecord)
@@ -200,8 +204,10 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 	}
 }
 
-func keyOf(s *inventory.Set) string {
-	_, _, key, _ := kindapi.ParseTaskID(offer.TaskID(s.Task))
+func keyOf(s *inventory.Set) string { return keyOfTask(s.Task) }
+
+func keyOfTask(id string) string {
+	_, _, key, _ := kindapi.ParseTaskID(offer.TaskID(id))
 	return key
 }
 
@@ -230,6 +236,7 @@ func (t taskRecord) on(s *inventory.Set) taskRecord {
 	t.ID = offer.TaskID(s.Task)
 	t.Progress = launcher.Progress{Home: s.Slave}
 	t.Live, t.Outranks = false, 0
+	t.Empty = nil
 	return t
 }
 
@@ -311,6 +318,13 @@ func (o *object) volumeProblems() (list []offer.Problem) {
 	tasks := o.tasks.Values()
 	if i := slices.IndexFunc(tasks, func(t *task) bool { return t.notResized != "" }); i >= 0 {
 		list = append(list, inventory.NotResized(tasks[i].notResized))
+	}
+	awaitsData := func(t *task) bool {
+		awaitsAdoption := t.Progress.Home == "" && len(o.orphansOf(t)) > 0
+		return t.awaitsData() && !t.Stopping && !awaitsAdoption
+	}
+	if i := slices.IndexFunc(tasks, awaitsData); i >= 0 {
+		list = append(list, tasks[i].awaitedProblem())
 	}
 	if len(o.orphans) == 0 || o.Generation == 0 {
 		return list

@@ -1,0 +1,104 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/internal/inventory"
+	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
+)
+
+// An object that is created with AwaitData starts no task on empty volumes. The launcher only creates
+// them, and the task stays parked until a client reports each of them as filled.
+
+// creationTime allows for the launcher, which asks for the volumes only once its outcomes are stored.
+const creationTime = 20 * time.Second
+
+func (t *taskRecord) awaitsData() bool { return len(t.Empty) > 0 }
+
+// hasItsData reports whether the object has volumes, and all of them are filled.
+func (o *object) hasItsData() bool { return len(o.volumes()) > 0 && len(o.emptyVolumes()) == 0 }
+
+// emptyVolumes returns the IDs of the volumes that wait for their data, or will once they exist.
+func (o *object) emptyVolumes() (ids []string) {
+	if !o.AwaitsData {
+		return nil
+	}
+	for _, t := range o.tasks.Values() {
+		for _, n := range t.Empty {
+			ids = append(ids, launcher.VolumeID(t.ID, n))
+		}
+	}
+	return ids
+}
+
+// launchOrCreate hands a task to the launcher, which only creates its volumes if they await data.
+func (c *Core) launchOrCreate(o *object, t *task) {
+	if !t.awaitsData() {
+		c.launch(o, t)
+		return
+	}
+	run := t.template.instantiate(o, t).Task
+	run.VolumesOnly = true
+	run.Retry = &launcher.Retry{Losses: launcher.Never}
+	c.members[t.ID] = memberRef{o, t, 0}
+	c.effect(Launch{t.ID, launcher.Saved{Task: run, Progress: t.Progress}})
+}
+
+// applyCreation follows the creation of volumes that await data. Its end is not that of the task.
+func (c *Core) applyCreation(o *object, t *task, out *launcher.Outcome) {
+	p := out.Progress
+	t.Progress = launcher.Progress{Attempts: p.Attempts, Home: p.Home, HomeUnconfirmed: p.HomeUnconfirmed}
+	if out.Kind == launcher.Ended {
+		t.recalled = false
+		t.parked = true
+		t.createdBy = c.now.Add(creationTime)
+		c.surveyNow()
+		if p.Home == "" {
+			t.Why = describeEnd(out)
+			t.Progress.NotBefore = c.now.Add(refusedDelay)
+		}
+	}
+	c.save(o, o.key(taskPrefix, t), &t.taskRecord)
+	c.markChanged(o)
+}
+
+// serveFilled renews a hold, and records which volumes its client has filled or accepts as they are.
+func (c *Core) serveFilled(o *object, ask Asked) {
+	q := &ask.Request
+	reply := c.serveHold(o, q)
+	if reply.Err == nil && !reply.Stopped {
+		reply.Err = c.refusal(offer.ReasonInUse, o.name, "filled: the hold is not ready (allowed: once it has answered with stopped)")
+	}
+	if reply.Err != nil {
+		c.effect(Answer{ask.Token, Reply{Err: reply.Err}, true})
+		return
+	}
+
+	t, _ := o.tasks.Get(keyOfTask(q.Volumes))
+	next := t.taskRecord
+	next.Empty = slices.DeleteFunc(slices.Clone(t.Empty), func(n int) bool { return slices.Contains(q.Hold.Filled, n) })
+	next.Progress.HomeUnconfirmed = false // the launcher must not create them again
+	c.commit(o, []keyvalue.Change{entry(o.key(taskPrefix, t), &next)}, false, func(err *offer.Refusal) {
+		if err == nil {
+			t.Empty = next.Empty
+			t.Progress.HomeUnconfirmed = false
+			c.publish(o)
+		}
+		c.effect(Answer{Token: ask.Token, Reply: Reply{Err: err, Stopped: true}})
+	})
+}
+
+// awaitedProblem lacks its subject.
+func (t *task) awaitedProblem() offer.Problem {
+	p := offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical,
+		Message: "has a task, " + t.key + ", that does not start: it waits for the data of its volumes",
+		Advice:  inventory.RecoverAdvice(launcher.VolumeID(t.ID, t.Empty[0]))}
+	if t.Progress.Home == "" {
+		p.Message += ", which are not created yet"
+		p.Advice = "See what they wait for with meros queue."
+	}
+	return p
+}

@@ -1,0 +1,26 @@
+package core
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The fixture must never change. The volume of its task is created, and awaits data.
+func TestLoad_OpensFixtureThatAwaitsData(t *testing.T) {
+	w := openFile(t, "testdata/store-awaiting.txt", "", 2, nil)
+	w.step(VolumesListed{})
+	w.run(10 * time.Second)
+	require.Empty(t, effectsOf[Launch](w))
+
+	lists := effectsOf[SetProblems](w)
+	problem := lists[len(lists)-1][0]
+	require.Equal(t, "volume-missing", problem.Code)
+	require.Contains(t, problem.Advice, "meros volumes recover script~db~0~in69ofl7b0.0")
+
+	o, _ := w.objects.Get("db")
+	require.True(t, o.AwaitsData)
+	waiting, _ := o.tasks.Get("0")
+	require.Equal(t, string(w.entries[1].Value), string(entry("", &waiting.taskRecord).Value))
+}
