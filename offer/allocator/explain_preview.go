@@ -218,7 +218,7 @@ func (x *explainer) applyQuota(u *subject, v *preview, guaranteed bool) {
 				got = 0
 			}
 			for j, n := range u.path[:below] {
-				if left, limited := n.remainingLimit(k); limited {
+				if left, limited := u.c.role.roomUnder(n, k); limited {
 					got = min(got, max(0, left-taken[j].at(k)))
 				}
 			}

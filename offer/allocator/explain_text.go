@@ -113,7 +113,11 @@ func (f *Finding) describeCause() string {
 func (f *Finding) describeShortfall() string {
 	switch f.Cause {
 	case OverLimit:
-		return fmt.Sprintf("the limit of role %s is %s %s; %s consumed, %s left, %s needed", f.Of, f.Limit, f.Name, f.Consumed, f.Have, f.Want)
+		used := fmt.Sprintf("%s consumed", f.Consumed)
+		if kept := f.Limit - f.Consumed - f.Have; kept > 0 {
+			used += fmt.Sprintf(", %s kept for the guarantees of other roles", kept)
+		}
+		return fmt.Sprintf("the limit of role %s is %s %s; %s, %s left, %s needed", f.Of, f.Limit, f.Name, used, f.Have, f.Want)
 	case KeptBack:
 		names := make([]string, len(f.Promises))
 		for i, p := range f.Promises {

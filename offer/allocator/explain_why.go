@@ -293,7 +293,7 @@ func (x *explainer) explainQuota(u *subject, s *slave, v *preview) {
 	found := x.found
 	for _, m := range target {
 		for j, n := range u.path {
-			left, limited := n.remainingLimit(m.kind)
+			left, limited := u.c.role.roomUnder(n, m.kind)
 			need := x.requiredRoom(u, v, m, j+1)
 			if !limited || need <= left {
 				continue
@@ -302,7 +302,7 @@ func (x *explainer) explainQuota(u *subject, s *slave, v *preview) {
 			name := x.a.kinds.names[m.kind]
 			x.add(u, s, Finding{Cause: OverLimit, Of: n.name, Name: name, Limit: limit, Consumed: used, Want: resource.Scalar(need),
 				Have:   resource.Scalar(max(0, left)),
-				Change: Change{Kind: RaiseLimit, Role: n.name, Name: name, From: limit, To: used + resource.Scalar(need)}}, nil, need-left)
+				Change: Change{Kind: RaiseLimit, Role: n.name, Name: name, From: limit, To: resource.Scalar(u.c.role.limitFor(n, m.kind, need))}}, nil, need-left)
 		}
 		bound, need := u.ownHeadroom.at(m.kind)+x.a.surplus(m.kind), x.requiredRoom(u, v, m, len(u.path))
 		if x.a.guarantees == 0 || need <= bound {

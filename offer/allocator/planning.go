@@ -67,7 +67,8 @@ const Unlimited = resource.Scalar(math.MaxInt64)
 
 // Room is how much more of one scalar a role may take.
 type Room struct {
-	// Limit is what the limits of the role and of those above it leave.
+	// Limit is what the limits of the role and of those above it leave, beside the unlent
+	// guarantees of the other roles under them.
 	Limit resource.Scalar
 	// Headroom is how much of what is free and unreserved is not kept for other roles' guarantees.
 	Headroom resource.Scalar
@@ -272,8 +273,8 @@ func (a *Hierarchical) Room(role, name string) Room {
 		return room
 	}
 	for n := r; n != a.root; n = n.parent {
-		if k < len(n.limit) && n.limit[k] != noLimit {
-			room.Limit = min(room.Limit, resource.Scalar(max(0, n.limit[k]-n.consumed.at(k))))
+		if left, limited := r.roomUnder(n, k); limited {
+			room.Limit = min(room.Limit, resource.Scalar(max(0, left)))
 		}
 	}
 	if required := a.root.childrenRequired.at(k); required > 0 {

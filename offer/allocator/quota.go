@@ -94,8 +94,8 @@ func (a *Hierarchical) allowEntry(r *role, e *resource.Resource, k int, want int
 		got = 0
 	}
 	for n := r; n != a.root && n.name != owner; n = n.parent {
-		if k < len(n.limit) && n.limit[k] != noLimit {
-			got = min(got, max(0, n.limit[k]-n.consumed.at(k)-n.taken.at(k)))
+		if left, limited := r.roomUnder(n, k); limited {
+			got = min(got, max(0, left-n.taken.at(k)))
 		}
 	}
 	short := false
@@ -161,8 +161,8 @@ func (a *Hierarchical) markExhausted(r *role) {
 			}
 			room, short := int64(math.MaxInt64), false
 			for n := r; n != a.root; n = n.parent {
-				if m.kind < len(n.limit) && n.limit[m.kind] != noLimit {
-					room = min(room, n.limit[m.kind]-n.consumed.at(m.kind))
+				if left, limited := r.roomUnder(n, m.kind); limited {
+					room = min(room, left)
 				}
 			}
 			if a.guarantees > 0 && room >= m.min { // else a limit alone leaves too little

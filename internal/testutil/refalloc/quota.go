@@ -121,11 +121,26 @@ func (a *Allocator) underLimits(r *role, e resource.Resource, taken map[*role]am
 	for n := r; n != nil && !(e.Reserved() && n.name == e.Role()); n = n.parent {
 		for _, q := range n.limit {
 			if q.Name == e.Name {
-				got = min(got, max(0, int64(q.Amount)-n.consumed[e.Name]-taken[n][e.Name]))
+				left := int64(q.Amount) - n.consumed[e.Name]
+				all, others := requiredBelow(n, nil, e.Name), requiredBelow(n, r, e.Name)
+				room := min(left, all-others+max(0, left-all))
+				got = min(got, max(0, room-taken[n][e.Name]))
 			}
 		}
 	}
 	return got
+}
+
+// requiredBelow returns what the roles below n would require if sated, which may be nil, had all that it could wish for.
+func requiredBelow(n, sated *role, name string) (sum int64) {
+	for _, c := range n.children {
+		if sated != nil && (c == sated || resource.IsDescendant(sated.name, c.name)) {
+			sum += requiredBelow(c, sated, name)
+		} else {
+			sum += c.required[name]
+		}
+	}
+	return sum
 }
 
 // divisible returns how much of x, which is less than all of e, can be split off: nothing of a volume, and GPUs in whole units.
