@@ -53,6 +53,9 @@ type Config struct {
 	MinRefuse time.Duration
 	// Heartbeat is the longest silence on a framework's connection. Defaults to 15 s.
 	Heartbeat time.Duration
+	// SessionHeartbeat replaces Heartbeat for a framework that answers heartbeats, which those of
+	// Mesos' API do not. Defaults to Heartbeat.
+	SessionHeartbeat time.Duration
 	// CountDownInterval is how often the remaining failover time of disconnected frameworks is
 	// recorded. Defaults to 2 s, and is longer while much time remains.
 	CountDownInterval time.Duration
@@ -100,6 +103,8 @@ type Config struct {
 	MaxPreemptGrace time.Duration
 	// KeepRoomFor is planner.Config.KeepFor. Defaults to 1 min.
 	KeepRoomFor time.Duration
+	// PassDepth is planner.Config.PassDepth.
+	PassDepth int
 	// UsageInterval is how often the use of roles is committed; zero means that it is not counted.
 	// With a FairShareHalfLife, past use enters the shares of roles, and the interval defaults to 1 min.
 	UsageInterval, FairShareHalfLife time.Duration
@@ -159,6 +164,7 @@ func (c Config) withDefaults() Config {
 	}
 	c.MinRefuse = cmp.Or(c.MinRefuse, 5*time.Millisecond)
 	c.Heartbeat = cmp.Or(c.Heartbeat, DefaultHeartbeat)
+	c.SessionHeartbeat = cmp.Or(c.SessionHeartbeat, c.Heartbeat)
 	c.CountDownInterval = cmp.Or(c.CountDownInterval, 2*time.Second)
 	c.RetryDelay = cmp.Or(c.RetryDelay, time.Second)
 	c.MaxRetries = cmp.Or(c.MaxRetries, 5)

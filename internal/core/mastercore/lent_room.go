@@ -94,18 +94,48 @@ func (v *viewData) Reservable() func(role, name string) resource.Scalar {
 	return alloc.Reservable
 }
 
-// guaranteeProblems lists each role that another role has kept from its guarantee for too long.
+// guaranteeProblems lists each role that may preempt, and has waited too long within its guarantee.
 func (v *viewData) guaranteeProblems(add func(offer.Problem)) {
-	var listed []string
+	var roles []string
+	first := map[string]*QueuedDemand{} // looked up by roles
 	v.queue.Scan(func(_ uint64, d *QueuedDemand) bool {
 		h := d.Holder()
-		if h.Role != "" && v.at.Sub(h.Since) >= guaranteeAllowance && !slices.Contains(listed, d.Role) {
-			listed = append(listed, d.Role)
-			add(offer.Problem{Code: "guarantee-held", Severity: offer.SeverityWarning, Kind: "role", Subject: d.Role, Since: h.Since,
-				Message: "waits for its guarantee: " + h.String(), Advice: holdAdvice(h.By)})
+		if h.Since.IsZero() || v.at.Sub(h.Since) < guaranteeAllowance {
+			return true
 		}
-		return len(listed) < offer.MaxProblems
+		switch known := first[d.Role]; {
+		case known == nil:
+			roles = append(roles, d.Role)
+			first[d.Role] = d
+		case known.Holder().Role == "" && h.Role != "": // it says more
+			first[d.Role] = d
+		}
+		return len(roles) < offer.MaxProblems
 	})
+
+	for _, role := range roles {
+		d := first[role]
+		h := d.Holder()
+		reason, advice := h.String(), holdAdvice(h.By)
+		if h.Role == "" {
+			reason, advice = "a demand "+d.Message, obstacleAdvice(d.Obstacle())
+		}
+		add(offer.Problem{Code: "guarantee-held", Severity: offer.SeverityWarning, Kind: "role", Subject: role, Since: h.Since,
+			Message: "waits for its guarantee: " + reason, Advice: advice})
+	}
+}
+
+// obstacleAdvice is for a wait within a guarantee that no single role causes.
+func obstacleAdvice(o planner.Obstacle) string {
+	switch o {
+	case planner.ObstacleLimit:
+		return "Raise that limit, or lower the guarantees under it. meros roles lists them."
+	case planner.ObstaclePaused:
+		return "Check the framework: it declines or ignores its grants. meros queue names it."
+	case planner.ObstacleRecovery:
+		return "Bring the missing slaves back, or end the hold after a restore. meros status says which applies."
+	}
+	return "Add slaves, or ask for smaller tasks with fewer constraints. meros roles shows what the other roles are guaranteed and use."
 }
 
 func holdAdvice(by planner.Hold) string {
@@ -116,6 +146,10 @@ func holdAdvice(by planner.Hold) string {
 		return "Start the masters with --max-preempt-grace 30s. meros batch signal JOB KILL ends a batch job that is stopping at once."
 	case planner.HoldExecutor:
 		return "Add slaves, or stop the framework that owns the executors. meros frameworks lists the roles of each."
+	case planner.HoldTruce:
+		return "Wait 5 minutes. If the roles keep preempting each other, add slaves or lower a guarantee. meros roles lists them."
+	case planner.HoldGuarantee:
+		return "Add slaves, lower that role's guarantee, or kill some of its tasks. meros tasks lists them."
 	}
 	return "Wait up to 10 minutes for disruption budgets to give way, or kill tasks of that role. meros tasks lists them."
 }

@@ -81,7 +81,11 @@ func (c *Core) offerAllotments() {
 		a := &c.allotments[i]
 		fn, f, ok := c.frameworkOf(a.Framework)
 		sn, s, known := c.slaveOf(a.Slave)
-		if !ok || !known || f.conn == 0 || !s.offerable() || len(a.Resources) == 0 || s.unfit() && !c.trimToVolumes(a) {
+		usable := ok && known && f.conn != 0 && s.offerable() && len(a.Resources) > 0
+		if usable && s.unfit() { // it offers only its volumes
+			usable = c.trimToVolumes(a)
+		}
+		if !usable || c.planner.Claimed(a.Role, a.Resources) {
 			c.markAnswered(a.Framework, a.Role, a.Slave)
 			c.apply(allocator.Recovered{Allotment: *a, Refuse: time.Second})
 			continue

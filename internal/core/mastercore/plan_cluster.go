@@ -42,6 +42,7 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 	out.MayReturn = s.state == slaveUnreachable && !s.replaced
 	out.Degraded, out.VolumesOnly = s.condition >= message.Degraded, s.volumesOnly
 	out.Unfit = s.unfit() && out.Presence >= planner.Away
+	out.Maintenance = s.window()
 	out.Backlogged = s.catchingUp()
 	if s.program != nil || s.state != slaveRecovering { // until it is back, it may be able to do anything
 		out.Support = x.c.support(s)
@@ -50,6 +51,14 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 		out.Functions, out.Unlisted = s.program.Functions, s.program.Unlisted
 	}
 	return out
+}
+
+// window is unavailability without a copy. A slave's Maintenance is replaced, never changed.
+func (s *slave) window() *offer.Unavailability {
+	if s.maintenance == nil {
+		return nil
+	}
+	return &s.maintenance.Unavailability
 }
 
 func (x *planCluster) Framework(n uint32) planner.Framework {

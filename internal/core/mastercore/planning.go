@@ -40,7 +40,8 @@ func (c *Core) initPlanning() {
 	p.usage.store = newUsageStore()
 	p.alloc, _ = c.cfg.Allocator.(allocator.Planning)
 	p.Planner = planner.New(planner.Config{Allocator: p.alloc, Cluster: &planCluster{c}, OverdueAfter: c.cfg.OverdueAfter,
-		MaxYield: c.cfg.MaxYield, KeepFor: c.cfg.KeepRoomFor, KeepOffers: c.cfg.OfferTimeout < 0, MinRefuse: c.cfg.MinRefuse})
+		MaxYield: c.cfg.MaxYield, KeepFor: c.cfg.KeepRoomFor, KeepOffers: c.cfg.OfferTimeout < 0, MinRefuse: c.cfg.MinRefuse,
+		PassDepth: c.cfg.PassDepth})
 	p.setTime(c.tick, c.now)
 }
 

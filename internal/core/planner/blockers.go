@@ -17,7 +17,9 @@ type blockers struct {
 	// hasDefault is true if that role now gives its new tasks a time limit.
 	hasDefault bool
 	reserver   string // the role with the most idle reservations in the way; empty if none are
-	holder     Holder // only in shownBlockers
+	// Only in shownBlockers: who keeps the demand from a guarantee, and whether its last search has failed.
+	holder    Holder
+	noVictims bool
 }
 
 // sampleBlockers looks at the slaves that a demand could use.
@@ -74,10 +76,12 @@ func (d *demand) shownBlockers(why cause) (b blockers) {
 		return b
 	}
 	noStart := why == causeResources || why == causeBooked || why == causePlanned && d.firstPlan().kind == planHold
-	if noStart {
+	owed := !b.holder.Since.IsZero() // time limits are not what it waits for
+	if noStart && !owed {
 		b.unlimited = d.status.blockers.unlimited
 		b.hasDefault = d.status.blockers.hasDefault
 	}
+	b.noVictims = owed && d.victimRetry.failures > 0 && (noStart || why == causeServices || why == causeLimit || why == causeHeadroom)
 	if d.service && (noStart || why == causePlanned || why == causeServices) {
 		b.role = cmp.Or(d.status.blockers.reserver, d.status.blockers.role)
 	}
@@ -102,6 +106,8 @@ func (b blockers) advice() string {
 		return "; " + b.holder.String()
 	case b.reserver != "":
 		return "; role " + b.reserver + " has reserved room that it would fit"
+	case b.noVictims:
+		return "; no tasks that it may preempt would make room"
 	case b.hasDefault:
 		return "; it is behind tasks that started before role " + role + " had a time limit"
 	}

@@ -71,6 +71,7 @@ type Slave struct {
 	Backlogged   bool // it is Away only until it has read its launches
 	VolumesOnly  bool // it takes only units that need a volume
 	Support      offer.Support
+	Maintenance  *offer.Unavailability // nil if none is planned
 	// Functions are those that it can run, sorted. If Unlisted is set it may have any.
 	Functions []string
 	Unlisted  bool

@@ -74,6 +74,8 @@ type client struct {
 	owner  *owner
 	queue  []*demand // by priority, then age
 	queued bool
+	// unasked are guaranteed scalars that no demand of the queue asks for, as far as firstFor has found.
+	unasked []string
 	// wentAhead is true if its last grant was for a plan that went ahead of plain offers.
 	wentAhead bool
 }
@@ -216,6 +218,9 @@ func (p *Planner) enqueue(d *demand) {
 	q := &d.client.queue
 	at, _ := slices.BinarySearchFunc(*q, d, compareDemands)
 	*q = slices.Insert(*q, at, d)
+	d.client.unasked = slices.DeleteFunc(d.client.unasked, func(name string) bool {
+		return slices.ContainsFunc(d.units, func(u unit) bool { return u.resources.Scalar(name) > 0 })
+	})
 }
 
 // dequeue takes a demand out of its client's queue, or out of the parked ones.

@@ -52,8 +52,9 @@
 //
 // # Preemption
 //
-// A demand that may preempt searches for the cheapest victims that make it fit (victims.go). It gets
-// a plan for what they free, which displaces other plans on those slaves (preempt.go).
+// A demand tries each of its claims (claims.go), and searches for the cheapest victims that give it room
+// on slaves (victims.go), under limits and beside unlent guarantees (victim_quota.go). It gets a plan
+// for what they free, which displaces other plans on those slaves (preempt.go).
 //
 // # Lending
 //
@@ -97,10 +98,11 @@
 //   - index.go: what is free on each slave, and when that is read again.
 //   - table.go: values by slave, at a cost that departed slaves do not raise.
 //   - slave_order.go: in which order slaves are tried for a unit.
-//   - ranking.go: how a unit's preferences and the allocator's tiers change that order.
+//   - ranking.go: how maintenance, a unit's preferences and the allocator's tiers change that order.
 //   - no_room.go: the sizes for which no slave has room.
 //   - fit.go: which slaves suit a unit, and which resources it gets there.
 //   - quota.go: the room that limits and the guarantees of other roles leave.
+//   - ledger.go: quota accounts on trial; the list of what a demand lacks in them.
 //   - reservable.go: how much a demand may reserve; whose reservations are in its way.
 //
 // The pass and its grants:
@@ -126,8 +128,11 @@
 // Preemption:
 //
 //   - preempt.go: when a demand preempts, and what is remembered of it.
+//   - claims.go: the grounds for preemption, their order, and what each covers.
 //   - victims.go: the search for victims; the tasks that count as leaving anyway.
-//   - victim_rules.go: which tasks a claim reaches, and which of them cost least.
+//   - victim_rules.go: whether a task may be a victim, and which cost least.
+//   - victim_choice.go: a set of victims that is enough, and has none too many.
+//   - victim_quota.go: victims for limits and headroom; the room that they free waits for the plan.
 //   - victim_wait.go: victims that end soon come first; slaves that slow preemptions have booked.
 //
 // Lending:
@@ -141,7 +146,7 @@
 //   - position.go: a demand's place in the queue; when it begins to age.
 //   - explain.go: why a demand waits, in words.
 //   - blockers.go: which role's tasks it waits behind.
-//   - holder.go: which role keeps it from its guarantee, and how.
+//   - holder.go: since when it waits within a guarantee; which role is the cause, and how.
 //
 // Pools:
 //

@@ -89,18 +89,19 @@ func (p *Planner) whyWaiting(d *demand) cause {
 	case p.withheld(d.client):
 		return causeQuotaHeld
 	}
+	anyFree := p.free.covers(&d.least) && len(p.customLack(d)) == 0
 	if rooms := p.rooms(d, d.firstPlan()); rooms != nil {
 		switch limit, headroom := quotaLack(rooms, d.next()); {
 		case len(limit) > 0:
 			return causeLimit
-		case len(headroom) > 0 && p.free.covers(&d.least):
+		case len(headroom) > 0 && anyFree:
 			return causeHeadroom
 		}
 	}
 	switch {
-	case d.retry.blocked && d.memo.failed == p.epoch.tries, d.retry.blocked && !p.free.covers(&d.least):
+	case d.retry.blocked && d.memo.failed == p.epoch.tries, d.retry.blocked && !anyFree:
 		return causeServices
-	case p.free.covers(&d.least):
+	case anyFree:
 		return causeBooked
 	}
 	return causeResources
@@ -133,7 +134,39 @@ func (p *Planner) lack(d *demand, why cause) (lack resource.Quantities) {
 			lack = lack.Add(resource.Quantities{{Name: name, Amount: resource.Scalar(d.least[k] - have[k])}})
 		}
 	}
+	return lack.Add(p.customLack(d))
+}
+
+// customLack returns what the whole cluster lacks for a demand of the scalars that amounts leave out.
+func (p *Planner) customLack(d *demand) (lack resource.Quantities) {
+	custom := func(e resource.Resource) bool {
+		return e.Type == resource.ScalarType && !slices.Contains(amountNames[:], e.Name)
+	}
+	alloc, ok := p.alloc.(balancer)
+	if !ok || !slices.ContainsFunc(d.units, func(u unit) bool { return slices.ContainsFunc(u.resources, custom) }) {
+		return nil
+	}
+	for _, q := range d.next() {
+		if slices.Contains(amountNames[:], q.Name) {
+			continue
+		}
+		free, _, _ := alloc.Balance(wholeCluster, q.Name)
+		if missing := q.Amount - free - p.inPlainOffers(q.Name); missing > 0 {
+			lack = lack.Add(resource.Quantities{{Name: q.Name, Amount: missing}})
+		}
+	}
 	return lack
+}
+
+// limitText names the limit that a demand waits for, and says if guarantees have the rest of it.
+func (p *Planner) limitText(d *demand, name string) string {
+	l := p.newLedger(d)
+	role, room := l.tightestLimit(name)
+	text := "waits for room under the quota limit of role " + role
+	if room < l.account(role, name).left {
+		text += ", of which some is kept for the guarantees of other roles"
+	}
+	return text
 }
 
 // sentence says a status in words.
@@ -185,7 +218,7 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 	case causePlanned:
 		text = fmt.Sprintf("has a reservation on %s and starts %s", plural(len(pl.slots), "slave"), startText(pl, st.Start))
 	case causeLimit:
-		text = "waits for room under the quota limit of role " + p.limiting(d, st.Lacks[0].Name)
+		text = p.limitText(d, st.Lacks[0].Name)
 	case causeHeadroom:
 		text = "waits because what is free is kept for the guarantees of other roles"
 	case causePaused:
@@ -358,7 +391,7 @@ func (p *Planner) Explain(framework offer.FrameworkID, role string, samePrincipa
 // that would not start it.
 func (p *Planner) reclaimNote(d *demand) string {
 	const most = 5
-	if _, mode := p.reclaimer(d.client.Role); mode != offer.PreemptNone || d.waiting == 0 || d.parked || len(p.dirty) > 0 {
+	if len(p.reclaimers(d.client.Role)) > 0 || d.waiting == 0 || d.parked || len(p.dirty) > 0 {
 		return ""
 	}
 	for _, role := range lineage(d.client.Role) {
@@ -366,7 +399,7 @@ func (p *Planner) reclaimNote(d *demand) string {
 			preserve(t, &p.cursor)
 			preserve(t, &p.work)
 			preserve(t, &p.pass.wakeAt)
-			return p.newSearch(d, role, claimGuarantee).run()
+			return p.newSearch(d, title{role, claimGuarantee}).run()
 		})
 		if h == nil || len(h.victims) == 0 {
 			continue

@@ -71,7 +71,11 @@ func (p *Planner) checkFeasible(d *demand) bool {
 	} else if p.overLimit(d, chargeOfSlots(f.slots)) == "" {
 		why = causeLentRoom
 	}
-	p.noteHolder(d, why == causeReserved)
+	if why == causeReserved {
+		p.noteHolder(d, true)
+	} else {
+		p.setHolder(d, Holder{})
+	}
 	p.show(d, why, place{})
 	return false
 }

@@ -101,10 +101,7 @@ func (p *Planner) grantNow(d *demand) bool {
 	if d.memo.failed == p.epoch.tries || d.unplanned() == 0 || d.parked {
 		return false
 	}
-	var room *plan // for quota room, which is its own to use
-	if len(d.plans) > 0 && len(d.plans[0].slots) == 0 {
-		room = d.plans[0]
-	}
+	room := d.roomPlan()
 	f := p.fitNow(d, room)
 	if f == nil {
 		d.memo.failed = p.epoch.tries
@@ -176,9 +173,10 @@ func (p *Planner) startAsPlanned(pl *plan) bool {
 		}
 	}
 	need := chargeOfSlots(ready)
-	limit, headroom := quotaLack(p.rooms(d, pl), need)
-	if len(limit) > 0 || len(headroom) > 0 && pl.kind != planPreempt || len(ready) > p.cluster.Framework(d.client.owner.framework).OfferSlots ||
-		p.yields(pl) && p.offerAhead(d, pl, ready) {
+	if len(ready) > p.cluster.Framework(d.client.owner.framework).OfferSlots || !p.hasQuotaRoom(pl, ready) {
+		return false
+	}
+	if p.yields(pl) && p.offerAhead(d, pl, ready) {
 		return false
 	}
 	if len(rest) == 0 {
@@ -193,6 +191,15 @@ func (p *Planner) startAsPlanned(pl *plan) bool {
 	}
 	p.afterGrant(d)
 	return pl.dropped
+}
+
+// hasQuotaRoom reports whether quotas let some slots of a plan start.
+func (p *Planner) hasQuotaRoom(pl *plan, slots []slot) bool {
+	if pl.kind == planPreempt {
+		return p.quotaLetsStart(pl, slots)
+	}
+	limit, headroom := quotaLack(p.rooms(pl.demand, pl), chargeOfSlots(slots))
+	return len(limit)+len(headroom) == 0
 }
 
 // until is when a grant that is made now is free again.
@@ -250,7 +257,7 @@ func (p *Planner) fitNow(d *demand, own *plan) *fit {
 		return f
 	}
 	switch {
-	case len(limit) > 0 && !p.rescindForQuota(d, limit, true), len(limit) == 0 && len(headroom) > 0 && !p.rescindForQuota(d, headroom, false):
+	case len(limit) > 0 && !p.rescindUnder(p.limiting(d, limit[0].Name), limit), len(limit) == 0 && len(headroom) > 0 && !p.rescindUnder(wholeCluster, headroom):
 		return nil
 	case len(limit)+len(headroom) > 0:
 		if f := p.fitOn(d, own, slots, p.mature); f != nil {
@@ -299,7 +306,7 @@ func (p *Planner) fitOn(d *demand, own *plan, maxSlots int, returns func(Offer) 
 		return f
 	}
 	deal := d.spreads && len(d.colocate) == 0
-	if p.rankings.apply(d) {
+	if p.prefersSlaves(d) {
 		f := begin()
 		if deal {
 			f.dealByRank(p.byRank(d, source(true)))
@@ -454,6 +461,9 @@ func (p *Planner) afterGrant(d *demand) {
 	d.yielded = false
 	d.front = 0
 	d.retry.blocked = false
+	if d.victimRetry != nil && d.victimRetry.holder.Role == "" {
+		p.setHolder(d, Holder{})
+	}
 	p.recount(d)
 	p.refresh()
 	if d.waiting == 0 {
@@ -486,14 +496,14 @@ func (p *Planner) rescindFor(n uint32, want resource.Resources, until moment, ow
 	}
 }
 
-// rescindForQuota rescinds mature offers that use up the quota room that a demand lacks. It
-// reports whether there were enough of them.
-func (p *Planner) rescindForQuota(d *demand, lack resource.Quantities, ofLimit bool) bool {
+// rescindUnder rescinds mature offers that use up the room that a demand lacks under a role's limit, or
+// in the whole cluster. It reports whether there were enough of them.
+func (p *Planner) rescindUnder(top string, lack resource.Quantities) bool {
 	const most = 4096
 	var numbers []uint64
-	roles, ripe := lineage(d.client.Role), true
+	ripe := true
 	p.plainOffers(func(o Offer) bool {
-		if !ofLimit || within(o.Role, roles[len(roles)-1]) {
+		if top == wholeCluster || within(o.Role, top) {
 			if left := lack.Sub(o.Resources.Quantities()); !left.Equal(lack) {
 				lack, numbers, ripe = left, append(numbers, o.Number), p.mature(o)
 			}

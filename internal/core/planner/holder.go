@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -16,13 +15,17 @@ const (
 	HoldGrace Hold = iota // a long kill grace, or a task that outlives its grace
 	HoldExecutor
 	HoldReservation
-	HoldProtected // a disruption budget, a truce or its role's own guarantee
+	HoldBudget
+	HoldTruce     // the waiting role has been preempted by the holder
+	HoldGuarantee // the holder would fall below its own
 	holds
 )
 
-var holdPhrases = [holds]string{"tasks that are slow to stop", "executors", "reservations", "tasks that may not be preempted now"}
+var holdPhrases = [holds]string{"tasks that are slow to stop", "executors", "reservations", "tasks that disruption budgets protect",
+	"tasks that are safe for 5 minutes after it has preempted", "tasks that its own guarantee protects"}
 
-// A Holder is a role that keeps another from its guarantee. Role is empty if there is none.
+// A Holder says since when a demand has waited within a guarantee that may preempt; Since is zero if it
+// has not. Role keeps it from that guarantee, and is empty if the wait has another cause.
 type Holder struct {
 	Role  string
 	By    Hold
@@ -39,38 +42,95 @@ func (q *Entry) Holder() Holder { return orZero(q.blockers).holder }
 // noteHolder records who keeps a demand from its role's guarantee, after preemption has turned out
 // to be held up, or not.
 func (p *Planner) noteHolder(d *demand, heldUp bool) {
-	var found Holder
-	if role, mode := p.reclaimer(d.client.Role); heldUp && mode != offer.PreemptNone {
-		found = p.newSearch(d, role, claimGuarantee).findHolder()
-	}
-	if d.victimRetry == nil {
-		if found.Role == "" {
-			return
+	found := Holder{Since: orZero(d.victimRetry).holder.Since}
+	if heldUp {
+		found = Holder{}
+		if h := p.owedTo(d); h != nil {
+			found = h.findHolder()
+			found.Since = p.timeOf(p.now)
 		}
-		d.victimRetry = &victimRetry{}
 	}
-	old := d.victimRetry.holder
-	switch {
-	case found.Role == "":
-	case old.Role == "":
+	p.setHolder(d, found)
+}
+
+// noteOwed starts or ends the wait of a demand within a guarantee, whatever its cause and however deep
+// the demand is in the queue.
+func (p *Planner) noteOwed(r *round, d *demand) {
+	var found Holder
+	if p.isOwed(r, d) {
+		found = orZero(d.victimRetry).holder
 		found.Since = p.timeOf(p.now)
-	default: // taking turns must not hide it
+	}
+	p.setHolder(d, found)
+}
+
+// isOwed asks owedTo once in a round for each role and size.
+func (p *Planner) isOwed(r *round, d *demand) bool {
+	if d.waiting == 0 || len(p.reclaimers(d.client.Role)) == 0 {
+		return false
+	}
+	if d.preemptPlan() != nil { // which counts for all other demands
+		return p.owedTo(d) != nil
+	}
+
+	p.work.charge(costCut)
+	key := d.client.Role + " " + d.next().String()
+	if _, known := r.owed[key]; !known {
+		r.owed[key] = p.owedTo(d) != nil
+	}
+	return r.owed[key]
+}
+
+func (p *Planner) setHolder(d *demand, found Holder) {
+	old := orZero(d.victimRetry).holder
+	if !found.Since.IsZero() && !old.Since.IsZero() { // causes that take turns must not hide the wait
 		found.Since = old.Since
 	}
+	if found == old {
+		return
+	}
+
+	if d.victimRetry == nil {
+		d.victimRetry = &victimRetry{}
+	}
 	d.victimRetry.holder = found
-	p.report.stale = p.report.stale || found != old
+	p.report.stale = true
+}
+
+// owedTo returns a search on behalf of a guarantee that may preempt and that covers what a demand needs
+// next, or nil. A limit inside the guaranteed role is that role's own choice, and excuses the wait.
+func (p *Planner) owedTo(d *demand) *search {
+	if d.waiting == 0 {
+		return nil
+	}
+	for _, t := range p.titles(d.client.Role, false) {
+		if t.claim != claimGuarantee && t.claim != claimScarce {
+			continue
+		}
+		h := p.newSearch(d, t)
+		h.wait = promptly
+		if h.entitle(d.next()) && !slices.ContainsFunc(h.nextShortages(), h.ownLimit) {
+			return h
+		}
+	}
+	return nil
+}
+
+func (h *search) nextShortages() []shortage {
+	return h.quotaBefore().shortages(asResources(h.d.next()))
 }
 
 // findHolder looks at a sample of the slaves that would have room for the demand without other roles.
 func (h *search) findHolder() Holder {
 	p, d := h.p, h.d
-	if len(p.cluster.Role(h.role).Guarantee) == 0 || !h.entitled(d.next()) {
-		return Holder{}
+	short := h.nextShortages()
+	inTheWay := func(role string) bool {
+		return !slices.ContainsFunc(short, func(s shortage) bool { return s.role != wholeCluster && !within(role, s.role) })
 	}
 	var all roleTally
 	var byHold [holds]roleTally
 	count := func(role string, by Hold, r resource.Resources) {
-		if amount := int64(1e9 * p.dominantShare(scalarsOf(r))); amount > 0 && h.borrows(role, r) {
+		if amount := int64(1e9 * p.dominantShare(scalarsOf(r))); amount > 0 && inTheWay(role) && h.borrows(role, r) {
 			all.add(role, amount)
 			byHold[by].add(role, amount)
 		}
@@ -84,11 +144,10 @@ func (h *search) findHolder() Holder {
 		}
 		return found < blockerSample && looked < maxPreemptLook
 	})
-	holder := Holder{Role: all.largest()}
-	if holder.Role != "" && h.onlyBudgetsHold() {
-		holder.By = HoldProtected
-		return holder
+	if byHold[HoldBudget].total > 0 && h.onlyBudgetsHold() {
+		return Holder{Role: byHold[HoldBudget].largest(), By: HoldBudget}
 	}
+	holder := Holder{Role: all.largest()}
 	for by := range holds {
 		holder.By = by
 		if slices.ContainsFunc(byHold[by].roles, func(r roleAmount) bool { return r.role == holder.Role }) {
@@ -104,9 +163,7 @@ func (h *search) onlyBudgetsHold() bool {
 	if h.own != nil || orZero(h.d.victimRetry).budgeted == 0 {
 		return false
 	}
-	forced := h.again()
-	forced.force = true
-	return forced.run() != nil
+	return h.p.searchBeyondBudgets(h.d, h.title) != nil
 }
 
 // borrows reports whether another role has more of something than its own guarantee.
@@ -114,7 +171,8 @@ func (h *search) borrows(role string, r resource.Resources) bool {
 	if within(role, h.role) || within(h.role, role) {
 		return false
 	}
-	return aboveGuarantee(h.p.cluster.Role(role).Guarantee, h.p.roleUsage(role).Consumed, scalarsOf(r), true)
+	guarantee, consumed := h.p.cluster.Role(role).Guarantee, h.p.roleUsage(role).Consumed
+	return aboveGuarantee(guarantee, consumed, scalarsOf(r), true) || len(borrowedOf(h.covered, guarantee, consumed, scalarsOf(r))) > 0
 }
 
 // fitsWithoutOthers reports whether a slave has room for a unit beside the claiming role's own tasks.
@@ -151,13 +209,26 @@ func (h *search) eachHolding(n uint32, visit func(role string, by Hold, r resour
 	}
 	tasks := h.tasksOn(n)
 	for i := range tasks {
-		t, by := &tasks[i], HoldProtected
-		if t.Killed && (h.overstays(t) || h.goneIn(t) > promptly || t.Grace > promptly) {
-			by = HoldGrace
+		if by, held := h.holdOf(&tasks[i]); held {
+			add(tasks[i].Role, by, tasks[i].Resources.Unreserved())
 		}
-		add(t.Role, by, t.Resources.Unreserved())
 	}
 	for _, o := range list {
 		visit(o.role, o.by, o.sum)
 	}
+}
+
+// holdOf says what keeps a task from making room soon, if anything does.
+func (h *search) holdOf(t *Task) (by Hold, held bool) {
+	switch {
+	case t.Killed:
+		return HoldGrace, h.overstays(t) || h.goneIn(t) > promptly || t.Grace > promptly
+	case within(t.Role, h.role):
+		return 0, false
+	case !h.reaches(t):
+		return HoldTruce, true
+	case t.Budget != 0 && orZero(h.d.victimRetry).budgeted != 0:
+		return HoldBudget, true
+	}
+	return HoldGuarantee, h.judge(nil, []*Task{t}).refusal == refusedByGuarantee
 }

@@ -23,27 +23,29 @@ type index struct {
 	noRoom         noRoom
 	cursor         uint32 // where the next search for slaves to plan on begins
 	reserving      int    // open slaves with reservations, which quotas may not apply to
+	scheduled      int    // open slaves with a maintenance window
 }
 
 // slave is what the planner knows of the slave with the same number.
 type slave struct {
-	version   uint64             // index.refreshes at its last refresh
-	exact     resource.Resources // what free sums up
-	total     amounts
-	free      amounts // plain offers count as free
-	unbooked  amounts // the part of free that no plan needs
-	rankSlot  uint32  // its index in every ranking; zero until it is ranked
-	presence  Presence
-	dirty     bool
-	degraded  bool
-	pooled    bool   // a pool removes it once it is empty
-	sharesGPU bool   // it offers shares of GPUs
-	reserving bool   // it is open and has reservations
-	serves    bool   // a search has seen a service here
-	turnEnds  moment // until when frameworks that come first in the fair order get plain offers of it
-	holdAfter moment // until when it rests from a hold that has failed
-	bookings  []booking
-	future    *timeline // while it is open and has bookings
+	version     uint64             // index.refreshes at its last refresh
+	exact       resource.Resources // what free sums up
+	total       amounts
+	free        amounts // plain offers count as free
+	unbooked    amounts // the part of free that no plan needs
+	rankSlot    uint32  // its index in every ranking; zero until it is ranked
+	presence    Presence
+	dirty       bool
+	degraded    bool
+	pooled      bool   // a pool removes it once it is empty
+	sharesGPU   bool   // it offers shares of GPUs
+	reserving   bool   // it is open and has reservations
+	serves      bool   // a search has seen a service here
+	turnEnds    moment // until when frameworks that come first in the fair order get plain offers of it
+	holdAfter   moment // until when it rests from a hold that has failed
+	bookings    []booking
+	maintenance *offer.Unavailability // nil unless it is open and has a window
+	future      *timeline             // while it is open and has bookings
 }
 
 func (s *slave) open() bool { return s.presence == Open }
@@ -111,6 +113,8 @@ func (p *Planner) Observe(ev allocator.Event) {
 	case allocator.Answered:
 		id, reshaped = ev.Slave, false
 	case allocator.Used:
+		id, reshaped = ev.Slave, false
+	case allocator.SlaveUnavailable:
 		id, reshaped = ev.Slave, false
 	case allocator.Converted:
 		id = ev.Slave
@@ -191,8 +195,10 @@ func (p *Planner) refreshNext() {
 	p.refreshes++
 	s.dirty, s.presence, s.free, s.unbooked, s.future, s.reserving = false, is.Presence, amounts{}, amounts{}, nil, false
 	s.exact, s.version, s.degraded = nil, p.refreshes, is.Degraded
+	s.maintenance = nil
 	p.work.charge(costRefresh)
 	if s.open() {
+		s.maintenance = is.Maintenance
 		s.exact, s.pooled = p.freeWith(n, isPlain), InPool(is.Slave)
 		s.total, s.free = amountsOf(is.Resources), amountsOf(s.exact)
 		s.sharesGPU = is.Resources.Scalar(resource.GPUShares) > 0
@@ -211,6 +217,7 @@ func (p *Planner) refreshNext() {
 		s.serves = false
 		p.invalidate(serviceEnded)
 	}
+	p.scheduled += count(s.maintenance != nil) - count(was.maintenance != nil)
 	p.reserving += count(s.reserving) - count(was.reserving)
 	p.free, p.unbooked = p.free.plus(s.free, 1).plus(was.free, -1), p.unbooked.plus(s.unbooked, 1).plus(was.unbooked, -1)
 	if s.free != was.free || s.open() != was.open() || s.tier() != was.tier() {

@@ -336,40 +336,7 @@ func (h *search) mayTake(k *keptRoom) bool {
 	return k.isFor(h.d) || h.reaches(&Task{Role: k.who.Role, Priority: k.priority})
 }
 
-// ownKeptUsed returns the kept rooms of the demand's role that preemptKept would free if one more
-// unit were placed as o says. They leave the role's limit, so no victim has to.
-func (h *search) ownKeptUsed(u *unit, o option) (sum resource.Quantities) {
-	if len(h.p.kept.rooms) == 0 {
-		return nil
-	}
-	left := map[uint32]resource.Resources{} // looked up
-	for _, sl := range h.fit.slots {
-		left[sl.slave] = sl.left
-	}
-	have := h.fit.leftOn(o.slave)
-	for _, t := range o.victims {
-		if t.Slave == o.slave {
-			have = have.Add(t.Resources.NonShared())
-		}
-	}
-	_, got := h.fit.cut(u, h.p.info(o.slave), have, 1)
-	left[o.slave] = minus(have, got)
-
-	for _, k := range skim(&h.p.work, h.p.kept.rooms) {
-		room, used := left[k.slave]
-		if !used || !h.mayTake(k) {
-			continue
-		}
-		if rest, spared := room.Sub(k.resources); spared {
-			left[k.slave] = rest
-		} else if k.who.Role == h.d.client.Role {
-			sum = sum.Add(k.booking.need)
-		}
-	}
-	return sum
-}
-
-// preemptKept frees the kept rooms that a search has used.
+// preemptKept frees the kept rooms that a search has used, on their slaves or for their quota room.
 func (p *Planner) preemptKept(h *search) {
 	p.dropKept(func(k *keptRoom) bool {
 		at, used := h.fit.index[k.slave]
@@ -383,4 +350,7 @@ func (p *Planner) preemptKept(h *search) {
 		}
 		return !spared
 	})
+	if rooms := h.keptInTheWay(); len(rooms) > 0 {
+		p.dropKept(func(k *keptRoom) bool { return slices.Contains(rooms, k) })
+	}
 }

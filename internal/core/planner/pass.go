@@ -157,8 +157,9 @@ func (p *Planner) serveFirst() bool {
 	var first *demand
 	if len(p.plans) == 0 {
 		p.eachClient(func(cl *client) bool {
-			if i := slices.IndexFunc(p.depth(cl), func(d *demand) bool { return d.waiting > 0 }); i >= 0 {
-				first = cl.queue[i]
+			list := p.depth(cl)
+			if i := slices.IndexFunc(list, func(d *demand) bool { return d.waiting > 0 }); i >= 0 {
+				first = list[i]
 			}
 			return false
 		})
@@ -168,9 +169,50 @@ func (p *Planner) serveFirst() bool {
 
 // depth returns the part of a client's queue that a pass looks at.
 func (p *Planner) depth(cl *client) []*demand {
-	n := min(len(cl.queue), max(minDepth, maxDepth/max(p.queued, 1)))
+	n := min(len(cl.queue), cmp.Or(p.cfg.PassDepth, max(minDepth, maxDepth/max(p.queued, 1))))
 	p.work.charge(2 + 3*n) // for all walks over them in this turn
-	return cl.queue[:n]
+	if n == len(cl.queue) || !p.cluster.State().Quotas {
+		return cl.queue[:n]
+	}
+
+	// A backlog for one resource must not hide the first demand for another that is guaranteed.
+	var deep []int
+	for _, role := range lineage(cl.Role) {
+		for _, g := range p.cluster.Role(role).Guarantee {
+			if i := p.firstFor(cl, g.Name); i >= n && !slices.Contains(deep, i) {
+				deep = append(deep, i)
+			}
+		}
+	}
+	slices.Sort(deep)
+	list := cl.queue[:n:n]
+	for _, i := range deep {
+		list = append(list, cl.queue[i])
+	}
+	return list
+}
+
+// firstFor returns the index of a client's first demand that waits for a scalar, or -1.
+func (p *Planner) firstFor(cl *client, name string) int {
+	if slices.Contains(cl.unasked, name) {
+		return -1
+	}
+	asked := false
+	for i, d := range cl.queue {
+		p.work.charge(i & 1)
+		for j := range d.units {
+			if u := &d.units[j]; u.resources.Scalar(name) > 0 {
+				asked = true
+				if d.waiting > 0 && u.waiting() > 0 {
+					return i
+				}
+			}
+		}
+	}
+	if !asked {
+		cl.unasked = append(cl.unasked, name)
+	}
+	return -1
 }
 
 // serveRoles gives each role its turn.

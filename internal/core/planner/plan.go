@@ -73,7 +73,8 @@ type plan struct {
 
 	victims []offer.Victim // the first of them
 	killed  int
-	claim   claim // on which it preempts
+	claim   claim   // on which it preempts
+	floors  []floor // the shortfalls that its search has found
 }
 
 const (
@@ -95,6 +96,14 @@ const (
 )
 
 func (p *Planner) settled(pl *plan) bool { return pl.kind == planTimed && p.now >= pl.made+settle }
+
+// roomPlan returns the demand's plan for quota room, which is its own to use, or nil.
+func (d *demand) roomPlan() *plan {
+	if len(d.plans) > 0 && len(d.plans[0].slots) == 0 {
+		return d.plans[0]
+	}
+	return nil
+}
 
 // ordinary reports whether a plan counts among those that compete for slaves.
 func (pl *plan) ordinary() bool { return pl.kind <= planHold && !pl.growth && !pl.light && !pl.ahead }

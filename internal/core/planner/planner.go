@@ -40,6 +40,8 @@ type Config struct {
 	MaxYield time.Duration
 	// KeepFor is how long the room of a service's task is kept after the task has ended.
 	KeepFor time.Duration
+	// PassDepth, if set, is how many demands of each client a pass looks at. Tests lower it.
+	PassDepth int
 	// KeepOffers forbids rescinding offers.
 	KeepOffers bool
 	// MinRefuse is the shortest pause of a framework that has declined a grant.

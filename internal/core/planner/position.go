@@ -85,6 +85,7 @@ type round struct {
 
 	sampled  *demand // the last one whose blockers were looked for
 	blockers *blockers
+	owed     map[string]bool // see isOwed; looked up
 }
 
 type numbered struct {
@@ -93,7 +94,7 @@ type numbered struct {
 }
 
 func (p *Planner) newRound() *round {
-	r := &round{early: map[*demand]int{}}
+	r := &round{early: map[*demand]int{}, owed: map[string]bool{}}
 	plans := slices.DeleteFunc(slices.Clone(p.plans), func(pl *plan) bool { return pl.demand == nil || len(pl.slots) == 0 })
 	slices.SortStableFunc(plans, func(a, b *plan) int {
 		return cmp.Or(cmp.Compare(count(b.kind == planPreempt), count(a.kind == planPreempt)), cmp.Compare(a.start, b.start))

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -96,26 +97,13 @@ func (m *preemption) inTruce(by, of string, now moment) bool {
 	return slices.ContainsFunc(m.recent, func(x reclaim) bool { return x.by == by && x.of == of && now < x.at+preemptTruce })
 }
 
-// reclaimer returns the nearest role, from role upwards, that has a preempt mode.
-func (p *Planner) reclaimer(role string) (string, offer.PreemptMode) {
-	if p.cluster.State().Reclaims {
-		for _, name := range lineage(role) {
-			if mode := p.cluster.Role(name).Preempt; mode != offer.PreemptNone {
-				return name, mode
-			}
-		}
-	}
-	return "", offer.PreemptNone
-}
-
 // preemptFor kills tasks to make room for a demand, if that is allowed and makes it fit. It
 // reports whether the demand has a plan for what they free.
 func (p *Planner) preemptFor(d *demand) bool {
 	if state := p.cluster.State(); state.QuotaHeld || state.OnHold {
 		return false
 	}
-	role, mode := p.reclaimer(d.client.Role)
-	if !d.preempts && mode == offer.PreemptNone {
+	if !d.preempts && len(p.reclaimers(d.client.Role)) == 0 {
 		p.noteHolder(d, false)
 		return false
 	}
@@ -130,7 +118,7 @@ func (p *Planner) preemptFor(d *demand) bool {
 		if slow := d.preemptPlan(); slow != nil {
 			t.ignore(slow)
 		}
-		return p.searchVictims(d, role, mode)
+		return p.searchVictims(d)
 	})
 	if h == nil {
 		p.noteHolder(d, true)
@@ -150,18 +138,42 @@ func (p *Planner) preemptFor(d *demand) bool {
 	return true
 }
 
-// searchVictims tries each claim that a demand has, the strongest first.
-func (p *Planner) searchVictims(d *demand, role string, mode offer.PreemptMode) (h *search) {
-	if mode != offer.PreemptNone {
-		h = p.claimGuarantee(d, role)
+// searchVictims tries each claim that a demand has, the strongest first. Disruption budgets give way once
+// they have kept a role from its guarantee for as long as a drain would wait.
+func (p *Planner) searchVictims(d *demand) *search {
+	retry := d.victimRetry
+	budgeted, guarded := false, false
+	for _, t := range p.titles(d.client.Role, d.preempts) {
+		if t.claim == claimScarce && !guarded { // it would reach no more than the others
+			break
+		}
+		h := p.newSearch(d, t)
+		if found := h.run(); found != nil {
+			return found
+		}
+		guarded = guarded || h.guarded
+		if !h.budgets || !t.claim.forGuarantee() {
+			continue
+		}
+
+		budgeted = true
+		retry.budgeted = cmp.Or(retry.budgeted, p.now)
+		if p.now >= retry.budgeted+offer.DefaultDrainDeadline {
+			if found := p.searchBeyondBudgets(d, t); found != nil {
+				return found
+			}
+		}
 	}
-	if h == nil && mode == offer.PreemptShare {
-		h = p.newSearch(d, role, claimShare).run()
+	if !budgeted {
+		retry.budgeted = 0
 	}
-	if h == nil && d.preempts {
-		h = p.newSearch(d, d.client.Role, claimPriority).run()
-	}
-	return h
+	return nil
+}
+
+func (p *Planner) searchBeyondBudgets(d *demand, t title) *search {
+	h := p.newSearch(d, t)
+	h.force = true
+	return h.run()
 }
 
 // waitsForSlowVictims reports whether a demand's preemption takes so long that it keeps looking for another.
@@ -179,25 +191,6 @@ func (p *Planner) mayPreemptNow(d *demand) bool {
 	return !p.waitsFor(max(d.victimRetry.at, d.client.owner.penalty.noPlanUntil))
 }
 
-// claimGuarantee searches for victims within their budgets, and without regard to these once they
-// have kept the role from its guarantee for as long as a drain would wait.
-func (p *Planner) claimGuarantee(d *demand, role string) *search {
-	h := p.newSearch(d, role, claimGuarantee)
-	found := h.run()
-	switch {
-	case found != nil:
-	case !h.budgets:
-		d.victimRetry.budgeted = 0
-	case d.victimRetry.budgeted == 0:
-		d.victimRetry.budgeted = p.now
-	case p.now >= d.victimRetry.budgeted+offer.DefaultDrainDeadline:
-		h = p.newSearch(d, role, claimGuarantee)
-		h.force = true
-		return h.run()
-	}
-	return found
-}
-
 // carryOut kills a search's victims, and books what they free.
 func (p *Planner) carryOut(h *search) {
 	d := h.d
@@ -211,6 +204,16 @@ func (p *Planner) carryOut(h *search) {
 		}
 		p.cluster.Preempt(t.Number, offer.Refuse(offer.ReasonContainerPreempted, p.preemptedFor(d, t)+": "+h.reason()))
 		pl.start = max(pl.start, p.now+h.stopsIn(t))
+	}
+	if h.after != nil {
+		pl.floors = h.after.floors
+	}
+	for _, t := range h.awaited {
+		if t.Killed {
+			pl.start = max(pl.start, p.now+h.goneIn(t))
+		} else {
+			pl.start = max(pl.start, t.End)
+		}
 	}
 	for _, sl := range pl.slots {
 		tasks := h.tasksOn(sl.slave)

@@ -33,6 +33,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 			if r.Limit == allocator.Unlimited && r.Headroom == allocator.Unlimited {
 				continue
 			}
+			r = p.withoutPreemptions(r, d, e.Name)
 			r = p.withoutKept(r, d, own, e.Name)
 			if !preempting { // no task is killed for what a borrower holds
 				r = p.withoutBorrowed(r, d, e.Name)
@@ -46,10 +47,13 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 				if r.Limit != allocator.Unlimited && pl.who.Role == d.client.Role && !p.yieldsToFirm(pl, d, need, r.Limit) {
 					r.Limit = max(0, r.Limit-need)
 				}
-				if r.Headroom == allocator.Unlimited || pl.kind == planPreempt || pl.kind == planLimit {
+				if r.Headroom == allocator.Unlimited || pl.kind == planLimit {
 					continue
 				}
-				if pl.kind != planHeadroom && !pl.short { // its slaves will free the rest
+				switch { // its slaves will free the rest
+				case pl.kind == planPreempt: // victims may have ended since it was last served
+					need -= p.planLack(pl).Get(e.Name)
+				case pl.kind != planHeadroom && !pl.short:
 					need -= pl.lack.Get(e.Name)
 				}
 				r.Headroom = max(r.Guaranteed, r.Headroom-max(0, need))
@@ -58,6 +62,29 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 		}
 	}
 	return p.limitReserving(d, rooms)
+}
+
+// withoutPreemptions counts the preempting plans of other roles against the limits that they share with
+// a demand, or the demand would take what their victims free.
+func (p *Planner) withoutPreemptions(r allocator.Room, d *demand, name string) allocator.Room {
+	if r.Limit == allocator.Unlimited {
+		return r
+	}
+	var l *ledger
+	for _, pl := range p.plans {
+		if pl.kind != planPreempt || pl.ignored || pl.who.Role == d.client.Role {
+			continue
+		}
+		if l == nil {
+			l = p.newLedger(d)
+		}
+		l.post(pl.who.Role, heldIn(pl.slots), starts)
+	}
+	if l != nil {
+		_, room := l.tightestLimit(name)
+		r.Limit = min(r.Limit, room)
+	}
+	return r
 }
 
 // withoutKept counts kept rooms as if their tasks still ran.
@@ -177,14 +204,23 @@ func (p *Planner) overLimit(d *demand, need resource.Quantities) string {
 
 // limiting returns the role, from the demand's own upwards, whose limit leaves the least of a scalar.
 func (p *Planner) limiting(d *demand, name string) string {
-	roles := lineage(d.client.Role)
-	least := p.alloc.Room(roles[0], name).Limit
-	for i := 1; i < len(roles); i++ {
-		if p.alloc.Room(roles[i], name).Limit > least {
-			return roles[i-1]
+	role, _ := p.newLedger(d).tightestLimit(name)
+	return role
+}
+
+// limitPossible reports whether the unlent guarantees under each limit would leave room for a demand if
+// all tasks ended.
+func (p *Planner) limitPossible(d *demand) bool {
+	l, need := p.newLedger(d), d.next()
+	for _, role := range lineage(d.client.Role) {
+		for _, limit := range p.cluster.Role(role).Limit {
+			want := need.Get(limit.Name)
+			if want > l.roomAt(role, limit.Name) && want > limit.Amount-l.keptForOthers(role, limit.Name) {
+				return false
+			}
 		}
 	}
-	return roles[len(roles)-1]
+	return true
 }
 
 // lineage returns a role and those above it, the nearest first.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -77,9 +78,9 @@ func tiersOf(a allocator.Planning) allocator.Tiers {
 	return nil
 }
 
-// apply reports whether a demand prefers some slaves to others.
-func (r *rankings) apply(d *demand) bool {
-	return r.tiers != nil || slices.ContainsFunc(d.units, func(u unit) bool { return u.wishes != nil })
+// prefersSlaves reports whether a demand prefers some slaves to others of their kind.
+func (p *Planner) prefersSlaves(d *demand) bool {
+	return p.scheduled > 0 || p.rankings.tiers != nil || slices.ContainsFunc(d.units, func(u unit) bool { return u.wishes != nil })
 }
 
 func (r *rankings) of(d *demand, u *unit) *ranking {
@@ -134,7 +135,29 @@ type band struct{ group, rank int }
 
 func (b band) compare(o band) int { return cmp.Or(b.group-o.group, b.rank-o.rank) }
 
-func (p *Planner) bandOf(r *ranking, n uint32) band {
+const (
+	// assumedRun is how long work without a time limit is taken to run when it avoids maintenance.
+	assumedRun = time.Hour
+	// maintenanceRank is added for a slave whose maintenance would interrupt the work. It is above all others.
+	maintenanceRank = 1 << 8
+)
+
+// interrupts reports whether a slave's maintenance window overlaps a demand's run from some start.
+func (p *Planner) interrupts(s *slave, d *demand, start moment) bool {
+	window := s.maintenance
+	if window == nil {
+		return false
+	}
+	run := d.span
+	if run == never {
+		run = assumedRun
+	}
+	begins := p.timeOf(start)
+	over := window.Duration != 0 && !window.Start.Add(window.Duration).After(begins)
+	return !over && window.Start.Before(begins.Add(run))
+}
+
+func (p *Planner) bandOf(d *demand, r *ranking, n uint32) band {
 	s := p.slaves.at(n)
 	if s.rankSlot == 0 {
 		s.rankSlot = p.rankings.newSlot()
@@ -146,7 +169,11 @@ func (p *Planner) bandOf(r *ranking, n uint32) band {
 		r.bySlot[s.rankSlot] = uint8(p.computeRank(r, p.info(n))) + 1
 	}
 	group := 4*count(s.degraded) + 2*s.tier() + count(s.pooled && !s.degraded)
-	return band{group, int(r.bySlot[s.rankSlot]) - 1}
+	rank := int(r.bySlot[s.rankSlot]) - 1
+	if p.interrupts(s, d, p.now) {
+		rank += maintenanceRank
+	}
+	return band{group, rank}
 }
 
 func (p *Planner) computeRank(r *ranking, s *offer.Slave) (rank int) {
@@ -173,13 +200,13 @@ func (p *Planner) byRank(d *demand, slaves slaveSource) slaveSource {
 			}
 		}
 		slaves(u, func(n uint32) bool {
-			b := p.bandOf(r, n)
+			b := p.bandOf(d, r, n)
 			if b.group != group {
 				flush()
 				group = b.group
 			}
 			if b.rank > 0 {
-				later = append(later, rankedSlave{n, uint8(b.rank)})
+				later = append(later, rankedSlave{n, uint16(b.rank)})
 			} else if more {
 				more = yield(n)
 			}
@@ -191,7 +218,7 @@ func (p *Planner) byRank(d *demand, slaves slaveSource) slaveSource {
 
 type rankedSlave struct {
 	number uint32
-	rank   uint8
+	rank   uint16
 }
 
 // yieldBest yields the slaves of the lowest rank, and returns the others.
@@ -221,7 +248,7 @@ func (f *fit) dealByRank(slaves slaveSource) {
 			r, from := f.p.rankings.of(f.d, u), dealt[u]
 			var first *band
 			slaves(u, func(n uint32) bool {
-				switch b := f.p.bandOf(r, n); {
+				switch b := f.p.bandOf(f.d, r, n); {
 				case b.compare(from) < 0:
 					return true
 				case first == nil:

@@ -85,6 +85,7 @@ func (p *Planner) runReport() {
 			why = p.whyWaiting(d)
 		}
 		if p.checkFeasible(d) || !d.parked {
+			p.noteOwed(r.round, d)
 			d.status.blockers = p.blockersOf(r.round, d)
 			p.show(d, why, one.place)
 		}

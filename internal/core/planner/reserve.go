@@ -156,7 +156,7 @@ func (p *Planner) reserve(d *demand, light bool) bool {
 	rooms := p.rooms(d, nil)
 	switch limit, headroom := quotaLack(rooms, d.next()); {
 	case len(limit) > 0:
-		return p.reserveRoom(d, planLimit)
+		return p.limitPossible(d) && p.reserveRoom(d, planLimit)
 	case len(headroom) > 0 && !p.headroomPossible(d):
 		return false
 	case len(headroom) > 0 && p.free.covers(&d.least):
@@ -307,7 +307,7 @@ func (p *Planner) takeOver(d *demand) bool {
 			pl, d.retry.planAfter = p.findPlan(planSearch{p: p, d: d, rivals: p.rivals(d)})
 		}
 		// Plans that are dropped in vain are made again at once, and dropped again for the next demand.
-		room = len(limit) > 0 && p.mayReserveRoom(d, planLimit)
+		room = len(limit) > 0 && p.mayReserveRoom(d, planLimit) && p.limitPossible(d)
 		if pl != nil || room {
 			for _, old := range lower {
 				p.dropPlan(old)

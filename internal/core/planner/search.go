@@ -209,11 +209,18 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 
 	// Slaves that are busy now are planned first, so that what is free now stays usable.
 	slaves = slices.Clone(slaves)
-	slices.SortStableFunc(slaves, func(a, b uint32) int {
-		x, y := p.slaves.at(a), p.slaves.at(b)
-		return cmp.Or(count(x.degraded)-count(y.degraded), cmp.Compare(x.tier(), y.tier()), cmp.Compare(x.unbooked[cpus], y.unbooked[cpus]))
-	})
+	sortFor := func(at moment) {
+		slices.SortStableFunc(slaves, func(a, b uint32) int {
+			x, y := p.slaves.at(a), p.slaves.at(b)
+			return cmp.Or(count(x.degraded)-count(y.degraded), cmp.Compare(x.tier(), y.tier()),
+				count(p.interrupts(x, d, at))-count(p.interrupts(y, d, at)), cmp.Compare(x.unbooked[cpus], y.unbooked[cpus]))
+		})
+	}
+	sortFor(p.now)
 	try := func(at moment) *plan {
+		if p.scheduled > 0 {
+			sortFor(at)
+		}
 		until := after(max(at, promise), span)
 		f := p.newFit(d, s.own, d.planSize(), func(n uint32) resource.Resources {
 			return p.exactRoom(p.slaves.at(n), states[n].future, states[n].free, at, until, s.own)

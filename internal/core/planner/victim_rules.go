@@ -46,34 +46,33 @@ func (h *search) costOf(tasks []*Task) cost {
 }
 
 // foreign returns a role and those above it that the claiming role is not in, the nearest first.
-func (h *search) foreign(role string) []string {
-	return slices.DeleteFunc(lineage(role), func(r string) bool { return within(h.role, r) })
+func (t title) foreign(role string) []string {
+	return slices.DeleteFunc(lineage(role), func(r string) bool { return within(t.role, r) })
 }
 
-// candidates returns the tasks of a slave that the claim reaches, each with its gang, the cheapest first.
-func (h *search) candidates(n uint32) [][]*Task {
-	const most = 256 // groups
-	type group struct {
-		tasks []*Task
-		cost  cost
-	}
-	var groups []group
+// A candidate is a task that the claim reaches, with its gang.
+type candidate struct {
+	tasks []*Task
+	cost  cost
+}
+
+// candidatesOn returns those of a slave that pass a test, which may be nil.
+func (h *search) candidatesOn(n uint32, test func(*Task) bool) (list []candidate) {
+	const most = 256
 	var gangs []uint32
 	tasks := skim(&h.p.work, h.tasksOn(n))
-	for i := 0; i < len(tasks) && len(groups) < most; i++ {
+	for i := 0; i < len(tasks) && len(list) < most; i++ {
 		t := &tasks[i]
+		if test != nil && !test(t) {
+			continue
+		}
 		if !h.alive(t) || !h.reaches(t) || h.endsSoon(t) || slices.Contains(gangs, t.Gang) {
 			continue
 		}
 		members := []*Task{t}
 		if t.Gang != 0 {
-			gangs, members = append(gangs, t.Gang), nil
-			all := h.p.listTasks(InGang, t.Number, nil)
-			for j := range all {
-				if h.alive(&all[j]) {
-					members = append(members, &all[j])
-				}
-			}
+			gangs = append(gangs, t.Gang)
+			members = h.gangOf(t)
 			if slices.ContainsFunc(members, func(m *Task) bool { return !h.reaches(m) || h.endsSoon(m) }) {
 				continue
 			}
@@ -83,13 +82,27 @@ func (h *search) candidates(n uint32) [][]*Task {
 			wait = max(wait, h.stopsIn(m))
 		}
 		if h.inTime(wait) {
-			groups = append(groups, group{members, h.costOf(members)})
+			list = append(list, candidate{members, h.costOf(members)})
 		}
 	}
-	slices.SortStableFunc(groups, func(a, b group) int { return a.cost.compare(b.cost) })
-	out := make([][]*Task, len(groups))
-	for i := range groups {
-		out[i] = groups[i].tasks
+	return list
+}
+
+func (h *search) gangOf(t *Task) (members []*Task) {
+	all := h.p.listTasks(InGang, t.Number, nil)
+	for i := range all {
+		if h.alive(&all[i]) {
+			members = append(members, &all[i])
+		}
+	}
+	return members
+}
+
+func cheapestFirst(list []candidate) [][]*Task {
+	slices.SortStableFunc(list, func(a, b candidate) int { return a.cost.compare(b.cost) })
+	out := make([][]*Task, len(list))
+	for i := range list {
+		out[i] = list[i].tasks
 	}
 	return out
 }
@@ -108,25 +121,81 @@ func (h *search) reaches(t *Task) bool {
 	return !within(t.Role, h.role) && !p.preemption.inTruce(t.Role, h.d.client.Role, p.now)
 }
 
-// permits reports whether killing groups of tasks, in this order and after the victims so far,
-// keeps all budgets and leaves their roles what is theirs.
-func (h *search) permits(groups [][]*Task) bool {
-	disrupted := map[uint32]int{}
-	after := map[string]usage{}
-	for _, g := range groups {
-		if h.claim != claimPriority && !h.exceeds(g, after) {
-			return false
-		}
-		for _, t := range g {
-			h.p.work.charge(costCut)
-			if t.Budget != 0 && !t.Killed && !h.force {
-				// A task that is not serving yet may go only while the budget is met without it.
-				disrupted[t.Budget] += count(t.Serving)
-				if disrupted[t.Budget] > h.spareOf(t) {
-					h.budgets = true
-					return false
-				}
+// A refusal is why a task may not be a victim.
+type refusal uint8
+
+const (
+	notRefused refusal = iota
+	refusedOutOfReach
+	refusedByShare
+	refusedByGuarantee
+	refusedAsGang // it straddles its role's guarantee, and other victims have not been ruled out
+	refusedByBudget
+)
+
+// A verdict says whether a task or a gang may be a victim.
+type verdict struct {
+	refusal    refusal
+	only       []string // see victim.only
+	lastResort bool     // its role falls below its guarantee of another scalar
+}
+
+func (v verdict) allowed() bool { return v.refusal == notRefused }
+
+// judge says whether a task or a gang may be killed after the search's victims and some more. It changes
+// nothing.
+func (h *search) judge(before []victim, tasks []*Task) (v verdict) {
+	if !h.reaches(tasks[0]) {
+		return verdict{refusal: refusedOutOfReach}
+	}
+	h.p.work.charge(costCut * (len(before) + len(tasks)))
+
+	if h.claim != claimPriority {
+		after := map[string]usage{}
+		for _, t := range tasksOf(before) {
+			for _, role := range h.foreign(t.Role) {
+				u := h.usageIn(after, role)
+				u.release(t.Resources)
+				after[role] = u
 			}
+		}
+		v = h.judgeRole(&h.warrant, tasks[0].Role, heldBy(tasks), len(tasks) == 1 || h.gangs, after)
+	}
+	if v.allowed() && !h.force && !h.keepsBudgets(tasksOf(before), tasks) {
+		v.refusal = refusedByBudget
+	}
+	return v
+}
+
+// note remembers the refusals that a later search may overrule.
+func (h *search) note(v verdict) verdict {
+	h.budgets = h.budgets || v.refusal == refusedByBudget
+	h.spared = h.spared || v.refusal == refusedAsGang
+	h.guarded = h.guarded || v.refusal == refusedByGuarantee
+	return v
+}
+
+func (h *search) usageIn(changed map[string]usage, role string) usage {
+	if u, ok := changed[role]; ok {
+		return u
+	}
+	return *h.usageOf(role)
+}
+
+// keepsBudgets reports whether the disruption budgets of some tasks can spare them, after others.
+func (h *search) keepsBudgets(before, tasks []*Task) bool {
+	if !slices.ContainsFunc(tasks, func(t *Task) bool { return t.Budget != 0 }) {
+		return true
+	}
+	disrupted := map[uint32]int{}
+	for i, t := range slices.Concat(before, tasks) {
+		if t.Budget == 0 || t.Killed {
+			continue
+		}
+		// A task that is not serving yet may go only while the budget is met without it.
+		disrupted[t.Budget] += count(t.Serving)
+		if i >= len(before) && disrupted[t.Budget] > h.spareOf(t) {
+			return false
 		}
 	}
 	return true
@@ -140,31 +209,54 @@ func (h *search) spareOf(t *Task) int {
 	return h.spare[t.Budget]
 }
 
-// exceeds reports whether a task or gang is beyond what its role is entitled to, at each level
-// that it does not share with the claiming role. It takes the group off after.
-func (h *search) exceeds(group []*Task, after map[string]usage) bool {
-	p := h.p
-	var held resource.Resources
-	for _, t := range group {
-		held = held.Add(t.Resources)
+// judgeRole says whether a warrant may take some resources from a role. They must be beyond what the role
+// is entitled to, at each level that it does not share with the claiming role.
+func (h *search) judgeRole(w *warrant, role string, held resource.Resources, mayStraddle bool, changed map[string]usage) (v verdict) {
+	p, lost := h.p, chargeOf(held)
+	roles := w.foreign(role)
+	if len(roles) == 0 && w.claim == claimShare {
+		return verdict{refusal: refusedByShare}
 	}
-	roles := h.foreign(group[0].Role)
-	for i, role := range roles {
-		u, ok := after[role]
-		if !ok {
-			u = *h.usageOf(role)
-		}
-		if h.claim == claimShare && i == len(roles)-1 && p.dominantShare(u.held) <= u.fairShare+shareSlack {
-			return false
-		}
-		if guarantee := p.cluster.Role(role).Guarantee; !aboveGuarantee(guarantee, u.consumed, chargeOf(held), len(group) == 1 || h.gangs) {
-			h.spared = h.spared || h.claim == claimGuarantee && aboveGuarantee(guarantee, u.consumed, chargeOf(held), true)
-			return false
-		}
-		u.release(held)
-		after[role] = u
+	if len(w.excess) > 0 {
+		v.only = w.covered
 	}
-	return len(roles) > 0 || h.claim == claimGuarantee
+
+	borrowed := w.scarce
+	for _, name := range roles {
+		u, guarantee := h.usageIn(changed, name), p.cluster.Role(name).Guarantee
+		if w.claim == claimShare && p.dominantShare(u.held) <= u.fairShare+shareSlack {
+			return verdict{refusal: refusedByShare}
+		}
+		borrowed = borrowedOf(borrowed, guarantee, u.consumed, lost)
+		switch {
+		case aboveGuarantee(guarantee, u.consumed, lost, mayStraddle):
+		case len(borrowed) > 0:
+			v.lastResort = true
+		case w.claim.forGuarantee() && aboveGuarantee(guarantee, u.consumed, lost, true):
+			return verdict{refusal: refusedAsGang}
+		default:
+			return verdict{refusal: refusedByGuarantee}
+		}
+	}
+
+	switch {
+	case v.lastResort && len(borrowed) == 0:
+		v.refusal = refusedByGuarantee
+	case v.lastResort:
+		v.only = borrowed
+	}
+	return v
+}
+
+// borrowedOf returns those of some scalars that a role would lose, and of which it keeps its guarantee.
+func borrowedOf(names []string, guarantee, consumed, lost resource.Quantities) (borrowed []string) {
+	for _, name := range names {
+		less := lost.Get(name)
+		if less > 0 && consumed.Get(name)-less >= guarantee.Get(name) {
+			borrowed = append(borrowed, name)
+		}
+	}
+	return borrowed
 }
 
 // aboveGuarantee reports whether a role may lose something. It must be above its guarantee in some
@@ -177,7 +269,9 @@ func aboveGuarantee(guarantee, consumed, lost resource.Quantities, mayStraddle b
 			continue
 		}
 		named, above = true, above || have > g.Amount
-		if have >= g.Amount && have-less < g.Amount && !(mayStraddle && have > g.Amount) {
+		fallsBelow := have >= g.Amount && have-less < g.Amount
+		straddles := mayStraddle && have > g.Amount
+		if fallsBelow && !straddles {
 			return false
 		}
 	}

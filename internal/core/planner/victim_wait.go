@@ -28,6 +28,7 @@ func (h *search) run() *search {
 		try.wait = wait
 		found := try.runWithin()
 		h.budgets = h.budgets || try.budgets
+		h.guarded = h.guarded || try.guarded
 		if found != nil || try.tooSlow == 0 || try.tooSlow > longest {
 			return found
 		}
@@ -41,7 +42,7 @@ func (h *search) run() *search {
 
 // again returns a search with the same terms that has chosen nothing yet.
 func (h *search) again() *search {
-	next := h.p.newSearch(h.d, h.role, h.claim)
+	next := h.p.newSearch(h.d, h.title)
 	next.force, next.gangs, next.wait = h.force, h.gangs, h.wait
 	return next
 }
@@ -50,6 +51,7 @@ func (h *search) again() *search {
 func (h *search) learn(from *search) {
 	h.budgets = h.budgets || from.budgets
 	h.spared = h.spared || from.spared
+	h.guarded = h.guarded || from.guarded
 	if from.tooSlow != 0 {
 		h.inTime(from.tooSlow)
 	}
@@ -104,7 +106,7 @@ func (d *demand) preemptPlan() *plan {
 // displaces reports whether the search may take the room of another demand's preemption: a
 // guarantee goes before the priorities inside another role.
 func (h *search) displaces(pl *plan) bool {
-	return h.claim == claimGuarantee && pl.claim == claimPriority && !within(pl.who.Role, h.role)
+	return h.claim.forGuarantee() && pl.claim == claimPriority && !within(pl.who.Role, h.role)
 }
 
 // leavesAlone reports whether a plan is another demand's preemption, which the search must not delay.

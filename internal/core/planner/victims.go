@@ -9,23 +9,14 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// claim is the ground on which a demand preempts.
-type claim uint8
-
-const (
-	claimGuarantee claim = iota // its role is within its guarantee
-	claimShare                  // its role is within its fair share
-	claimPriority               // the victims are of its role and of lower priority
-)
-
 // search is one search for victims. It changes nothing outside itself. All maps are looked up only.
 type search struct {
 	p       *Planner
 	d       *demand
-	role    string // whose claim it is
-	claim   claim
+	warrant       // its title; the rest applies to the unit that is being placed
 	force   bool  // disruption budgets are ignored
 	budgets bool  // one of them has kept a task from being a victim
+	guarded bool  // the guarantee of its role has kept one from that
 	gangs   bool  // a gang that straddles its role's guarantee may be a victim
 	spared  bool  // such a gang was passed over
 	own     *plan // the demand's slow preemption, which a result would replace
@@ -33,14 +24,20 @@ type search struct {
 	// passed over for that; zero if there was none.
 	wait, tooSlow time.Duration
 	fit           *fit
-	victims       []*Task
+	groups        []victim
+	victims       []*Task // the tasks of groups
 	chosen        map[uint32]bool
 	tasks         map[uint32][]Task             // by slave
-	freed         map[uint32]resource.Resources // by slave, for those that the fit has not used yet
+	freed         map[uint32]resource.Resources // by slave
 	usage         map[string]*usage
-	spare         map[uint32]int // by budget
-	// For quotas: what the units placed so far take, and what the victims give back, in all and of the demand's role.
-	taken, released, releasedOwn resource.Quantities
+	spare         map[uint32]int      // by budget
+	mustBeFree    resource.Quantities // the part of the unit that is being placed that no victim may free
+
+	// For quotas; see victim_quota.go.
+	before, after *ledger             // nil until they are needed
+	taken         resource.Quantities // by the units placed so far
+	counted       map[uint32]bool     // tasks that leave anyway, and have left in after
+	awaited       []*Task             // those of them that no earlier preemption counts on
 }
 
 // usage is what a role will have once offers are back, kills are done and plans are served.
@@ -49,9 +46,9 @@ type usage struct {
 	fairShare      float64
 }
 
-func (p *Planner) newSearch(d *demand, role string, claim claim) *search {
-	return &search{p: p, d: d, role: role, claim: claim, own: d.preemptPlan(), chosen: map[uint32]bool{}, tasks: map[uint32][]Task{},
-		freed: map[uint32]resource.Resources{}, usage: map[string]*usage{}, spare: map[uint32]int{}}
+func (p *Planner) newSearch(d *demand, t title) *search {
+	return &search{p: p, d: d, warrant: warrant{title: t}, own: d.preemptPlan(), chosen: map[uint32]bool{}, tasks: map[uint32][]Task{},
+		freed: map[uint32]resource.Resources{}, usage: map[string]*usage{}, spare: map[uint32]int{}, counted: map[uint32]bool{}}
 }
 
 func (h *search) tasksOn(n uint32) []Task {
@@ -80,10 +77,10 @@ func (h *search) leaving(n uint32) (killed, ending resource.Resources) {
 }
 
 func (h *search) reason() string {
-	switch h.claim {
-	case claimGuarantee:
+	switch {
+	case h.claim.forGuarantee():
 		return "role " + h.role + " reclaims its guarantee"
-	case claimShare:
+	case h.claim == claimShare:
 		return "role " + h.role + " reclaims its fair share"
 	}
 	return fmt.Sprintf("it has priority %d in role %s", h.d.priority, h.role)
@@ -119,26 +116,6 @@ func (u *usage) release(r resource.Resources) {
 	u.held, u.consumed = u.held.Sub(scalarsOf(r)), u.consumed.Sub(chargeOf(r))
 }
 
-// entitled reports whether the claim covers so much more.
-func (h *search) entitled(more resource.Quantities) bool {
-	switch h.claim {
-	case claimGuarantee:
-		guarantee := h.p.cluster.Role(h.role).Guarantee
-		if !slices.ContainsFunc(guarantee, func(g resource.Quantity) bool { return g.Amount > 0 && more.Get(g.Name) > 0 }) {
-			return false
-		}
-		after := h.usageOf(h.role).consumed.Add(more)
-		return !slices.ContainsFunc(guarantee, func(g resource.Quantity) bool { return more.Get(g.Name) > 0 && after.Get(g.Name) > g.Amount })
-	case claimShare:
-		u := h.usageOf(h.role)
-		return h.p.dominantShare(u.held.Add(more)) <= u.fairShare+shareSlack
-	}
-	return true
-}
-
-// shareSlack absorbs the rounding of shares.
-const shareSlack = 1e-9
-
 // runWithin is run for one wait. A gang that straddles its role's guarantee is the last resort:
 // without it, a guarantee that was lent to a gang would not come back.
 func (h *search) runWithin() *search {
@@ -154,7 +131,7 @@ func (h *search) runWithin() *search {
 
 func (h *search) find() *search {
 	p, d := h.p, h.d
-	if d.gang && !h.entitled(d.needs()) {
+	if d.gang && !h.entitle(d.needs()) {
 		return nil
 	}
 	all := func(u *unit, yield func(uint32) bool) { p.eachSlave(u, p.cursor, yield) }
@@ -198,30 +175,66 @@ func (h *search) place(slaves slaveSource) bool {
 		u := &d.units[i]
 		var options []option
 		for first := true; h.fit.wants(i); first = false {
-			if next := placed.Add(u.quantities()); !d.gang && !h.entitled(next) {
+			next := placed.Add(u.quantities())
+			if !d.gang && !h.entitle(next) {
 				break
 			}
+			h.mustBeFree = h.excessOf(placed, next)
 			if first {
 				options = h.options(u, min(h.fit.want[i], h.fit.most), slaves)
 			}
 			if !h.placeOne(i, &options) {
 				break
 			}
-			placed = placed.Add(u.quantities())
+			placed = next
 		}
 		if d.gang && h.fit.want[i] > 0 {
 			return false
 		}
 	}
+	if !h.fit.found() {
+		return false
+	}
+	if len(h.victims) > 0 {
+		return !h.claim.byResource() || !h.reversible()
+	}
+
 	// Without victims, the plan is only of use to replace a slow one, to keep what is about to be
-	// free, or to take reserved slaves over.
+	// free, or to take reserved slaves or quota room over.
 	useful := func(sl slot) bool {
 		killed, ending := h.leaving(sl.slave)
 		keepsEnding := len(ending) > 0 && !free(sl.slave).Add(killed).Contains(sl.got.NonShared())
 		takesOver := slices.ContainsFunc(p.slaves.at(sl.slave).bookings, func(b booking) bool { return b.plan.demand != d })
 		return keepsEnding || takesOver || h.waitsForSlowTask(sl.slave)
 	}
-	return h.fit.found() && (len(h.victims) > 0 || h.own != nil || slices.ContainsFunc(h.fit.slots, useful))
+	if h.own != nil {
+		return true
+	}
+	if h.claim.byResource() { // what is beyond the guarantee waits for its turn
+		return len(h.excess) == 0 && slices.ContainsFunc(h.fit.slots, useful)
+	}
+	return slices.ContainsFunc(h.fit.slots, useful) || h.takesQuotaOver()
+}
+
+// takesQuotaOver reports whether the search uses quota room that is about to be free, or kept for others.
+func (h *search) takesQuotaOver() bool {
+	if len(h.awaited) > 0 || len(h.keptInTheWay()) > 0 {
+		return true
+	}
+	if h.claim == claimPriority || h.d.borrows || h.after == nil {
+		return false
+	}
+	limit, headroom := quotaLack(h.p.rooms(h.d, h.d.roomPlan()), h.taken)
+	return len(limit)+len(headroom) > 0
+}
+
+// excessOf returns how much of one more unit is beyond the guarantee.
+func (h *search) excessOf(placed, next resource.Quantities) resource.Quantities {
+	if len(h.excess) == 0 {
+		return nil
+	}
+	guarantee, consumed := h.p.cluster.Role(h.role).Guarantee, h.usageOf(h.role).consumed
+	return stakeOf(guarantee, consumed, next).excess.Sub(stakeOf(guarantee, consumed, placed).excess)
 }
 
 // mayUse reports whether the search may plan on a slave. A claim of a role goes before the plans of
@@ -243,10 +256,12 @@ func (h *search) mayUse(n uint32) bool {
 	})
 }
 
+func (h *search) mayPlace(u *unit, n uint32) bool { return h.mayUse(n) && h.fit.allows(u, n) }
+
 // option is a way to place one unit on a slave.
 type option struct {
 	slave   uint32
-	victims []*Task
+	victims []victim
 	cost    cost
 }
 
@@ -255,7 +270,7 @@ func (h *search) options(u *unit, units int, slaves slaveSource) (list []option)
 	p := h.p
 	looked, last := 0, p.cursor
 	slaves(u, func(n uint32) bool {
-		if h.mayUse(n) && h.fit.allows(u, n) {
+		if h.mayPlace(u, n) {
 			looked, last = looked+1, n
 			if o, ok := h.option(u, n); ok {
 				list = append(list, o)
@@ -270,7 +285,7 @@ func (h *search) options(u *unit, units int, slaves slaveSource) (list []option)
 // placeOne places one unit where that costs least.
 func (h *search) placeOne(i int, options *[]option) bool {
 	u := &h.d.units[i]
-	for len(*options) > 0 {
+	for tries := 0; len(*options) > 0 && tries < maxQuotaTries; {
 		best := 0
 		for j := range *options {
 			if (*options)[j].cost.compare((*options)[best].cost) < 0 {
@@ -289,12 +304,17 @@ func (h *search) placeOne(i int, options *[]option) bool {
 		if o.cost.compare(was.cost) > 0 {
 			continue
 		}
-		extra, ok := h.forQuota(u, o)
-		if !ok {
-			return false
+		if o, ok = h.withQuota(u, o); !ok { // other victims on the slave may leave more to spare
+			*options = slices.Delete(*options, best, best+1)
+			tries++
+			continue
 		}
-		h.take(append(o.victims, extra...))
-		h.taken = h.taken.Add(chargeOf(u.resources))
+		got, _ := h.cutAfter(u, o.slave, o.victims)
+		h.take(o.victims)
+		h.taken = h.taken.Add(chargeOf(got))
+		if h.p.cluster.State().Quotas {
+			h.quota().post(h.d.client.Role, got, starts)
+		}
 		return h.fit.put(i, o.slave, 1) == 1
 	}
 	return false
@@ -302,88 +322,62 @@ func (h *search) placeOne(i int, options *[]option) bool {
 
 // option finds the cheapest victims that make room for a unit on a slave.
 func (h *search) option(u *unit, n uint32) (option, bool) {
-	s := h.p.info(n)
-	left := h.fit.leftOn(n)
-	fits := func(groups [][]*Task) bool {
-		have := left
-		for _, t := range slices.Concat(groups...) {
-			if t.Slave == n {
-				have = have.Add(t.Resources.NonShared())
-			}
-		}
-		count, _ := h.fit.cut(u, s, have, 1)
-		return count == 1
-	}
-	if fits(nil) {
-		return option{slave: n}, true
-	}
-	var groups [][]*Task
-	enough := false
-	for _, g := range h.candidates(n) {
-		if h.permits(append(groups, g)) {
-			groups = append(groups, g)
-			if enough = fits(groups); enough {
-				break
-			}
-		}
-	}
-	if !enough {
+	if !h.hasExcessFree(n) {
 		return option{}, false
 	}
-	// Spare those that turned out not to be needed, the most costly first.
-	for i := len(groups) - 2; i >= 0; i-- {
-		if rest := slices.Delete(slices.Clone(groups), i, i+1); fits(rest) {
-			groups = rest
-		}
+	left := h.fit.leftOn(n)
+	fits := func(victims []victim) (resource.Quantities, bool) {
+		got, lack := h.cutFrom(left, u, n, victims)
+		return lack, got != nil
 	}
-	victims := slices.Concat(groups...)
-	return option{n, victims, h.costOf(victims)}, true
+	if _, met := fits(nil); met {
+		return option{slave: n}, true
+	}
+
+	victims, ok := h.choose(nil, cheapestFirst(h.candidatesOn(n, nil)), fits)
+	if ok {
+		victims, ok = prune(victims, fits)
+	}
+	return option{n, victims, h.costOf(tasksOf(victims))}, ok
 }
 
-// forQuota checks that quotas leave room for one more unit once victims have ended. Inside a role
-// it returns further victims, on any slave, if the role's limit needs them.
-func (h *search) forQuota(u *unit, o option) (extra []*Task, ok bool) {
-	p, role, victims := h.p, h.d.client.Role, o.victims
-	rooms := p.roomsFor(h.d, nil, true)
-	if rooms == nil {
-		return nil, true
-	}
-	limit, headroom := quotaLack(rooms, h.taken.Add(chargeOf(u.resources)))
-	limit, headroom = limit.Sub(h.releasedOwn), headroom.Sub(h.released)
-	if len(limit) > 0 {
-		limit = limit.Sub(h.ownKeptUsed(u, o))
-	}
-	credit := func(tasks []*Task) {
-		for _, t := range tasks {
-			charge := chargeOf(t.Resources)
-			headroom = headroom.Sub(charge)
-			if t.Role == role {
-				limit = limit.Sub(charge)
-			}
+// hasExcessFree reports whether a slave has the part of a unit free that is beyond the guarantee.
+func (h *search) hasExcessFree(n uint32) bool {
+	return len(h.mustBeFree) == 0 || h.mustBeFree.Fits(h.usable(h.fit.leftOn(n)).Sub(h.usable(h.freed[n])))
+}
+
+func (h *search) usable(r resource.Resources) resource.Quantities {
+	return scalarsOf(r.Filter(h.fit.visible))
+}
+
+// cutAfter returns what a unit gets of a slave once some victims have ended. If it does not fit, got is
+// nil, and lack has the scalars that are missing.
+func (h *search) cutAfter(u *unit, n uint32, victims []victim) (got resource.Resources, lack resource.Quantities) {
+	return h.cutFrom(h.fit.leftOn(n), u, n, victims)
+}
+
+func (h *search) cutFrom(have resource.Resources, u *unit, n uint32, victims []victim) (got resource.Resources, lack resource.Quantities) {
+	for _, t := range tasksOf(victims) {
+		if t.Slave == n {
+			have = have.Add(t.Resources.NonShared())
 		}
 	}
-	credit(victims)
-	if h.claim == claimPriority && len(limit) > 0 {
-		groups, looked := [][]*Task{victims}, 0
-		p.eachSlave(&unit{}, 0, func(n uint32) bool {
-			for _, g := range h.candidates(n) {
-				first := chargeOf(g[0].Resources)
-				if !limit.Sub(first).Equal(limit) && !slices.ContainsFunc(slices.Concat(groups...), func(t *Task) bool { return t.Number == g[0].Number }) && h.permits(append(groups, g)) {
-					groups = append(groups, g)
-					credit(g)
-				}
-			}
-			looked++
-			return len(limit) > 0 && looked < maxPreemptLook
-		})
-		extra = slices.Concat(groups[1:]...)
+	count, got := h.fit.cut(u, h.p.info(n), have, 1)
+	switch {
+	case count == 0 && u.scalars:
+		return nil, u.quantities().Sub(scalarsOf(h.fit.pool(u, have, nil)))
+	case count == 0:
+		return nil, scalarsOf(u.resources.NonShared()).Sub(h.usable(have))
+	case got == nil: // it needs only shared volumes
+		return resource.Resources{}, nil
 	}
-	return extra, len(limit) == 0 && len(headroom) == 0
+	return got, nil
 }
 
 // take makes tasks victims.
-func (h *search) take(tasks []*Task) {
-	for _, t := range tasks {
+func (h *search) take(victims []victim) {
+	h.groups = append(h.groups, victims...)
+	for _, t := range tasksOf(victims) {
 		held := t.Resources
 		if t.Budget != 0 && t.Serving {
 			h.spare[t.Budget] = h.spareOf(t) - 1
@@ -393,15 +387,14 @@ func (h *search) take(tasks []*Task) {
 				h.usageOf(role).release(held)
 			}
 		}
+		if h.p.cluster.State().Quotas {
+			h.quota().post(t.Role, held, ends)
+		}
 		if at, ok := h.fit.index[t.Slave]; ok {
 			h.fit.slots[at].left = h.fit.slots[at].left.Add(held.NonShared())
-		} else {
-			h.freed[t.Slave] = h.freed[t.Slave].Add(held.NonShared())
 		}
-		h.released = h.released.Add(chargeOf(held))
-		if t.Role == h.d.client.Role {
-			h.releasedOwn = h.releasedOwn.Add(chargeOf(held))
-		}
-		h.chosen[t.Number], h.victims = true, append(h.victims, t)
+		h.freed[t.Slave] = h.freed[t.Slave].Add(held.NonShared())
+		h.chosen[t.Number] = true
+		h.victims = append(h.victims, t)
 	}
 }

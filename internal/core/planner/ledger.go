@@ -1,0 +1,244 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// wholeCluster stands for the cluster where a role is expected. It is above all roles.
+const wholeCluster = ""
+
+// A ledger is a copy of the allocator's quota accounts, in which tasks can be started and ended on
+// trial. It follows the scalars of one demand, and reads each account when it is first needed.
+type ledger struct {
+	p        *Planner
+	role     string   // of the demand
+	levels   []string // that role, those above it, and the cluster
+	names    []string
+	accounts map[accountKey]*account // looked up
+	floors   []floor
+}
+
+type accountKey struct{ role, name string }
+
+// An account is one scalar of a role or of the cluster; see allocator.Hierarchical.Balance.
+type account struct{ left, unmet, unmetBelow resource.Scalar }
+
+// kept returns what stays free for the unlent guarantees of the role and of those below it.
+func (a *account) kept() resource.Scalar { return max(a.unmet, a.unmetBelow) }
+
+// slack is negative if the unlent guarantees below the role could not all be met.
+func (a *account) slack() resource.Scalar { return a.left - a.unmetBelow }
+
+// A floor is a slack that was negative before a claim. The claim need not make up for that
+// shortfall, and must not deepen it.
+type floor struct {
+	accountKey
+	slack resource.Scalar
+}
+
+// A shortage is room that a demand lacks under a role's limit, or in the cluster's headroom.
+type shortage struct {
+	accountKey
+	amount resource.Scalar
+}
+
+// balancer is the optional part of an allocator that shows its quota accounts.
+type balancer interface {
+	Balance(role, name string) (left, unmet, unmetBelow resource.Scalar)
+}
+
+func levelsOf(role string) []string { return append(lineage(role), wholeCluster) }
+
+func (p *Planner) newLedger(d *demand) *ledger {
+	return &ledger{p: p, role: d.client.Role, levels: levelsOf(d.client.Role), names: d.scalarNames(), accounts: map[accountKey]*account{}}
+}
+
+// scalarNames lists the scalars that the demand's units ask for.
+func (d *demand) scalarNames() (names []string) {
+	for i := range d.units {
+		for _, e := range d.units[i].resources {
+			if e.Type == resource.ScalarType && !slices.Contains(names, e.Name) {
+				names = append(names, e.Name)
+			}
+		}
+	}
+	return names
+}
+
+func (l *ledger) account(role, name string) *account {
+	l.p.work.charge(1)
+	key := accountKey{role, name}
+	if l.accounts[key] == nil {
+		l.accounts[key] = new(l.read(role, name))
+	}
+	return l.accounts[key]
+}
+
+// read asks the allocator. One that is no balancer shows only limits and the cluster's headroom.
+func (l *ledger) read(role, name string) (a account) {
+	p := l.p
+	if alloc, ok := p.alloc.(balancer); ok {
+		a.left, a.unmet, a.unmetBelow = alloc.Balance(role, name)
+		return a
+	}
+
+	a.left = allocator.Unlimited
+	if role == wholeCluster {
+		if room := p.alloc.Room(l.role, name); room.Headroom != allocator.Unlimited {
+			a.left = room.Headroom + 1
+			a.unmetBelow = room.Deficit + 1 // not zero, which would mean that nothing is kept
+		}
+		return a
+	}
+	for _, limit := range p.cluster.Role(role).Limit {
+		if limit.Name == name {
+			a.left = limit.Amount - p.roleUsage(role).Consumed.Get(name)
+		}
+	}
+	return a
+}
+
+// The directions of a posting.
+const starts, ends resource.Scalar = 1, -1
+
+// post enters that a role starts or ends to use some resources.
+func (l *ledger) post(role string, r resource.Resources, sign resource.Scalar) {
+	for _, e := range r {
+		if e.Type != resource.ScalarType || e.Revocable {
+			continue
+		}
+		owner := wholeCluster
+		if e.Reserved() {
+			owner = e.Role()
+		}
+		l.postScalar(role, owner, e.Name, sign*e.Scalar)
+	}
+}
+
+// postScalar charges a role and those above it. The owner of a reservation and the roles above the
+// owner are charged for all of it already.
+func (l *ledger) postScalar(role, owner, name string, amount resource.Scalar) {
+	if !slices.Contains(l.names, name) {
+		return
+	}
+
+	var moreKept resource.Scalar
+	for _, level := range levelsOf(role) {
+		if level == owner && owner != wholeCluster {
+			amount = 0
+		}
+		a := l.account(level, name)
+		before := a.kept()
+		if a.left != allocator.Unlimited {
+			a.left -= amount
+		}
+		a.unmet -= amount
+		a.unmetBelow += moreKept
+		moreKept = a.kept() - before
+	}
+}
+
+// setFloors takes the present shortfalls of unlent guarantees as given.
+func (l *ledger) setFloors() {
+	for _, level := range l.levels {
+		for _, name := range l.names {
+			if a := l.account(level, name); a.slack() < 0 {
+				l.floors = append(l.floors, floor{accountKey{level, name}, a.slack()})
+			}
+		}
+	}
+}
+
+func (l *ledger) floorOf(key accountKey) resource.Scalar {
+	if i := slices.IndexFunc(l.floors, func(f floor) bool { return f.accountKey == key }); i >= 0 {
+		return l.floors[i].slack
+	}
+	return 0
+}
+
+// shortages lists the quota room that the demand lacks for some resources: under each limit above it,
+// beside the unlent guarantees there, and in the cluster's headroom.
+func (l *ledger) shortages(need resource.Resources) (list []shortage) {
+	l.post(l.role, need, starts)
+	defer l.post(l.role, need, ends)
+
+	for _, name := range l.names {
+		for _, level := range l.levels {
+			if !counts(need, level, name) {
+				continue
+			}
+			key, a := accountKey{level, name}, l.account(level, name)
+			var lack resource.Scalar
+			if level != wholeCluster { // whether the cluster has room is for the slaves to say
+				lack = -a.left
+			}
+			if a.unmetBelow > 0 && a.left != allocator.Unlimited {
+				lack = max(lack, l.floorOf(key)-a.slack())
+			}
+			if lack > 0 {
+				list = append(list, shortage{key, lack})
+			}
+		}
+	}
+	return list
+}
+
+// counts reports whether using some resources would be charged to an account.
+func counts(r resource.Resources, level, name string) bool {
+	return slices.ContainsFunc(r, func(e resource.Resource) bool {
+		if e.Name != name || e.Revocable {
+			return false
+		}
+		return !e.Reserved() || resource.IsDescendant(level, e.Role())
+	})
+}
+
+// sumOf adds shortages up by scalar. A task that frees room at any level lowers the sum.
+func sumOf(list []shortage) (sum resource.Quantities) {
+	for _, s := range list {
+		sum = sum.Add(resource.Quantities{{Name: s.name, Amount: s.amount}})
+	}
+	return sum
+}
+
+// roomAt returns what the demand's role may take at one level, beside the unlent guarantees of other roles.
+func (l *ledger) roomAt(top, name string) resource.Scalar {
+	a := l.account(top, name)
+	if a.left == allocator.Unlimited {
+		return allocator.Unlimited
+	}
+	own := a.unmetBelow - l.keptForOthers(top, name)
+	return max(0, min(a.left, own+max(0, a.slack())))
+}
+
+// keptForOthers returns what is kept below a level for guarantees that the demand would not satisfy.
+func (l *ledger) keptForOthers(top, name string) resource.Scalar {
+	var own resource.Scalar
+	for _, level := range l.levels[:slices.Index(l.levels, top)] {
+		a := l.account(level, name)
+		own = a.kept() - max(0, a.unmetBelow-own)
+	}
+	return l.account(top, name).unmetBelow - own
+}
+
+// tightestLimit returns the highest role whose limit leaves the demand least of a scalar, and how much.
+func (l *ledger) tightestLimit(name string) (role string, room resource.Scalar) {
+	room = allocator.Unlimited
+	for _, level := range l.levels[:len(l.levels)-1] {
+		if left := l.roomAt(level, name); left <= room {
+			role, room = level, left
+		}
+	}
+	return role, room
+}
+
+// asResources returns amounts as unreserved resources.
+func asResources(amounts resource.Quantities) (r resource.Resources) {
+	for _, q := range amounts {
+		r = r.Add(resource.Resources{resource.NewScalar(q.Name, q.Amount)})
+	}
+	return r
+}

@@ -1,0 +1,134 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A victim is a task, or a gang.
+type victim struct {
+	tasks []*Task
+	only  []string // it may be killed only if one of these scalars needs it; nil for any reason
+}
+
+func tasksOf(victims []victim) (tasks []*Task) {
+	for _, v := range victims {
+		tasks = append(tasks, v.tasks...)
+	}
+	return tasks
+}
+
+func heldBy(tasks []*Task) (held resource.Resources) {
+	for _, t := range tasks {
+		held = held.Add(t.Resources)
+	}
+	return held
+}
+
+func without(victims []victim, i int) []victim { return slices.Delete(slices.Clone(victims), i, i+1) }
+
+// A goal says what a unit still lacks once some victims have ended, and whether it can then start.
+type goal func([]victim) (lack resource.Quantities, met bool)
+
+// choose adds candidates to some victims until a goal is met. It tries the cheapest first. What a role
+// or a budget can spare may run out in that order, so it then tries the largest first, and the smallest.
+func (h *search) choose(given []victim, candidates [][]*Task, g goal) ([]victim, bool) {
+	victims, met, ranOut := h.chooseInOrder(given, candidates, g, false)
+	if !met && h.claim == claimScarce { // other victims may have taken the ground for killing a borrower away
+		victims, met, _ = h.chooseInOrder(given, candidates, g, true)
+	}
+	if met || !ranOut {
+		return victims, met
+	}
+
+	lack, _ := g(given)
+	size := func(tasks []*Task) (sum float64) {
+		held := scalarsOf(heldBy(tasks))
+		for _, q := range lack {
+			sum += float64(held.Get(q.Name)) / float64(q.Amount)
+		}
+		return sum
+	}
+	type sized struct {
+		tasks []*Task
+		size  float64
+	}
+	list := make([]sized, len(candidates))
+	for i, tasks := range candidates {
+		list[i] = sized{tasks, size(tasks)}
+	}
+	for _, direction := range []int{-1, 1} {
+		slices.SortStableFunc(list, func(a, b sized) int { return direction * cmp.Compare(a.size, b.size) })
+		if list[0].size == list[len(list)-1].size {
+			break
+		}
+		sorted := make([][]*Task, len(list))
+		for i := range list {
+			sorted[i] = list[i].tasks
+		}
+		if victims, met, _ = h.chooseInOrder(given, sorted, g, false); met {
+			break
+		}
+	}
+	return victims, met
+}
+
+// chooseInOrder takes each candidate that is allowed and of use. Those that would push their role below
+// its guarantee come last, or first. ranOut is true if a candidate was refused after another had been taken.
+func (h *search) chooseInOrder(given []victim, candidates [][]*Task, g goal, lastResortFirst bool) (victims []victim, met, ranOut bool) {
+	victims = slices.Clone(given)
+	lack, _ := g(victims)
+	for round := range 2 {
+		var later [][]*Task
+		for _, tasks := range candidates {
+			v := h.note(h.judge(victims, tasks))
+			if !v.allowed() {
+				ranOut = ranOut || len(victims) > len(given)
+				continue
+			}
+			if round == 0 && v.lastResort != lastResortFirst {
+				later = append(later, tasks)
+				continue
+			}
+
+			more := append(victims, victim{tasks, v.only})
+			less, met := g(more)
+			freed := lack.Sub(less)
+			useful := len(freed) > 0 || len(lack) == 0
+			if v.only != nil {
+				useful = len(pick(freed, v.only)) > 0
+			}
+			if !useful {
+				later = append(later, tasks) // for its ports, perhaps, which are not in the lack
+				continue
+			}
+			victims, lack = more, less
+			if met {
+				return victims, true, ranOut
+			}
+		}
+		candidates = later
+	}
+	return nil, false, ranOut
+}
+
+// prune spares the victims that turn out not to be needed, the most costly first. It fails if one is
+// left that is not needed for what it may be killed for.
+func prune(victims []victim, g goal) ([]victim, bool) {
+	for i := len(victims) - 2; i >= 0; i-- {
+		if _, met := g(without(victims, i)); met {
+			victims = without(victims, i)
+		}
+	}
+	for i, v := range victims {
+		if v.only == nil {
+			continue
+		}
+		if lack, _ := g(without(victims, i)); len(pick(lack, v.only)) == 0 {
+			return nil, false
+		}
+	}
+	return victims, true
+}

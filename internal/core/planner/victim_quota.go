@@ -1,0 +1,299 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	// maxQuotaLook bounds the slaves on which one unit looks for victims that free quota room.
+	maxQuotaLook = 4 * maxPreemptLook
+	// maxQuotaTries bounds the slaves that one unit tries with such victims.
+	maxQuotaTries = 4
+)
+
+// quota returns the accounts as they will be after the victims and the units of the search so far.
+func (h *search) quota() *ledger {
+	if h.after == nil {
+		h.after = h.openLedger()
+	}
+	return h.after
+}
+
+// quotaBefore returns the accounts without the search's own victims and units.
+func (h *search) quotaBefore() *ledger {
+	if h.before == nil {
+		h.before = h.openLedger()
+	}
+	return h.before
+}
+
+// openLedger returns the accounts as they will be once plain offers are back and earlier preemptions
+// are over. Kept rooms count as tasks, unless the search may take them.
+func (h *search) openLedger() *ledger {
+	p := h.p
+	l := p.newLedger(h.d)
+	for o := range p.plainOffers {
+		if !p.cfg.KeepOffers {
+			l.post(o.Role, o.Resources, ends)
+		}
+	}
+	leaves := func(t *Task) {
+		h.counted[t.Number] = true
+		l.post(t.Role, t.Resources, ends)
+	}
+	var gone []uint32
+	for _, t := range p.listTasks(Evicted, 0, nil) {
+		if h.leavesInTime(&t) {
+			gone = append(gone, t.Number)
+			leaves(&t)
+		}
+	}
+	for _, pl := range p.plans {
+		if pl.kind != planPreempt || pl == h.own || pl.start > p.now+max(h.wait, promptly) {
+			continue
+		}
+		for _, sl := range pl.slots {
+			l.post(pl.who.Role, sl.got, starts)
+			for _, t := range h.tasksOn(sl.slave) {
+				if h.leavesAnyway(&t) && !slices.Contains(gone, t.Number) {
+					gone = append(gone, t.Number)
+					leaves(&t)
+				}
+			}
+		}
+	}
+	for _, k := range skim(&p.work, p.kept.rooms) {
+		if !h.mayTake(k) {
+			l.post(k.who.Role, k.resources, starts)
+		}
+	}
+	l.setFloors()
+	return l
+}
+
+// leavesAnyway reports whether the search may count on a task's end without killing it.
+func (h *search) leavesAnyway(t *Task) bool {
+	if t.Killed {
+		return h.leavesInTime(t)
+	}
+	return h.endsSoon(t)
+}
+
+// shortagesAfter lists the quota room that a unit lacks once some victims have ended.
+func (h *search) shortagesAfter(victims []victim, got resource.Resources) []shortage {
+	l, tasks := h.quota(), tasksOf(victims)
+	for _, t := range tasks {
+		l.post(t.Role, t.Resources, ends)
+	}
+	list := l.shortages(got)
+	for _, t := range tasks {
+		l.post(t.Role, t.Resources, starts)
+	}
+	return list
+}
+
+// withQuota completes an option with the victims, on any slave, that limits and unlent guarantees need.
+func (h *search) withQuota(u *unit, o option) (option, bool) {
+	if !h.p.cluster.State().Quotas {
+		return o, true
+	}
+	got, _ := h.cutAfter(u, o.slave, o.victims)
+	reserved := h.taken.Add(chargeOf(got))
+	if over, _ := quotaLack(h.p.limitReserving(h.d, nil), reserved); len(over) > 0 {
+		return o, false
+	}
+
+	inQuota := func(victims []victim) (resource.Quantities, bool) {
+		lack := sumOf(h.shortagesAfter(victims, got))
+		return lack, len(lack) == 0
+	}
+	if _, met := inQuota(o.victims); met {
+		return o, true
+	}
+	candidates := h.quotaCandidates(o, got)
+	if _, met := inQuota(o.victims); met { // by tasks that leave anyway
+		return o, true
+	}
+	victims, ok := h.choose(o.victims, candidates, inQuota)
+	if !ok {
+		return o, false
+	}
+	return h.settle(u, o.slave, victims)
+}
+
+// settle spares the victims that are not needed. The unit may move to a slave that a victim for quota
+// room leaves, so that those on its first slave can stay.
+func (h *search) settle(u *unit, first uint32, victims []victim) (option, bool) {
+	slaves := []uint32{first}
+	for _, t := range tasksOf(victims) {
+		if !slices.Contains(slaves, t.Slave) && h.mayPlace(u, t.Slave) && h.hasExcessFree(t.Slave) {
+			slaves = append(slaves, t.Slave)
+		}
+	}
+	onSlave := func(n uint32) goal {
+		return func(victims []victim) (resource.Quantities, bool) {
+			got, lack := h.cutAfter(u, n, victims)
+			if got == nil {
+				return lack.Add(sumOf(h.shortagesAfter(victims, u.resources))), false
+			}
+			lack = sumOf(h.shortagesAfter(victims, got))
+			return lack, len(lack) == 0
+		}
+	}
+
+	var best option
+	for _, n := range slaves[:min(len(slaves), maxQuotaTries)] {
+		if _, met := onSlave(n)(victims); !met {
+			continue
+		}
+		needed, ok := prune(victims, onSlave(n))
+		if ok && (best.slave == 0 || len(needed) < len(best.victims)) {
+			best = option{slave: n, victims: needed}
+		}
+	}
+	return best, best.slave != 0
+}
+
+// quotaCandidates returns tasks that would free some of the quota room that an option lacks, the cheapest
+// first. It counts on those that leave anyway as it meets them.
+func (h *search) quotaCandidates(o option, got resource.Resources) [][]*Task {
+	short := h.shortagesAfter(o.victims, got)
+	if h.claim != claimPriority && slices.ContainsFunc(short, h.ownLimit) {
+		return nil // the claim reaches no task there
+	}
+
+	chosen := tasksOf(o.victims)
+	frees := func(t *Task) bool {
+		under := func(s shortage) bool {
+			return (s.role == wholeCluster || within(t.Role, s.role)) && counts(t.Resources, s.role, s.name)
+		}
+		return slices.ContainsFunc(short, under) && !slices.ContainsFunc(chosen, func(c *Task) bool { return c.Number == t.Number })
+	}
+	var found []candidate
+	var enough resource.Quantities
+	looked := 0
+	h.p.eachSlave(&unit{}, o.slave-1, func(n uint32) bool {
+		tasks := skim(&h.p.work, h.tasksOn(n))
+		for i := range tasks {
+			if t := &tasks[i]; frees(t) && !h.counted[t.Number] && h.leavesAnyway(t) {
+				h.await(t)
+				short = h.shortagesAfter(o.victims, got)
+			}
+		}
+		for _, c := range h.candidatesOn(n, frees) {
+			if h.note(h.judge(nil, c.tasks)).allowed() {
+				found = append(found, c)
+				chosen = append(chosen, c.tasks...) // a gang is listed once
+				enough = enough.Add(chargeOf(heldBy(c.tasks)))
+			}
+		}
+		looked++
+		plenty := len(found) >= planLook && sumOf(short).Scale(2).Fits(enough)
+		return len(short) > 0 && !plenty && looked < maxQuotaLook
+	})
+	return cheapestFirst(found)
+}
+
+// ownLimit reports whether a shortage is under the limit of the claiming role, or of one below it.
+func (h *search) ownLimit(s shortage) bool { return s.role != wholeCluster && within(s.role, h.role) }
+
+// await counts on the quota room of a task that leaves anyway.
+func (h *search) await(t *Task) {
+	h.quota().post(t.Role, t.Resources, ends)
+	h.counted[t.Number] = true
+	h.awaited = append(h.awaited, t)
+}
+
+// keptInTheWay returns the kept rooms that the search may take, and whose quota room it needs.
+func (h *search) keptInTheWay() (rooms []*keptRoom) {
+	if h.after == nil || len(h.p.kept.rooms) == 0 {
+		return nil
+	}
+	l, role, placed := h.after, h.d.client.Role, heldIn(h.fit.slots)
+	l.post(role, placed, ends)
+	var staying []*keptRoom
+	for _, k := range skim(&h.p.work, h.p.kept.rooms) {
+		if !h.mayTake(k) {
+			continue
+		}
+		l.post(k.who.Role, k.resources, starts)
+		if len(l.shortages(placed)) == 0 {
+			staying = append(staying, k)
+			continue
+		}
+		l.post(k.who.Role, k.resources, ends)
+		rooms = append(rooms, k)
+	}
+
+	for _, k := range staying {
+		l.post(k.who.Role, k.resources, ends)
+	}
+	l.post(role, placed, starts)
+	return rooms
+}
+
+func heldIn(slots []slot) (held resource.Resources) {
+	for i := range slots {
+		held = held.Add(slots[i].got.NonShared())
+	}
+	return held
+}
+
+// planShortages lists the quota room that some slots of a preempting plan still wait for.
+func (p *Planner) planShortages(pl *plan, slots []slot) []shortage {
+	if !p.cluster.State().Quotas {
+		return nil
+	}
+	l := p.newLedger(pl.demand)
+	l.floors = pl.floors
+	for _, k := range skim(&p.work, p.kept.rooms) {
+		l.post(k.who.Role, k.resources, starts)
+	}
+	return l.shortages(heldIn(slots))
+}
+
+// quotaLetsStart reports whether some slots of a preempting plan have their quota room. It rescinds the
+// plain offers that hold the rest of it.
+func (p *Planner) quotaLetsStart(pl *plan, slots []slot) bool {
+	if over, _ := quotaLack(p.limitReserving(pl.demand, nil), chargeOfSlots(slots)); len(over) > 0 {
+		return false
+	}
+	short := p.planShortages(pl, slots)
+	for len(short) > 0 {
+		s := short[0]
+		if !p.rescindUnder(s.role, resource.Quantities{{Name: s.name, Amount: s.amount}}) {
+			return false
+		}
+		short = p.planShortages(pl, slots)
+	}
+	return true
+}
+
+// Claimed reports whether a plain offer, which the allocator has counted, holds quota room that a
+// preemption has freed. If it were made, the victims would have died in vain.
+func (p *Planner) Claimed(role string, r resource.Resources) bool {
+	for _, pl := range p.plans {
+		if pl.kind != planPreempt || pl.demand == nil || !p.cluster.State().Quotas {
+			continue
+		}
+		// An offer within its role's unlent guarantee takes nothing that the plan could have.
+		l := p.newLedger(pl.demand)
+		l.floors = pl.floors
+		for _, sl := range pl.slots {
+			for _, t := range p.cluster.Tasks(OnSlave, sl.slave, nil) {
+				if t.Killed {
+					l.post(t.Role, t.Resources, ends)
+				}
+			}
+		}
+		need := heldIn(pl.slots)
+		with := sumOf(l.shortages(need))
+		l.post(role, r, ends)
+		if !with.Equal(sumOf(l.shortages(need))) {
+			return true
+		}
+	}
+	return false
+}
