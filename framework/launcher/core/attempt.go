@@ -54,6 +54,9 @@ func (c *Core) handleStatus(st *offer.Status) {
 			m.ran = true
 			c.scheduleSuccess(u)
 		}
+		if m.isReady(st) {
+			m.giveUpOld()
+		}
 	}
 	m.state = st.State
 	if u.phase == placed && c.allHaveStatus(u) {

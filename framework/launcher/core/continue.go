@@ -24,6 +24,8 @@ type Progress struct {
 	HomeUnconfirmed bool          `json:",omitempty"`
 	// MemoryRetries is as in Outcome.
 	MemoryRetries int `json:",omitempty"`
+	// Replaced is the unreachable attempt of an endless task that would resume if it returned.
+	Replaced *Placed `json:",omitempty"`
 }
 
 // Saved is a Task, or else a Group, with the outcomes that a program has persisted for it. As an
@@ -61,6 +63,9 @@ func (c *Core) progressOf(o *Outcome) *Progress {
 	p := &Progress{Attempts: u.attempt, Failures: u.failures, Losses: u.losses, NotBefore: o.Again, Home: m.task.Home,
 		MemoryRetries: u.memoryRetries}
 	u.saveCarried(p)
+	if m.old != nil && m.isMovableService(c) {
+		p.Replaced = new(m.old.at)
+	}
 	if b := c.backoffs[u.backoffKey()]; b != nil {
 		p.Delay = b.delay
 		if o.Kind != Retrying {
@@ -95,6 +100,9 @@ func (c *Core) restoreSaved(s Saved) {
 		u.first.volumesExist = !p.HomeUnconfirmed
 	}
 	c.restoreCarried(u, p)
+	if p.Replaced != nil {
+		c.restoreReplaced(&u.first, *p.Replaced)
+	}
 	if key := u.backoffKey(); p.Delay > 0 && c.backoffs[key] == nil {
 		b := &backoff{key: key, delay: min(p.Delay, u.retry.Max)}
 		b.until = c.now.Add(min(p.NotBefore.Sub(c.now), b.delay)) // it was set by another clock
@@ -140,7 +148,7 @@ func (c *Core) adoptReported(statuses []offer.Status) {
 			if m.isLive() {
 				c.leaveSlave(m)
 			}
-			m.beginAttempt()
+			c.beginAttempt(m)
 		}
 		c.resume(u, at, offer.Running)
 		for _, m := range u.members {

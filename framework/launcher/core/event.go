@@ -212,10 +212,11 @@ const (
 	// Again.
 	Retrying
 	// Replacing says that the attempt was unreachable for too long and that another one follows.
-	// The old one is killed if it comes back.
+	// The old one is killed if it comes back. It also ends the replacement of an endless task whose
+	// earlier attempt has Returned.
 	Replacing
-	// Returned means that an unreachable attempt came back before its replacement was launched, and
-	// continues.
+	// Returned means that an unreachable attempt came back before its replacement was launched, or for
+	// an endless task before that was ready, and continues.
 	Returned
 	// Ended is the last outcome of a task. Status says how it ended.
 	Ended

@@ -29,7 +29,7 @@ func (c *Core) accept(s *slot) {
 			}
 		}
 		m.at.Ports = slices.Collect(l.ports.Values())
-		m.beginAttempt()
+		c.beginAttempt(m)
 		if u.gated && m.class.function != "" {
 			m.build = s.build
 		}
@@ -87,15 +87,15 @@ func (c *Core) collides(u *unit) bool {
 }
 
 // beginAttempt clears the state of the previous attempt.
-func (m *member) beginAttempt() {
+func (c *Core) beginAttempt(m *member) {
 	m.state, m.lastUUID, m.status = offer.Staging, offer.UUID{}, nil
 	m.hasStatus, m.ran, m.ended, m.ending = false, false, false, false
 	m.unit.unsure = false
 	if h := m.unit.history; h != nil {
 		h.successAt = time.Time{}
 	}
-	if m.old != nil {
-		m.old.member, m.old = nil, nil
+	if m.old != nil && !m.isMovableService(c) {
+		m.giveUpOld()
 	}
 }
 

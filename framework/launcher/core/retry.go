@@ -105,6 +105,10 @@ func (r Retry) withDefaults() Retry {
 //
 // After the timeout another attempt replaces it. If the old attempt returns before the new one is
 // launched, it continues; if it returns later, it is killed.
+//
+// Without an Unreachable, an Endless task is waited for 30 s at most. If it returns before its
+// replacement runs and has passed its health check, it continues and the replacement is killed. This
+// does not apply with Volumes, a Lease, a Slave, a group or Retry.Losses Never.
 type Unreachable struct {
 	// Replace is how long to wait for the task. With Wait, only its certain end, such as that of its
 	// lease, leads to another attempt. A task with a Lease is always waited for, because the master

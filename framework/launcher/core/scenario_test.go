@@ -213,6 +213,14 @@ func (w *world) task(f []string) Task {
 			t.Task.Executor.Labels = []resource.Label{{Key: message.ConcurrencyLabel, Value: value}}
 		case key == "borrow":
 			t.Borrow = true
+		case key == "endless":
+			t.Task.Endless = true
+		case key == "health":
+			t.Task.Health = &offer.HealthCheck{Check: offer.Check{Kind: offer.CheckCommand, Command: &offer.Command{Value: value, Shell: true}}}
+		case key == "slave":
+			t.Slave = offer.SlaveID(value)
+		case key == "unreachable":
+			t.Unreachable = &Unreachable{}
 		case key == "never":
 			t.Retry = &Retry{Losses: Never}
 		default:
@@ -304,6 +312,8 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 			switch a {
 			case "by-master":
 				status.UUID = offer.UUID{}
+			case "healthy", "unhealthy":
+				status.Healthy = new(a == "healthy")
 			case "bad-input":
 				status.Data = []byte(`{"meros_failure":"bad_input"}`)
 			case "by-slave":

@@ -180,10 +180,12 @@ func (c *Core) adopt(ev Adopted) {
 
 // resume records that the members of a unit were launched at these places, and asks for their state.
 func (c *Core) resume(u *unit, at []Placed, state offer.State) {
-	u.attempt, u.phase = max(at[0].Attempt, 1), placed
+	number := max(at[0].Attempt, 1)
+	u.attempt = max(u.attempt, number) // a service may have gone back to an earlier attempt
+	u.phase = placed
 	for i, m := range u.members {
 		m.at, m.state = at[i], state
-		m.at.Attempt = u.attempt
+		m.at.Attempt = number
 		m.ran = state != offer.Staging
 		if m.task.resident() {
 			m.task.Home, m.volumesExist = m.at.Slave, m.ran
@@ -275,9 +277,7 @@ func (c *Core) removeUnit(u *unit) {
 		}
 		c.leaveSet(m.class.set)
 		c.releaseClass(m.class)
-		if m.old != nil {
-			m.old.member = nil
-		}
+		m.giveUpOld()
 	}
 	if u.group {
 		delete(c.groups, u.id)

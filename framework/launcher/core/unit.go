@@ -109,7 +109,7 @@ type replacedAttempt struct {
 	at     Placed
 	task   offer.TaskID
 	group  string
-	member *member // the member that may resume it; nil once another attempt was launched
+	member *member // the member that may resume it; nil once another attempt has taken its place
 	lease  time.Duration
 	seq    uint64
 	policy *offer.KillPolicy

@@ -10,6 +10,9 @@ import (
 // killConfirmTimeout is how long a slave has to confirm a kill with Killed.Release.
 const killConfirmTimeout = time.Second
 
+// serviceReplace is the longest default wait for a service; see isMovableService.
+const serviceReplace = 30 * time.Second
+
 // giveUpAt is when a live attempt is no longer waited for; zero means never.
 func (m *member) giveUpAt(c *Core) time.Time {
 	switch {
@@ -62,11 +65,31 @@ func (m *member) unreachableTimeout(c *Core) time.Duration {
 		if !m.at.Launched.IsZero() && m.unit.retry.Losses != Never && !m.unit.killed {
 			replace = min(max(m.unreachableSince.Sub(m.at.Launched)/10, 0), replace)
 		}
+		if m.isMovableService(c) && !m.unit.killed {
+			replace = min(replace, serviceReplace)
+		}
 	}
 	if lease > 0 {
 		return max(replace, lease+offer.LeaseMargin(lease))
 	}
 	return replace
+}
+
+// isMovableService reports whether the task is endless, and has no setting that ties it to its slave
+// or speaks against a second copy. It has no progress to lose, so it is replaced early. In return,
+// the replaced attempt may resume until its replacement is ready.
+func (m *member) isMovableService(c *Core) bool {
+	t := m.task
+	tied := t.resident() || t.Slave != "" || m.unit.group
+	exclusive := t.Task.Lease > 0 || m.unit.retry.Losses == Never
+	ownWait := t.Unreachable != nil || c.cfg.Unreachable.Replace != 0
+	return t.Task.Endless && !tied && !exclusive && !ownWait
+}
+
+// isReady reports whether a status says that an attempt runs and has passed its health check.
+func (m *member) isReady(st *offer.Status) bool {
+	healthy := st.Healthy != nil && *st.Healthy
+	return st.State == offer.Running && (m.task.Task.Health == nil || healthy)
 }
 
 // maxReplaced bounds the replaced attempts that are remembered. The oldest then count as unknown
@@ -76,19 +99,11 @@ const maxReplaced = 100_000
 // replaceUnreachable gives up an attempt that was unreachable for too long.
 func (c *Core) replaceUnreachable(m *member) {
 	u := m.unit
-	c.seq++
-	s := &replacedAttempt{at: m.at, lease: m.task.Task.Lease, seq: c.seq, policy: u.policy, task: m.task.Task.ID}
-	if u.group {
-		s.group = u.id
-	} else if !u.killed {
+	s := c.rememberReplaced(m, m.at)
+	if !u.group && !u.killed && m.old == nil { // a replacement that was never ready does not displace m.old
 		s.member, m.old = m, s
 	}
-	c.replaced[s.at.Task] = s
-	c.replacedOrder.Set(s)
-	for len(c.replaced) > maxReplaced {
-		oldest, _ := c.replacedOrder.Min()
-		c.forgetReplaced(oldest)
-	}
+
 	st := offer.Status{TaskID: m.at.Task, SlaveID: m.at.Slave, State: m.state, UnreachableTime: m.unreachableSince, Time: c.now}
 	cancelled := u.killed && u.gated && m.task.Task.Lease == 0
 	if m.mayAbandon() || cancelled {
@@ -105,6 +120,43 @@ func (c *Core) replaceUnreachable(m *member) {
 	c.emitOutcome(o)
 	u.reconcileAt, u.killAt = time.Time{}, time.Time{}
 	c.requeue(u, c.backoffUntil(u), "its slave did not answer for too long")
+}
+
+// rememberReplaced records an attempt that was given up, and may still run.
+func (c *Core) rememberReplaced(m *member, at Placed) *replacedAttempt {
+	c.seq++
+	s := &replacedAttempt{at: at, lease: m.task.Task.Lease, seq: c.seq, policy: m.unit.policy, task: m.task.Task.ID}
+	if m.unit.group {
+		s.group = m.unit.id
+	}
+
+	c.replaced[at.Task] = s
+	c.replacedOrder.Set(s)
+	for len(c.replaced) > maxReplaced {
+		oldest, _ := c.replacedOrder.Min()
+		c.forgetReplaced(oldest)
+	}
+	return s
+}
+
+// restoreReplaced lets a service's attempt that an earlier process has replaced resume here too.
+func (c *Core) restoreReplaced(m *member, at Placed) {
+	if !m.isMovableService(c) || at.validate() != nil || c.checkAttemptFree(at.Task) != nil {
+		return
+	}
+
+	m.old = c.rememberReplaced(m, at)
+	m.old.member = m
+	if c.subscribed { // it may be back already
+		c.effect(Reconcile{[]Ref{{Task: at.Task, Slave: at.Slave}}})
+	}
+}
+
+// giveUpOld has the replaced attempt, if any, killed when it returns.
+func (m *member) giveUpOld() {
+	if m.old != nil {
+		m.old.member, m.old = nil, nil
+	}
 }
 
 // handleUnknownStatus handles a status that belongs to no live attempt. A replaced attempt resumes
@@ -132,8 +184,16 @@ func (c *Core) handleUnknownStatus(st *offer.Status) {
 	case s.mayReturn():
 		c.resumeReplaced(s, st)
 		return
-	case st.State != offer.Killing:
-		c.effect(Kill{Task: st.TaskID, Slave: s.at.Slave, Policy: s.policy})
+	case s.outranksReplacement(st):
+		c.resumeInPlaceOfReplacement(s, st)
+		return
+	default:
+		if s.member != nil { // an attempt that is being killed must not resume
+			s.member.giveUpOld()
+		}
+		if st.State != offer.Killing {
+			c.effect(Kill{Task: st.TaskID, Slave: s.at.Slave, Policy: s.policy})
+		}
 	}
 	o.Placed, o.Group = s.at, s.group
 	c.emitOutcome(o)
@@ -142,6 +202,34 @@ func (c *Core) handleUnknownStatus(st *offer.Status) {
 // mayReturn reports whether no other attempt has been launched in its place yet.
 func (s *replacedAttempt) mayReturn() bool {
 	return s.member != nil && !s.member.unit.killed && s.member.unit.phase != placed
+}
+
+// outranksReplacement reports whether the attempt of a service is back before its replacement is ready.
+func (s *replacedAttempt) outranksReplacement(st *offer.Status) bool {
+	unhealthy := st.Healthy != nil && !*st.Healthy
+	return s.member != nil && !s.member.unit.killed && st.State == offer.Running && !unhealthy
+}
+
+// resumeInPlaceOfReplacement resumes a replaced attempt, and kills the one that has followed it.
+func (c *Core) resumeInPlaceOfReplacement(s *replacedAttempt, st *offer.Status) {
+	m, u := s.member, s.member.unit
+	if m.at.Task == "" { // it is placed, but not launched
+		c.undoPlacement(u)
+		c.resumeReplaced(s, st)
+		return
+	}
+
+	replacement := m.at
+	c.leaveSlave(m)
+	u.reconcileAt, u.killAt = time.Time{}, time.Time{}
+	o := m.outcome(Replacing)
+	o.Status = offer.Status{TaskID: replacement.Task, SlaveID: replacement.Slave, State: offer.Killing, Time: c.now}
+	o.Why = "the attempt that it was to replace has returned"
+	c.emitOutcome(o)
+
+	c.resumeReplaced(s, st)
+	c.rememberReplaced(m, replacement)
+	c.effect(Kill{Task: replacement.Task, Slave: replacement.Slave})
 }
 
 func (c *Core) forgetReplaced(s *replacedAttempt) {
@@ -162,6 +250,13 @@ func (c *Core) resumeReplaced(s *replacedAttempt, st *offer.Status) {
 	u.phase = placed
 	m.at, m.state, m.lastUUID = s.at, st.State, st.UUID
 	m.ended, m.hasStatus, m.unreachableSince = false, true, time.Time{}
+	if m.at.Attempt != u.attempt { // later attempts have overwritten what was known of it
+		m.ran, m.build = st.State != offer.Staging, ""
+		if !st.State.Terminal() { // the master's news of a return lacks the results of checks
+			m.hasStatus = false
+			c.reconcileSilent(u)
+		}
+	}
 	c.indexAttempt(m)
 	c.slaves[m.at.Slave]++
 	m.class.set.count(m, 1)

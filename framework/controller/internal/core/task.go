@@ -115,6 +115,9 @@ func (c *Core) applyOutcome(ref memberRef, out *launcher.Outcome) {
 		if out.Kind == launcher.Changed && m.repeats(&out.Status) {
 			return
 		}
+		if m.At.Task != out.Placed.Task { // an earlier attempt has returned
+			*m = member{}
+		}
 		m.At, t.Live = out.Placed, true
 		if t.VolumeRole != "" && t.listed == nil {
 			c.surveyNow() // the list says what its slave can run

@@ -120,6 +120,7 @@ func (t Template) instantiate(o *object, of *task) Template {
 		confine(&t.Group.Backoff)
 	}
 	endless := t.endless()
+	forbidsLosses := endless && t.Retry().Losses == launcher.Never
 	if endless {
 		always := *cmp.Or(*retry, &launcher.Retry{})
 		always.Failures, always.Losses, always.Finished = launcher.Forever, 0, true
@@ -127,6 +128,9 @@ func (t Template) instantiate(o *object, of *task) Template {
 	}
 	for i, x := range t.Tasks() {
 		x.Task.ID, x.Task.Name = t.memberID(of.ID, i), cmp.Or(x.Task.Name, o.name+"."+of.key)
+		if forbidsLosses && x.Unreachable == nil { // it is restarted all the same, but not early
+			x.Unreachable = &launcher.Unreachable{}
+		}
 		confine(&x.Set, &x.Backoff, &x.Lineage, &x.Task.Gang)
 		x.Set = cmp.Or(x.Set, o.name)
 		if len(x.Volumes) > 0 {
