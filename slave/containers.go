@@ -97,6 +97,9 @@ func (s *Slave) environment(e *slavecore.Start, sandbox string) []offer.Variable
 	if e.Task != nil {
 		env = append(env, offer.Variable{Name: "MESOS_TASK_ID", Value: string(e.Task.ID)})
 	}
+	if e.Task != nil && e.Task.Function != "" {
+		env = append(env, portVariables(e.Task.Resources.Ports())...)
+	}
 	if !e.Deadline.IsZero() {
 		env = append(env, offer.Variable{Name: "MEROS_TASK_DEADLINE", Value: e.Deadline.UTC().Format(time.RFC3339Nano)})
 	}

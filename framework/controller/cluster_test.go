@@ -27,7 +27,7 @@ import (
 var double = task.Func("double", func(_ context.Context, n int) (int, error) { return 2 * n, nil })
 
 func TestMain(m *testing.M) {
-	slave.Supervise(task.Funcs(double))
+	slave.Supervise(task.Funcs(double, ownPorts))
 	os.Exit(m.Run())
 }
 
