@@ -80,7 +80,7 @@ func (r *runtime) start(s *slave, life int, e slavecore.Start) {
 		}
 		if r.containers[e.Container] == nil && !w.calm && w.chance(w.swarm.runtime) {
 			w.history.unstarted(e)
-			s.step(slavecore.StartFailed{Container: e.Container, Reason: offer.ReasonContainerLaunchFailed, Error: "out of luck"})
+			s.step(slavecore.StartFailed{Container: e.Container, Reason: offer.ReasonContainerLaunchFailed, Error: "the simulator has injected this fault"})
 			return
 		}
 		if r.containers[e.Container] == nil && (s.barren || s.broken || s.exhausted) {

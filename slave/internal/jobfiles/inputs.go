@@ -105,7 +105,7 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		defer reserve(t.Size())()
 		f, err := t.Dir.OpenFile(t.Name, files.CreateFlags, 0o600)
 		if errors.Is(err, fs.ErrExist) {
-			return errors.New("two inputs have this name (allowed: one); if one is a fetched output, leave it out, as with --in-exclude")
+			return errors.New("two inputs have this name (allowed: one); remove one from Files.Inputs, or on the command line with --in-exclude")
 		} else if err != nil {
 			return err
 		}
