@@ -56,7 +56,9 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.adopted(&e)
 		s.runners.of(e.Container).Adopt(e.Container)
 	case slavecore.Kill:
-		s.fileStore.Kill(e.Container)
+		if !e.KeepStoring {
+			s.fileStore.Kill(e.Container)
+		}
 		s.runners.of(e.Container).Kill(e.Container, e.Force)
 	case slavecore.Signal:
 		if runner, ok := s.runners.of(e.Container).(isolation.Signaler); ok {
@@ -260,6 +262,9 @@ func (s *Slave) containerEvent(ctx context.Context, ev isolation.Event) {
 		if !exited.Yielded {
 			s.assignBlame(ctx, &ev)
 			exited.Reason, exited.Message = ev.Reason, ev.Message
+		}
+		if s.fileStore.Stores(ev.Container) {
+			s.loop.Complete(slavecore.Storing{Container: ev.Container, Unsignalled: ev.Unsignalled})
 		}
 		s.fileStore.AfterStoring(&exited, func() {
 			s.releaseSandbox(&ev)

@@ -158,6 +158,8 @@ func (c *Core) handle(ev Event) {
 		c.started(ev)
 	case StartFailed:
 		c.startFailed(ev)
+	case Storing:
+		c.handleStoring(ev)
 	case Exited:
 		c.exited(ev)
 	case FromExecutor:

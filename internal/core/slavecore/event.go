@@ -53,6 +53,12 @@ type StartFailed struct {
 	Error     string
 }
 
+// Storing says that a container has ended, and that its Exited waits for the file store.
+type Storing struct {
+	Container   string
+	Unsignalled bool // as in Exited
+}
+
 // Exited says that a container has ended and nothing of it runs any more.
 type Exited struct {
 	Container  string
@@ -117,6 +123,7 @@ func (Checkpointed) event()         {}
 func (CheckpointFailed) event()     {}
 func (Started) event()              {}
 func (StartFailed) event()          {}
+func (Storing) event()              {}
 func (Exited) event()               {}
 func (Progressed) event()           {}
 func (FromExecutor) event()         {}
@@ -186,6 +193,8 @@ type Adopt struct {
 type Kill struct {
 	Container string
 	Force     bool
+	// KeepStoring lets a container that has ended already go on waiting for the file store.
+	KeepStoring bool
 }
 
 // Resize changes what a container may use.

@@ -89,6 +89,7 @@ func (c *Core) exited(ev Exited) {
 		return
 	}
 	delete(c.containers, ev.Container)
+	c.dropLapsedKill(t)
 	if ev.Reason == offer.ReasonDiskFailed && t.kill != nil { // the kill explains its end
 		ev.Reason, ev.Message = offer.ReasonNone, ""
 	}

@@ -22,6 +22,10 @@ type killing struct {
 	timer       timer
 
 	replayed bool // begun by an earlier run of the slave
+	// limitOnly means that nothing but the time limit wants the task ended.
+	limitOnly bool
+	// lapsed means that the task had exited before its time limit. The journal still has the kill.
+	lapsed bool
 
 	signalAt time.Time // the end of the stop delay
 	delayed  bool      // timer runs until signalAt
@@ -62,14 +66,18 @@ func (c *Core) killTask(t *task, grace time.Duration, reason offer.Reason, text 
 	if t.state.Terminal() {
 		return
 	}
+	c.dropLapsedKill(t)
 	signalAt, at := c.killTimes(t, grace)
 	if t.kill != nil {
+		if reason != offer.ReasonMaxCompletionTimeReached {
+			t.kill.limitOnly = false
+		}
 		if !at.Before(t.kill.at) {
 			return
 		}
 		t.kill.at = at
 	} else {
-		t.kill = &killing{at: at, reason: reason, text: text}
+		t.kill = &killing{at: at, reason: reason, text: text, limitOnly: reason == offer.ReasonMaxCompletionTimeReached}
 		t.kill.timer.kind, t.kill.timer.task = timerKill, t
 		c.endChecks(t)
 	}
@@ -108,7 +116,7 @@ func (c *Core) performKill(t *task, grace time.Duration) {
 		}
 		c.armExecutorDeadline(t)
 	case phaseStarting:
-		c.emit(Kill{Container: t.container}) // cancels the start; a process that still appears gets its grace
+		c.emitKill(t, false) // cancels the start; a process that still appears gets its grace
 	case phaseRunning:
 		c.signalTask(t)
 	}
@@ -129,8 +137,12 @@ func (c *Core) signalTask(t *task) {
 		return
 	}
 	k.signalled = true
-	c.emit(Kill{Container: t.container})
+	c.emitKill(t, false)
 	c.reportKilling(t)
+}
+
+func (c *Core) emitKill(t *task, force bool) {
+	c.emit(Kill{Container: t.container, Force: force, KeepStoring: t.mayHaveEndedInTime()})
 }
 
 func (c *Core) reportKilling(t *task) {
@@ -144,7 +156,7 @@ func (c *Core) sendSigkill(t *task) {
 		return
 	}
 	t.kill.sigkillSent = true
-	c.emit(Kill{Container: t.container, Force: true})
+	c.emitKill(t, true)
 	c.timers.arm(&t.kill.timer, c.now.Add(sigkillInterval))
 }
 

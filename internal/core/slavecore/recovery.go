@@ -240,6 +240,7 @@ func (c *Core) replayKilled(r *Killed) {
 		grace = r.Policy.Duration()
 	}
 	k := &killing{at: c.now.Add(grace), grace: grace, reason: r.Reason, replayed: true}
+	k.limitOnly = r.Reason == offer.ReasonMaxCompletionTimeReached
 	k.timer.kind, k.timer.task = timerKill, t
 	t.kill = k
 }

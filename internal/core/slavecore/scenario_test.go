@@ -160,6 +160,8 @@ func (w *world) runSlave(cmd string, a args) bool {
 			ev.Reason, ev.Error = offer.ReasonLeaseExpired, "its lease ran out before it was started"
 		}
 		w.step(ev)
+	case "storing":
+		w.step(Storing{Container: w.conts[a.pos(0)], Unsignalled: a.has("unsignalled")})
 	case "exited":
 		ev := Exited{Container: w.conts[a.pos(0)], Known: !a.has("unknown"), Exit: offer.Exit{Code: a.num("code", 0), Signal: a.num("signal", 0)}}
 		ev.Stderr = a.str("stderr", "")

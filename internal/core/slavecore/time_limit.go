@@ -26,3 +26,37 @@ func (c *Core) killAtTimeLimit(t *task) {
 	}
 	c.killTask(t, grace, offer.ReasonMaxCompletionTimeReached, text)
 }
+
+// mayHaveEndedInTime reports whether only the time limit kills a task that a restarted slave has yet
+// to find running.
+func (t *task) mayHaveEndedInTime() bool {
+	adopting := t.phase == phaseStarting && t.state != offer.Staging
+	return t.kill.limitOnly && adopting
+}
+
+// handleStoring lifts the time limit of a command that has exited in time. The limit may have begun
+// a kill already, if it passed while the slave was down.
+func (c *Core) handleStoring(ev Storing) {
+	ct := c.containers[ev.Container]
+	if ct == nil || ct.task == nil {
+		return
+	}
+	t := ct.task
+	c.timers.stop(t.completion)
+
+	switch {
+	case t.kill == nil:
+	case t.mayHaveEndedInTime() && !t.stoppedBySignal(&Exited{Unsignalled: ev.Unsignalled}):
+		t.kill.lapsed = true
+	case t.phase == phaseStarting: // the kill may have spared the wait so far
+		t.kill.limitOnly = false
+		c.emitKill(t, false)
+	}
+}
+
+func (c *Core) dropLapsedKill(t *task) {
+	if t.kill != nil && t.kill.lapsed {
+		c.timers.stop(&t.kill.timer)
+		t.kill = nil
+	}
+}

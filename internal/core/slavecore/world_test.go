@@ -219,6 +219,10 @@ func (w *world) perform(e Effect) {
 	case Adopt:
 		p("adopt %s task=%s executor=%s", w.name('c', e.Container), e.Task, e.Executor)
 	case Kill:
+		if e.KeepStoring {
+			p("signal %s sure=%v, but keep storing", w.name('c', e.Container), e.Force)
+			break
+		}
 		p("signal %s sure=%v", w.name('c', e.Container), e.Force)
 	case Signal:
 		p("signal %s number=%d all=%v once=%v", w.name('c', e.Container), e.Signal.Number, e.Signal.All, e.Once)

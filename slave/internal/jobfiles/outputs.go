@@ -26,11 +26,16 @@ const logsTimeout = 20 * time.Second
 // killedTimeout bounds the upload of a killed task's outputs, since other work may wait for its room.
 const killedTimeout = 20 * time.Second
 
+// Stores reports whether a container's end waits for the file store.
+func (s *Store) Stores(container string) bool { return s.of(container).stores() }
+
+func (t *taskFiles) stores() bool { return t != nil && (len(t.Outputs) > 0 || t.Logs) }
+
 // AfterStoring calls report once what a task leaves is stored, which may be later and on another
 // goroutine. If the slave stops first, its next run adopts the container and comes here again.
 func (s *Store) AfterStoring(ev *slavecore.Exited, report func()) {
 	t := s.of(ev.Container)
-	if t == nil || len(t.Outputs) == 0 && !t.Logs {
+	if !t.stores() {
 		report()
 		return
 	}
