@@ -161,13 +161,35 @@ func (c *client) watch(ctx context.Context, name string, filter Filter, yield fu
 	}
 }
 
-// list returns the objects that are wanted, sorted by name.
-func (c *client) list(ctx context.Context, filter Filter, wanted func(name string) bool) ([]kindapi.Object, error) {
+// list returns the objects that match a filter and follow a name, sorted by name. A limit of zero
+// means none.
+func (c *client) list(ctx context.Context, filter Filter, after string, limit int) ([]kindapi.Object, error) {
+	objects := []kindapi.Object{}
+	s := core.Selection{Labels: maps.Clone(filter.Labels), Prefix: filter.Prefix, Owner: filter.Owner, After: after, Limit: limit}
+	for {
+		reply, err := c.call(ctx, core.Request{Verb: core.List, Selection: s})
+		if err != nil && strings.Contains(err.Error(), core.UnknownVerb) {
+			return c.listByWatch(ctx, filter, after, limit)
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		objects = append(objects, reply.Objects...)
+		if !reply.More || len(objects) == limit {
+			return objects, nil
+		}
+		s.After, s.Limit = objects[len(objects)-1].Name, max(limit-len(objects), 0)
+	}
+}
+
+// listByWatch is list under an older leader, which can only send all objects.
+func (c *client) listByWatch(ctx context.Context, filter Filter, after string, limit int) ([]kindapi.Object, error) {
 	found := map[string]*kindapi.Object{}
 	err := c.watch(ctx, "", filter, func(e kindapi.Event) bool {
 		if e.Type == kindapi.Deleted {
 			delete(found, e.Object.Name)
-		} else if e.Type == kindapi.Changed && wanted(e.Object.Name) {
+		} else if e.Type == kindapi.Changed && e.Object.Name > after {
 			found[e.Object.Name] = e.Object
 		}
 		return e.Type != kindapi.Synced
@@ -175,8 +197,13 @@ func (c *client) list(ctx context.Context, filter Filter, wanted func(name strin
 	if err != nil {
 		return nil, err
 	}
-	objects := make([]kindapi.Object, 0, len(found))
-	for _, name := range slices.Sorted(maps.Keys(found)) {
+
+	names := slices.Sorted(maps.Keys(found))
+	if limit > 0 && limit < len(names) {
+		names = names[:limit]
+	}
+	objects := make([]kindapi.Object, 0, len(names))
+	for _, name := range names {
 		objects = append(objects, *found[name])
 	}
 	return objects, nil

@@ -26,12 +26,11 @@ func (release4Leader) send(q core.Request, replies chan<- core.Reply) (forget fu
 
 func TestClient_UnderALeaderOfRelease4(t *testing.T) {
 	c := &client{instance: release4Leader{}}
-	all := func(string) bool { return true }
-	objects, err := c.list(t.Context(), Filter{Prefix: "a"}, all)
+	objects, err := c.list(t.Context(), Filter{Prefix: "a"}, "", 0)
 	require.NoError(t, err)
 	require.Len(t, objects, 1)
 
-	_, err = c.list(t.Context(), Filter{Labels: map[string]string{"repo": "web"}}, all)
+	_, err = c.list(t.Context(), Filter{Labels: map[string]string{"repo": "web"}}, "", 0)
 	require.ErrorContains(t, err, "does not know labels", "an empty list would be wrong")
 	_, err = c.call(t.Context(), core.Request{Verb: core.SendEvent})
 	require.ErrorContains(t, err, "upgrade or stop it")

@@ -146,9 +146,21 @@ func (c *Controller[Spec, Status]) List(ctx context.Context) ([]Object[Spec, Sta
 	return c.Select(ctx, Filter{})
 }
 
-// Select is List for the objects that match a filter.
+// Select is List for the objects that match a filter. The leading instance sends only those.
 func (c *Controller[Spec, Status]) Select(ctx context.Context, filter Filter) ([]Object[Spec, Status], error) {
-	all, err := c.client.list(ctx, filter, func(string) bool { return true })
+	return c.several(c.client.list(ctx, filter, "", 0))
+}
+
+// SelectPage is Select for up to limit objects whose names sort behind after. Begin with an empty
+// after, and go on with the last name of each page until one is shorter than limit.
+func (c *Controller[Spec, Status]) SelectPage(ctx context.Context, filter Filter, after string, limit int) ([]Object[Spec, Status], error) {
+	if limit < 1 {
+		return nil, invalid("SelectPage: limit %d: is out of range (allowed: 1 or more)", limit)
+	}
+	return c.several(c.client.list(ctx, filter, after, limit))
+}
+
+func (c *Controller[Spec, Status]) several(all []kindapi.Object, err error) ([]Object[Spec, Status], error) {
 	var objects []Object[Spec, Status]
 	for i := range all {
 		o, _ := c.kind.object(&all[i])

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/internal/calendar"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/jsonvalue"
 )
 
@@ -22,6 +24,13 @@ func Revision(values ...any) string {
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:5])
+}
+
+// CheckTask returns the error with which [Pass.Start] would refuse a task. Call it in Kind.Validate,
+// so that a bad spec is refused instead of making every pass fail. It does not check access rights.
+func CheckTask(t launcher.Task) error {
+	_, err := core.Template{Task: &t}.Checked()
+	return err
 }
 
 // A Crontab is a schedule. The zero value has no times.

@@ -140,7 +140,8 @@ func (a *api) sees(x exchange, name string) bool {
 
 func (a *api) get(x exchange) error {
 	if x.name == "" {
-		objects, err := a.client.list(x.ctx, x.filter, func(name string) bool { return a.sees(x, name) })
+		objects, err := a.client.list(x.ctx, x.filter, "", 0)
+		objects = slices.DeleteFunc(objects, func(o kindapi.Object) bool { return !a.sees(x, o.Name) })
 		return x.finish(http.StatusOK, kindapi.List{Kind: a.in.core.Kind, Objects: objects}, err)
 	}
 	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Get, Name: x.name})
@@ -316,9 +317,35 @@ func writeError(w http.ResponseWriter, err error) {
 	if !refused {
 		r = offer.Refuse(offer.ReasonNotLeader, err.Error()+"; a change may still be made")
 	}
-	status := map[offer.Reason]int{offer.ReasonInvalidField: http.StatusBadRequest, offer.ReasonUnknownID: http.StatusNotFound,
-		offer.ReasonConditionFailed: http.StatusConflict, offer.ReasonInUse: http.StatusConflict, offer.ReasonForbidden: http.StatusForbidden,
-		offer.ReasonUnsupported: http.StatusConflict, offer.ReasonTooLarge: http.StatusRequestEntityTooLarge,
-		offer.ReasonLimitReached: http.StatusTooManyRequests}[r.Reason]
-	writeJSON(w, cmp.Or(status, http.StatusServiceUnavailable), kindapi.Error{Error: r.Message, Reason: r.Reason})
+	writeJSON(w, HTTPStatus(r), kindapi.Error{Error: r.Message, Reason: r.Reason})
+}
+
+// HTTPStatus returns the status with which the REST API answers an error of the Controller's methods,
+// for a handler of your own: 400 for an invalid spec, 404 for ErrNotFound, 409 for ErrConflict or an
+// object that cannot be changed now, 413 and 429 at a limit, and 200 for nil. After 503 the outcome of
+// a change is unknown.
+func HTTPStatus(err error) int {
+	if err == nil {
+		return http.StatusOK
+	}
+	r, refused := errors.AsType[*offer.Refusal](err)
+	if !refused {
+		return http.StatusServiceUnavailable
+	}
+
+	switch r.Reason {
+	case offer.ReasonInvalidField:
+		return http.StatusBadRequest
+	case offer.ReasonForbidden:
+		return http.StatusForbidden
+	case offer.ReasonUnknownID:
+		return http.StatusNotFound
+	case offer.ReasonConditionFailed, offer.ReasonInUse, offer.ReasonUnsupported:
+		return http.StatusConflict
+	case offer.ReasonTooLarge:
+		return http.StatusRequestEntityTooLarge
+	case offer.ReasonLimitReached:
+		return http.StatusTooManyRequests
+	}
+	return http.StatusServiceUnavailable
 }

@@ -193,6 +193,7 @@ func (k *Kind[S, T]) call(p *Pass) (err error) {
 	}
 	if err == nil && !in.Deleting {
 		p.noteSuccessors()
+		p.checkDeleteAfter()
 	}
 	if err = cmp.Or(p.err, err); err == nil {
 		r.Status, err = encode("status", &o.Status)

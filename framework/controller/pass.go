@@ -12,7 +12,10 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-const maxRevisionBytes = 128
+const (
+	maxRevisionBytes = 128
+	maxDeleteAfter   = 10 * 365 * 24 * time.Hour
+)
 
 // A Task is the record of one key: a task or a group, through all its attempts. Do not change what its
 // slices and pointers refer to.
@@ -285,6 +288,28 @@ func (p *Pass) Wake(at time.Time) {
 	const longest = time.Hour // timers do not follow a clock that is set
 	if after := min(max(at.Sub(p.in.Now), 1), longest); !at.IsZero() && (p.result.WakeAfter == 0 || after < p.result.WakeAfter) {
 		p.result.WakeAfter = after
+	}
+}
+
+// DeleteAfter deletes the object once its passes have asked for that throughout d, both by the date
+// and in the controller's running time. Zero means at once. A pass that does not ask, or a new spec,
+// starts the count again. The deletion begins within a minute of that time, and runs Finalize.
+//
+// It never destroys volumes: the pass fails if a key has some, unless the pass wipes it.
+func (p *Pass) DeleteAfter(d time.Duration) {
+	if d < 0 || d > maxDeleteAfter {
+		p.fail("DeleteAfter %v: is out of range (allowed: 0 to 10 years)", d)
+	}
+	p.result.DeleteAfter = &d
+}
+
+// checkDeleteAfter ends a pass. The core checks again, since the object may adopt volumes before the commit.
+func (p *Pass) checkDeleteAfter() {
+	if p.result.DeleteAfter == nil {
+		return
+	}
+	if key, has := p.result.KeepsVolumes(p.in.Volumes); has {
+		p.fail("%v", core.VolumesOutlast(key))
 	}
 }
 

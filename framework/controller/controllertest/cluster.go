@@ -68,6 +68,7 @@ type harness struct {
 
 	invariants []invariant
 	troubled   bool
+	ageDecided bool      // see maybeAge
 	killAt     time.Time // from when a commit may kill the leader
 	failed     bool
 }

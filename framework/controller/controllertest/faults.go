@@ -1,6 +1,7 @@
 package controllertest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework/frameworktest"
@@ -12,10 +13,14 @@ import (
 //   - one slave joins;
 //   - every two minutes or so, a machine loses power and a slave is drained.
 //
+// Some rules depend on a task's age. So for about one seed in four, the first Trouble that finds an
+// endless task running begins with two calm hours, unless Faults is Calm.
+//
 // The steps are called in order, at random moments. They may call Apply, Delete, Set, Send and Deploy,
 // and must not let time pass. Trouble returns when their changes are stored.
 func (c *Cluster[Spec, Status]) Trouble(d time.Duration, steps ...func()) {
 	c.t.Helper()
+	c.maybeAge()
 	for i, step := range steps {
 		share := d / time.Duration(len(steps))
 		c.After(time.Duration(i)*share+c.upTo(share), step)
@@ -37,6 +42,20 @@ func (c *Cluster[Spec, Status]) Trouble(d time.Duration, steps ...func()) {
 	c.Cluster.Trouble(d)
 	c.troubled = false
 	c.awaitRequests()
+}
+
+// maybeAge lets endless tasks grow old. It draws no random number, so other seeds keep their stories.
+func (c *harness) maybeAge() {
+	c.t.Helper()
+	isService := func(p frameworktest.Process) bool { return p.Task.Endless && p.Ended.IsZero() }
+	if c.ageDecided || c.cfg.Cluster.Faults == frameworktest.Calm || !slices.ContainsFunc(c.instances[0].process.Processes(), isService) {
+		return
+	}
+
+	c.ageDecided = true
+	if c.Hash()%4 == 0 {
+		c.Run(2 * time.Hour)
+	}
 }
 
 const maxDowntime = 20 * time.Second

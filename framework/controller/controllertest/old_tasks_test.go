@@ -96,3 +96,15 @@ func TestOldService_OutlivesAReplacementThatIsNotReady(t *testing.T) {
 		})
 	}
 }
+
+func TestTrouble_MeetsOldAndYoungTasks(t *testing.T) {
+	met := map[bool]int{}
+	Run(t, service(func(*launcher.Task) {}), Config{Cluster: frameworktest.Config{Seeds: 8}}, func(c *cluster) {
+		c.Apply("a", spec{})
+		c.Eventually("it runs", func() bool { return len(c.Live("a")) == 1 })
+		began := c.Now()
+		c.Trouble(time.Minute, func() { met[c.Now().Sub(began) > time.Hour]++ })
+		c.Eventually("one runs and is ready", func() bool { return len(c.Live("a")) == 1 && c.Tasks("a")[0].Ready })
+	})
+	require.Len(t, met, 2)
+}

@@ -55,6 +55,8 @@ type Edits struct {
 	Protect *int
 	// Wake is the time until the pass that was asked for, and an hour at most; zero for none.
 	Wake time.Duration
+	// DeleteAfter is nil if it was not called.
+	DeleteAfter *time.Duration
 	// Finalized means that Finalize is done.
 	Finalized bool
 	// Partial means that these are only the first edits, and that the status has stayed as it was; see
@@ -97,6 +99,7 @@ func Pass[Spec, Status any](t testing.TB, kind controller.Kind[Spec, Status], o 
 	}
 	o.Status = status
 	edits := Edits{Stops: r.Stops, Wipes: r.Wipes, Taken: r.Taken, Protect: r.Protect, Wake: r.WakeAfter, Finalized: r.Finalized, Partial: r.Partial}
+	edits.DeleteAfter = r.DeleteAfter
 	for _, s := range r.Starts {
 		edits.Starts = append(edits.Starts, Start{s.Key, s.Revision, s.Task, s.Group})
 	}

@@ -71,6 +71,7 @@ type Core struct {
 	drainTimer *timer
 	slaves     slaveList
 	departures departures
+	expiry     expiry
 	survey     survey
 	accounts   accounts
 	changes    changeLog

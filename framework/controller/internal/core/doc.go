@@ -18,6 +18,7 @@
 //   - template.go: the task that the launcher gets: its ID, set, budget and retries.
 //   - task.go: applying outcomes; when a task is ready, and when its record is dropped.
 //   - departure.go: when the tasks of departed slaves are forgotten.
+//   - expiry.go: when an object is deleted at the request of its passes.
 //   - slave_index.go: which tasks a drain concerns.
 //   - volume_survey.go: when a task gets new volumes, adopts orphaned ones, or waits.
 //   - volume_rival.go: what follows when a key has later volumes than its record names.
@@ -26,6 +27,7 @@
 //   - usage.go: the limits on objects, tasks and bytes, and each owner's share.
 //   - store.go: the stored format; loading; which objects are frozen.
 //   - watch.go: the changes since a cursor.
+//   - list.go: the pages of selected objects.
 //   - problems.go: what counts as a crash loop or a stuck deletion; the metrics.
 //   - view.go: objects as passes and clients see them.
 //   - event.go: the events and effects.

@@ -25,8 +25,14 @@ func (c *Core) commitPass(o *object, r *Result, share *Share) {
 		return
 	}
 	next, changed := c.recordAfter(o, r, share)
+	if !r.Partial {
+		if err := c.planExpiry(o, r, &next); err != nil {
+			c.failPass(o, err.Error())
+			return
+		}
+	}
 	changes := o.stopEntries(r)
-	if changed {
+	if changed || next.Deleting != o.Deleting || !next.ExpiringSince.Equal(o.ExpiringSince) {
 		changes = append(changes, entry(objectPrefix+o.name, &next))
 	}
 	inbox := o.inbox.without(r.Taken)
@@ -182,6 +188,7 @@ func (c *Core) newTaskID(o *object, key string) offer.TaskID {
 // applyPass carries out a pass that is stored.
 func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	budgetChanged := next.Protect != o.Protect
+	expired := next.Deleting && !o.Deleting
 	o.Record = next
 	if budgetChanged {
 		c.effect(SetBudget(o.budget()))
@@ -199,7 +206,7 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	})
 	c.kill(o, kills)
 	o.eachStopped(r, func(t *task, _ bool) { c.settle(o, t) })
-	if r.Edits()+len(r.Taken) > 0 || r.Finalized {
+	if r.Edits()+len(r.Taken) > 0 || r.Finalized || expired {
 		c.schedulePass(o)
 	}
 	c.publish(o)

@@ -56,6 +56,8 @@ type Result struct {
 	Protect    *int
 	// WakeAfter is the time until the next pass; zero for none.
 	WakeAfter time.Duration
+	// DeleteAfter is nil unless the pass has asked for the object's deletion.
+	DeleteAfter *time.Duration
 	// Finalized is set when Finalize is done.
 	Finalized bool
 	// Unnamed has the keys of the tasks that the pass has not asked for.
@@ -72,6 +74,8 @@ type passState struct {
 	delay    *timer    // of its backoff or its rate limit
 	refilled time.Time // when it has passBurst passes again
 	unnamed  []*task   // by its last successful pass, and tied to slaves
+
+	deleteAfter *time.Duration // of its last successful pass
 
 	err          string  // of the last pass
 	denied       *Caller // the sender whose rights are the cause of err, if any

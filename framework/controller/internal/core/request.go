@@ -32,6 +32,8 @@ const (
 
 	SetValue  Verb = "value"
 	SendEvent Verb = "event"
+	// List returns a page of the Selection. Release 8 and earlier ones refuse it.
+	List Verb = "list"
 	// ApplyWithMetadata is Apply under a name that release 4 refuses, since it would ignore Labels and UID.
 	ApplyWithMetadata Verb = "apply with metadata"
 	// ApplyAwaitingData is Apply, except that an object which it creates starts no task on empty volumes.
@@ -85,6 +87,10 @@ type Request struct {
 	Input, EventID string          `json:",omitempty"`
 	Payload        json.RawMessage `json:",omitempty"`
 
+	Selection Selection `json:",omitzero"`
+	// Key limits the tasks of a Get to one key. Older leaders ignore it.
+	Key string `json:",omitempty"`
+
 	Cursor Cursor
 	// Wait delays an answer without changes for up to PollTime.
 	Wait bool
@@ -99,10 +105,13 @@ type Reply struct {
 	kindapi.Applied
 	Stopped bool `json:",omitempty"` // no task has the held volumes
 
+	Objects []kindapi.Object `json:",omitempty"`
+	Log     *offer.LogRef    `json:",omitempty"` // of the Key's last attempt
+
 	Events []kindapi.Event
 	Cursor Cursor
 	// Reset means that the request's cursor was not valid, so that Events begin with all objects.
-	// More means that further events are ready.
+	// More means that further events or objects are ready.
 	Reset, More bool
 	// HasMetadata means that Events have the objects' labels and UIDs, which release 4 leaves out.
 	HasMetadata bool `json:",omitempty"`
@@ -117,6 +126,8 @@ func (c *Core) handleRequest(ask Asked) {
 	o, _ := c.objects.Get(q.Name)
 	var reply Reply
 	switch {
+	case q.Verb == List:
+		reply = c.list(&q.Selection)
 	case !q.Verb.Writes() && q.Verb != Get && q.Verb != Changes:
 		reply.Err = c.refusal(offer.ReasonUnsupported, q.Name, "%s %.20q", UnknownVerb, q.Verb)
 	case !ValidName(q.Name) && (q.Verb != Changes || q.Name != ""):
@@ -126,9 +137,11 @@ func (c *Core) handleRequest(ask Asked) {
 		return
 	case q.Verb == Get && (o == nil || o.Generation == 0):
 		reply.Err = c.refusal(offer.ReasonUnknownID, q.Name, "does not exist")
+	case q.Verb == Get && q.Key != "":
+		reply = c.describeKey(o, q.Key)
 	case q.Verb == Get:
 		reply.Object = c.describe(o, &o.Record)
-		reply.Object.Tasks = c.describeTasks(o)
+		reply.Object.Tasks = c.describeTasks(o.tasksByAge())
 		reply.Object.Values, reply.Object.Events = o.listInputs()
 	case o != nil && len(o.requests) >= maxRequests:
 		reply.Err = c.refusal(offer.ReasonLimitReached, q.Name, "too many changes are waiting (allowed: %d)", maxRequests)

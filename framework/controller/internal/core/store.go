@@ -21,6 +21,7 @@ const (
 	wipePrefix     = "destroy/"  // TASK-ID: a wipeRecord
 	epochKey       = "epoch"     // a recent leader epoch
 	eventPrefix    = "event/"    // NAME: an inbox
+	expiryKey      = "expiry"    // a runclock.Clock
 	objectPrefix   = "object/"   // NAME: a Record
 	taskPrefix     = "task/"     // NAME/KEY: a taskRecord; NAME/~meta: a storedMetadata
 	templatePrefix = "template/" // NAME/KEY: a Template
@@ -53,6 +54,8 @@ type Record struct {
 	AwaitsData bool `json:",omitempty"`
 	// OwnBytes and AllBytes are those of the Share at the last Start, and bound its tasks' results.
 	OwnBytes, AllBytes int `json:",omitempty"`
+	// ExpiringSince is when passes began to ask for DeleteAfter. Older programs drop it.
+	ExpiringSince time.Time `json:",omitzero"`
 	// Requests has the IDs of the last changes, so that one which is repeated is not applied again.
 	Requests []string `json:",omitempty"`
 }
@@ -253,6 +256,8 @@ func (c *Core) loadEntry(l *loader, e keyvalue.Entry) {
 	switch prefix + "/" {
 	case absenceKey + "/":
 		c.loadAbsences(e.Value)
+	case expiryKey + "/":
+		c.loadExpiryClock(e.Value)
 	case wipePrefix:
 		var w wipeRecord
 		if json.Unmarshal(e.Value, &w) == nil && c.now.Sub(w.Since) < wipeFor {

@@ -119,8 +119,18 @@ func (c *Core) describe(o *object, r *Record) kindapi.Object {
 	return d
 }
 
-func (c *Core) describeTasks(o *object) (rows []kindapi.Task) {
-	for _, t := range o.tasksByAge() {
+// describeKey answers with nothing but the task of one key, if that has any.
+func (c *Core) describeKey(o *object, key string) (reply Reply) {
+	if t, _ := o.tasks.Get(key); t != nil && !t.Idle {
+		reply.Object.Tasks = c.describeTasks([]*task{t})
+		m := &t.Members[0]
+		reply.Log = &offer.LogRef{Task: m.At.Task, Stored: offer.StoredFilesOf(m.Data).Logs}
+	}
+	return reply
+}
+
+func (c *Core) describeTasks(tasks []*task) (rows []kindapi.Task) {
+	for _, t := range tasks {
 		ready, draining := t.ready(), c.draining(t)
 		for i := 0; i < len(t.Members) && len(rows) < maxListedTasks; i++ {
 			m, at := &t.Members[i], t.place(i)

@@ -89,9 +89,7 @@ func (c *Core) answerPoll(p *poll, must bool) bool {
 			if o, _ := c.objects.Get(name); o != nil && o.Generation > 0 && o.sequence == sequence {
 				e = kindapi.Event{Type: kindapi.Changed, Object: new(c.describe(o, &o.Record))}
 			}
-			// JSON may write a byte of text as six.
-			size += 1024 + len(e.Object.Spec) + len(e.Object.Status) + 6*len(e.Object.Error) + 84*len(e.Object.Volumes)
-			size += len(e.Object.Labels) * (88 + 6*maxLabelBytes)
+			size += encodedSize(e.Object)
 			if size > pageBytes && len(reply.Events) > 0 {
 				reply.More = true
 				return false

@@ -1,0 +1,118 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/offer"
+)
+
+// A countingLeader passes requests to a simulated leader, and counts the objects in its replies.
+type countingLeader struct {
+	*sim
+	old              bool // it does not know core.List
+	objects, replies int
+}
+
+func (l *countingLeader) send(q core.Request, replies chan<- core.Reply) (forget func()) {
+	if l.old && q.Verb == core.List {
+		q.Verb = "a later verb"
+	}
+	reply := l.do(q)
+	l.objects += len(reply.Objects) + len(reply.Events)
+	l.replies++
+	offerReply(replies, reply)
+	return func() {}
+}
+
+func TestSelect_FiltersAndPagesAtTheLeader(t *testing.T) {
+	leader := &countingLeader{sim: simulate(t, 1, scriptKind())}
+	c, err := New(scriptKind(), Config{})
+	require.NoError(t, err)
+	c.client.attach(leader)
+	for i, name := range strings.Fields("a a1 a2 a3 a4 a5 b b1") {
+		large := script{Command: strings.Repeat("x", 250<<10)} // four fill a reply
+		_, err := c.ApplyWith(t.Context(), name, large, ApplyOptions{Labels: map[string]string{"odd": fmt.Sprint(i%2 == 1)}})
+		require.NoError(t, err)
+	}
+
+	odd := map[string]string{"odd": "true"}
+	for _, tc := range []struct {
+		filter      Filter
+		after       string
+		limit       int
+		want        string
+		wantReplies int
+	}{
+		{Filter{}, "", 100, "a a1 a2 a3 a4 a5 b b1", 2},
+		{Filter{}, "a", 5, "a1 a2 a3 a4 a5", 2},
+		{Filter{}, "a25", 2, "a3 a4", 1},
+		{Filter{Prefix: "b"}, "", 100, "b b1", 1},
+		{Filter{Prefix: "a", Labels: odd}, "a1", 100, "a3 a5", 1},
+		{Filter{Prefix: "a"}, "b", 100, "", 1},
+		{Filter{Labels: map[string]string{"other": ""}}, "", 100, "", 1},
+		{Filter{Owner: "nobody"}, "", 100, "", 1},
+	} {
+		for _, old := range []bool{false, true} {
+			*leader = countingLeader{sim: leader.sim, old: old}
+			page, err := c.SelectPage(t.Context(), tc.filter, tc.after, tc.limit)
+			require.NoError(t, err)
+			var names []string
+			for _, o := range page {
+				names = append(names, o.Name)
+			}
+
+			require.Equal(t, tc.want, strings.Join(names, " "), "%+v, old leader: %v", tc, old)
+			if !old {
+				require.Equal(t, len(page), leader.objects, "%+v", tc)
+				require.Equal(t, tc.wantReplies, leader.replies, "%+v", tc)
+			}
+		}
+	}
+
+	_, err = c.SelectPage(t.Context(), Filter{}, "", 0)
+	require.ErrorContains(t, err, "limit 0")
+}
+
+func TestHTTPStatus(t *testing.T) {
+	c, err := New(scriptKind(), Config{})
+	require.NoError(t, err)
+	c.client.attach(&countingLeader{sim: simulate(t, 1, scriptKind())})
+	statusOf := func(_ scripted, err error) int { return HTTPStatus(err) }
+
+	require.Equal(t, http.StatusNotFound, statusOf(c.Get(t.Context(), "a")))
+	require.Equal(t, http.StatusBadRequest, statusOf(c.Apply(t.Context(), "a", script{Gang: -1})))
+	require.Equal(t, http.StatusOK, statusOf(c.Apply(t.Context(), "a", script{})))
+	require.Equal(t, http.StatusConflict, statusOf(c.ApplyIf(t.Context(), "a", 0, script{})))
+	require.Equal(t, http.StatusTooManyRequests, HTTPStatus(errors.Join(offer.Refuse(offer.ReasonLimitReached, "wrapped"))))
+	require.Equal(t, http.StatusServiceUnavailable, HTTPStatus(context.DeadlineExceeded))
+}
+
+func TestCheckTask_AgreesWithStart(t *testing.T) {
+	for says, edit := range map[string]func(*launcher.Task){
+		"":                func(*launcher.Task) {},
+		"Files":           func(t *launcher.Task) { t.Task.Files = &offer.Files{Outputs: []string{"../up"}} },
+		"with a store":    func(t *launcher.Task) { t.Held = true },
+		"in a warm call,": func(t *launcher.Task) { *t = warmCallWithPort() },
+	} {
+		task := script{Volume: true}.task()
+		edit(&task)
+		p := newPass(core.Input{})
+		p.Start("main", "", task)
+
+		if err := CheckTask(task); says == "" {
+			require.NoError(t, errors.Join(err, p.err))
+		} else {
+			require.ErrorContains(t, err, says)
+			require.ErrorContains(t, p.err, err.Error())
+		}
+	}
+}
