@@ -50,6 +50,8 @@ var stories = map[string]story{
 	"jobs":                {play: playJobs, recovers: true},
 	"store":               {play: playStore, direct: true},
 	"controller":          {play: playController, recovers: true},
+	"migration":           {play: playMigration, recovers: true},
+	"funcs":               {play: playFuncs, recovers: true},
 	"chronos":             {play: playChronos},
 	"marathon":            {play: playMarathon},
 	"authorize":           {play: playAuthorize},
@@ -168,7 +170,7 @@ func TestPanicInChild(t *testing.T) {
 		t.Skip("TestCarelessHost starts it")
 	}
 	inRequest := slices.Contains([]string{"isolation.Attacher.Attach", "isolation.Execer.Exec", "isolation.Session.Wait"}, callback)
-	inController := name == "controller" || name == "storeOfController"
+	inController := name == "controller" || name == "migration" || name == "storeOfController"
 	if h := stories[name].run(t, callback, panics); inController || inRequest {
 		require.NoError(t, h.failure)
 	} else {

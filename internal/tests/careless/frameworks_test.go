@@ -2,10 +2,13 @@ package careless
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"sync/atomic"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos"
@@ -71,9 +74,39 @@ func playController(h *host) {
 	h.callAs(of+"Get", c.Get, "x")
 	h.callAs(of+"List", c.List)
 	h.callAs(of+"Select", c.Select, controller.Filter{Labels: team()})
+	h.callAs(of+"SelectPage", c.SelectPage, controller.Filter{Labels: team()}, "", 1)
 	h.callAs(of+"Tasks", c.Tasks, "x")
 	h.until("the deletion", func() bool { return c.Delete(h.ctx, "x", controller.DeleteOptions{}) == nil })
 	h.await("controller.Kind.Finalize")
+}
+
+// playMigration has a second build take over the first one's object.
+func playMigration(h *host) {
+	h.startMaster()
+	serve := func(ctx context.Context, kind controller.Kind[int, int]) *controller.Controller[int, int] {
+		kind.Name = "careless"
+		kind.Reconcile = func(*controller.Object[int, int], *controller.Pass) error { return nil }
+		c, err := controller.New(kind, controller.Config{})
+		require.NoError(h, err)
+		h.watch(c)
+		h.run(func(context.Context) error {
+			cfg := h.frameworkConfig()
+			cfg.StandBy = true
+			return c.Serve(ctx, service.Env{Framework: cfg, Store: store.InCluster()})
+		})
+		return c
+	}
+
+	ctx, stopOld := context.WithCancel(h.ctx)
+	_, err := serve(ctx, controller.Kind[int, int]{}).Apply(ctx, "x", 1)
+	stopOld()
+	require.NoError(h, err)
+
+	serve(h.ctx, controller.Kind[int, int]{Version: 1, Migrate: func(_ int, spec, status json.RawMessage) (int, int, error) {
+		return 2, 0, h.done("controller.Kind.Migrate", spec, status)
+	}})
+	h.await("controller.Kind.Migrate")
+	h.pass(5 * time.Second)
 }
 
 type notifier struct{ h *host }

@@ -181,6 +181,25 @@ func playInstances(h *host) {
 	h.await(of + "WatchSlaves")
 }
 
+func playFuncs(h *host) {
+	h.startCluster()
+	launched := false
+	h.startSession(h.frameworkConfig(), framework.Funcs{
+		OnOffers: func(_ context.Context, s session, offers []offer.Offer) (err error) {
+			if !launched {
+				launched = true
+				err = s.Launch(offers[0], newTask("a"))
+			}
+			h.at("framework.Funcs.OnOffers", offers)
+			return err
+		},
+		OnStatus: func(_ context.Context, _ session, st offer.Status) error {
+			return h.done("framework.Funcs.OnStatus", st)
+		},
+	})
+	h.await("framework.Funcs.OnStatus")
+}
+
 type detector struct{ h *host }
 
 func (d detector) Detect(ctx context.Context, previous election.Peer) (election.Peer, error) {

@@ -104,12 +104,12 @@ var (
 	functions = task.Funcs(step, workflow)
 )
 
+type daemonSpec struct{ Endless bool }
+
 // daemon starts one task, and leaves its retries to the launcher.
-var daemon = controller.Kind[struct{}, struct{}]{Name: "daemon",
-	Reconcile: func(_ *controller.Object[struct{}, struct{}], p *controller.Pass) error {
-		if _, exists := p.Task("main"); !exists {
-			p.Start("main", "1", launcher.Task{Task: offer.Task{Command: &offer.Command{Shell: true, Value: "serve object"},
-				Resources: resource.Must("cpus:0.1;mem:32")}})
-		}
+var daemon = controller.Kind[daemonSpec, struct{}]{Name: "daemon",
+	Reconcile: func(o *controller.Object[daemonSpec, struct{}], p *controller.Pass) error {
+		p.Start("main", "1", launcher.Task{Task: offer.Task{Command: &offer.Command{Shell: true, Value: "serve " + o.Name},
+			Resources: resource.Must("cpus:0.1;mem:32"), Endless: o.Spec.Endless}})
 		return nil
 	}}

@@ -383,7 +383,7 @@ var options = []option{
 	{
 		name: "ports", uses: []string{"network"},
 		launch: `"Ports": 1`,
-		inside: `[ -n "$PORT0" ] || [ $main != $$ ]`, // only a command has the variable
+		inside: `[ -n "$PORT0" ]`,
 		listed: firstPort.String(),
 	},
 	{

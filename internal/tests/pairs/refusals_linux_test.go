@@ -100,6 +100,14 @@ var refusals = []refusal{
 		why: "They apply to a process or a container, and warm calls share their worker's.",
 	},
 	{
+		ways: "warm", options: "ports", outcome: refused, says: `warm call`,
+		why: "Warm calls share their worker's environment, and so could not learn the numbers.",
+	},
+	{
+		ways: functions, clusters: "old-slave mid-upgrade", options: "ports", outcome: mayLack, says: `without the effect of ports$`,
+		why: "An older slave does not tell a function its ports.",
+	},
+	{
 		ways: "warm", options: "rlimit shm workdir health check stop-signal warning",
 		outcome: ignored, says: `its worker ignores.* field=(\w+)`,
 		why: "They apply to a process too. The launcher logs each such field once.",
