@@ -3,6 +3,7 @@ package controller_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -143,4 +144,48 @@ func TestCancel_KeepsTheStoredLog(t *testing.T) {
 		_, err := builds.Get(ctx, "deleted")
 		return errors.Is(err, controller.ErrNotFound)
 	})
+}
+
+func withCache(t *launcher.Task, repo, lastHost string) {
+	t.Task.Volumes = []offer.Volume{{Shared: "cache-" + repo, ContainerPath: "cache"}}
+	if lastHost != "" {
+		t.Preferences = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Is, Value: lastHost}}
+	}
+}
+
+func TestManual_ACacheOutlivesItsTask(t *testing.T) {
+	testenv.Root(t)
+	t.Parallel()
+	withMounts := func(_ int, cfg *meros.Config) { cfg.Slave.Isolators = []string{"process", "namespace"} }
+	node := clustertest.Start(t, clustertest.Config{Configure: withMounts}).Node(0)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	type spec struct{ Command, LastHost string }
+	type status struct{ Host, Failure string }
+	reconcile := func(o *controller.Object[spec, status], p *controller.Pass) error {
+		build := launcher.Task{Task: offer.Task{Resources: resource.Must("cpus:0.1;mem:32"), Command: &offer.Command{Shell: true, Value: o.Spec.Command}}}
+		withCache(&build, "web", o.Spec.LastHost)
+		p.Start("build", "", build)
+		if task, _ := p.Task("build"); task.Ended {
+			o.Status = status{task.At.Hostname, fmt.Sprint(task.Result().Err())}
+		}
+		return nil
+	}
+	builds, err := controller.New(controller.Kind[spec, status]{Name: "build", Reconcile: reconcile}, controller.Config{})
+	require.NoError(t, err)
+	require.NoError(t, node.Register("build", builds.Serve))
+
+	var last status
+	for i, command := range []string{"touch cache/object", "test -f cache/object"} {
+		name := fmt.Sprint("build-", i)
+		_, err := builds.Apply(ctx, name, spec{command, last.Host})
+		require.NoError(t, err)
+		for o, err := range builds.Watch(ctx, name) {
+			require.NoError(t, err)
+			if last = o.Status; last.Failure != "" {
+				break
+			}
+		}
+		require.Equal(t, "<nil>", last.Failure)
+	}
 }

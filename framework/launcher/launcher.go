@@ -72,15 +72,15 @@ type Retry = core.Retry
 // Status. See [core.Outcome].
 type Outcome = core.Outcome
 
-// Further types that package core defines.
+// Further aliases. Each link leads to the documentation of the type's fields and methods.
 type (
 	// Volume is a task's persistent directory, with a Path and a Size. See [core.Volume].
 	Volume = core.Volume
 	// Constraint compares a slave's Field with Value by Op. See [core.Constraint].
 	Constraint = core.Constraint
-	// Operator is the comparison of a Constraint.
+	// Operator is the comparison of a Constraint. See [core.Operator].
 	Operator = core.Operator
-	// Policy chooses among the slaves that could take a task.
+	// Policy chooses among the slaves that could take a task. See [core.Policy].
 	Policy = core.Policy
 	// Unreachable says when to Replace a task whose slave does not answer. See [core.Unreachable].
 	Unreachable = core.Unreachable
