@@ -35,6 +35,8 @@ type Options struct {
 	// Force cancels deployments of the same apps that are in progress, and Prune lets a group remove
 	// members. DryRun plans as if both were set.
 	Force, Prune, DryRun bool
+	// AwaitData keeps new apps, pods and objects from starting on empty volumes.
+	AwaitData bool
 }
 
 // An Applier holds definitions that have passed all checks.
@@ -103,7 +105,9 @@ func (a *Applier) ofKind(kind string) []*definition {
 }
 
 // planQuery lets a dry run see past a deployment in progress.
-func (a *Applier) planQuery() string { return fmt.Sprintf("?force=%v", a.Force || a.DryRun) }
+func (a *Applier) planQuery() string {
+	return fmt.Sprintf("?force=%v", a.Force || a.DryRun) + a.awaitParameter("awaitData")
+}
 
 // plan asks what one definition would change. A refusal is a problem of the file, not an error.
 func (a *Applier) plan(ctx context.Context, d *definition) error {
@@ -141,6 +145,7 @@ func (a *Applier) plan(ctx context.Context, d *definition) error {
 	for i := range d.changes {
 		d.changes[i].complete(d.kind == kindJob)
 	}
+	a.checkAwaiting(d)
 	return a.planRemovals(ctx, d)
 }
 
@@ -259,7 +264,7 @@ func (a *Applier) Submit(ctx context.Context) (started []Rollout, err error) {
 			err = a.putObject(ctx, defs[0], false)
 		} else if defs[0].kind == kindJob {
 			err = a.chronos(ctx, method, path, body, nil)
-		} else if err = a.marathon(ctx, method, path+fmt.Sprintf("?partialUpdate=false&force=%v", a.Force), body, &r); len(r.IDs) > 0 {
+		} else if err = a.marathon(ctx, method, path+fmt.Sprintf("?partialUpdate=false&force=%v", a.Force)+a.awaitParameter("awaitData"), body, &r); len(r.IDs) > 0 {
 			started = append(started, r)
 		}
 		if err != nil {

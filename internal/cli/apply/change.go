@@ -21,8 +21,9 @@ type Change struct {
 	ID          string                `json:"id"`
 	Action      string                `json:"action"`
 	Differences []jsondiff.Difference `json:"differences,omitempty"`
-	Fit         *Fit                  `json:"fit,omitempty"`      // in a dry run
-	Destroys    []string              `json:"destroys,omitempty"` // describes the volumes that are removed with it
+	Fit         *Fit                  `json:"fit,omitempty"`        // in a dry run
+	Destroys    []string              `json:"destroys,omitempty"`   // describes the volumes that are removed with it
+	AwaitsData  bool                  `json:"awaitsData,omitempty"` // it starts nothing on empty volumes
 	Before      json.RawMessage       `json:"before,omitempty"`
 	After       json.RawMessage       `json:"after,omitempty"`
 }

@@ -28,6 +28,9 @@ type definition struct {
 	kind, id   string
 	changes    []Change // what applying it would do
 	generation int64    // of an object, once it is applied
+
+	// observed is set once a pass has handled the object. hasVolumes is known from then on.
+	observed, hasVolumes bool
 }
 
 // at names the place of a field, as FILE:LINE.

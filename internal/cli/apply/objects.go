@@ -87,6 +87,9 @@ func (a *Applier) planObject(ctx context.Context, d *definition) (err error) {
 	if strings.HasPrefix(message, "has generation 0,") || strings.HasSuffix(message, "that object was deleted") {
 		message += `; to create a deleted object again, remove "generation" and "uid" from the file`
 	}
+	if strings.Contains(message, `unknown parameter "await_data"`) {
+		message = "its controller is too old for --await-data, and would start it empty; upgrade that program first"
+	}
 	a.problems = append(a.problems, fmt.Sprintf("%s: object %s: %s", d.at(field), d.id, strings.TrimPrefix(message, "body: ")))
 	return nil
 }
@@ -94,11 +97,12 @@ func (a *Applier) planObject(ctx context.Context, d *definition) (err error) {
 func (a *Applier) putObject(ctx context.Context, d *definition, dryRun bool) error {
 	var answer kindapi.Applied
 	kind, name, _ := strings.Cut(d.id, "/")
-	if err := a.controllers[kind](ctx, http.MethodPut, fmt.Sprintf("/v1/objects/%s?dry_run=%v", name, dryRun), d.raw, &answer); err != nil {
+	if err := a.controllers[kind](ctx, http.MethodPut, fmt.Sprintf("/v1/objects/%s?dry_run=%v", name, dryRun)+a.awaitParameter("await_data"), d.raw, &answer); err != nil {
 		return err
 	}
 	d.generation, d.changes = answer.Object.Generation, nil
 	c := Change{Kind: kindObject, ID: d.id, Action: actionCreate, Before: answer.Previous, After: answer.Object.Spec}
+	c.AwaitsData = a.AwaitData && answer.Result == kindapi.Created
 	if answer.Result == kindapi.Changed {
 		c.Action, c.Differences = actionUpdate, jsondiff.Definitions(withLabels(c.Before, answer.PreviousLabels), withLabels(c.After, answer.Object.Labels))
 	}
@@ -134,6 +138,8 @@ func (a *Applier) AwaitObjects(ctx context.Context, timeout time.Duration, say f
 					return false, errors.New("the spec is stored, but its passes fail; the controller keeps trying")
 				}
 			case o.Observed >= d.generation:
+				d.observed = true
+				d.hasVolumes = len(o.Volumes) > 0
 				say(d.id, "count", fmt.Sprintf("generation %d is observed, %d of %d tasks ready", o.Observed, o.ReadyCount, o.Unfinished()))
 				return true, nil
 			}

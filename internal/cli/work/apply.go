@@ -14,8 +14,8 @@ import (
 
 type applyFlags struct {
 	deployFlags
-	dryRun, prune bool
-	files         []string
+	dryRun, prune, awaitData bool
+	files                    []string
 }
 
 func newApply() *cobra.Command {
@@ -31,7 +31,10 @@ The command follows the deployments to their end and says why instances wait. It
 status 1 if a deployment is rolled back or cancelled, or if its new instances keep failing.
 
 An object has the fields kind, name and spec. The command waits until its controller has acted on
-the spec, not until its tasks are ready, and exits with status 1 if that keeps failing.`
+the spec, not until its tasks are ready, and exits with status 1 if that keeps failing.
+
+A deleted app or object starts again on empty volumes. With --await-data it waits for its data
+instead, and the command prints the next step without following the deployments.`
 	cmd.Example = "  meros apply web.yaml backup.json\n  meros apply --dry-run -f web.yaml"
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args)+len(f.files) == 0 {
@@ -42,6 +45,7 @@ the spec, not until its tasks are ready, and exits with status 1 if that keeps f
 	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "a `FILE` to apply, like an argument; may be repeated; by default only the arguments")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would change and whether it would fit, and change nothing")
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "allow a group to remove the apps and pods that it no longer lists, and to destroy their persistent volumes")
+	cmd.Flags().BoolVar(&f.awaitData, "await-data", false, "start no new app or object on empty volumes, but let it wait for meros volumes recover or restore")
 	f.add(cmd)
 	cmdutil.AddJSON(cmd)
 	return cmd
@@ -59,7 +63,7 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 		return api.do, err
 	}
 	a, err := apply.Plan(ctx, cmd.InOrStdin(), slices.Concat(f.files, args),
-		apply.Options{Connect: connect, Warn: warn, NameSlave: s.slaveNamer(ctx), Force: f.force, Prune: f.prune, DryRun: f.dryRun})
+		apply.Options{Connect: connect, Warn: warn, NameSlave: s.slaveNamer(ctx), Force: f.force, Prune: f.prune, DryRun: f.dryRun, AwaitData: f.awaitData})
 	if problems, ok := errors.AsType[apply.Problems](err); ok {
 		for _, p := range problems {
 			warn(p)
@@ -98,14 +102,23 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 	if err == nil && f.dryRun && len(missing) > 0 {
 		return errors.New("secrets are missing")
 	}
-	if err != nil || f.dryRun || f.detach {
+	if err == nil && !f.dryRun && !f.detach {
+		say, stop := explainHold(ctx, cmd.ErrOrStderr(), s.problems)
+		err = a.AwaitObjects(ctx, f.timeout, say)
+		stop()
+	}
+	if err != nil {
 		return err
 	}
-	say, stop := explainHold(ctx, cmd.ErrOrStderr(), s.problems)
-	err = a.AwaitObjects(ctx, f.timeout, say)
-	stop()
-	if err != nil || a.Marathon() == nil {
-		return err
+
+	newOwners := a.NewVolumeOwners()
+	if !f.awaitData {
+		nameDeletedData(cmd, s, newOwners)
+	} else if waiting, err := f.adviseRecovery(cmd, s, newOwners); waiting || err != nil {
+		return err // the deployment cannot end before the data are back
+	}
+	if f.dryRun || f.detach || a.Marathon() == nil {
+		return nil
 	}
 	earlier, err := a.StillDeploying(ctx, started)
 	if err != nil {

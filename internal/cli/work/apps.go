@@ -18,7 +18,7 @@ func newApps() *cobra.Command {
 	cmdutil.AddJSON(cmd)
 	remove := deployCommand("delete APP", "Delete an app or a pod, with its instances and persistent volumes", deleteApp)
 	remove.Long = `Delete an app or a pod, kill its instances, and destroy its persistent volumes, which it names first.
-To stop an app and keep its data, scale it to 0. To undo a deletion, apply the definition again, and have
+To stop an app and keep its data, scale it to 0. To undo a deletion, run meros apply --await-data, and have
 an operator run meros volumes recover while the data are in the slave's trash: up to a day by default.`
 	cmdutil.AddConfirmationFlags(remove)
 	show := apiCommand("show APP", "Print the definition of an app or a pod as JSON", marathonName, showApp)

@@ -170,7 +170,7 @@ func newDelete() *cobra.Command {
 	cmd := objectCommand("delete KIND NAME", "Delete an object of a controller, and stop its tasks", nil, f.run)
 	cmd.Long = `Delete an object of a controller, and wait until its tasks have ended and it is gone. Neither the kind
 nor the name may be abbreviated. An object that has persistent volumes is deleted only with --wipe.
-Their data then wait in the trash: apply the object again, and use meros volumes recover.`
+Their data then wait in the trash: run meros apply --await-data, and then meros volumes recover.`
 	cmd.Example = "  meros delete cache sessions"
 	checkArgs := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {

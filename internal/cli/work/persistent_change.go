@@ -46,7 +46,7 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 		switch {
 		case err != nil && cmd.Name() == "recover":
 			inv.offerEntriesOf(args[0])
-			return fmt.Errorf("%w; VOLUME receives the data, so apply a deleted app or object again first, or name its successor", err)
+			return fmt.Errorf("%w; VOLUME receives the data, so run meros apply --await-data FILE first, or name its successor", err)
 		case err != nil:
 			return err
 		case inv.unasked != nil && (cmd.Name() != "save" || cmd.Flags().Changed("stop")):
@@ -349,6 +349,9 @@ func newVolumeDelete() *cobra.Command {
 	const long = `Destroy a volume and its data. For a Marathon app this destroys all volumes of the instance, which
 restarts on empty ones. The data wait in the trash, for meros volumes recover or meros volumes purge.`
 	cmd := volumeCommand("delete VOLUME", "Destroy a volume and its data", long, true, func(inv *volumeList, v *volume, named string, args []string) error {
+		if v.awaitedByObject() {
+			return inv.startWithoutData(v)
+		}
 		what := v.String()
 		if v.set != nil && len(v.set.Paths) > 1 {
 			what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.set.Paths)

@@ -41,7 +41,7 @@ func (inv *volumeList) withHold(v *volume, first marathonapi.VolumeRequest, do f
 	defer cancel(nil)
 	usedByObject := v.controller != nil && v.State == "in-use"
 	idleOfObject := v.controller != nil && v.State == "idle"
-	if v.set == nil && !usedByObject && !idleOfObject {
+	if v.set == nil && !usedByObject && !idleOfObject && !v.awaitedByObject() {
 		return do(ctx, h)
 	}
 	h.token = rand.Text()
@@ -81,7 +81,7 @@ func (h *volumeHold) send(ctx context.Context, q marathonapi.VolumeRequest) (hel
 	if h.v.set == nil {
 		_, name, _, _ := kindapi.ParseTaskID(offer.TaskID(h.v.task()))
 		path := "/v1/objects/" + url.PathEscape(name) + "/hold/" + url.PathEscape(h.v.task())
-		err = h.v.controller.do(ctx, http.MethodPost, path, kindapi.Hold{Token: h.token, Release: q.Action == "release"}, &held)
+		err = h.v.controller.do(ctx, http.MethodPost, path, kindapi.Hold{Token: h.token, Release: q.Action == "release", Filled: q.Filled}, &held)
 		return held, err
 	}
 	q.ID, q.Token = h.v.set.ID, h.token
@@ -132,8 +132,13 @@ func (h *volumeHold) awaitTarget(ctx context.Context) (to client.Slave, err erro
 	return to, fmt.Errorf("nothing was changed: the new volume was not created within %v: %s", targetWait, why)
 }
 
-// finish makes Marathon start the instance on what was written, and destroy what that replaces.
+// finish lets the instance start on what was written, and makes Marathon destroy what that replaces.
 func (h *volumeHold) finish(q marathonapi.VolumeRequest) error {
+	if h.v.awaitedByObject() {
+		if _, err := h.send(h.cmd.Context(), q); err != nil {
+			return fmt.Errorf("%w; the volume has its content, and if its task still waits, this starts it on that: meros volumes delete %s", err, h.v.ID)
+		}
+	}
 	if h.v.set == nil {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -86,6 +87,10 @@ func markObjectOrphans(ctx context.Context, s *restSession, kind string, volumes
 		v.running = v.host.State == "connected" && slices.ContainsFunc(o.Tasks, func(t kindapi.Task) bool {
 			return t.Key == key && t.State == offer.Running.String()
 		})
+		if slices.Contains(o.Empty, v.ID) {
+			v.State = "lost"
+			v.n, _ = strconv.Atoi(strings.TrimPrefix(v.ID, v.task()+".")) // the controller has written it
+		}
 		if err == nil && unrecorded || errors.Is(err, client.ErrNotFound) {
 			v.State = "orphaned"
 		}

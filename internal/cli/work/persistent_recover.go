@@ -19,7 +19,7 @@ import (
 const maxEntriesOffered = 10
 
 func newVolumeRecover() *cobra.Command {
-	const long = `Give deleted or replaced data back to an app or an object; if that was deleted, apply it again first.
+	const long = `Give deleted or replaced data back to an app or an object; if that was deleted, run meros apply --await-data first.
 ENTRY is a whole ID from the trash, as meros volumes lists it. Without it, a lost volume gets its own
 data back if there is no doubt; otherwise the entries of its owner are listed. Only operators may.
 
@@ -110,11 +110,11 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 	deleted := slices.DeleteFunc(slices.Clone(entries), func(e *trashEntry) bool { return e.Reason != "deleted" })
 	own := slices.IndexFunc(deleted, func(e *trashEntry) bool { return e.Volume == v.ID })
 
-	// A revived app's volumes have new IDs and no slave. For any other volume, an entry with another ID
+	// Volumes that await data have new IDs. For any other volume, an entry with another ID
 	// may be an outdated copy, or another instance's.
-	revived := v.Slave == ""
+	revived := v.Slave == "" || v.awaitedByObject()
 	hasReplica := slices.ContainsFunc(inv.volumes, func(w *volume) bool {
-		return w != v && w.Owner == v.Owner && w.Path == v.Path && w.State != "deleting"
+		return w != v && w.ownerName() == v.ownerName() && w.Path == v.Path && w.State != "deleting"
 	})
 	switch {
 	case v.State == "lost" && own >= 0:

@@ -76,10 +76,17 @@ func askSlaves(ctx context.Context, slaves []client.Slave, ask func(context.Cont
 
 // findTrash returns the entries of all slaves, newest first, or the one with an ID. The masters know
 // nothing of them. It also sets leftBehind.
-func (inv *volumeList) findTrash(id string) (entries []*trashEntry) {
+func (inv *volumeList) findTrash(id string) []*trashEntry {
+	entries, failures := inv.askForTrash(id)
+	inv.warnOfUnknownTrash(failures)
+	return entries
+}
+
+// askForTrash is findTrash without the warnings.
+func (inv *volumeList) askForTrash(id string) (entries []*trashEntry, failures []error) {
 	var mu sync.Mutex
 	inv.leftBehind = nil
-	failures := askSlaves(inv.cmd.Context(), inv.connected, func(ctx context.Context, s client.Slave) error {
+	failures = askSlaves(inv.cmd.Context(), inv.connected, func(ctx context.Context, s client.Slave) error {
 		answer, err := inv.askSlave(ctx, s, url.Values{"id": {noVolume}, "trash": {id}})
 		mu.Lock()
 		defer mu.Unlock()
@@ -95,14 +102,13 @@ func (inv *volumeList) findTrash(id string) (entries []*trashEntry) {
 		}
 		return err
 	})
-	inv.warnOfUnknownTrash(failures)
 
 	inv.markMoved(entries)
 	slices.SortFunc(inv.leftBehind, func(a, b leftVolume) int {
 		return cmp.Or(cmp.Compare(a.hostname, b.hostname), cmp.Compare(a.Directory, b.Directory))
 	})
 	slices.SortFunc(entries, func(a, b *trashEntry) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.ID, b.ID)) })
-	return entries
+	return entries, failures
 }
 
 // warnOfUnknownTrash names the slaves that have failed to answer, and those that are away.

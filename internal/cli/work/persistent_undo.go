@@ -18,7 +18,7 @@ import (
 // What commands that destroy volumes say about undoing that.
 const (
 	undoByArchive = "the way back is an archive from meros volumes save VOLUME FILE"
-	undoByTrash   = "apply the definition again, which starts on empty volumes, and have an operator run meros volumes recover VOLUME ENTRY; " +
+	undoByTrash   = "run meros apply --await-data FILE, so that nothing starts on empty volumes, and have an operator run meros volumes recover VOLUME ENTRY; " +
 		"meros volumes lists the entries, which last for up to a day by default, while the disk has room"
 )
 

@@ -129,6 +129,17 @@ func (c *trashCluster) undoCancelledRemoval() {
 	c.awaitServing("before the cancel")
 }
 
+// followWayBack runs only the printed advice after a deletion, and requires that nothing starts before the last step.
+func (c *trashCluster) followWayBack(printed, rows string) {
+	output := c.sh(0, strings.Replace(regexp.MustCompile(`meros apply --await-data FILE`).FindString(printed), "FILE", "db.yaml", 1))
+	c.awaitOutput("volume-missing", "status")
+	started, _ := filepath.Glob(c.workDirs + "/volumes/roles/*/*/lock")
+	require.Empty(c.t, started)
+
+	c.sh(0, regexp.MustCompile(`meros volumes recover \S+ trash-\S+`).FindString(output))
+	c.awaitServing(rows)
+}
+
 // The volume takes 60 % of a small file system, so it can only come back by a rename.
 func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 	t.Parallel()
@@ -170,6 +181,10 @@ func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 	c.awaitServing("before apps delete")
 	require.FileExists(t, c.volume()+"/table")
 
+	c.insert("before the advice")
+	_, printed := c.slip("meros apps delete /db")
+	c.followWayBack(printed, "before the advice")
+
 	// An allocation purges nothing, but writing does.
 	entry, _ = c.slip("meros apps delete /db")
 	logged := len(slave.said())
@@ -203,20 +218,29 @@ func TestTrash_BringsAnObjectsDataBack(t *testing.T) {
 	go func() { ended <- n.Run(t.Context()) }()
 	t.Cleanup(func() { assert.NoError(t, <-ended) })
 	c.awaitOutput("NAME", "get", "store")
-	applyOn := func(slave string) {
+	applyOn := func(slave string) (output string) {
 		c.write("db.yaml", "kind: store\nname: db\nspec: {slave: "+slave+"}")
-		c.sh(0, "meros apply db.yaml")
+		output = c.sh(0, "meros apply db.yaml")
 		c.volume()
+		return output
 	}
 
 	applyOn("s-1")
 	c.undoWrongArchive()
 
+	c.insert("before the advice")
+	_, printed := c.slip("meros delete store db --wipe")
+	c.followWayBack(printed, "before the advice")
+
+	c.slip("meros delete store db --wipe")
+	c.sh(0, "meros apply --await-data db.yaml && meros volumes delete store/db")
+	c.awaitServing("")
+
 	var entry string
 	for _, slave := range []string{"s-1", "s-2"} {
 		c.insert("on the way to " + slave)
 		entry, _ = c.slipAfterDryRun("meros delete store db --wipe")
-		applyOn(slave)
+		require.Contains(t, applyOn(slave), "starts on empty volumes, while the trash has entry "+entry)
 		c.sh(0, "meros volumes recover store/db "+entry)
 		c.awaitServing("on the way to " + slave)
 		require.Equal(t, slave == "s-2", slices.Contains(c.entries(), entry), "only a copy leaves the entry")

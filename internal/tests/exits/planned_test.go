@@ -82,3 +82,14 @@ func TestPlanned_MaintenanceOfAnOnlyVolume(t *testing.T) {
 		})
 	}
 }
+
+func TestPlanned_ADrainExcusesNoOutage(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.join("going", permanent)
+		c.apply(appWithVolume("db", ""))
+		c.join("ash", permanent)
+
+		c.run("drain --wait --deadline 1s going")
+		c.awaitFailedCheck(50*time.Second, "[service-unavailable, critical")
+	})
+}

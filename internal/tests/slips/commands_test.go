@@ -46,11 +46,11 @@ func TestCommands_NameWhatTheyDestroy(t *testing.T) {
 		assert.Contains(t, out, "would remove /shop/test/db, which it does not list, and destroy volume shop_test_db.")
 
 		for _, x := range []struct{ command, prints, logs string }{
-			{"apps delete /db --dry-run", `destroys volume db\..*to undo a deletion, apply.*nothing was changed`, ``},
+			{"apps delete /db --dry-run", `destroys volume db\..*to undo a deletion, run meros apply --await-data.*nothing was changed`, ``},
 			{"jobs delete child --dry-run", `its definition and its history.*nothing was changed`, ``},
 			{"teardown chronos --dry-run", `deletes job report.*nothing was changed`, ``},
 			{"apply --dry-run -", `this destroys volume shop_test_db\..*meros volumes recover`, ``},
-			{"apply --prune -", `this destroys volume shop_test_db\..*on slave (ash|birch).*to undo a deletion, apply.*meros volumes recover`, `destroying volumes on request.*shop_test_db\..*caller=`},
+			{"apply --prune -", `this destroys volume shop_test_db\..*on slave (ash|birch).*to undo a deletion, run meros apply --await-data.*meros volumes recover`, `destroying volumes on request.*shop_test_db\..*caller=`},
 			{"apps delete /db", `destroys volume db\..*meros volumes recover`, `destroying volumes on request.*\[db\..*caller=`},
 			{"jobs delete child", `its definition and its history`, `deleted on request.*DELETE /v1/scheduler/job/child.*caller=`},
 			{"teardown chronos", `deletes job report.*apply their files again.*removed framework`, `its stored state on request.*caller=`},
@@ -80,7 +80,7 @@ func TestCommands_LeadBackToADeletedObject(t *testing.T) {
 		}
 		assert.Regexp(t, ` store/db .* in-use`, must("volumes"))
 		saved := must("get store db --json")
-		assert.Contains(t, must("delete store db --wipe"), "to undo a deletion, apply the definition again, which starts on empty volumes")
+		assert.Contains(t, must("delete store db --wipe"), "to undo a deletion, run meros apply --await-data FILE")
 
 		out, err := w.run(saved, "apply -")
 		require.Error(t, err)

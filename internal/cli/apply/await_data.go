@@ -1,0 +1,57 @@
+package apply
+
+import "encoding/json"
+
+// awaitParameter continues a query. It is left out unless it is needed, since older servers warn of
+// it or refuse it.
+func (a *Applier) awaitParameter(name string) string {
+	if !a.AwaitData {
+		return ""
+	}
+	return "&" + name + "=true"
+}
+
+// hasVolumes reports whether an app or a pod, as Marathon writes it, has persistent volumes.
+func hasVolumes(definition json.RawMessage) bool {
+	type volumes []struct{ Persistent *struct{} }
+	var d struct {
+		Container struct{ Volumes volumes }
+		Volumes   volumes // of a pod
+	}
+	_ = json.Unmarshal(definition, &d) // it is empty if there is no such app
+	for _, v := range append(d.Volumes, d.Container.Volumes...) {
+		if v.Persistent != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// getsVolumes reports whether the change gives an app or a pod its first persistent volumes.
+func (c *Change) getsVolumes() bool {
+	return (c.Kind == kindApp || c.Kind == kindPod) && hasVolumes(c.After) && !hasVolumes(c.Before)
+}
+
+// checkAwaiting refuses a Marathon whose plan does not confirm AwaitData.
+func (a *Applier) checkAwaiting(d *definition) {
+	for _, c := range d.changes {
+		if a.AwaitData && c.getsVolumes() && !c.AwaitsData {
+			a.problems = append(a.problems, d.problem("", "this Marathon is too old for --await-data, and would start %s empty; upgrade Marathon first", c.ID))
+		}
+	}
+}
+
+// NewVolumeOwners returns the apps, pods and objects that get their first volumes. Only AwaitObjects
+// learns which objects have any. Without it, all count that await data.
+func (a *Applier) NewVolumeOwners() (ids []string) {
+	for _, d := range a.defs {
+		for _, c := range d.changes {
+			newObject := c.Kind == kindObject && c.Action == actionCreate
+			mayHaveVolumes := d.hasVolumes || !d.observed && c.AwaitsData
+			if c.getsVolumes() || newObject && mayHaveVolumes {
+				ids = append(ids, c.ID)
+			}
+		}
+	}
+	return ids
+}

@@ -1,0 +1,130 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/base/silence"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+// awaitedByObject reports whether the volume exists, but its controller starts no task on it before
+// it has its data.
+func (v *volume) awaitedByObject() bool {
+	return v.controller != nil && v.State == "lost" && !v.disk.Empty()
+}
+
+// startWithoutData ends an object's wait for a volume. There is nothing to destroy.
+func (inv *volumeList) startWithoutData(v *volume) error {
+	if cmdutil.IsDryRun(inv.cmd) {
+		return cmdutil.PrintDryRun(inv.cmd, fmt.Sprintf("This ends the wait for the data of %v", v))
+	}
+	return inv.withHold(v, marathonapi.VolumeRequest{}, func(ctx context.Context, h *volumeHold) error {
+		if err := h.stop(ctx); err != nil {
+			return err
+		}
+		if _, err := h.send(ctx, marathonapi.VolumeRequest{Filled: []int{v.n}}); err != nil {
+			return err
+		}
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "%v is used as it is", v)
+		return nil
+	})
+}
+
+// lookAtVolumes returns an empty list if the masters do not answer soon.
+func (s *restSession) lookAtVolumes(cmd *cobra.Command) *volumeList {
+	ctx, cancel := silence.Limit(cmd.Context(), 5*time.Second)
+	defer cancel()
+	inv, err := findVolumes(ctx, cmd, s)
+	if err != nil {
+		return &volumeList{cmd: cmd, unasked: err}
+	}
+	return inv
+}
+
+// deletedData returns the entries that deletions of an owner's volumes have left, newest first.
+func deletedData(trash []*trashEntry, owner string) []*trashEntry {
+	return slices.DeleteFunc(slices.Clone(trash), func(e *trashEntry) bool { return e.Owner != owner || e.Reason != "deleted" })
+}
+
+// nameDeletedData follows a plain apply, which starts empty because scripts reset databases in that way.
+func nameDeletedData(cmd *cobra.Command, s *restSession, owners []string) {
+	if len(owners) == 0 || s.master == nil {
+		return
+	}
+	trash, _ := s.lookAtVolumes(cmd).askForTrash("") // the apply does not depend on it
+	for _, owner := range owners {
+		entries := deletedData(trash, owner)
+		if len(entries) == 0 {
+			continue
+		}
+		advice := fmt.Sprintf("to replace its new data with that, run: meros volumes recover %s %s", owner, entries[0].ID)
+		if cmdutil.IsDryRun(cmd) {
+			advice = "to wait for that instead, add --await-data"
+		} else if len(entries) > 1 {
+			advice = "meros volumes --trash lists further ones, for meros volumes recover VOLUME ENTRY"
+		}
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s starts on empty volumes, while the trash has %v; %s", owner, entries[0], advice)
+	}
+}
+
+// adviseRecovery follows an apply with --await-data. It prints the commands that give the owners their
+// data, and reports whether any waits.
+func (f *applyFlags) adviseRecovery(cmd *cobra.Command, s *restSession, owners []string) (waiting bool, err error) {
+	out := cmd.ErrOrStderr()
+	if len(owners) == 0 {
+		cmdutil.PrintNotice(out, "nothing waits for data so far: --await-data is for apps and objects that get their first volumes")
+		return false, nil
+	}
+	if f.dryRun || f.detach || s.master == nil {
+		cmdutil.PrintNotice(out, "nothing of %s starts on empty volumes; meros status names the next step", strings.Join(owners, ", "))
+		return true, nil
+	}
+
+	inv, err := awaitEmptyVolumes(cmd, s, owners, cmp.Or(f.timeout, targetWait))
+	if err != nil {
+		return true, err
+	}
+	trash := inv.findTrash("")
+	for _, owner := range owners {
+		for _, v := range inv.emptyVolumesOf(owner) {
+			entries := slices.DeleteFunc(deletedData(trash, owner), func(e *trashEntry) bool { return e.Path != v.Path })
+			if len(entries) == 0 {
+				cmdutil.PrintNotice(out, "%s waits for its data; an operator brings them back with: meros volumes recover %s", owner, v.ID)
+			} else {
+				cmdutil.PrintNotice(out, "%s waits for the data of volume %s", owner, v.ID)
+				inv.offerEntries(entries, v.ID)
+			}
+		}
+	}
+	return true, nil
+}
+
+func (inv *volumeList) emptyVolumesOf(owner string) []*volume {
+	return inv.matching(false, func(v *volume) bool { return v.State == "lost" && v.ownerOfKind("") == owner })
+}
+
+// awaitEmptyVolumes returns a list in which each owner has a volume that can receive data. A controller
+// has to create them first.
+func awaitEmptyVolumes(cmd *cobra.Command, s *restSession, owners []string, limit time.Duration) (*volumeList, error) {
+	for began := time.Now(); ; {
+		inv := s.lookAtVolumes(cmd)
+		lacking := slices.IndexFunc(owners, func(owner string) bool { return len(inv.emptyVolumesOf(owner)) == 0 })
+		switch {
+		case lacking < 0:
+			return inv, nil
+		case time.Since(began) > limit:
+			return nil, fmt.Errorf("%s is applied, but has no volume that waits for data after %v; meros status and meros volumes show its state", owners[lacking], limit)
+		case !retry.Sleep(cmd.Context(), 500*time.Millisecond):
+			return nil, cmdutil.Interrupted(cmd.Context())
+		}
+	}
+}
