@@ -27,30 +27,6 @@ const (
 	outlineBytes = 150
 )
 
-// A usage says why a record is in memory. A child that its parent still needs has the parent's.
-type usage uint8
-
-const (
-	uncounted    usage = iota // it is being deleted
-	forBacklog                // a top-level job that has not begun
-	forProgress               // any other job that has not ended, or whose clean-up has failed
-	forFailures               // a failed job, and the ancestors that it keeps
-	forSuccesses              // a job that has succeeded or was cancelled
-	forUnread                 // one in retention.unread
-	usages
-)
-
-func (u usage) isOpen() bool { return u == forBacklog || u == forProgress }
-
-// An account has the bytes of memory that the jobs take, by usage. It includes what a master needs
-// for their records, since any replica may come to run both. A tenant has a second one for the store.
-type account [usages]int64
-
-func (a *account) open() int64  { return a[forBacklog] + a[forProgress] }
-func (a *account) ended() int64 { return a[forFailures] + a[forSuccesses] + a[forUnread] }
-func (a *account) owed() int64  { return a.open() + a[forFailures] }
-func (a *account) total() int64 { return a.open() + a.ended() }
-
 // recount brings a job's part of the account up to date.
 func (q *Queue) recount(j *record) {
 	if q.jobs[j.id] == j {
@@ -62,14 +38,14 @@ func (q *Queue) recount(j *record) {
 
 // recountFamily follows the end or the retry of a job, which changes why its descendants are kept.
 func (q *Queue) recountFamily(j *record) {
-	for _, child := range q.childrenIn(j, allStates&^openStates) {
+	for _, child := range q.index.childrenIn(j, allStates&^openStates) {
 		q.recountFamily(child)
 	}
 	q.recount(j)
 }
 
 func (q *Queue) usageOf(j *record) usage {
-	switch parent := q.parentOf(j); {
+	switch parent := q.jobs.parentOf(j); {
 	case j.deleting:
 		return uncounted
 	case !j.settled() && parent == nil && !j.begun():
@@ -81,54 +57,60 @@ func (q *Queue) usageOf(j *record) usage {
 	case j.state == succeeded && j.isMember():
 	case q.stuck.families[j] != nil:
 		return forProgress
-	case q.pinnedByParent(j):
+	case q.jobs.pinnedByParent(j):
 		return max(q.usageOf(parent), forProgress)
-	case j.state == failed, j.state == succeeded && q.keptByFailure(j):
+	case j.state == failed, j.state == succeeded && q.index.keptByFailure(j):
 		return forFailures
 	}
 	return forSuccesses
 }
 
-func (q *Queue) keptByFailure(j *record) bool {
-	return slices.ContainsFunc(q.childrenIn(j, 1<<succeeded|1<<failed), func(child *record) bool { return child.usage == forFailures })
+func (x *index) keptByFailure(j *record) bool {
+	return slices.ContainsFunc(x.childrenIn(j, 1<<succeeded|1<<failed), func(child *record) bool { return child.usage == forFailures })
 }
 
-// setFootprint replaces what an indexed job has added to the account, with its template.
+// setFootprint replaces what an indexed job has taken from the ledger, with its template.
 func (q *Queue) setFootprint(j *record, u usage, bytes amounts) {
-	if t := j.template; t != nil && t.usage() == uncounted {
+	t := j.template
+	if t != nil && t.usage() == uncounted {
 		t.tenant = q.tenantOf(t)
 	}
 	tenant := j.tenant()
-	add := func(u usage, memory, stored int64) {
-		if u == uncounted {
-			return
-		}
-		q.account[u] += memory
-		if tenant != nil {
-			tenant.account[u] += memory
-			tenant.stored[u] += stored
-		}
-		if u.isOpen() {
-			j.blocks[1].term.memory += memory
-		}
+	replace := func(was, is usage, before, after amounts) {
+		q.ledger.release(tenant, was, before)
+		q.ledger.take(tenant, is, after)
+		j.blocks[1].term.replaceMemory(was, is, before.memory, after.memory)
 	}
 
 	q.stuck.add(j.workflow(), bytes.memory-int64(j.footprint))
-	q.countInTree(j, u, bytes.memory)
-	add(j.usage, -int64(j.footprint), -int64(j.stored))
-	add(u, bytes.memory, bytes.stored)
-	if t := j.template; t != nil {
-		add(t.usage(), -int64(t.footprint), -int64(len(t.text)))
+	q.reserve.countInTree(j, u, bytes.memory)
+	replace(j.usage, u, amounts{stored: int64(j.stored), memory: int64(j.footprint)}, bytes)
+	if t != nil {
+		was, before := t.usage(), t.amounts()
 		t.users[j.usage]--
 		t.users[u]++
 		t.footprint = templateFootprint(len(t.text), t.size, t.decoded != nil)
-		add(t.usage(), int64(t.footprint), int64(len(t.text)))
+		replace(was, t.usage(), before, t.amounts())
 	}
 	if tenant != nil {
-		tenant.expectResult(j, u != uncounted && j.mayReturnResult())
+		setCounted(&j.expected, &tenant.expected, u != uncounted && j.mayReturnResult())
 	}
 	j.usage = u
 	j.footprint, j.stored = int32(bytes.memory), int32(bytes.stored)
+}
+
+// replaceMemory keeps the sum of a term's open jobs.
+func (t *term) replaceMemory(was, is usage, before, after int64) {
+	if was.isOpen() {
+		t.memory -= before
+	}
+	if is.isOpen() {
+		t.memory += after
+	}
+}
+
+func (t *template) amounts() amounts {
+	return amounts{stored: int64(len(t.text)), memory: int64(t.footprint)}
 }
 
 // usage returns the first that any of the template's records has.
@@ -225,7 +207,7 @@ func (q *Queue) footprintOf(j *record) amounts {
 			s.add(termBytes)
 		}
 	}
-	if k := q.keyOf(j); k != nil && k.newest == j.seq {
+	if k := q.limits.keyOf(j); k != nil && k.newest == j.seq {
 		s.add(keyBytes)
 	}
 	if j.secret != nil && !j.isMember() {
@@ -248,7 +230,7 @@ func (q *Queue) footprintOf(j *record) amounts {
 }
 
 // mayReturnResult reports whether a job is a step that runs, or may be launched at any moment.
-func (j *record) mayReturnResult() bool { return j.wait >= waitSlave && j.isStep() }
+func (j *record) mayReturnResult() bool { return j.wait.has(dispatched) && j.isStep() }
 
 // newFootprint estimates what those of some items that are new would add to the account.
 func (q *Queue) newFootprint(items []item) int64 {

@@ -117,7 +117,7 @@ func TestAccount_MatchesTheHeap(t *testing.T) {
 			w.endAll(shape.end, shape.data)
 		}
 		for _, when := range []string{"as submitted", "as loaded"} {
-			counted := w.q.account.total()
+			counted := w.q.ledger.account.total()
 			held := w.heldBytes()
 			t.Logf("%s, %s: %d bytes a job are counted, and %d held", shape.name, when, counted/jobs, held/jobs)
 			assert.InEpsilon(t, held, counted, 1.0/3, "%s, %s", shape.name, when)

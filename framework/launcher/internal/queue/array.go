@@ -40,14 +40,14 @@ func (q *Queue) advanceArray(j *record) {
 	tasks := j.template.size
 	r.needs = 0
 	for unmade() && q.wantsMember(j) && q.hasRoom(tasks) {
-		if q.shortForChildren(j, memberBytes) != nil {
+		if q.reserve.claimForChildren(j, memberBytes) != nil {
 			r.needs = memberBytes
 			break
 		}
 		q.addMember(j)
 	}
-	switch failures := q.childrenOf(j.id).count(unsuccessful); {
-	case q.openChildren(j) > 0:
+	switch failures := q.index.childrenOf(j.id).count(unsuccessful); {
+	case q.index.openChildren(j) > 0:
 	case unmade():
 		r.notBefore = q.now + int64(roomRetry)
 		q.advance(j)
@@ -58,7 +58,7 @@ func (q *Queue) advanceArray(j *record) {
 	case r.cancelled:
 		q.finishUnlaunched(j, offer.Killed, "cancelled")
 	default:
-		first := q.childrenIn(j, unsuccessful)[0]
+		first := q.index.childrenIn(j, unsuccessful)[0]
 		q.finishUnlaunched(j, offer.Failed,
 			fmt.Sprintf("%d of %d members did not succeed, such as: %.500v", failures, size, first.result().Err()))
 	}
@@ -66,8 +66,8 @@ func (q *Queue) advanceArray(j *record) {
 
 // wantsMember lets an array work ahead only with memory that neither others nor its members need.
 func (q *Queue) wantsMember(array *record) bool {
-	idle := q.childrenOf(array.id).count(idleStates)
-	if q.isOverShare(array.tenant()) || q.roomBelow(stepMark) < 0 {
+	idle := q.index.childrenOf(array.id).count(idleStates)
+	if q.ledger.isOverShare(array.tenant()) || q.ledger.roomBelow(stepMark) < 0 {
 		return idle == 0
 	}
 	return idle*array.template.size < arrayAhead
@@ -75,7 +75,7 @@ func (q *Queue) wantsMember(array *record) bool {
 
 // refillArrayOf lets an array go on after one of its members has started or ended.
 func (q *Queue) refillArrayOf(member *record) {
-	if array := q.parentOf(member); array != nil && array.isArray() && array.state == running && !array.finished() {
+	if array := q.jobs.parentOf(member); array != nil && array.isArray() && array.state == running && !array.finished() {
 		q.advanceArray(array)
 	}
 }
@@ -113,10 +113,9 @@ func (o *options) withIndex(c *offer.Command) *offer.Command {
 	return c
 }
 
-// indexedTasks returns a group's tasks for one member of its array. Each member has its own sets, or a
+// indexTasks adapts a group's tasks to one member of its array. Each member has its own sets, or a
 // constraint such as unique hosts would keep the members apart too.
-func (o *options) indexedTasks(tasks []core.Task) []core.Task {
-	tasks = slices.Clone(tasks)
+func (o *options) indexTasks(tasks []core.Task) {
 	for i := range tasks {
 		t := &tasks[i]
 		t.Task.ID = offer.TaskID(indexed(string(t.Task.ID), o.index))
@@ -125,7 +124,6 @@ func (o *options) indexedTasks(tasks []core.Task) []core.Task {
 			t.Set = indexed(t.Set, o.index)
 		}
 	}
-	return tasks
 }
 
 // reservedByArray reports whether an array may still need an ID for one of its members.
@@ -168,8 +166,8 @@ func indexAt(a *core.Array, position int) int {
 }
 
 // memberStored follows the first commit of a member, or its loading.
-func (q *Queue) memberStored(member *record) {
-	if array := q.parentOf(member); array != nil && array.isArray() {
+func (t jobTable) memberStored(member *record) {
+	if array := t.parentOf(member); array != nil && array.isArray() {
 		r := array.history()
 		r.expanded = max(r.expanded, min(member.options.member, array.options.array.Len()))
 		r.made = max(r.made, r.expanded)
@@ -178,13 +176,13 @@ func (q *Queue) memberStored(member *record) {
 
 // previousMember returns the member that its array made before this one, if it has succeeded and
 // still has a record; otherwise nil.
-func (q *Queue) previousMember(member *record) *record {
-	array := q.parentOf(member)
+func (t jobTable) previousMember(member *record) *record {
+	array := t.parentOf(member)
 	if array == nil || !array.isArray() || member.options.member < 2 {
 		return nil
 	}
 	index := indexAt(array.options.array, member.options.member-2) // members count from 1
-	previous := q.jobs[indexed(array.id, index)]
+	previous := t[indexed(array.id, index)]
 	if previous == nil || previous.state != succeeded {
 		return nil
 	}
@@ -199,7 +197,7 @@ func (r *run) noteFailure(member *record) {
 
 // reopenArrayOf lets a failed or cancelled array wait for a member that is retried.
 func (q *Queue) reopenArrayOf(member *record) {
-	array := q.parentOf(member)
+	array := q.jobs.parentOf(member)
 	switch {
 	case array == nil || !array.isArray():
 	case array.state > succeeded && q.checkRetry(array) == nil:
@@ -211,9 +209,9 @@ func (q *Queue) reopenArrayOf(member *record) {
 }
 
 // childCounts returns Job.Children.
-func (q *Queue) childCounts(j *record) map[job.State]int {
+func (x *index) childCounts(j *record) map[job.State]int {
 	var counts [stateCount]int
-	children := q.childrenOf(j.id)
+	children := x.childrenOf(j.id)
 	if children != nil {
 		counts = children.counts
 	}

@@ -16,6 +16,12 @@ const (
 // in order, so launches and results would otherwise wait for the whole burst while workers idle.
 // Requests keep their order: one that could notice the delay drains the backlog first.
 type backlog struct {
+	*step
+	jobs      *jobTable
+	journal   *journal
+	retention *retention
+	serveNow  func(*Request)
+
 	waiting   []backlogEntry
 	ids       map[string]bool // the jobs of waiting
 	unwritten []backlogEntry  // served, and still in the journal
@@ -44,31 +50,31 @@ func (j *record) submittedInput() int {
 func (q *Queue) receive(r *Request) {
 	b := &q.backlog
 	busy := len(b.waiting) > 0 || q.journal.congested()
-	if busy && q.mayDelay(r) {
+	if busy && b.mayDelay(r) && !q.mustThrottle(r) {
 		b.waiting = append(b.waiting, backlogEntry{request: r, arrived: q.now})
 		for i := range r.items {
 			b.ids[r.items[i].ID()] = true
 		}
 		return
 	}
-	if busy && !q.onlyReadsKnownJob(r) {
-		q.drainBacklog()
+	if busy && !b.onlyReadsKnownJob(r) {
+		b.drain()
 	}
 	q.serve(r)
 }
 
 // mayDelay reports whether a request only submits new jobs, and at most waits for one of them. Any
 // other may depend on a record that could expire meanwhile.
-func (q *Queue) mayDelay(r *Request) bool {
+func (b *backlog) mayDelay(r *Request) bool {
 	otherAction := r.id() != r.Wait || r.Resume || r.Admin != nil
-	expiresYoung := q.retention.expiring > q.now-int64(minExpiryAge)
-	if otherAction || expiresYoung || r.Age > 0 || q.mustThrottle(r) {
+	expiresYoung := b.retention.expiring > b.now-int64(minExpiryAge)
+	if otherAction || expiresYoung || r.Age > 0 {
 		return false
 	}
 	selfContained := r.Wait == ""
 	for i := range r.items {
 		id := r.items[i].ID()
-		repeated := q.jobs[id] != nil || q.backlog.ids[id]
+		repeated := b.jobs.get(id) != nil || b.ids[id]
 		if repeated || len(r.items[i].Dependencies()) > 0 {
 			return false
 		}
@@ -77,42 +83,37 @@ func (q *Queue) mayDelay(r *Request) bool {
 	return selfContained
 }
 
-func (q *Queue) onlyReadsKnownJob(r *Request) bool {
+func (b *backlog) onlyReadsKnownJob(r *Request) bool {
 	inspects := r.Admin != nil && r.Admin.Op == Inspect
 	reads := r.Wait != "" || r.Lookup != "" || inspects
-	return reads && len(r.items) == 0 && q.jobs[r.id()] != nil
+	return reads && len(r.items) == 0 && b.jobs.get(r.id()) != nil
 }
 
-func (q *Queue) backlogDue() bool {
-	return len(q.backlog.waiting) > 0 && (!q.journal.congested() || q.deletionsWait())
-}
-
-// serveBacklog serves as many requests as are due.
-func (q *Queue) serveBacklog() {
-	for q.backlogDue() {
-		q.serveOldest()
+// serveDue serves as many requests as are due.
+func (b *backlog) serveDue() {
+	for len(b.waiting) > 0 && (!b.journal.congested() || b.deletionsWait()) {
+		b.serveOldest()
 	}
-	if len(q.backlog.waiting) > 0 || q.deletionsWait() { // neither may wait for lazyCommit
-		q.journal.urgent = q.journal.appended
+	if len(b.waiting) > 0 || b.deletionsWait() { // neither may wait for lazyCommit
+		b.journal.urgent = b.journal.appended
 	}
 }
 
-func (q *Queue) drainBacklog() {
-	for len(q.backlog.waiting) > 0 {
-		q.serveOldest()
+func (b *backlog) drain() {
+	for len(b.waiting) > 0 {
+		b.serveOldest()
 	}
 }
 
-func (q *Queue) serveOldest() {
-	b := &q.backlog
+func (b *backlog) serveOldest() {
 	e := b.waiting[0]
 	b.waiting[0] = backlogEntry{}
 	b.waiting = b.waiting[1:]
 	for i := range e.request.items {
 		delete(b.ids, e.request.items[i].ID())
 	}
-	q.serveNow(e.request)
-	if w := &q.journal; w.appended > w.written {
+	b.serveNow(e.request)
+	if w := b.journal; w.appended > w.written {
 		b.unwritten = append(b.unwritten, backlogEntry{arrived: e.arrived, position: w.appended})
 	}
 }
@@ -126,13 +127,13 @@ func (b *backlog) markWritten(position uint64) {
 
 // deletionsWait reports whether a record is expiring that ended after a delayed submission was sent.
 // If that were stored first, the next leader would refuse the submission with ErrOutcomeUnknown.
-func (q *Queue) deletionsWait() bool {
-	delayed := q.backlog.unwritten
+func (b *backlog) deletionsWait() bool {
+	delayed := b.unwritten
 	if len(delayed) == 0 {
-		delayed = q.backlog.waiting
+		delayed = b.waiting
 	}
-	if len(delayed) == 0 || q.journal.full {
+	if len(delayed) == 0 || b.journal.full {
 		return false
 	}
-	return q.retention.expiring > delayed[0].arrived-int64(relayMargin)
+	return b.retention.expiring > delayed[0].arrived-int64(relayMargin)
 }

@@ -9,11 +9,10 @@ import (
 // job, so it is for tests.
 func (q *Queue) Check() error {
 	c := &checker{q: q}
-	q.index.all.scan(&selector{states: allStates}, 0, true, func(j *record) bool {
+	for j := range q.index.all.in(allStates) {
 		c.jobs = append(c.jobs, j)
 		c.checkJob(j)
-		return true
-	})
+	}
 	c.checkCounts()
 	c.checkKeys()
 	c.checkWindows()
@@ -43,7 +42,7 @@ func (c *checker) compare(what string, counted, found any) {
 
 func (c *checker) checkJob(j *record) {
 	q := c.q
-	c.forbid(j.opts().parent != "" && q.parentOf(j) == nil, j, "has outlived its parent")
+	c.forbid(j.opts().parent != "" && q.jobs.parentOf(j) == nil, j, "has outlived its parent")
 	c.forbid(j.heap != nil && j.heap.entries[j.heapPos].Value != j, j, "is not at its place in its heap")
 	c.forbid(j.isCold() && (j.placed || j.launched()), j, "is dispatched without its input")
 	c.forbid(j.entering && len(q.values.wanted)+len(q.values.inFlight) == 0, j, "waits for a value that nothing fetches")
@@ -59,7 +58,7 @@ func (c *checker) checkJob(j *record) {
 	c.forbid(!leaving && j.wait != noWait && j.state != waits[j.wait].state, j, "has a state that does not go with its wait")
 	c.forbid(idle && !linedUp && !awaitsOperator && !leaving, j, "has nothing that will wake it")
 	if j.opts().parent == "" && !j.finished() {
-		c.compare("bytes of "+j.id, int(j.charged), int(chargeFor(j.id, j.data.len(), j.options))+q.familyBytes(j))
+		c.compare("bytes of "+j.id, int(j.charged), int(chargeFor(j.id, j.data.len(), j.options))+q.index.familyBytes(j))
 	}
 }
 
@@ -93,7 +92,7 @@ func (c *checker) checkCounts() {
 func (c *checker) checkKeys() {
 	taken := map[*limitKey][3]int{}
 	for _, j := range c.jobs {
-		k := c.q.keyOf(j)
+		k := c.q.limits.keyOf(j)
 		counts := taken[k]
 		for i, has := range [...]bool{j.entered, j.slot, j.token} {
 			if has {
@@ -104,7 +103,7 @@ func (c *checker) checkKeys() {
 	}
 
 	for _, j := range c.jobs {
-		if k := c.q.keyOf(j); k != nil {
+		if k := c.q.limits.keyOf(j); k != nil {
 			c.compare("places, slots and tokens of "+k.limit.Key, [...]int{k.places, k.slots, k.tokens}, taken[k])
 			c.forbid(k.next() != nil, j, "has a key that holds a job back although it has room")
 		}
@@ -135,7 +134,7 @@ func (c *checker) checkAccount() {
 	q := c.q
 	var found account
 	byRole, storedByRole := map[string]int64{}, map[string]int64{}
-	expected := map[string]int64{}
+	expected := map[string]int{}
 	firstUsage := map[*template]usage{}
 	for _, j := range c.jobs {
 		// A success is not counted again when a failed descendant comes or goes.
@@ -164,8 +163,8 @@ func (c *checker) checkAccount() {
 		}
 	}
 	found[uncounted] = 0
-	c.compare("memory", q.account, found)
-	for _, b := range q.memory.tenants() {
+	c.compare("memory", q.ledger.account, found)
+	for _, b := range q.ledger.tenants() {
 		c.compare("memory of "+b.role, b.account.total(), byRole[b.role])
 		c.compare("stored bytes of "+b.role, b.stored.total(), storedByRole[b.role])
 		c.compare("expected results of "+b.role, b.expected, expected[b.role])
@@ -186,8 +185,8 @@ func (c *checker) checkTrees() {
 		}
 	}
 	for _, j := range c.jobs {
-		if c.q.childrenOf(j.id) != nil {
-			c.compare("memory below "+j.id, c.q.treeBytes(j), found[j])
+		if c.q.index.childrenOf(j.id) != nil {
+			c.compare("memory below "+j.id, c.q.index.treeBytes(j), found[j])
 		}
 	}
 }
@@ -202,7 +201,7 @@ func (c *checker) checkStuck() {
 		if top := j.workflow(); j.stuck && !seen[top] {
 			seen[top] = true
 			if !c.q.stuck.families[top].ofTenant {
-				found += c.q.familyFootprint(top)
+				found += c.q.index.familyFootprint(top)
 			}
 		}
 	}

@@ -52,9 +52,9 @@ func (q *Queue) sendPage(p pageRead) {
 	for _, key := range read.Keys {
 		var other *record
 		if !read.After {
-			other = q.childByKey(j, key)
+			other = q.jobs.childByKey(j, key)
 		} else if slices.Contains(j.opts().after, key) {
-			other = q.dependency(j, key)
+			other = q.jobs.dependency(j, key)
 		}
 		outcome := envelope.Outcome{Key: key, Omitted: true}
 		switch {
@@ -97,18 +97,18 @@ func (j *record) keptBytes() int {
 // chargeParent adds a child that is settled to the bytes of its open parent (sign is 1), or takes back
 // one that is retried (-1).
 func (q *Queue) chargeParent(child *record, sign int) {
-	if parent := q.parentOf(child); parent != nil && !parent.settled() {
+	if parent := q.jobs.parentOf(child); parent != nil && !parent.settled() {
 		q.surcharge(parent, sign*child.keptBytes())
 	}
 }
 
 // familyBytes is what signals, clean-ups and settled children add to the bytes of a job.
-func (q *Queue) familyBytes(j *record) int {
+func (x *index) familyBytes(j *record) int {
 	if !j.template.function || j.isArray() {
 		return 0
 	}
 	n := j.signalBytes() + j.cleanupBytes()
-	for _, child := range q.childrenIn(j, allStates&^openStates) {
+	for _, child := range x.childrenIn(j, allStates&^openStates) {
 		n += child.keptBytes()
 	}
 	return n

@@ -30,32 +30,59 @@ var (
 )
 
 // childrenOf returns the index of a job's children, or nil if it has none.
-func (q *Queue) childrenOf(id string) *term {
-	if len(q.index.terms) == 0 {
+func (x *index) childrenOf(id string) *term {
+	if len(x.terms) == 0 {
 		return nil
 	}
-	return q.index.terms[termKey{parent: id}]
+	return x.terms[termKey{parent: id}]
 }
 
-func (q *Queue) openChildren(j *record) int { return q.childrenOf(j.id).count(openStates) }
+func (x *index) openChildren(j *record) int { return x.childrenOf(j.id).count(openStates) }
 
 // childrenIn returns a job's children in some states, oldest first.
-func (q *Queue) childrenIn(j *record, states stateSet) (children []*record) {
-	if t := q.childrenOf(j.id); t.count(states) > 0 {
-		t.scan(&selector{states: states}, 0, true, func(child *record) bool {
-			children = append(children, child)
-			return true
-		})
-	}
-	return children
+func (x *index) childrenIn(j *record, states stateSet) []*record {
+	return slices.Collect(x.childrenOf(j.id).in(states))
 }
 
+// firstBelow returns the first descendant that matches, or nil. It passes only jobs in these states.
+func (x *index) firstBelow(j *record, states stateSet, matches func(*record) bool) *record {
+	for child := range x.childrenOf(j.id).in(states) {
+		if matches(child) {
+			return child
+		}
+		if found := x.firstBelow(child, states, matches); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// A jobTable has all records by ID, and answers questions about their ancestors and dependencies. The
+// index does so for their descendants.
+type jobTable map[string]*record
+
+func (t jobTable) get(id string) *record { return t[id] }
+
+func (j *record) hasParent() bool { return j.options != nil && j.options.parent != "" }
+
 // parentOf returns a job's parent, or nil if it has none. A parent's record outlives its children's.
-func (q *Queue) parentOf(j *record) *record {
-	if j.options == nil || j.options.parent == "" {
+func (t jobTable) parentOf(j *record) *record {
+	if !j.hasParent() {
 		return nil
 	}
-	return q.jobs[j.options.parent]
+	return t[j.options.parent]
+}
+
+// firstAbove returns the job or its nearest ancestor that matches, or nil. It accepts nil.
+func (t jobTable) firstAbove(j *record, matches func(*record) bool) *record {
+	for j != nil && !matches(j) {
+		j = t.parentOf(j)
+	}
+	return j
+}
+
+func (t jobTable) topLevelOf(j *record) *record {
+	return t.firstAbove(j, func(up *record) bool { return t.parentOf(up) == nil })
 }
 
 // addChildren enters the children that a suspended function has reported, all or none. Those that
@@ -99,7 +126,7 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 			return old.changedTo(c.Key, it.Task)
 		}
 	}
-	if n := q.childrenOf(parent.id).count(allStates) + len(fresh); n > envelope.MaxChildren {
+	if n := q.index.childrenOf(parent.id).count(allStates) + len(fresh); n > envelope.MaxChildren {
 		return fmt.Errorf("it would have %d children (allowed: at most %d); let its children start the rest", n, envelope.MaxChildren)
 	}
 	if cold {
@@ -108,7 +135,7 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 	if n := len(fresh) + len(restarted); n > 0 && !q.hasRoom(n) { // the parent reports them again
 		return errNoRoom
 	}
-	if need := q.newFootprint(fresh); q.shortForChildren(parent, need) != nil {
+	if need := q.newFootprint(fresh); q.reserve.claimForChildren(parent, need) != nil {
 		return memoryShortage(need)
 	}
 	for _, it := range restarted {
@@ -159,7 +186,7 @@ func (q *Queue) hasRoom(tasks int) bool {
 
 // childRefused has a parent try again later, after the store has refused one of its children.
 func (q *Queue) childRefused(child *record) {
-	parent := q.parentOf(child)
+	parent := q.jobs.parentOf(child)
 	if parent == nil || parent.finished() || parent.refused {
 		return
 	}
@@ -222,7 +249,7 @@ func inputOf(t *offer.Task, data []byte) []byte {
 
 // childSettled lets a job's parent go on if it waited for that.
 func (q *Queue) childSettled(child *record) {
-	parent := q.parentOf(child)
+	parent := q.jobs.parentOf(child)
 	if parent == nil || parent.finished() {
 		return
 	}
@@ -233,7 +260,7 @@ func (q *Queue) childSettled(child *record) {
 		q.refillArrayOf(child)
 	case parent.state == suspended && parent.waits() && !r.cancelled:
 		q.advance(parent)
-	case parent.state != suspended || q.openChildren(parent) > 0:
+	case parent.state != suspended || q.index.openChildren(parent) > 0:
 	case !r.cancelled:
 		q.advance(parent)
 	case !parent.placed:
@@ -252,20 +279,20 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 		return nil
 	}
 	o := j.opts()
-	if j.run == nil && o.depth == 0 && len(o.headers) == 0 && len(o.after) == 0 && s.Task.Heartbeat == 0 && q.childrenOf(j.id) == nil {
+	if j.run == nil && o.depth == 0 && len(o.headers) == 0 && len(o.after) == 0 && s.Task.Heartbeat == 0 && q.index.childrenOf(j.id) == nil {
 		return nil
 	}
 	a := &envelope.Attempt{Job: j.id, Depth: o.depth, Headers: labelMap(o.headers), Heartbeat: s.Task.Heartbeat,
 		Level: envelope.Level, Answers: j.flow().answers(), Cleanups: j.cleanupIDs()}
 	q.describePrograms(j, a)
 	if o.depth > 0 {
-		a.InlineResult = envelope.InlineResult(q.childrenOf(o.parent).count(allStates))
+		a.InlineResult = envelope.InlineResult(q.index.childrenOf(o.parent).count(allStates))
 	}
 	if j.run != nil && j.run.progress != nil {
 		a.Checkpoint = j.run.progress.Checkpoint
 	}
 	marked := q.markedSteps(j)
-	for _, child := range q.childrenIn(j, allStates) {
+	for _, child := range q.index.childrenIn(j, allStates) {
 		outcome := child.outcome(child.key())
 		if _, restarts := marked[child]; restarts {
 			outcome = envelope.Outcome{Key: child.key(), Pending: true, Restart: true}
@@ -275,7 +302,7 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 		a.Children = append(a.Children, outcome)
 	}
 	for _, id := range o.after {
-		if dep := q.dependency(j, id); dep != nil {
+		if dep := q.jobs.dependency(j, id); dep != nil {
 			outcome := dep.outcome(id)
 			outcome.Function = dep.taskName()
 			a.After = append(a.After, outcome)

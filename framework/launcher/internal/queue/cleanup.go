@@ -59,27 +59,19 @@ func (j *record) isCleanup() bool {
 }
 
 // withinCleanup reports whether a job or an ancestor is a clean-up.
-func (q *Queue) withinCleanup(j *record) bool {
-	for j != nil && !j.isCleanup() {
-		j = q.parentOf(j)
-	}
-	return j != nil
-}
+func (t jobTable) withinCleanup(j *record) bool { return t.firstAbove(j, (*record).isCleanup) != nil }
 
 // precedesCleanup reports whether the end of a job may start a clean-up, of its own or of an ancestor.
 // Such a job is not released from a silent slave: the clean-up could run before the step that it
 // undoes (F9).
-func (q *Queue) precedesCleanup(j *record) bool {
-	for j != nil && len(j.cleanups()) == 0 {
-		j = q.parentOf(j)
-	}
-	return j != nil
+func (t jobTable) precedesCleanup(j *record) bool {
+	return t.firstAbove(j, func(up *record) bool { return len(up.cleanups()) > 0 }) != nil
 }
 
 // cancelOrphans cancels the descendants that have outlived a job's children, and reports whether any
 // of them is still open.
 func (q *Queue) cancelOrphans(j *record) (open bool) {
-	for _, child := range q.childrenIn(j, allStates) {
+	for _, child := range q.index.childrenIn(j, allStates) {
 		if child.settled() {
 			open = q.cancelOrphans(child) || open
 			continue
@@ -94,21 +86,16 @@ func (q *Queue) cancelOrphans(j *record) (open bool) {
 
 // orphanSettled lets the clean-ups of an ancestor go on after the end of a job whose parent has ended.
 func (q *Queue) orphanSettled(j *record) {
-	ancestor := q.parentOf(j)
-	if ancestor == nil || !ancestor.settled() {
-		return
-	}
-	for ancestor != nil && ancestor.settled() {
-		ancestor = q.parentOf(ancestor)
-	}
-	if ancestor != nil && ancestor.unwinding() && !ancestor.finished() {
+	parent := q.jobs.parentOf(j)
+	ancestor := q.jobs.firstAbove(parent, func(up *record) bool { return !up.settled() })
+	if ancestor != nil && ancestor != parent && ancestor.unwinding() && !ancestor.finished() {
 		q.finishCancelled(ancestor)
 	}
 }
 
 // awaitsKilledSteps reports whether only the end of its steps keeps a job from its clean-ups.
-func (q *Queue) awaitsKilledSteps(j *record) bool {
-	return len(j.cleanups()) > 0 && j.ending() && !slices.ContainsFunc(q.childrenIn(j, openStates), (*record).isCleanup)
+func (x *index) awaitsKilledSteps(j *record) bool {
+	return len(j.cleanups()) > 0 && j.ending() && !slices.ContainsFunc(x.childrenIn(j, openStates), (*record).isCleanup)
 }
 
 // unwinding reports whether a job's clean-ups have begun.
@@ -173,7 +160,7 @@ func (q *Queue) unwind(j *record) bool {
 		q.write(j)
 		q.endFlow(j)
 	}
-	if q.openChildren(j) > 0 || q.cancelOrphans(j) || q.startNextCleanup(j) {
+	if q.index.openChildren(j) > 0 || q.cancelOrphans(j) || q.startNextCleanup(j) {
 		q.advance(j)
 		return true
 	}
@@ -199,7 +186,7 @@ func (q *Queue) startNextCleanup(j *record) bool {
 // reportCleanups adds those that have not succeeded to the job's error.
 func (q *Queue) reportCleanups(j *record) {
 	undone := func(id string) bool {
-		child := q.childByKey(j, envelope.CleanupKey(id))
+		child := q.jobs.childByKey(j, envelope.CleanupKey(id))
 		return child != nil && child.state == succeeded
 	}
 	failed := slices.DeleteFunc(j.cleanupIDs(), undone)

@@ -12,13 +12,13 @@ const clockKey = Prefix + "clock"
 // observeClock counts the running time, and has the periodics follow a clock that was set back.
 func (q *Queue) observeClock() {
 	if step := q.running.Observe(q.clock); step < -runclock.Tolerance {
-		for _, p := range q.periodics.Values() {
+		for _, p := range q.schedules.byName.Values() {
 			p.schedule(q.now)
-			q.periodicDue = q.now
+			q.schedules.due = q.now
 		}
 	}
 	if q.running.SaveDue() && len(q.jobs) > 0 && !q.journal.full {
-		q.writeSetting(clockKey, q.running.Encode())
+		q.journal.writeSetting(clockKey, q.running.Encode())
 		q.running.Saved()
 	}
 }

@@ -15,5 +15,5 @@ func TestClock_Fixture(t *testing.T) {
 		`"Unserved":[[1767229200000000000,1767236400000000000]]}`)
 	w.lead()
 	require.Equal(t, 2*time.Hour, w.q.running.Running)
-	require.Equal(t, w.start.Add(2*time.Hour), w.q.listPeriodics()[0].Next)
+	require.Equal(t, w.start.Add(2*time.Hour), w.q.schedules.list()[0].Next)
 }

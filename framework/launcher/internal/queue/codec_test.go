@@ -108,7 +108,7 @@ func FuzzLoad(f *testing.F) {
 		damaged := append([]keyvalue.Entry(nil), entries...)
 		damaged[int(which)%len(damaged)].Value = value
 		q := New(w.cfg)
-		if _, err := q.Load(w.now, damaged, 1, nil); err != nil {
+		if _, err := q.LoadOutline(w.now, Whole(damaged), 1, nil); err != nil {
 			require.ErrorContains(t, err, "is damaged")
 			return
 		}

@@ -57,7 +57,7 @@ func (q *Queue) control(j *record, r *Request) {
 	a := r.Admin
 	jobs := []*record{j}
 	if j.isArray() {
-		jobs = append(jobs, q.childrenIn(j, openStates)...)
+		jobs = append(jobs, q.index.childrenIn(j, openStates)...)
 	}
 	over := (*record).ending
 	if a.Op == SignalProcess { // SIGKILL is the way to end the grace of a cancelled job
@@ -87,11 +87,7 @@ func (q *Queue) control(j *record, r *Request) {
 	default:
 		q.change(jobs, func(j *record) { q.setHeld(j, a.Op == Hold) })
 	}
-	if err != nil {
-		q.refuse(r, err)
-		return
-	}
-	q.answerWhenStored(r, nil)
+	q.conclude(r, nil, err)
 }
 
 func (j *record) isHeld() bool {
@@ -155,9 +151,6 @@ func (j *record) applyUpdate(s Spec) {
 		s.Group.Priority = *x.Priority
 	} else if x.Priority != nil {
 		s.Task.Priority = *x.Priority
-	}
-	if x.Timeout != nil && s.Group != nil {
-		s.Group.Tasks = slices.Clone(s.Group.Tasks)
 	}
 	for i := 0; x.Timeout != nil && i < s.size(); i++ {
 		s.member(i).Task.MaxCompletion = *x.Timeout

@@ -74,8 +74,8 @@ func (q *Queue) awaitsSlave(j *record) bool {
 	case job.ReasonResources, job.ReasonNoWorker, job.ReasonParked:
 		return true
 	}
-	isProbe := j.isParked() || q.missingWorker(j) != nil
-	return isProbe || slices.ContainsFunc(q.childrenIn(j, openStates), q.awaitsSlave)
+	isProbe := j.isParked() || q.stalls.missingWorker(j) != nil
+	return isProbe || slices.ContainsFunc(q.index.childrenIn(j, openStates), q.awaitsSlave)
 }
 
 // extendCleanup postpones a default deadline, at most to its full length from now.

@@ -48,11 +48,24 @@ func (j *record) isMet(i int, dep *record) bool {
 	return n != needSuccess && (j.begun() || hasMembers)
 }
 
+// passMet moves a job past the dependencies that are met, so that each is looked at once.
+func (t jobTable) passMet(j *record) {
+	for j.isBlocked() && j.isMet(int(j.satisfied), t.dependency(j, j.options.after[j.satisfied])) {
+		j.satisfied++
+	}
+}
+
+func (j *record) isBlocked() bool { return int(j.satisfied) < len(j.opts().after) }
+
 // blockDependents follows the retry of a job. Those that have not begun wait for it again.
 func (q *Queue) blockDependents(j *record) {
 	for _, next := range j.dependents {
 		next.satisfied = 0
-		if next.canStart() && q.isBlocked(next) {
+		if !next.canStart() {
+			continue
+		}
+		q.jobs.passMet(next)
+		if next.isBlocked() {
 			q.retract(next)
 			q.advance(next)
 		}

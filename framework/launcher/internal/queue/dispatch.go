@@ -1,8 +1,9 @@
 package queue
 
 import (
+	"slices"
+
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
@@ -37,27 +38,27 @@ type class struct {
 	templates int
 }
 
-func (q *Queue) joinClass(shape uint64) *class {
-	c := q.dispatch.classes[shape]
+func (d *dispatch) joinClass(shape uint64) *class {
+	c := d.classes[shape]
 	if c == nil {
 		c = new(class)
-		q.dispatch.classes[shape] = c
+		d.classes[shape] = c
 	}
 	c.templates++
 	return c
 }
 
-func (q *Queue) leaveClass(shape uint64) {
-	c := q.dispatch.classes[shape]
+func (d *dispatch) leaveClass(shape uint64) {
+	c := d.classes[shape]
 	c.templates--
 	if c.templates == 0 {
-		delete(q.dispatch.classes, shape)
+		delete(d.classes, shape)
 	}
 }
 
 // pausedLine returns nil unless the job's name is paused.
-func (q *Queue) pausedLine(j *record) *heap {
-	line, _ := q.dispatch.paused.Get(j.template.name)
+func (d *dispatch) pausedLine(j *record) *heap {
+	line, _ := d.paused.Get(j.template.name)
 	return line
 }
 
@@ -76,7 +77,7 @@ func (q *Queue) fillWindow(c *class) {
 func (q *Queue) windowHasRoom(c *class, next *record) bool {
 	size := q.cfg.Window
 	crowded := q.dispatch.offered >= sharedWindows*size || q.dispatch.bytes >= windowBytes
-	if crowded || q.load() > q.bytesAt(beginMark) || q.isOverShare(next.tenant()) {
+	if crowded || q.ledger.load() > q.ledger.bytesAt(beginMark) || q.ledger.isOverShare(next.tenant()) {
 		size = max(size/smallWindows, 1)
 	}
 	return c.offered < size && !q.windowIsHeavy(c)
@@ -135,7 +136,7 @@ func (q *Queue) handOver(j *record) {
 	}
 	if !j.launched() {
 		ev.Wrap = q.wrapFor(j)
-		ev.Avoid = q.avoidedBy(j)
+		ev.Avoid = q.stalls.avoidedBy(j)
 	}
 	j.placed = true
 	q.recount(j)
@@ -170,18 +171,18 @@ func (q *Queue) setPaused(name string, pause bool, share *Share) error {
 	case pause == paused:
 	case !pause:
 		q.dispatch.paused.Delete(name)
-		q.writeSetting(pausePrefix+name, nil)
+		q.journal.writeSetting(pausePrefix+name, nil)
 		for held.len() > 0 {
 			q.advance(held.pop())
 		}
 	case q.journal.full:
 		return q.cfg.ErrFull
 	default:
-		if err := q.checkPause(name, share); err != nil {
+		if err := q.dispatch.checkPause(name, share); err != nil {
 			return err
 		}
 		q.dispatch.paused.Set(name, new(heap))
-		q.writeSetting(pausePrefix+name, []byte("{}"))
+		q.journal.writeSetting(pausePrefix+name, []byte("{}"))
 		q.recall(name)
 	}
 	return nil
@@ -189,9 +190,8 @@ func (q *Queue) setPaused(name string, pause bool, share *Share) error {
 
 // recall has the waiting jobs of a name line up again, after it was paused or has lost its workers.
 func (q *Queue) recall(name string) {
-	s := newSelector(&job.Filter{Names: []string{name}, States: []job.State{job.Waiting}})
-	jobs, _ := q.find(s, &job.Query{Limit: len(q.jobs) + 1, OldestFirst: true})
-	for _, j := range q.withdraw(jobs) {
+	named, _ := q.index.names.Get(name)
+	for _, j := range q.withdraw(slices.Collect(named.in(1 << waiting))) {
 		q.advance(j)
 	}
 }

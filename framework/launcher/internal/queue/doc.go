@@ -5,6 +5,9 @@
 // goroutine. The leading instance has one for each session, beside the placement core of package
 // core, and package launcher carries events between the two, the store and the callers.
 //
+// The ledger, the reserve, limits, backlog, schedules and stalls are types with their own state. None
+// has the Queue: New gives each the parts that it uses, and at most one function to let a job go on.
+//
 // # The life of a job
 //
 // A job is a record. Until its result is decided it has one wait, which nextWait chooses and moveTo
@@ -37,7 +40,7 @@
 //	share.go               a tenant's share of the store and of memory
 //	spec.go                what was submitted, and the templates that jobs share
 //	transfer.go            specs in messages between instances
-//	next_wait.go           why a job waits; wait_table.go has what users see of that
+//	next_wait.go           why a job waits; wait_table.go has all that depends on a wait
 //	lifecycle.go           starting, finishing and settling
 //	dependency.go          what a job needs of each dependency
 //	singleton.go           the dependencies that concurrent calls of sbatch miss
@@ -65,21 +68,20 @@
 //	park.go, no_worker.go  the two causes: code that does not fit a history; a missing function
 //	deadline.go            the deadline of a whole job
 //	array.go               the members of arrays
-//	periodic.go            periodic jobs; overlap.go keeps their runs apart
-//	periodic_owner.go      the authorization of each run
+//	periodic.go            periodic jobs
+//	periodic_run.go        whether a due time gets a run: its authorization, and its overlap with the last
 //	periodic_status.go     their pauses, failures and skipped times
 //	pauses.go              the limit and the report of paused names and periodics
 //	memory_retry.go        the size of a job that is retried with more memory
 //	stats.go               what the metrics show
 //	journal.go             group commit, and a full store
-//	room.go                what gives way in a full store; shortened.go reports early expiry
-//	account.go             the memory that jobs take
+//	room.go                what gives way in a full store
+//	ledger.go              budgets, and what happens as they fill
+//	account.go             what each job takes from the ledger
 //	packed.go              the compact form in memory of a plain job that has succeeded
-//	memory_marks.go        at how much of it each kind of work stops
 //	memory_lines.go        accepted jobs that wait for memory; memory_reserve.go lets one branch go on
-//	memory_tenant.go       the memory and the room in the store of all that a tenant's work creates
-//	memory_tree.go         the memory of one call's nested workflows
-//	memory_failures.go     how much failed jobs may take; memory_stuck.go does so for stuck calls
+//	memory_report.go       what the lack of room refuses, delays and expires
+//	memory_stuck.go        the memory of the calls that need a repair
 //	eviction.go            which ended records give way to memory, and to submissions
 //	payload.go, fetch.go   inputs and results that are cold: only the store has them
 //	outline.go             taking over without keeping inputs and results

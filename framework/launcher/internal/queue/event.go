@@ -6,7 +6,7 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// An Event is something that happens to a Queue. The first one is [Queue.Load] instead.
+// An Event is something that happens to a Queue. The first one is [Queue.LoadOutline] instead.
 type Event interface{ event() }
 
 // The events.

@@ -1,6 +1,13 @@
 package queue
 
-import "time"
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/envelope"
+)
 
 const (
 	// evictEvery batches the evictions of records that reach KeepAtLeast one after the other.
@@ -21,13 +28,13 @@ func (q *Queue) evictEnded() {
 // evictSpentSteps keeps the steps of finished workflows from filling the store. Waiting until it is full
 // would refuse the submissions that arrive while room is made.
 func (q *Queue) evictSpentSteps() {
-	if q.peakLimit == 0 {
+	if q.ledger.peakLimit == 0 {
 		return
 	}
 	for range maxWork {
 		j := q.retention.steps.head
 		_, ended := q.retention.listed()
-		if j == nil || int64(ended)+q.charged <= q.peakLimit/4*3 {
+		if j == nil || int64(ended)+q.charged <= q.ledger.peakLimit/4*3 {
 			return
 		}
 
@@ -40,18 +47,17 @@ func (q *Queue) evictSpentSteps() {
 }
 
 func (q *Queue) evictSuccesses() {
-	r, a := &q.retention, &q.account
-	room := func(m mark) int64 { return max(q.bytesAt(m)-a.owed(), q.bytesAt(historyMark)) }
+	r, a := &q.retention, &q.ledger.account
 	for range maxWork {
 		switch kept := a[forSuccesses] + a[forUnread]; {
-		case kept <= room(evictMark):
+		case kept <= q.ledger.successLimit(evictMark):
 			return
 		case q.evictOldest():
-		case kept > room(submitMark+historyMark) && r.unread.head != nil:
+		case kept > q.ledger.successLimit(submitMark+historyMark) && r.unread.head != nil:
 			q.expireEarly(r.unread.head)
 		default:
 			young := endedFirst(endedFirst(r.members.head, r.others.head), r.spared.head)
-			if young != nil && a[forSuccesses] > room(evictMark) {
+			if young != nil && a[forSuccesses] > q.ledger.successLimit(evictMark) {
 				q.evictAgainAt(q.endOfYouth(young))
 			}
 			return
@@ -87,7 +93,7 @@ func (q *Queue) evictOldest() bool {
 		q.deleteJob(j, nil)
 	case q.mustStay(j):
 		q.expireJob(j)
-	case q.isYoung(j) && j.state == cancelled && j.template != nil && (j.flow() != nil || q.historySize(j) > 0):
+	case q.isYoung(j) && j.state == cancelled && j.template != nil && (j.flow() != nil || q.index.historySize(j) > 0):
 		q.shedSteps(j)
 	case !q.isYoung(j) && j.hasUnreadResult():
 		j.leaveList()
@@ -99,7 +105,7 @@ func (q *Queue) evictOldest() bool {
 	return true
 }
 
-func (q *Queue) mustStay(j *record) bool { return q.pinned(j) || q.hasFailedCleanup(j) }
+func (q *Queue) mustStay(j *record) bool { return q.pinned(j) || q.index.hasFailedCleanup(j) }
 
 // isSpentStep reports whether a record may go at any age: its parent has read it, and nobody submits
 // its ID.
@@ -108,7 +114,7 @@ func (q *Queue) isSpentStep(j *record) bool { return j.list == &q.retention.step
 // mayEvict lets a young record go only for accepted work. Its caller may still repeat the submission.
 // An unread success is only spared, which uncovers the records behind it.
 func (q *Queue) mayEvict(j *record) bool {
-	return j.opts().depth > 0 || !q.isYoung(j) || q.roomBelow(stepMark) < 0
+	return j.opts().depth > 0 || !q.isYoung(j) || q.ledger.roomBelow(stepMark) < 0
 }
 
 // hasUnreadResult is false for a function that returns nil or an empty struct.
@@ -129,7 +135,7 @@ func (q *Queue) shedSteps(j *record) {
 	j.leaveList()
 	j.run.shed = true
 	j.bytes = min(j.bytes, j.footprint+int32(j.data.len()))
-	if q.childrenOf(j.id) != nil && !j.unwinding() {
+	if q.index.childrenOf(j.id) != nil && !j.unwinding() {
 		j.editFlow().Unwinding = true
 		q.rewrite(j)
 	}
@@ -162,7 +168,7 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	}
 	measure := func() (ended, failures, all int64) {
 		if why == LowMemory {
-			return q.account.ended() - q.account[forFailures], 0, q.account.total()
+			return q.ledger.account.ended() - q.ledger.account[forFailures], 0, q.ledger.account.total()
 		}
 		_, bytes := r.listed()
 		return int64(bytes), int64(r.failed.bytes), max(q.storeLimit, q.charged)
@@ -206,4 +212,135 @@ func (q *Queue) refusal() error {
 		return q.cfg.ErrDisk
 	}
 	return q.cfg.ErrFull
+}
+
+// lineUpFailure lets a failed job give way in its turn, unless open work needs it.
+func (q *Queue) lineUpFailure(j *record) {
+	if j.list == &q.retention.failed && j.usage == forFailures && j.heap == nil {
+		cmp.Or(j.tenant(), q.ledger.launcher).intact.push(j, j.ended())
+	}
+}
+
+// evictFailures keeps the failed jobs within their bounds.
+func (q *Queue) evictFailures() {
+	if q.ledger.account[forFailures] == 0 {
+		return
+	}
+	for _, b := range q.ledger.tenants() {
+		for n := 0; n < maxWork && q.ledger.hasExcessFailures(b) && q.shrinkFailure(b); n++ {
+		}
+	}
+
+	bound := q.ledger.failureLimit()
+	last := handOverMark
+	if q.ledger.launcher.holder != nil {
+		last = reserveMark
+	}
+	if q.retention.evictAt.IsZero() { // jobs that have begun grow without asking
+		bound = min(bound, max(q.ledger.account[forFailures]+q.ledger.roomBelow(last), q.ledger.bytesAt(historyMark)))
+	}
+	q.shrinkFailuresTo(bound)
+}
+
+// yieldFailures makes room for accepted jobs that would otherwise stand still.
+func (q *Queue) yieldFailures() {
+	b := q.ledger.launcher
+	mayFreeMemory := q.index.all.counts[running]+q.dispatch.offered > 0 && q.clock.Sub(b.moved) < reserveIdle
+	if mayFreeMemory || !q.retention.evictAt.IsZero() {
+		return
+	}
+
+	lacking := int64(math.MaxInt64)
+	for _, line := range b.lines() {
+		if line.len() == 0 || line.first().class().offered > 0 { // it would only wait for a slave next
+			continue
+		}
+		if line.mark != beginMark && q.ledger.roomBelow(handOverMark) >= 0 {
+			line.mark = reserveMark
+		}
+		lacking = min(lacking, line.first().neededBytes()-q.ledger.roomBelow(line.mark))
+	}
+
+	if floor := q.ledger.bytesAt(historyMark); lacking > 0 && lacking <= q.ledger.account[forFailures]-floor {
+		forOthers := min(int64(b.waiting()-1)*placedBytes, q.ledger.bytesAt(1))
+		q.shrinkFailuresTo(max(q.ledger.account[forFailures]-lacking-forOthers, floor))
+	}
+}
+
+// shrinkFailuresTo trims all failed jobs before it expires those of the tenant that has most.
+func (q *Queue) shrinkFailuresTo(bytes int64) {
+	for n := 0; q.ledger.account[forFailures] > bytes; n++ {
+		if n == maxWork {
+			q.evictAgainAt(q.clock)
+			return
+		}
+		b := q.mostFailures()
+		if i := slices.IndexFunc(q.ledger.budgets, func(b *budget) bool { return b.intact.len() > 0 }); i >= 0 {
+			b = q.ledger.budgets[i]
+		}
+		if !q.shrinkFailure(b) {
+			if b.trimmed.len() > 0 {
+				q.evictAgainAt(q.endOfYouth(b.trimmed.first()))
+			}
+			return
+		}
+	}
+}
+
+// mostFailures takes the jobs of no tenant for those of one more.
+func (q *Queue) mostFailures() *budget {
+	most, bytes, rest := q.ledger.launcher, int64(0), q.ledger.account[forFailures]
+	for _, b := range q.ledger.tenants() {
+		rest -= b.account[forFailures]
+		if b.account[forFailures] > bytes && b.trimmed.len() > 0 {
+			most, bytes = b, b.account[forFailures]
+		}
+	}
+	if rest > bytes && q.ledger.launcher.trimmed.len() > 0 {
+		return q.ledger.launcher
+	}
+	return most
+}
+
+// shrinkFailure trims a failed job of a budget, or else expires its oldest. It reports false if all are
+// trimmed and young.
+func (q *Queue) shrinkFailure(b *budget) bool {
+	if b.intact.len() > 0 {
+		j := b.intact.pop()
+		b.trimmed.push(j, j.ended())
+		q.trim(j)
+		return true
+	}
+	if b.trimmed.len() == 0 || q.isYoung(b.trimmed.first()) {
+		return false
+	}
+
+	j := b.trimmed.pop()
+	if j.usage == forFailures && !q.index.hasFailedCleanup(j) {
+		q.expireEarly(j)
+	}
+	return true
+}
+
+// trim drops the stack and the earlier attempts of a failed job. It keeps all that a retry needs.
+func (q *Queue) trim(j *record) {
+	r, before := j.run, j.footprint
+	if j.template == nil || !j.template.stored {
+		return
+	}
+
+	if report := envelope.ParseReport(r.decisive().Data); j.template.function && report != nil && report.Stack != "" {
+		report.Stack = ""
+		r.decisive().Data = report.Encode()
+	}
+	if !q.index.hasFailedSteps(j) {
+		givenUp := slices.DeleteFunc(r.past, func(a attempt) bool { return !mayStillRun(a.state, a.message) })
+		r.past = append([]attempt(nil), givenUp...)
+	}
+
+	q.recount(j)
+	if j.footprint < before {
+		j.detach()
+		q.rewrite(j)
+	}
 }

@@ -40,7 +40,7 @@ func (q *Queue) countStreak(j *record) {
 		return
 	}
 	isCall := j.template != nil && j.template.function && j.opts().parent == ""
-	if j.state != failed || !isCall || q.periodicOf(j) != nil {
+	if j.state != failed || !isCall || q.schedules.periodicOf(j) != nil {
 		return
 	}
 	s, known := q.streaks.Get(j.name())
@@ -71,37 +71,35 @@ func (q *Queue) failingFunctions() (list []FailedCalls) {
 	return list
 }
 
-func (q *Queue) failedCleanups() (list []FailedCalls) {
-	cleanups := q.index.terms[termKey{cleanups: true}]
-	if cleanups.count(1<<failed) == 0 {
-		return nil
-	}
+func (x *index) failedCleanups() (list []FailedCalls) {
 	visited := 0
-	cleanups.scan(&selector{states: 1 << failed}, 0, true, func(j *record) bool {
+	for j := range x.terms[termKey{cleanups: true}].in(1 << failed) {
 		if i := slices.IndexFunc(list, func(f FailedCalls) bool { return f.Name == j.name() }); i >= 0 {
 			list[i].Count++
 		} else if len(list) < maxFailures {
 			list = append(list, FailedCalls{Name: j.name(), ID: j.id, Error: j.shortError(), Count: 1, Since: timeOf(j.ended())})
 		}
 		visited++
-		return visited < maxCleanupScan
-	})
+		if visited == maxCleanupScan {
+			break
+		}
+	}
 	return list
 }
 
 // noteRetrying keeps track of the steps and clean-ups that a workflow waits for while they keep failing.
 func (q *Queue) noteRetrying(j *record, stuck bool) {
 	retried := stuck && !j.settled() && !j.isParked() && j.run.failures >= minRetried
-	if retried && q.parentOf(j).isWorkflow() {
+	if retried && q.jobs.parentOf(j).isWorkflow() {
 		q.stuck.retrying.Set(j.seq, j)
 	} else if j.stuck {
 		q.stuck.retrying.Delete(j.seq)
 	}
 }
 
-func (q *Queue) retryingSteps() (list []FailedCalls) {
+func (s *stuckCalls) retryingSteps() (list []FailedCalls) {
 	visited := 0
-	q.stuck.retrying.Scan(func(_ uint64, j *record) bool {
+	s.retrying.Scan(func(_ uint64, j *record) bool {
 		if i := slices.IndexFunc(list, func(f FailedCalls) bool { return f.Name == j.name() }); i >= 0 {
 			list[i].Count++
 		} else if past := j.run.past; len(list) < maxFailures && len(past) > 0 {
@@ -118,13 +116,4 @@ func (q *Queue) retryingSteps() (list []FailedCalls) {
 func (j *record) shortError() string {
 	st := j.run.decisive().status()
 	return envelope.Truncate(cmp.Or(st.Message, st.State.String()), MaxListedText)
-}
-
-func (q *Queue) reportFailures() {
-	now, last := Failures{Cleanups: q.failedCleanups(), Failing: q.failingFunctions(), Retrying: q.retryingSteps()}, q.failures
-	if last == nil || !slices.Equal(now.Cleanups, last.Cleanups) || !slices.Equal(now.Failing, last.Failing) ||
-		!slices.Equal(now.Retrying, last.Retrying) {
-		q.failures = &now
-		q.effect(now)
-	}
 }

@@ -18,12 +18,12 @@ func TestFailures_CleanupStaysUntilRetriedOrForgotten(t *testing.T) {
 		p.run("start\n" + failCleanup("a"))
 		for _, meanwhile := range []string{"pass for=5s", "takeover", "pass for=8h", "takeover\npass for=1h"} {
 			p.run(meanwhile)
-			require.Len(t, p.q.failures.Cleanups, 1, meanwhile)
-			require.Equal(t, "a:undo~cleanup", p.q.failures.Cleanups[0].ID)
-			require.Equal(t, "boom", p.q.failures.Cleanups[0].Error)
+			require.Len(t, p.failures.Cleanups, 1, meanwhile)
+			require.Equal(t, "a:undo~cleanup", p.failures.Cleanups[0].ID)
+			require.Equal(t, "boom", p.failures.Cleanups[0].Error)
 		}
 		require.NotContains(t, p.run(remedy+"\npass for=5s"), "error")
-		require.Empty(t, p.q.failures.Cleanups)
+		require.Empty(t, p.failures.Cleanups)
 		p.run("pass for=2h")
 		require.Empty(t, p.q.jobs)
 	}
@@ -32,7 +32,7 @@ func TestFailures_CleanupStaysUntilRetriedOrForgotten(t *testing.T) {
 func TestFailures_KeptCleanupsAreBounded(t *testing.T) {
 	p := newPlayer(t)
 	p.run("start count=16\n" + failCleanup("a") + failCleanup("b") + failCleanup("c") + "pass for=8h")
-	require.Equal(t, 2, p.q.failures.Cleanups[0].Count)
+	require.Equal(t, 2, p.failures.Cleanups[0].Count)
 	require.Nil(t, p.q.jobs["a"])
 
 	require.False(t, p.q.evictAny(true), "they do not give way to memory")
@@ -42,15 +42,15 @@ func TestFailures_FunctionWhoseCallsAllFail(t *testing.T) {
 	for _, remedy := range []string{"submit g\nfinish g", "retry_all", "forget a", "pass for=8h"} {
 		p := newPlayer(t)
 		p.run("start\nsubmit a,b,c,d,e\nfail a,b,c,d error=first\ntakeover\npass for=5s")
-		require.Empty(t, p.q.failures.Failing)
+		require.Empty(t, p.failures.Failing)
 		for _, meanwhile := range []string{"fail e error=boom", "submit x name=other\nfinish x", "takeover"} {
 			p.run(meanwhile + "\npass for=5s")
-			require.Equal(t, []FailedCalls{{Name: "f", ID: "e", Error: "boom", Count: 5, Since: p.start}}, p.q.failures.Failing)
+			require.Equal(t, []FailedCalls{{Name: "f", ID: "e", Error: "boom", Count: 5, Since: p.start}}, p.failures.Failing)
 		}
 		p.run(remedy + "\npass for=5s")
-		require.Empty(t, p.q.failures.Failing, remedy)
+		require.Empty(t, p.failures.Failing, remedy)
 		p.run("takeover")
-		require.Empty(t, p.q.failures.Failing, remedy)
+		require.Empty(t, p.failures.Failing, remedy)
 	}
 }
 
@@ -63,5 +63,5 @@ func TestFailures_ExpiredSuccessesLeaveNoStreak(t *testing.T) {
 	}
 	p.run("pass for=2h\ntakeover")
 	require.Len(t, p.q.jobs, minFailing)
-	require.Empty(t, p.q.failures.Failing)
+	require.Empty(t, p.failures.Failing)
 }

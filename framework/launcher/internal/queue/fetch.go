@@ -95,8 +95,8 @@ func (q *Queue) setWeight(j *record, n int) {
 // isIdle reports whether a job's record is stored as it is, and its values are not about to be used.
 func (q *Queue) isIdle(j *record) bool {
 	beingWritten := j.position != 0 || j.commit == q.journal.commits && q.journal.inFlight != nil
-	dispatched := j.placed || j.wait == waitSlave || j.launched()
-	return !beingWritten && !dispatched && !j.keepHot && !j.provisional
+	inUse := j.placed || j.wait == waitSlave || j.launched()
+	return !beingWritten && !inUse && !j.keepHot && !j.provisional
 }
 
 // startFetch runs at the end of each step.
@@ -195,7 +195,7 @@ func (q *Queue) enterCore(j *record) {
 		q.values.entering = append(q.values.entering, j)
 	case j.entering:
 	case j.placed:
-		q.place(core.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j), Avoid: q.avoidedBy(j)})
+		q.place(core.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j), Avoid: q.stalls.avoidedBy(j)})
 	default:
 		q.handOver(j)
 	}
@@ -210,7 +210,7 @@ func (q *Queue) needForAttempt(j *record) bool {
 		}
 	}
 	if j.resumes() {
-		for _, child := range q.childrenIn(j, allStates) {
+		for _, child := range q.index.childrenIn(j, allStates) {
 			if child.keepHot && child.data.cold != nil { // see errColdInput
 				ready = q.need(child) && ready
 			}
@@ -225,9 +225,9 @@ func (q *Queue) givenResults(j *record) (sources []*record, bytes int) {
 	if q.cfg.HotBytes == 0 || !j.template.function {
 		return nil, 0
 	}
-	sources = q.childrenIn(j, 1<<succeeded)
+	sources = q.index.childrenIn(j, 1<<succeeded)
 	for _, id := range j.opts().after {
-		if dep := q.dependency(j, id); dep != nil && dep.state == succeeded {
+		if dep := q.jobs.dependency(j, id); dep != nil && dep.state == succeeded {
 			sources = append(sources, dep)
 		}
 	}
@@ -289,7 +289,7 @@ func (q *Queue) answerResult(j *record, r *Request) {
 // stalled, or backs off while memory is short. One with an attempt that may still return has to stay.
 func (q *Queue) unloadIfIdle(j *record) {
 	inputMustGo := q.cfg.HotBytes > 0 && q.values.hot > q.cfg.HotBytes && j.hasLargeInput()
-	short := inputMustGo || q.account.open() > q.bytesAt(evictMark)/2
+	short := inputMustGo || q.ledger.account.open() > q.ledger.bytesAt(evictMark)/2
 	idle := j.state == suspended || j.state == backingOff && short || j.wait == waitBuild || j.wait == waitWorker
 	mayReturn := slices.ContainsFunc(j.run.past, func(a attempt) bool { return mayStillRun(a.state, a.message) })
 	if idle && !j.template.group && !mayReturn {

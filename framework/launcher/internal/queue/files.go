@@ -54,7 +54,7 @@ func (j *record) readsOutputsOf(id string) bool {
 // inputs stands for a newer job than it did for j. The result of j would pass for that of the new data.
 func (q *Queue) checkSameInputs(j *record, r *Request, i int) error {
 	for _, id := range r.items[i].inputJobs() {
-		if q.dependency(j, id) != nil {
+		if q.jobs.dependency(j, id) != nil {
 			continue
 		}
 		if q.jobs[id] != nil || slices.ContainsFunc(r.items, func(it item) bool { return it.ID() == id }) {
@@ -89,7 +89,7 @@ func (j *record) describeFiles(v *job.Job) {
 
 // completeFiles names the tenant of a function, and replaces the jobs among a spec's inputs by their outputs.
 func (q *Queue) completeFiles(j *record, s Spec) error {
-	top := q.topLevelOf(j)
+	top := q.jobs.topLevelOf(j)
 	if top.options != nil && j.template.function && s.Task.Task.Files == nil {
 		for _, h := range top.options.headers {
 			if h.Key == TenantHeader {
@@ -99,9 +99,6 @@ func (q *Queue) completeFiles(j *record, s Spec) error {
 	}
 	if len(s.inputJobs()) == 0 {
 		return nil
-	}
-	if s.Group != nil {
-		s.Group.Tasks = slices.Clone(s.Group.Tasks) // they are the template's
 	}
 	for i := range s.size() {
 		if err := q.resolveInputs(top, s.member(i)); err != nil {
@@ -122,7 +119,7 @@ func (q *Queue) resolveInputs(j *record, t *core.Task) error {
 			resolved.Inputs = append(resolved.Inputs, in)
 			continue
 		}
-		dep := q.dependency(j, in.Job)
+		dep := q.jobs.dependency(j, in.Job)
 		if dep == nil {
 			return fmt.Errorf("it takes the outputs of job %q, whose record has expired", in.Job)
 		}
@@ -132,7 +129,7 @@ func (q *Queue) resolveInputs(j *record, t *core.Task) error {
 			if n > offer.MaxInputs {
 				return fmt.Errorf("it takes the outputs of the %d members of %q (allowed: at most %d)", n, in.Job, offer.MaxInputs)
 			}
-			if sources = q.childrenIn(dep, 1<<succeeded); len(sources) < n {
+			if sources = q.index.childrenIn(dep, 1<<succeeded); len(sources) < n {
 				return fmt.Errorf("it takes the outputs of %q, but the records of %d members have expired", in.Job, n-len(sources))
 			}
 		}

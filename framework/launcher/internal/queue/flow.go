@@ -73,8 +73,8 @@ func (j *record) dropWait() {
 }
 
 // childByKey returns nil if the job has no such child.
-func (q *Queue) childByKey(j *record, key string) *record {
-	if child := q.jobs[envelope.ChildID(j.id, key)]; child != nil && child.opts().parent == j.id {
+func (t jobTable) childByKey(j *record, key string) *record {
+	if child := t[envelope.ChildID(j.id, key)]; child != nil && child.opts().parent == j.id {
 		return child
 	}
 	return nil
@@ -103,7 +103,7 @@ func (q *Queue) enterSuspension(j *record, report *envelope.Report) error {
 	}
 	var cancelled []string
 	for _, key := range slices.Backward(report.Cancel) { // so that none takes the place of another
-		if child := q.childByKey(j, key); child != nil && q.cancel(child, nil) {
+		if child := q.jobs.childByKey(j, key); child != nil && q.cancel(child, nil) {
 			child.editExtra().Dismissed, cancelled = true, append(cancelled, key)
 		}
 	}
@@ -121,7 +121,7 @@ func (q *Queue) beginWait(j *record, w *envelope.Wait) error {
 		return fmt.Errorf("wait %.80q: %w", w.ID, err)
 	}
 	f := j.editFlow()
-	switch i := slices.IndexFunc(w.Any, func(key string) bool { return q.childByKey(j, key) == nil }); {
+	switch i := slices.IndexFunc(w.Any, func(key string) bool { return q.jobs.childByKey(j, key) == nil }); {
 	case i >= 0:
 		return fmt.Errorf("wait %q: the job has no child %q", w.ID, w.Any[i])
 	case j.data.len() > maxWrapped:
@@ -129,7 +129,7 @@ func (q *Queue) beginWait(j *record, w *envelope.Wait) error {
 	case len(f.Answers) >= envelope.MaxWaits:
 		return fmt.Errorf("wait %q: the job has too many waits (allowed: at most %d); poll with RetryAfter, or let children wait", w.ID, envelope.MaxWaits)
 	}
-	f.Wait, f.Until, f.Children = w, 0, q.childrenOf(j.id).count(allStates)
+	f.Wait, f.Until, f.Children = w, 0, q.index.childrenOf(j.id).count(allStates)
 	if w.IsTimed() {
 		f.Until = q.now + int64(w.For)
 	}
@@ -145,8 +145,8 @@ func (q *Queue) answerWait(j *record) {
 	f := j.flow()
 	a := answer{ID: f.Wait.ID, Signal: f.Wait.Signal, Race: f.Wait.IsRace()}
 	answered := slices.ContainsFunc(f.Answers, func(old answer) bool { return old.ID == a.ID }) // an attempt that was given up may return
-	if !answered && q.childrenOf(j.id).count(allStates) >= f.Children {
-		a.Child, a.Received = q.winner(j)
+	if !answered && q.index.childrenOf(j.id).count(allStates) >= f.Children {
+		a.Child, a.Received = q.jobs.winner(j)
 		if a.Child == "" && a.Received == 0 && (f.Until == 0 || f.Until > q.now) {
 			return
 		}
@@ -158,9 +158,9 @@ func (q *Queue) answerWait(j *record) {
 
 // winner returns the child or else the signal that came first, and before the wait's timeout. Times
 // decide, because a new leader may find several.
-func (q *Queue) winner(j *record) (child string, received int) {
+func (t jobTable) winner(j *record) (child string, received int) {
 	f := j.flow()
-	child, ended := q.firstEnded(j, f.Wait.Any)
+	child, ended := t.firstEnded(j, f.Wait.Any)
 	received = f.nextSignal()
 	inTime := child != "" && (f.Until == 0 || ended <= f.Until)
 	if inTime && (received == 0 || ended <= f.Signals[received-1].At) {
@@ -170,9 +170,9 @@ func (q *Queue) winner(j *record) (child string, received int) {
 }
 
 // firstEnded returns the key of the settled child that ended first, or "".
-func (q *Queue) firstEnded(j *record, keys []string) (first string, ended int64) {
+func (t jobTable) firstEnded(j *record, keys []string) (first string, ended int64) {
 	for _, key := range keys {
-		if child := q.childByKey(j, key); child != nil && child.settled() && (first == "" || child.ended() < ended) {
+		if child := t.childByKey(j, key); child != nil && child.settled() && (first == "" || child.ended() < ended) {
 			first, ended = key, child.ended()
 		}
 	}
@@ -220,7 +220,7 @@ func (q *Queue) repeatCancellations(j *record) {
 		return
 	}
 	for _, key := range j.flow().Cancel {
-		if child := q.childByKey(j, key); child != nil && !child.finished() && !child.history().cancelled {
+		if child := q.jobs.childByKey(j, key); child != nil && !child.finished() && !child.history().cancelled {
 			child.run.cancelled, child.editExtra().Dismissed = true, true
 			q.write(child)
 		}
@@ -230,7 +230,7 @@ func (q *Queue) repeatCancellations(j *record) {
 // childRetried precedes the write of the child. The parent's record must have the answer that the
 // child's end has given to a wait, and must not cancel the child again.
 func (q *Queue) childRetried(child *record) {
-	parent := q.parentOf(child)
+	parent := q.jobs.parentOf(child)
 	if parent == nil || parent.finished() {
 		return
 	}
@@ -256,7 +256,7 @@ func (q *Queue) endFlow(j *record) {
 	}
 	j.dropWait()
 	j.flow().Cancel = nil
-	for _, child := range slices.Backward(q.childrenIn(j, openStates)) {
+	for _, child := range slices.Backward(q.index.childrenIn(j, openStates)) {
 		q.cancel(child, nil)
 	}
 }

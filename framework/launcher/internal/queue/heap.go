@@ -45,7 +45,7 @@ func (j *record) leaveHeap() {
 	if h == nil {
 		return
 	}
-	j.heap = nil
+	j.heap, j.budget = nil, nil
 	h.entries.Remove(int(j.heapPos), recordMoved)
 	if len(h.entries) == 0 && cap(h.entries) > 1024 {
 		h.entries = nil

@@ -1,9 +1,10 @@
 package queue
 
 import (
+	"slices"
+
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -46,8 +47,7 @@ func (q *Queue) survey(statuses []offer.Status) {
 		}
 	}
 	q.hold.stopped = map[string]string{}
-	open, _ := q.find(&selector{states: openStates}, &job.Query{Limit: len(q.jobs) + 1, OldestFirst: true})
-	for _, j := range open {
+	for _, j := range slices.Collect(q.index.all.in(openStates)) {
 		switch {
 		case j.finished() || j.isArray():
 		case j.launched():

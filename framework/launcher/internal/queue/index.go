@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -145,7 +146,7 @@ func (t *term) add(j *record) *block {
 
 // countNested changes the nested count of an indexed job's name.
 func countNested(j *record, s state, change int) {
-	if len(j.blocks) == 0 || j.options == nil || j.options.parent == "" {
+	if len(j.blocks) == 0 || !j.hasParent() {
 		return
 	}
 	named := j.blocks[1].term
@@ -342,6 +343,17 @@ func (t *term) scan(s *selector, cursor uint64, oldestFirst bool, visit func(*re
 	}
 }
 
+// matching yields the jobs that s selects, oldest first. A nil term has none.
+func (t *term) matching(s *selector) iter.Seq[*record] {
+	return func(yield func(*record) bool) {
+		if t.count(s.states) > 0 {
+			t.scan(s, 0, true, yield)
+		}
+	}
+}
+
+func (t *term) in(states stateSet) iter.Seq[*record] { return t.matching(&selector{states: states}) }
+
 // sources returns the smallest set of disjoint terms that has every match.
 func (x *index) sources(s *selector) []*term {
 	if len(s.numbers) > 0 {
@@ -377,10 +389,10 @@ func (x *index) sources(s *selector) []*term {
 }
 
 // find returns a page of the jobs that s selects, and the cursor of the next page if there is one.
-func (q *Queue) find(s *selector, query *job.Query) (jobs []*record, next string) {
+func (x *index) find(s *selector, query *job.Query) (jobs []*record, next string) {
 	limit := cmp.Or(query.Limit, job.DefaultLimit)
 	cursor, _ := strconv.ParseUint(query.Cursor, 10, 64) // zero if it is empty
-	for _, t := range q.index.sources(s) {
+	for _, t := range x.sources(s) {
 		enough := len(jobs) + limit + 1
 		t.scan(s, cursor, query.OldestFirst, func(j *record) bool {
 			jobs = append(jobs, j)

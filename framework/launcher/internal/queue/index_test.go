@@ -65,7 +65,7 @@ func TestIndex_AgreesWithAScan(t *testing.T) {
 		}
 		var got, page []*record
 		for more := true; more; more = query.Cursor != "" {
-			page, query.Cursor = q.find(s, &query)
+			page, query.Cursor = q.index.find(s, &query)
 			got = append(got, page...)
 		}
 		require.True(t, slices.Equal(want, got), "%+v", f)
@@ -95,7 +95,7 @@ func BenchmarkFind_WorstCase(b *testing.B) {
 	q, all := randomIndex(1_500_000, 2, rand.New(rand.NewPCG(1, 2)))
 	s := newSelector(&job.Filter{Names: []string{"n0"}, Parent: "p"})
 	for b.Loop() {
-		q.find(s, &job.Query{})
+		q.index.find(s, &job.Query{})
 	}
 	b.ReportMetric(float64(len(all)), "jobs")
 }
@@ -114,7 +114,7 @@ func BenchmarkLoad(b *testing.B) {
 	}
 	entries := w.entries()
 	for b.Loop() {
-		_, err := New(w.cfg).Load(w.now, entries, 1, nil)
+		_, err := New(w.cfg).LoadOutline(w.now, Whole(entries), 1, nil)
 		require.NoError(b, err)
 	}
 }

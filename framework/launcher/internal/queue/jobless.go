@@ -19,39 +19,24 @@ type Jobless struct {
 
 func (Jobless) effect() {}
 
-// joblessTasks tracks the tasks for Jobless. They hold resources, but no list of jobs has them.
-type joblessTasks struct {
-	running map[offer.TaskID]bool
-	changed bool // since the last report
-}
+// joblessTasks has the tasks for Jobless. They hold resources, but no list of jobs has them. It is nil
+// until there is one.
+type joblessTasks map[offer.TaskID]bool
 
 func (t *joblessTasks) update(st *offer.Status) {
-	if st.State.Terminal() || st.State == offer.Unknown {
-		t.remove(st.TaskID)
+	if !mayRun(st.State) {
+		delete(*t, st.TaskID)
 		return
 	}
-	if t.running == nil {
-		t.running = map[offer.TaskID]bool{}
+	if *t == nil {
+		*t = joblessTasks{}
 	}
-	t.changed = t.changed || !t.running[st.TaskID]
-	t.running[st.TaskID] = true
+	(*t)[st.TaskID] = true
 }
 
-func (t *joblessTasks) remove(id offer.TaskID) {
-	t.changed = t.changed || t.running[id]
-	delete(t.running, id)
-}
-
-// hasJob reports whether an attempt belongs to a job of the queue.
-func (q *Queue) hasJob(attempt offer.TaskID) bool { return q.jobOfAttempt(attempt) != nil }
-
-// reportJobless emits a Jobless if the last one is out of date.
 func (q *Queue) reportJobless() {
-	t := &q.hold.jobless
-	if !t.changed {
-		return
+	if q.hold.jobless != nil {
+		ids := slices.Sorted(maps.Keys(q.hold.jobless))
+		q.report(Jobless{First: ids[:min(len(ids), maxJobless)], Total: len(ids)})
 	}
-	t.changed = false
-	ids := slices.Sorted(maps.Keys(t.running))
-	q.effect(Jobless{First: ids[:min(len(ids), maxJobless)], Total: len(ids)})
 }

@@ -116,8 +116,7 @@ func (q *Queue) write(j *record) {
 }
 
 // writeSetting has a key written as soon as possible, or deleted if the value is nil.
-func (q *Queue) writeSetting(key string, value []byte) {
-	w := &q.journal
+func (w *journal) writeSetting(key string, value []byte) {
 	w.entries = append(w.entries, entry{setting: &keyvalue.Change{Key: key, Value: value, Delete: value == nil}})
 	w.appended++
 	w.urgent = w.appended
@@ -148,7 +147,7 @@ func (q *Queue) flush() {
 	w := &q.journal
 	for w.inFlight == nil && w.retryAt.IsZero() && q.commitDue() {
 		q.commit()
-		q.serveBacklog() // a commit without changes ends at once
+		q.backlog.serveDue() // a commit without changes ends at once
 	}
 	if len(w.entries)+len(w.deletions)+len(q.limits.dirty) > 0 && w.lazyAt.IsZero() && w.inFlight == nil {
 		w.lazyAt = q.clock.Add(lazyCommit)
@@ -166,7 +165,7 @@ func (q *Queue) commit() {
 	w := &q.journal
 	w.commits++
 	b := &batch{deletions: w.dueDeletions(), expired: q.retention.expiring, leadership: q.hold.stored}
-	if q.deletionsWait() {
+	if q.backlog.deletionsWait() {
 		b.deletions, b.expired = 0, q.retention.expired
 	}
 	if w.bare && b.deletions > 0 {
@@ -209,7 +208,7 @@ func (q *Queue) commit() {
 		q.committed(OK)
 	case b.fresh:
 		w.reserved = min(max(w.reserved, q.open, 1), maxReserved)
-		q.effect(Commit{Changes: b.changes, Reserve: w.reserved, Submits: b.submits && !w.unguarded, Memory: q.account.total()})
+		q.effect(Commit{Changes: b.changes, Reserve: w.reserved, Submits: b.submits && !w.unguarded, Memory: q.ledger.account.total()})
 	default:
 		q.effect(Commit{Changes: b.changes})
 	}
@@ -304,7 +303,7 @@ func (q *Queue) committed(result StoreResult) {
 	}
 	for _, k := range b.keys {
 		if q.limits.keys[k.limit.Key] == k {
-			q.markKeyDirty(k)
+			q.limits.markDirty(k)
 		}
 	}
 	for _, j := range b.jobs {
@@ -387,15 +386,15 @@ func (q *Queue) advanceJournal(b *batch) {
 		}
 	}
 	clear(deleted)
-	if len(deleted) > 0 && (w.evicted || q.account.total() > q.bytesAt(evictMark)/2) { // the account has let go of them
+	if len(deleted) > 0 && (w.evicted || q.ledger.account.total() > q.ledger.bytesAt(evictMark)/2) { // the account has let go of them
 		q.deleteUnusedTemplates()
 	}
 	for i, j := range b.jobs {
 		wasProvisional := j.provisional
 		j.provisional, j.template.stored, j.bytes = false, true, b.final[i]
 		if wasProvisional && j.isMember() {
-			q.memberStored(j)
-			q.unpin(q.previousMember(j)) // it was kept as the last one stored
+			q.jobs.memberStored(j)
+			q.unpin(q.jobs.previousMember(j)) // it was kept as the last one stored
 		}
 		switch {
 		case j.bytes > 0:
@@ -408,7 +407,7 @@ func (q *Queue) advanceJournal(b *batch) {
 		q.reweigh(j)
 	}
 	for _, k := range b.keys {
-		q.wakeKey(k)
+		q.limits.wake(k)
 	}
 	w.barriers = slices.DeleteFunc(w.barriers, func(wait barrier) bool {
 		switch {

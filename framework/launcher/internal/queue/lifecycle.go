@@ -17,14 +17,14 @@ const (
 // register counts a job among those that are not settled. It is undone by unregister.
 func (q *Queue) register(j *record) {
 	q.open += j.template.size
-	q.statsOf(j)
+	q.stats.of(j)
 	q.charge(j)
 	for _, id := range j.memberIDs() {
 		q.members[id] = j
 	}
-	q.joinKey(j)
+	q.limits.join(j)
 	q.watchDeadline(j)
-	q.joinStall(j)
+	q.stalls.join(j)
 	q.countVersion(j)
 }
 
@@ -34,16 +34,16 @@ func (q *Queue) unregister(j *record) {
 	for _, id := range j.memberIDs() {
 		delete(q.members, id)
 	}
-	q.leaveKey(j)
+	q.limits.leave(j)
 	q.forgetDeadline(j)
-	q.leaveStall(j)
+	q.stalls.leave(j)
 	q.uncountVersion(j)
 }
 
 // dependency returns a job that j waits for. It is nil if that job succeeded and has expired; a failed
 // one outlives the ends of its dependents.
-func (q *Queue) dependency(j *record, id string) *record {
-	if dep := q.jobs[id]; dep != nil && dep.seq < j.seq {
+func (t jobTable) dependency(j *record, id string) *record {
+	if dep := t[id]; dep != nil && dep.seq < j.seq {
 		return dep
 	}
 	return nil
@@ -53,7 +53,7 @@ func (q *Queue) dependency(j *record, id string) *record {
 func (q *Queue) start(j *record) {
 	var cause *record
 	for _, id := range j.opts().after {
-		dep := q.dependency(j, id)
+		dep := q.jobs.dependency(j, id)
 		if dep == nil {
 			continue
 		}
@@ -83,15 +83,6 @@ func (q *Queue) start(j *record) {
 // canStart reports whether a job has no attempt, and is to get one.
 func (j *record) canStart() bool { return !j.settled() && !j.ending() && !j.refused && !j.launched() }
 
-func (q *Queue) isBlocked(j *record) bool {
-	for after := j.opts().after; int(j.satisfied) < len(after); j.satisfied++ {
-		if !j.isMet(int(j.satisfied), q.dependency(j, after[j.satisfied])) {
-			return true
-		}
-	}
-	return false
-}
-
 func (q *Queue) setState(j *record, s state) {
 	if j.state != s {
 		q.index.move(j, s)
@@ -113,7 +104,7 @@ func (q *Queue) touch(j *record) {
 func (q *Queue) notifyWatchers() {
 	for _, j := range q.changed {
 		for _, r := range slices.Clone(j.waiters) {
-			if r.watches() && r.Admin.Revision != q.revision(j) {
+			if r.watches() && r.Admin.Revision != q.index.revision(j) {
 				q.answerInspect(j, r)
 			}
 		}
@@ -169,7 +160,7 @@ func (j *record) setEnd(i int, e end) {
 // finish makes the job's result final, after its clean-ups. Nobody learns of it before it is stored.
 func (q *Queue) finish(j *record) {
 	q.moveTo(j, noWait)
-	q.unpark(j)
+	q.stalls.unpark(j)
 	if q.unwind(j) {
 		return
 	}
@@ -179,7 +170,7 @@ func (q *Queue) finish(j *record) {
 	q.reportCleanups(j)
 	q.endFlow(j)
 	for i, id := range j.opts().after {
-		if !j.need(i).metBy(q.dependency(j, id)) {
+		if !j.need(i).metBy(q.jobs.dependency(j, id)) {
 			r.unmet = append(r.unmet, id)
 		}
 	}
@@ -196,7 +187,7 @@ func (q *Queue) finish(j *record) {
 // settle follows the commit of a job's result.
 func (q *Queue) settle(j *record) {
 	q.setState(j, j.run.finalState())
-	q.countEnd(j)
+	q.stats.countEnd(j)
 	q.countStreak(j)
 	q.unregister(j)
 	q.chargeParent(j, 1)
@@ -218,7 +209,7 @@ func (q *Queue) settle(j *record) {
 	}
 	q.childSettled(j)
 	q.orphanSettled(j)
-	q.periodicRunSettled(j)
+	q.schedules.runSettled(j)
 	q.answerWaiters(j)
 }
 

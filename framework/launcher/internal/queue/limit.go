@@ -14,6 +14,10 @@ const burstsPerPeriod = 32
 
 // limits holds the keys of Task.Limit that have open jobs or recent starts.
 type limits struct {
+	*step
+	jobs    *jobTable
+	proceed func(*record) // lets the first job of a line go on
+
 	keys  map[string]*limitKey
 	due   ordered.Tree[*limitKey]
 	dirty []*limitKey // their starts differ from the store's
@@ -45,14 +49,16 @@ const (
 	stages
 )
 
-func (q *Queue) stageOf(j *record) stage {
-	switch {
-	case !j.entered && !q.belowSameKey(j):
-		return beginning
-	case !j.resumes():
-		return starting
+// hold lines up a job that its key does not admit.
+func (l *limits) hold(j *record) {
+	k, s := l.keyOf(j), resuming
+	if !j.entered && !l.jobs.belowSameKey(j) {
+		s = beginning
+	} else if !j.resumes() {
+		s = starting
 	}
-	return resuming
+	k.held[s].pushByPriority(j)
+	l.wake(k)
 }
 
 // resumes reports whether the job's last attempt that has ended was suspended or parked.
@@ -71,32 +77,18 @@ func (j *record) begun() bool {
 
 // belowSameKey reports whether an ancestor has the job's key. The job then needs no place, or it could
 // wait for one that is free only after its own end.
-func (q *Queue) belowSameKey(j *record) bool {
-	for up := q.parentOf(j); up != nil && !up.isArray(); up = q.parentOf(up) {
-		if up.opts().limit.Key == j.options.limit.Key {
-			return true
-		}
-	}
-	return false
+func (t jobTable) belowSameKey(j *record) bool {
+	sameKey := func(up *record) bool { return !up.isArray() && up.opts().limit.Key == j.options.limit.Key }
+	return t.firstAbove(t.parentOf(j), sameKey) != nil
 }
 
-func (q *Queue) takePlace(k *limitKey, j *record) {
-	if !j.entered && !q.belowSameKey(j) {
-		j.entered = true
-		k.places++
-	}
+func (l *limits) takePlace(k *limitKey, j *record) {
+	setCounted(&j.entered, &k.places, j.entered || !l.jobs.belowSameKey(j))
 }
 
-func (k *limitKey) freePlace(j *record) {
-	if j.entered {
-		j.entered = false
-		k.places--
-	}
-}
-
-// keyAdmits reports whether a job needs no slot, has one, or is the next to get one.
-func (q *Queue) keyAdmits(j *record) bool {
-	k := q.keyOf(j)
+// admits reports whether a job needs no slot, has one, or is the next to get one.
+func (l *limits) admits(j *record) bool {
+	k := l.keyOf(j)
 	if k == nil || j.slot {
 		return true
 	}
@@ -121,98 +113,95 @@ func (l *limits) firstDue() int64 {
 }
 
 // keyOf returns the key that limits a registered job, or nil. The limit of an array is for its members.
-func (q *Queue) keyOf(j *record) *limitKey {
+func (l *limits) keyOf(j *record) *limitKey {
 	if j.options == nil || j.options.limit.Key == "" || j.isArray() {
 		return nil
 	}
-	return q.limits.keys[j.options.limit.Key]
+	return l.keys[j.options.limit.Key]
 }
 
-func (q *Queue) joinKey(j *record) {
+func (l *limits) join(j *record) {
 	if j.options == nil || j.options.limit.Key == "" || j.isArray() {
 		return
 	}
-	k := q.keyOf(j)
+	k := l.keyOf(j)
 	if k == nil {
 		k = new(limitKey)
-		q.limits.keys[j.options.limit.Key] = k
+		l.keys[j.options.limit.Key] = k
 	}
 	k.jobs++
 	if j.begun() {
-		q.takePlace(k, j)
+		l.takePlace(k, j)
 	}
 	if j.seq > k.newest {
 		k.limit, k.newest = j.options.limit, j.seq
 	}
 }
 
-func (q *Queue) leaveKey(j *record) {
-	if k := q.keyOf(j); k != nil {
+func (l *limits) leave(j *record) {
+	if k := l.keyOf(j); k != nil {
 		k.jobs--
-		k.freePlace(j)
-		q.wakeKey(k)
+		setCounted(&j.entered, &k.places, false)
+		l.wake(k)
 	}
 }
 
-// occupyKey gives a job its slot, and a token until its launch. A running job gets one beyond the limit:
+// occupy gives a job its slot, and a token until its launch. A running job gets one beyond the limit:
 // its attempt began under another leader, or just before it was recalled.
-func (q *Queue) occupyKey(j *record) {
-	k := q.keyOf(j)
+func (l *limits) occupy(j *record) {
+	k := l.keyOf(j)
 	if k == nil {
 		return
 	}
-	q.takePlace(k, j)
-	if !j.slot {
-		j.slot = true
-		k.slots++
-	}
-	k.setToken(j, !j.launched() && !j.resumes())
+	l.takePlace(k, j)
+	setCounted(&j.slot, &k.slots, true)
+	setCounted(&j.token, &k.tokens, !j.launched() && !j.resumes())
 	if j.launched() {
-		q.wakeKey(k)
+		l.wake(k)
 	}
 }
 
-func (k *limitKey) setToken(j *record, has bool) {
-	if has && !j.token {
-		k.tokens++
-	} else if j.token && !has {
-		k.tokens--
+// setCounted sets or clears a job's flag, and keeps the count of the jobs that have it.
+func setCounted(flag *bool, count *int, on bool) {
+	if on && !*flag {
+		*count++
+	} else if *flag && !on {
+		*count--
 	}
-	j.token = has
+	*flag = on
 }
 
 // countStart counts a launch against Limit.Starts.
-func (q *Queue) countStart(j *record) {
-	k := q.keyOf(j)
+func (l *limits) countStart(j *record) {
+	k := l.keyOf(j)
 	if k == nil || k.limit.Starts == 0 || j.resumes() {
 		return
 	}
-	if n := len(k.starts); n == 0 || q.now-k.starts[n-1].first >= int64(k.limit.Per)/burstsPerPeriod {
-		k.starts = append(k.starts, burst{first: q.now})
+	if n := len(k.starts); n == 0 || l.now-k.starts[n-1].first >= int64(k.limit.Per)/burstsPerPeriod {
+		k.starts = append(k.starts, burst{first: l.now})
 	}
 	b := &k.starts[len(k.starts)-1]
-	b.last, b.count = q.now, b.count+1
-	q.markKeyDirty(k)
+	b.last, b.count = l.now, b.count+1
+	l.markDirty(k)
 }
 
-func (q *Queue) vacateKey(j *record) {
+func (l *limits) vacate(j *record) {
 	if !j.slot {
 		return
 	}
-	k := q.keyOf(j)
-	k.slots--
-	j.slot = false
-	k.setToken(j, false)
+	k := l.keyOf(j)
+	setCounted(&j.slot, &k.slots, false)
+	setCounted(&j.token, &k.tokens, false)
 	if !j.begun() {
-		k.freePlace(j)
+		setCounted(&j.entered, &k.places, false)
 	}
-	q.wakeKey(k)
+	l.wake(k)
 }
 
-func (q *Queue) markKeyDirty(k *limitKey) {
+func (l *limits) markDirty(k *limitKey) {
 	if !k.dirty {
 		k.dirty = true
-		q.limits.dirty = append(q.limits.dirty, k)
+		l.dirty = append(l.dirty, k)
 	}
 }
 
@@ -236,38 +225,38 @@ func (k *limitKey) next() (best *heap) {
 	return best
 }
 
-// wakeKey admits the held jobs that have room now, and forgets a key that is no longer needed.
-func (q *Queue) wakeKey(k *limitKey) {
-	k.starts = slices.DeleteFunc(k.starts, func(b burst) bool { return b.last+int64(k.limit.Per) <= q.now })
+// wake admits the held jobs that have room now, and forgets a key that is no longer needed.
+func (l *limits) wake(k *limitKey) {
+	k.starts = slices.DeleteFunc(k.starts, func(b burst) bool { return b.last+int64(k.limit.Per) <= l.now })
 	for h := k.next(); h != nil; h = k.next() {
-		q.proceed(h.first())
+		l.proceed(h.first())
 	}
 	var due int64
 	if len(k.starts) > 0 {
 		due = k.starts[0].last + int64(k.limit.Per)
 	}
 	if due != k.due {
-		q.limits.due.Delete(k)
+		l.due.Delete(k)
 		k.due = due
 		if due != 0 {
-			q.limits.due.Set(k)
+			l.due.Set(k)
 		}
 	}
 	switch {
 	case k.jobs > 0 || len(k.starts) > 0 || k.dirty:
 	case k.stored:
-		q.markKeyDirty(k) // the commit deletes it, and wakes it again
-	case q.limits.keys[k.limit.Key] == k:
-		delete(q.limits.keys, k.limit.Key)
+		l.markDirty(k) // the commit deletes it, and wakes it again
+	case l.keys[k.limit.Key] == k:
+		delete(l.keys, k.limit.Key)
 	}
 }
 
-func (q *Queue) wakeDueKeys() {
+func (l *limits) wakeDue() {
 	for range maxWork {
-		k, ok := q.limits.due.Min()
-		if !ok || k.due > q.now {
+		k, ok := l.due.Min()
+		if !ok || k.due > l.now {
 			return
 		}
-		q.wakeKey(k)
+		l.wake(k)
 	}
 }

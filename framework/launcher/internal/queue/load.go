@@ -16,14 +16,9 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// Load is the first step of a Queue. It continues where the stored entries left off. Epoch is the
-// leading master's. After an error the Queue must not be used. Unless the store is foreign, it takes
-// the templates' values out of entries.
-func (q *Queue) Load(now time.Time, entries []keyvalue.Entry, epoch uint64, out []Effect) ([]Effect, error) {
-	return q.LoadOutline(now, Whole(entries), epoch, out)
-}
-
-// LoadOutline is Load for a store of which nothing is missing but cold values. It uses the Outline up.
+// LoadOutline is the first step of a Queue. It continues where the store left off, and uses the Outline
+// up, with the values of its templates unless the store is foreign. Epoch is the leading master's.
+// After an error the Queue must not be used.
 func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effect) ([]Effect, error) {
 	q.beginStep(now, out)
 	q.sweepAt, q.requests.callersBackAt = now, now.Add(callerReturn)
@@ -32,10 +27,10 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 	if err != nil {
 		return out, err
 	}
-	q.jobs = make(map[string]*record, len(jobs))
+	q.jobs = make(jobTable, len(jobs))
 	var settled []*record
 	for _, j := range jobs {
-		if q.childrenOf(j.id) != nil || j.opts().parent == j.id {
+		if q.index.childrenOf(j.id) != nil || j.opts().parent == j.id {
 			return out, damaged(jobPrefix+j.id, errors.New("it is not older than its children"))
 		}
 		if j.finished() {
@@ -47,9 +42,9 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 		q.seq = j.seq
 		q.insert(j)
 		q.reweigh(j)
-		if array := q.parentOf(j); array != nil && array.isArray() {
+		if array := q.jobs.parentOf(j); array != nil && array.isArray() {
 			j.data = array.data
-			q.memberStored(j)
+			q.jobs.memberStored(j)
 			array.run.noteFailure(j)
 		}
 	}
@@ -59,7 +54,7 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 		if j.ended() > q.retention.expired { // older failures have outlived the successes between them
 			q.countStreak(j)
 		}
-		if q.childrenOf(j.id) != nil { // they were inserted after it
+		if q.index.childrenOf(j.id) != nil { // they were inserted after it
 			q.recount(j)
 		}
 	}
@@ -158,7 +153,7 @@ func (q *Queue) decodeSetting(e keyvalue.Entry, templates map[uint64]*template) 
 	case strings.HasPrefix(key, sharePrefix) && key != sharePrefix:
 		err = q.loadShare(strings.Clone(key[len(sharePrefix):]), string(e.Value))
 	case strings.HasPrefix(key, periodicPrefix):
-		err = q.loadPeriodic(e.Value)
+		err = q.schedules.load(e.Value)
 	case strings.HasPrefix(key, ratePrefix):
 		k := &limitKey{stored: true, due: q.now}
 		k.limit.Key = key[len(ratePrefix):]

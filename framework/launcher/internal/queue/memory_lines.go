@@ -13,18 +13,9 @@ const (
 	beginBytes = runBytes + 2*partBytes
 )
 
-// A budget is the launcher's memory, or the share of a tenant or of one call's tree of workflows. It
-// holds the accepted jobs that wait for it. A job with a share needs room in both. A tenant's share
-// covers the store too.
-type budget struct {
-	role    string  // of the tenant; empty for the others
-	mib     int     // its Share.MiB
-	peak    int64   // the Queue.peakLimit that is stored with it
-	account account // its part of Queue.account
-	top     *record // of the tree; nil for the others
-
-	stored   account // what the tenant's jobs take in the store
-	expected int64   // the number of its steps that may return a result
+// claimants are the jobs that want room in a budget, and those that may have to give it up.
+type claimants struct {
+	top *record // of the tree that has the budget; else nil
 
 	steps    heap      // children and members that have not begun, the oldest workflow's first
 	parents  heap      // whose next children do not fit, likewise
@@ -45,25 +36,21 @@ type line struct {
 	mark mark
 }
 
-func (b *budget) lines() [3]line {
+func (b *claimants) lines() [3]line {
 	return [...]line{{&b.steps, stepMark}, {&b.parents, childMark}, {&b.topLevel, beginMark}}
 }
 
-func (b *budget) waiting() int { return b.steps.len() + b.parents.len() + b.topLevel.len() }
+func (b *claimants) waiting() int { return b.steps.len() + b.parents.len() + b.topLevel.len() }
 
-// budgets has the launcher's budget and the shares.
-type budgets struct {
-	launcher budget
-	all      []*budget // the launcher's, the tenants', and then the trees'
-	byRole   map[string]*budget
-	byTop    map[*record]*budget
-
+// lines has the state of waiting for memory that belongs to no budget.
+type lines struct {
 	attempts heap      // of any job, until young records have gone; by priority
 	slotted  []*record // have joined a line in this step, and still have their key's slot
 	wakeAt   time.Time // zero while no job waits
 }
 
-func (m *budgets) tenants() []*budget { return m.all[1 : 1+len(m.byRole)] }
+// waitsIn reports whether a job is in a budget's line for this wait.
+func (j *record) waitsIn(b *budget, w wait) bool { return j.wait == w && j.budget == b }
 
 // A memoryShortage is errNoRoom for children that need so many bytes.
 type memoryShortage int32
@@ -79,119 +66,102 @@ func (j *record) neededBytes() int64 {
 	return beginBytes
 }
 
-func (q *Queue) topLevelOf(j *record) *record {
-	for up := q.parentOf(j); up != nil; up = q.parentOf(j) {
-		j = up
-	}
-	return j
-}
-
-// budgetsOf returns those in which a job needs room. The first is nil unless it has a share.
-func (q *Queue) budgetsOf(j *record) [2]*budget {
-	return [...]*budget{cmp.Or(j.tenant(), q.treeOf(j)), &q.memory.launcher}
-}
-
-// shortForChildren returns the budget that has no room for children or members of this size, or nil.
-func (q *Queue) shortForChildren(parent *record, bytes int64) *budget {
-	for _, b := range q.budgetsOf(parent) {
-		if b == nil || bytes == 0 || bytes <= q.roomIn(b, childMark) || q.withinCleanup(parent) {
-			continue
-		}
-		if bytes > q.roomIn(b, reserveMark) || !q.drawsOnReserve(b, parent) {
-			return b
-		}
-	}
-	return nil
-}
-
 // awaitsEviction reports whether memory is nearly used up, and time alone will free some.
 func (q *Queue) awaitsEviction() bool {
-	return !q.retention.evictAt.IsZero() && q.roomBelow(handOverMark) < 0
+	return !q.retention.evictAt.IsZero() && q.ledger.roomBelow(handOverMark) < 0
 }
 
-// memoryLine returns the line in which a job must wait for its next attempt, or nil.
-func (q *Queue) memoryLine(j *record) *heap {
-	for _, b := range q.budgetsOf(j) {
+// A verdict says whether a job that is ready gets the memory for its next attempt.
+type verdict struct {
+	waits bool
+	short *budget   // that lacks the room; nil if it waits for evictions
+	draws []*budget // whose reserves let it pass
+}
+
+func (q *Queue) judge(j *record) (v verdict) {
+	r := &q.reserve
+	for _, b := range r.budgetsOf(j) {
+		if b == nil {
+			continue
+		}
+		if r.resultNeedsIt(b, j) { // even if it has begun, since it is its end that fills the store
+			if !r.takesResults(b) || !r.isHeldBy(b, q.jobs.parentOf(j)) {
+				return verdict{waits: true, short: b, draws: v.draws}
+			}
+			v.draws = append(v.draws, b)
+		}
+
 		switch {
-		case b == nil:
-		case q.lacksRoomForResult(b, j):
-			return &b.steps
-		case q.roomIn(b, beginMark) >= 0 || q.withinCleanup(j):
-		case b.top != nil && q.parentOf(j) == b.top: // it is no step of a nested workflow
+		case r.roomIn(b, beginMark) >= 0 || q.jobs.withinCleanup(j):
+		case b.top != nil && q.jobs.parentOf(j) == b.top: // it is no step of a nested workflow
 		case q.awaitsEviction():
-			return &q.memory.attempts
+			return verdict{waits: true, draws: v.draws}
 		case j.begun() || len(j.opts().after) > 0: // its end releases the records of its dependencies
-		case j.opts().parent == "":
-			return &b.topLevel
-		case q.roomIn(b, stepMark) < 0 && !q.drawsOnReserve(b, q.parentOf(j)):
-			return &b.steps
+		case j.hasParent() && r.roomIn(b, stepMark) >= 0:
+		case j.hasParent() && r.isHeldBy(b, q.jobs.parentOf(j)):
+			v.draws = append(v.draws, b)
+		default:
+			return verdict{waits: true, short: b, draws: v.draws}
 		}
 	}
-	return nil
-}
-
-// lacksRoomForResult holds a step back even if it has begun, since it is its end that fills the store.
-// A nested workflow goes on: its end releases the records of its steps.
-func (q *Queue) lacksRoomForResult(b *budget, j *record) bool {
-	if !j.isStep() || q.roomInStore(b, stepMark) >= 0 {
-		return false
-	}
-	if q.childrenOf(j.id) != nil || q.withinCleanup(j) {
-		return false
-	}
-	return !q.reserveTakesResults(b) || !q.drawsOnReserve(b, q.parentOf(j))
+	return v
 }
 
 // awaitMemory lines a job up. The stored delay of a parent is for the next leader.
 func (q *Queue) awaitMemory(j *record) {
-	m := &q.memory
-	line := &m.launcher.parents
-	if j.wait == waitMemory {
-		line = q.memoryLine(j)
-	} else if b := q.shortForChildren(j, j.neededBytes()); b != nil {
-		line = &b.parents
+	if j.wait == waitRoom {
+		j.budget = cmp.Or(q.reserve.claimForChildren(j, j.neededBytes()), q.ledger.launcher)
+	} else {
+		j.budget = q.judge(j).short
+	}
+	if j.slot {
+		q.lines.slotted = append(q.lines.slotted, j)
 	}
 
-	rank := j.rank()
-	for _, b := range q.budgetsOf(j) {
-		if b != nil && (line == &b.steps || line == &b.parents) {
-			rank = int64(q.topLevelOf(j).seq)
-			b.stale = b.stale || b.holder == nil || b.holder == j || b.holder == q.parentOf(j)
+	switch b := j.budget; {
+	case b == nil:
+		q.lines.attempts.pushByPriority(j)
+	case j.wait == waitMemory && !j.hasParent():
+		b.topLevel.pushByPriority(j)
+	default:
+		line := &b.steps
+		if j.wait == waitRoom {
+			line = &b.parents
 		}
-	}
-	line.push(j, rank)
-	if j.slot {
-		m.slotted = append(m.slotted, j)
+		line.push(j, int64(q.jobs.topLevelOf(j).seq))
+		b.stale = b.stale || b.holder == nil || b.holder == j || b.holder == q.jobs.parentOf(j)
 	}
 }
 
 // serveLines runs at the end of each step.
 func (q *Queue) serveLines() {
-	m := &q.memory
+	m := &q.lines
 	due := q.passed(m.wakeAt)
 	if due {
 		m.wakeAt = time.Time{}
 		q.yieldFailures()
 		for n := 0; n < maxWork && m.attempts.len() > 0 && !q.awaitsEviction(); n++ {
-			q.leaveLine(&m.launcher, m.attempts.first())
+			q.leaveLine(q.ledger.launcher, m.attempts.first())
 		}
 	}
-	for _, b := range m.all {
+	for _, b := range q.reserve.budgets() {
 		if due {
 			q.handOutMemory(b)
 		}
-		q.moveReserve(b, due)
+		if holder := q.reserve.move(b, due); holder != nil {
+			q.wakeBranch(b, holder)
+		}
 	}
 
 	// A job that has begun may need the slot. Freeing it at once would recurse through a key's backlog.
 	for i := 0; i < len(m.slotted); i++ {
 		if j := m.slotted[i]; j.wait == waitMemory {
-			q.vacateKey(j)
+			q.limits.vacate(j)
 		}
 	}
 	m.slotted = nil
 
-	for _, b := range m.all {
+	for _, b := range q.reserve.budgets() {
 		if b.waiting()+m.attempts.len() == 0 {
 			b.moved = time.Time{}
 			continue
@@ -211,12 +181,24 @@ func (q *Queue) handOutMemory(b *budget) {
 	for _, line := range b.lines() {
 		for n := 0; n < maxWork && line.len() > 0; n++ {
 			j := line.first()
-			if promised+j.neededBytes() > q.roomIn(b, line.mark) {
+			if promised+j.neededBytes() > q.reserve.roomIn(b, line.mark) {
 				break
 			}
 			promised += j.neededBytes()
 			q.leaveLine(b, j)
 		}
+	}
+}
+
+// wakeBranch wakes the jobs that have waited for a holder to get the reserve.
+func (q *Queue) wakeBranch(b *budget, holder *record) {
+	for _, child := range q.index.childrenIn(holder, 1<<waiting) {
+		if child.waitsIn(b, waitMemory) && q.reserve.takesResults(b) {
+			q.leaveLine(b, child)
+		}
+	}
+	if q.reserve.fits(b, holder) {
+		q.leaveLine(b, holder)
 	}
 }
 
@@ -232,14 +214,12 @@ func (q *Queue) leaveLine(b *budget, j *record) {
 // A retry of a workflow with failed steps may need its history.
 func (q *Queue) shortenHistory(j *record) {
 	r := j.run
-	if len(r.past) == 0 || !q.mustNotGrow(j) || q.hasFailedSteps(j) {
-		return
-	}
-	if !mayStillRun(r.past[0].state, r.past[0].message) {
+	dispensable := len(r.past) > 0 && !mayStillRun(r.past[0].state, r.past[0].message)
+	if dispensable && q.mustNotGrow(j) && !q.index.hasFailedSteps(j) {
 		r.past = slices.Delete(r.past, 0, 1)
 	}
 }
 
 func (q *Queue) mustNotGrow(j *record) bool {
-	return q.roomBelow(beginMark) < 0 || q.isOverShare(j.tenant()) || q.isClogged(j.workflow().name())
+	return q.ledger.roomBelow(beginMark) < 0 || q.ledger.isOverShare(j.tenant()) || q.stuck.isClogged(j.workflow().name())
 }

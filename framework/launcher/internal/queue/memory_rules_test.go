@@ -39,7 +39,7 @@ func (w *world) tree(rounds int, widths ...int) func(*record) []byte {
 		depth := j.opts().depth
 		for round := 0; depth < len(widths) && round < rounds; round++ {
 			key := fmt.Sprintf("d%dr%d-", depth, round)
-			if (round == 0 || depth == len(widths)-1) && w.q.childByKey(j, key+"0") == nil {
+			if (round == 0 || depth == len(widths)-1) && w.q.jobs.childByKey(j, key+"0") == nil {
 				return suspension(w.t, calls(key, widths[depth])...)
 			}
 		}
@@ -137,7 +137,7 @@ func TestMemory_UnreadResultsGoLast(t *testing.T) {
 	w.cfg.KeepFor = 24 * time.Hour
 	w.lead()
 	run(calls("f", 500), "7")
-	require.Greater(t, w.q.account.total(), w.q.bytesAt(evictMark))
+	require.Greater(t, w.q.ledger.account.total(), w.q.ledger.bytesAt(evictMark))
 	run(calls("void", 200), "null")
 	require.NotNil(t, w.q.jobs["f0"])
 
@@ -153,7 +153,7 @@ func TestMemory_AFailedCleanupNeverExpires(t *testing.T) {
 	for _, task := range calls("g", 700) {
 		w.runUnread(string(task.Task.ID), "", offer.Finished)
 	}
-	require.Len(t, w.q.failedCleanups(), 1)
+	require.Len(t, w.q.index.failedCleanups(), 1)
 	require.Equal(t, 1, w.retryAll("refund"))
 }
 
@@ -174,7 +174,7 @@ func TestMemory_ACancelledWorkflowKeepsItsRecord(t *testing.T) {
 	}
 	for range 2 {
 		w.pass(time.Second)
-		require.Nil(t, w.q.childrenOf("flow0"))
+		require.Nil(t, w.q.index.childrenOf("flow0"))
 		require.Equal(t, job.Cancelled, w.must(Action{Lookup: "flow0"}).Result.JobState)
 		_, err := w.ask(Action{Admin: &Admin{Op: Retry, ID: "flow0"}})
 		require.ErrorContains(t, *err, "its steps have expired")
@@ -204,8 +204,8 @@ func TestMemory_ASleepingBranchPassesTheReserveOn(t *testing.T) {
 	w.work(time.Second, func(*record) []byte { return sleepFor(2 * time.Second) })
 	w.setPaused("d0r0-", Pause)
 	w.work(10*time.Second, w.tree(1, 10))
-	require.Negative(t, w.q.roomBelow(handOverMark), "several branches have had it")
-	require.Positive(t, w.q.roomBelow(handOverMark+3), "and the last one keeps the rest")
+	require.Negative(t, w.q.ledger.roomBelow(handOverMark), "several branches have had it")
+	require.Positive(t, w.q.ledger.roomBelow(handOverMark+3), "and the last one keeps the rest")
 }
 
 func TestMarks_HistoryOutlastsAFullBacklog(t *testing.T) {
@@ -225,19 +225,19 @@ func TestMarks_LeaveRoomForWhatFollows(t *testing.T) {
 	w.lead()
 	w.must(Action{}, calls("flow", 400)...)
 	w.work(10*time.Second, func(*record) []byte { return sleepFor(time.Minute) })
-	require.Positive(t, w.q.memory.launcher.topLevel.len())
+	require.Positive(t, w.q.ledger.launcher.topLevel.len())
 
 	w.setPaused("d0r0-", Pause)
 	w.pass(50 * time.Second)
 	w.answerAttempts(20, w.tree(1, 2))
-	require.Positive(t, w.q.memory.launcher.parents.len())
-	require.NotNil(t, w.q.childrenOf("flow2"), "several workflows add children")
+	require.Positive(t, w.q.ledger.launcher.parents.len())
+	require.NotNil(t, w.q.index.childrenOf("flow2"), "several workflows add children")
 
 	w.setPaused("flow", Pause)
 	w.endAll(offer.Failed, sleepFor(time.Hour))
 	w.setPaused("d0r0-", Unpause)
 	w.answerAttempts(6, func(*record) []byte { return sleepFor(time.Hour) })
-	require.Zero(t, w.q.memory.launcher.steps.len(), "their children begin")
+	require.Zero(t, w.q.ledger.launcher.steps.len(), "their children begin")
 }
 
 // A hog takes all the memory that it can get, in one way. Only a tenant may use the first ones.
@@ -314,7 +314,7 @@ func playHog(w *world, h hog, random *rand.Rand) {
 		w.must(Action{Cancel: string(other.Task.ID)})
 	}
 
-	for _, name := range w.q.periodics.Keys() {
+	for _, name := range w.q.schedules.byName.Keys() {
 		w.must(Action{Admin: &Admin{Op: DeletePeriodic, ID: name}})
 	}
 	if !h.tenantOnly {
@@ -358,7 +358,7 @@ func TestMemory_AnIdleTreeMayExceedItsShare(t *testing.T) {
 	w.must(Action{}, calls("flow", 1)...)
 	w.work(time.Minute, w.tree(1, 20, 22))
 	require.Equal(t, 1+20+20*22, w.q.open)
-	require.Greater(t, w.q.load(), w.q.bytesAt(evictMark))
+	require.Greater(t, w.q.ledger.load(), w.q.ledger.bytesAt(evictMark))
 }
 
 func TestMemory_ATenantCannotClogASharedFunction(t *testing.T) {
@@ -374,7 +374,7 @@ func TestMemory_ATenantCannotClogASharedFunction(t *testing.T) {
 		}
 		return failWithStack(0)(j)
 	})
-	require.Greater(t, w.q.account.open(), w.q.bytesAt(submitMark)/2)
+	require.Greater(t, w.q.ledger.account.open(), w.q.ledger.bytesAt(submitMark)/2)
 
 	for i, role := range []string{"b", ""} {
 		require.NoError(t, w.submitAs(role, function(fmt.Sprint("other", i), "shared", "")))
@@ -390,7 +390,7 @@ func TestMemory_ARunThatFillsItsShareIsReplaced(t *testing.T) {
 	w.must(Action{Admin: &Admin{Op: SetPeriodic, Periodic: p, Owner: &Owner{Name: "a"}}})
 	w.pass(time.Minute)
 	w.work(10*time.Second, w.tree(1, 150))
-	require.True(t, w.q.isOverShare(w.q.memory.byRole["a"]))
+	require.True(t, w.q.ledger.isOverShare(w.q.ledger.byRole["a"]))
 
 	w.pass(time.Minute)
 	require.Contains(t, w.q.jobs, "p-20260101T000200Z")
@@ -402,14 +402,14 @@ func TestMarks_StepsLeaveRoomToPassTheReserveOn(t *testing.T) {
 	w.setPaused("d0r0-", Pause)
 	w.must(Action{}, calls("flow", 70)...)
 	w.work(time.Second, w.tree(1, 5))
-	require.Zero(t, w.q.memory.launcher.waiting())
+	require.Zero(t, w.q.ledger.launcher.waiting())
 
 	w.setPaused("d0r0-", Unpause)
 	sleep := func(*record) []byte { return sleepFor(time.Hour) }
 	w.answerAttempts(1000, sleep)
-	waiting := w.q.memory.launcher.steps.len()
+	waiting := w.q.ledger.launcher.steps.len()
 	w.work(time.Minute, sleep)
-	require.Less(t, w.q.memory.launcher.steps.len(), waiting-15)
+	require.Less(t, w.q.ledger.launcher.steps.len(), waiting-15)
 }
 
 // The workflow has handled the end of its child, and has succeeded.
@@ -426,7 +426,7 @@ func TestMemory_AChildWithAFailedCleanupStays(t *testing.T) {
 
 			require.Nil(t, p.q.jobs["s0"])
 			require.Nil(t, p.q.jobs["f0"])
-			require.Len(t, p.q.failedCleanups(), 1)
+			require.Len(t, p.q.index.failedCleanups(), 1)
 		})
 	}
 }
@@ -440,14 +440,14 @@ func TestMemory_CleanupsNeverWait(t *testing.T) {
 	w.must(Action{}, calls("flow", 1)...)
 	w.setPaused("d0r0-", Pause)
 	w.answerAttempts(1, w.tree(1, 100))
-	w.cfg.Memory = w.q.account.total() * 102 / 100
+	w.cfg.Memory = w.q.ledger.account.total() * 102 / 100
 	w.lead()
-	require.Negative(t, w.q.roomBelow(reserveMark))
+	require.Negative(t, w.q.ledger.roomBelow(reserveMark))
 	w.cfg.Memory *= 2 // only for the check in answerAttempts
 
 	w.must(Action{Cancel: "order0"})
 	w.answerAttempts(3, func(j *record) []byte {
-		if j.isCleanup() && w.q.childrenOf(j.id) == nil {
+		if j.isCleanup() && w.q.index.childrenOf(j.id) == nil {
 			return suspension(t, calls("notify", 1)...)
 		}
 		return nil
@@ -467,7 +467,7 @@ func TestMemory_AnAttemptThatMayStillRunIsRemembered(t *testing.T) {
 	w.setPaused("g", Pause)
 	_, err := w.fill(Action{}, func(id string) core.Task { return function(id, "g", "") })
 	require.ErrorIs(t, err, w.cfg.ErrMemory)
-	w.q.cfg.Memory /= 4
+	w.q.ledger.memory /= 4
 	w.work(time.Minute, failWithStack(20_000))
 	require.Equal(t, failed, w.q.jobs["lost"].state)
 	require.Len(t, w.q.jobs["lost"].run.past, 1, "it has been trimmed")

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/ordered"
@@ -11,6 +10,7 @@ import (
 // stuckCalls counts the memory of the calls that only a repair can end, with their whole workflows. A
 // function whose calls take too much is clogged: it gets no new ones, so that others keep their room.
 type stuckCalls struct {
+	ledger   *ledger
 	families map[*record]*stuckFamily   // by record.workflow
 	bytes    ordered.Map[string, int64] // by its name
 
@@ -18,8 +18,7 @@ type stuckCalls struct {
 }
 
 type stuckFamily struct {
-	jobs  int // that are stuck
-	bytes int64
+	jobs int // that are stuck
 	// A tenant's share bounds its calls. They must not clog a function that others call too.
 	ofTenant bool
 }
@@ -50,14 +49,14 @@ func (q *Queue) setStuck(j *record, stuck bool) {
 	top := j.workflow()
 	switch f := q.stuck.families[top]; {
 	case f == nil:
-		q.stuck.families[top] = &stuckFamily{jobs: 1, ofTenant: q.memory.byRole[top.role()] != nil}
-		q.stuck.add(top, q.familyFootprint(top))
+		q.stuck.families[top] = &stuckFamily{jobs: 1, ofTenant: q.ledger.byRole[top.role()] != nil}
+		q.stuck.add(top, q.index.familyFootprint(top))
 	case stuck:
 		f.jobs++
 	case f.jobs > 1:
 		f.jobs--
 	default:
-		q.stuck.add(top, -f.bytes)
+		q.stuck.add(top, -q.index.familyFootprint(top))
 		delete(q.stuck.families, top)
 	}
 	if top.settled() { // see usageOf
@@ -67,11 +66,9 @@ func (q *Queue) setStuck(j *record, stuck bool) {
 
 // add counts bytes of a workflow if that is stuck.
 func (s *stuckCalls) add(top *record, bytes int64) {
-	f := s.families[top]
-	if f == nil || f.ofTenant {
+	if f := s.families[top]; f == nil || f.ofTenant {
 		return
 	}
-	f.bytes += bytes
 	if sum, _ := s.bytes.Get(top.name()); sum+bytes == 0 {
 		s.bytes.Delete(top.name())
 	} else {
@@ -79,38 +76,26 @@ func (s *stuckCalls) add(top *record, bytes int64) {
 	}
 }
 
-func (q *Queue) familyFootprint(j *record) int64 {
+func (x *index) familyFootprint(j *record) int64 {
 	bytes := int64(j.footprint)
-	for _, child := range q.childrenIn(j, allStates) {
-		bytes += q.familyFootprint(child)
+	for _, child := range x.childrenIn(j, allStates) {
+		bytes += x.familyFootprint(child)
 	}
 	return bytes
 }
 
-func (q *Queue) isClogged(name string) bool {
-	bytes, _ := q.stuck.bytes.Get(name)
-	return bytes >= q.bytesAt(submitMark)/2
+func (s *stuckCalls) isClogged(name string) bool {
+	bytes, _ := s.bytes.Get(name)
+	return bytes >= s.ledger.stuckLimit()
 }
 
 // clogged returns those functions, and the memory of their stuck calls.
-func (q *Queue) clogged() (names []string, sum int64) {
-	q.stuck.bytes.Scan(func(name string, bytes int64) bool {
-		if q.isClogged(name) {
+func (s *stuckCalls) clogged() (names []string, sum int64) {
+	for name, bytes := range s.bytes.Scan {
+		if s.isClogged(name) {
 			names = append(names, name)
 			sum += bytes
 		}
-		return true
-	})
-	return names, sum
-}
-
-// checkClogged refuses new calls of a clogged function.
-func (q *Queue) checkClogged(items []item) error {
-	for i := 0; i < len(items) && len(q.stuck.families) > 0; i++ {
-		if name := NameOf(items[i].member(0)); q.isClogged(name) && q.jobs[items[i].ID()] == nil {
-			return fmt.Errorf("%w; only %q is refused: its parked calls, endless retries and failed clean-ups take half of the room",
-				q.cfg.ErrMemory, name)
-		}
 	}
-	return nil
+	return names, sum
 }

@@ -54,13 +54,13 @@ func (w *world) answerAttempts(n int, answer func(j *record) []byte) {
 		j := w.q.jobs[name]
 		if report := answer(j); report != nil {
 			w.report(id, offer.Failed, report)
-		} else if j.isStep() && w.q.childrenOf(name) == nil {
+		} else if j.isStep() && w.q.index.childrenOf(name) == nil {
 			w.report(id, offer.Finished, w.stepResult)
 		} else {
 			w.report(id, offer.Finished, nil)
 		}
 		w.settle()
-		require.LessOrEqual(w.t, w.q.account.total(), w.cfg.Memory)
+		require.LessOrEqual(w.t, w.q.ledger.account.total(), w.cfg.Memory)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestMemory_EndedJobsNeverStopSubmissions(t *testing.T) {
 	for i := 0; w.now.Sub(w.start) < 5*w.cfg.KeepAtLeast; i++ {
 		require.Less(t, w.runUnread(fmt.Sprint(i), "", offer.Finished), 2*time.Second)
 		w.request(Action{Wait: fmt.Sprint(i)}, nil, func(Answer, error) {})
-		require.Less(t, w.q.account.total(), w.cfg.Memory)
+		require.Less(t, w.q.ledger.account.total(), w.cfg.Memory)
 		ends = append(ends, w.now)
 		oldestYoung := slices.IndexFunc(ends, func(end time.Time) bool { return w.now.Sub(end) < w.cfg.KeepAtLeast })
 		require.NotNil(t, w.q.jobs[fmt.Sprint(oldestYoung)], "a young record has expired")
@@ -89,7 +89,7 @@ func TestMemory_WorkflowsEndOneByOne(t *testing.T) {
 	w.must(Action{}, calls("flow", 80)...)
 	answer := func(j *record) []byte {
 		for _, round := range []string{"first", "second"} {
-			if j.name() == "flow" && w.q.childByKey(j, round+"0") == nil {
+			if j.name() == "flow" && w.q.jobs.childByKey(j, round+"0") == nil {
 				return suspension(t, calls(round, 10)...)
 			}
 		}

@@ -3,7 +3,7 @@ package queue
 import "github.com/meros-project/meros/framework/launcher/core"
 
 // A wait is what an open job waits for. A new one needs a clause in nextWait and a row in waits. If its
-// jobs line up, moveTo names their heap. Whatever ends the wait calls advance.
+// jobs line up, moveTo names their heap. Whatever ends the wait calls advance. Their order means nothing.
 type wait uint8
 
 const (
@@ -22,7 +22,7 @@ const (
 	waitName
 	waitWorker
 	waitKey
-	waitWindow // from here on the job has its key's slot
+	waitWindow
 	waitMemory
 	waitSlave // it is in its window
 	waitAttempt
@@ -30,7 +30,7 @@ const (
 	waitCount
 )
 
-// nextWait decides what an open job waits for, for a running and for a loading leader.
+// nextWait decides what an open job waits for, for a running and for a loading leader. It changes nothing.
 func (q *Queue) nextWait(j *record) wait {
 	r := j.run
 	switch {
@@ -41,7 +41,7 @@ func (q *Queue) nextWait(j *record) wait {
 	case j.ending():
 		return waitChildren
 
-	case q.isBlocked(j):
+	case j.isBlocked():
 		return waitDependency
 	case j.options != nil && j.options.start > q.now:
 		return waitStartTime
@@ -58,22 +58,22 @@ func (q *Queue) nextWait(j *record) wait {
 		return waitFirstChild
 	case j.waits():
 		return waitSignal
-	case r != nil && r.suspended && q.openChildren(j) > 0:
+	case r != nil && r.suspended && q.index.openChildren(j) > 0:
 		return waitChildren
 
 	case j.isHeld():
 		return waitRelease
 	case q.hold.active:
 		return waitLauncher
-	case q.pausedLine(j) != nil:
+	case q.dispatch.pausedLine(j) != nil:
 		return waitName
-	case q.lacksWorker(j):
+	case q.stalls.lacksWorker(j):
 		return waitWorker
-	case !q.keyAdmits(j):
+	case !q.limits.admits(j):
 		return waitKey
 	case !q.windowAdmits(j):
 		return waitWindow
-	case q.memoryLine(j) != nil:
+	case q.judge(j).waits:
 		return waitMemory
 	}
 	return waitSlave
@@ -95,10 +95,10 @@ func (q *Queue) moveTo(j *record, w wait) {
 	if leavesWindow {
 		q.countInWindow(j, -1)
 	}
-	if w < waitWindow {
-		q.vacateKey(j)
+	if w.has(slotted) {
+		q.limits.occupy(j)
 	} else {
-		q.occupyKey(j)
+		q.limits.vacate(j)
 	}
 	if leavesWindow {
 		q.fillWindow(j.class())
@@ -120,13 +120,11 @@ func (q *Queue) moveTo(j *record, w wait) {
 			q.timers.push(j, until)
 		}
 	case waitName:
-		q.pausedLine(j).pushByPriority(j)
+		q.dispatch.pausedLine(j).pushByPriority(j)
 	case waitWorker:
-		q.missingWorker(j).held.push(j, q.now)
+		q.stalls.missingWorker(j).held.push(j, q.now)
 	case waitKey:
-		k := q.keyOf(j)
-		k.held[q.stageOf(j)].pushByPriority(j)
-		q.wakeKey(k)
+		q.limits.hold(j)
 	case waitWindow:
 		j.class().ready.pushByPriority(j)
 		q.fillWindow(j.class())
@@ -144,7 +142,14 @@ func (q *Queue) advance(j *record) {
 }
 
 // proceed is advance for a job that keeps its turn: the first in the line of a key or a window.
-func (q *Queue) proceed(j *record) { q.moveTo(j, q.nextWait(j)) }
+func (q *Queue) proceed(j *record) {
+	q.jobs.passMet(j)
+	w := q.nextWait(j)
+	if w == waitMemory || w == waitSlave {
+		q.reserve.draw(q.judge(j).draws...)
+	}
+	q.moveTo(j, w)
+}
 
 // retract ends the placement core's search for a slave for a job. It precedes an advance that no
 // outcome has caused.

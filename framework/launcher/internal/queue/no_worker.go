@@ -22,40 +22,40 @@ func wasServed(st *offer.Status, report *envelope.Report) bool {
 }
 
 // noteServed remembers a function, and lets the calls go on that have waited for a worker.
-func (q *Queue) noteServed(name string) {
-	q.storeServed(name)
-	s, missed := q.stalls.noWorker.Get(name)
+func (ss *stalls) noteServed(name string) {
+	ss.storeServed(name)
+	s, missed := ss.noWorker.Get(name)
 	if !missed {
 		return
 	}
-	q.dropStall(q.stalls.noWorker, s)
+	ss.drop(ss.noWorker, s)
 	var inOrder heap
 	for s.held.len() > 0 {
 		inOrder.pushByPriority(s.held.pop())
 	}
 	for inOrder.len() > 0 {
-		q.advance(inOrder.pop())
+		ss.advance(inOrder.pop())
 	}
 }
 
-func (q *Queue) storeServed(name string) {
-	served := q.stalls.served
-	if _, known := served.Get(name); known || q.journal.full || len(name) > offer.MaxID {
+func (ss *stalls) storeServed(name string) {
+	served := ss.served
+	if _, known := served.Get(name); known || ss.journal.full || len(name) > offer.MaxID {
 		return
 	}
 	if served.Len() >= maxServed {
-		old := q.leastNeededServed()
+		old := ss.leastNeededServed()
 		served.Delete(old)
-		q.writeSetting(servedPrefix+old, nil)
+		ss.journal.writeSetting(servedPrefix+old, nil)
 	}
 	served.Set(name, true)
-	q.writeSetting(servedPrefix+name, []byte("{}"))
+	ss.journal.writeSetting(servedPrefix+name, []byte("{}"))
 }
 
 // leastNeededServed returns a function without jobs, or else any.
-func (q *Queue) leastNeededServed() (found string) {
-	q.stalls.served.Scan(func(name string, _ bool) bool {
-		_, hasJobs := q.index.names.Get(name)
+func (ss *stalls) leastNeededServed() (found string) {
+	ss.served.Scan(func(name string, _ bool) bool {
+		_, hasJobs := ss.index.names.Get(name)
 		found = name
 		return hasJobs
 	})
@@ -71,11 +71,11 @@ func (q *Queue) awaitsWorker(j *record, build string) bool {
 	_, served := q.stalls.served.Get(j.name())
 	named, _ := q.index.names.Get(j.name())
 	hasSucceeded := named.counts[succeeded] > 0 // perhaps under an earlier release, which stored no names
-	if served || hasSucceeded || q.historySize(j) > 0 {
-		q.storeServed(j.name())
+	if served || hasSucceeded || q.index.historySize(j) > 0 {
+		q.stalls.storeServed(j.name())
 		return true
 	}
-	parent := q.parentOf(j)
+	parent := q.jobs.parentOf(j)
 	if parent == nil || parent.isArray() {
 		return false
 	}
@@ -84,9 +84,9 @@ func (q *Queue) awaitsWorker(j *record, build string) bool {
 
 // missWorker follows the end of an attempt. The caller advances the job.
 func (q *Queue) missWorker(j *record, slave offer.SlaveID) {
-	q.unpark(j)
+	q.stalls.unpark(j)
 	q.noteStalled(j, noWorkerText)
-	s := q.ensureStall(q.stalls.noWorker, j.name(), j.name())
+	s := q.stalls.ensure(q.stalls.noWorker, j.name(), j.name())
 	s.avoid(slave)
 	j.run.missed = s
 	if s.probe != j {
@@ -104,18 +104,18 @@ func (q *Queue) missWorker(j *record, slave offer.SlaveID) {
 }
 
 // missingWorker returns the stall of a job's function, or nil if that has a worker.
-func (q *Queue) missingWorker(j *record) *stall {
-	if q.stalls.noWorker.Len() == 0 || j.template == nil || !j.template.function {
+func (ss *stalls) missingWorker(j *record) *stall {
+	if ss.noWorker.Len() == 0 || j.template == nil || !j.template.function {
 		return nil
 	}
-	s, _ := q.stalls.noWorker.Get(j.name())
+	s, _ := ss.noWorker.Get(j.name())
 	return s
 }
 
 // lacksWorker is false for a probe, also for an earlier one that still waits for its key or window.
-func (q *Queue) lacksWorker(j *record) bool {
-	s := q.missingWorker(j)
-	if s == nil || s.probe == j || j.wait > waitWorker {
+func (ss *stalls) lacksWorker(j *record) bool {
+	s := ss.missingWorker(j)
+	if s == nil || s.probe == j || j.wait.has(runnable) {
 		return false
 	}
 	refused := j.run != nil && j.run.missed == s
@@ -123,13 +123,13 @@ func (q *Queue) lacksWorker(j *record) bool {
 }
 
 // probeForWorker sends the next call, or drops a stall that has none left.
-func (q *Queue) probeForWorker(s *stall) {
+func (ss *stalls) probeForWorker(s *stall) {
 	switch {
 	case s.held.len() > 0:
 		s.probe = s.held.pop()
-		q.advance(s.probe)
+		ss.advance(s.probe)
 	case s.callsWithoutWorker() == 0:
-		q.dropStall(q.stalls.noWorker, s)
+		ss.drop(ss.noWorker, s)
 	}
 }
 

@@ -54,7 +54,7 @@ func (q *Queue) resumeNumbers() {
 	if q.hold.restored || q.seq == 0 && recovery.RolledBack(1, q.hold.epoch) {
 		clock := uint64(max(q.now-numberClockStart, 0) / numberClockTick)
 		q.seq = max(q.seq+restoreSkip+clock%restoreSkip, clock)
-		q.writeSetting(sequenceKey, strconv.AppendUint(nil, q.seq, 10))
+		q.journal.writeSetting(sequenceKey, strconv.AppendUint(nil, q.seq, 10))
 	}
 }
 
@@ -98,7 +98,7 @@ func (q *Queue) identified(j *record, c *offer.Command) *offer.Command {
 	c = new(*c)
 	c.Environment = slices.Clone(c.Environment)
 	for i, v := range c.Environment {
-		switch array := q.parentOf(j); {
+		switch array := q.jobs.parentOf(j); {
 		case v.Name == jobvars.Number:
 			c.Environment[i].Value = strconv.FormatUint(j.seq, 10)
 		case v.Name == jobvars.ArrayNumber && array != nil:
@@ -112,9 +112,6 @@ func (q *Queue) identified(j *record, c *offer.Command) *offer.Command {
 
 // identify fills in the variables of each task of a spec that record.spec has returned.
 func (q *Queue) identify(j *record, s Spec) {
-	if s.Group != nil {
-		s.Group.Tasks = slices.Clone(s.Group.Tasks)
-	}
 	for i := range s.size() {
 		t := &s.member(i).Task
 		t.Command = q.identified(j, t.Command)

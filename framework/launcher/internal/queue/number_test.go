@@ -39,7 +39,7 @@ func TestNumber_IsNeverReused(t *testing.T) {
 
 	restore := func(after time.Duration) uint64 {
 		q := New(p.cfg)
-		effects, err := q.Load(p.now.Add(after), p.entries(), 1<<20, nil)
+		effects, err := q.LoadOutline(p.now.Add(after), Whole(p.entries()), 1<<20, nil)
 		require.NoError(t, err)
 		for _, e := range effects {
 			if c, is := e.(Commit); is && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return c.Key == sequenceKey }) {

@@ -23,7 +23,7 @@ func (q *Queue) observe(outcomes []core.Outcome) {
 	changed := false
 	for i := range outcomes {
 		o := &outcomes[i]
-		q.hold.jobless.remove(o.Placed.Task) // a new attempt may have the ID of one that was not adopted
+		delete(q.hold.jobless, o.Placed.Task) // a new attempt may have the ID of one that was not adopted
 		if o.Kind == core.Stranger {
 			if o.Placed.Task == "" { // the placement core sees to attempts that it has replaced itself
 				q.unknownAttempt(&o.Status)
@@ -94,8 +94,8 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 		j.setEnd(i, r.finalEnd(o))
 		if i == last {
 			j.placed = false
-			q.countAttempt(j, false)
-			q.endParking(j, o, report)
+			q.stats.countAttempt(j, false)
+			q.stalls.endParking(j, o, report)
 			if r.cancelled && !r.group {
 				q.finishCancelled(j)
 			} else {
@@ -134,10 +134,10 @@ func (q *Queue) attemptBegan(j *record, i int, o *core.Outcome) {
 		if n := len(r.past); o.Kind == core.Returned && n > 0 && r.past[n-1].number == r.attempts {
 			r.started, r.past = r.past[n-1].started, r.past[:n-1]
 		}
-		q.countLaunch(j, o)
+		q.stats.countLaunch(j, o)
 		q.extendCleanup(j, time.Duration(q.now-j.since))
 		if o.Kind == core.Launching {
-			q.countStart(j)
+			q.limits.countStart(j)
 		}
 		q.proceed(j)
 		q.refillArrayOf(j)
@@ -180,7 +180,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	case report != nil && (report.Kind == envelope.Suspended || report.Kind == envelope.Postponed):
 		past.state, past.reason, past.message = report.Kind, "", envelope.Truncate(report.Text, maxPastMessage)
 	}
-	q.countAttempt(j, !j.requeued() && (report == nil || !report.Yields()))
+	q.stats.countAttempt(j, !j.requeued() && (report == nil || !report.Yields()))
 	r.at, r.ends, r.ran = nil, nil, false
 	j.dropWait() // one is left if the attempt was adopted
 	if o.Again.After(q.clock) {
@@ -206,7 +206,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 		r.suspended = !report.More
 		j.interruptForRestart()
 	} else {
-		q.endParking(j, o, report)
+		q.stalls.endParking(j, o, report)
 	}
 	q.advance(j)
 	q.unloadIfIdle(j)
@@ -254,7 +254,7 @@ func (q *Queue) rejected(id, why string) {
 		return
 	}
 	mayRunAgain := !j.launched() || !q.atMostOnce(j)
-	parks := j.isWorkflow() || q.parentOf(j).isWorkflow() && mayRunAgain
+	parks := j.isWorkflow() || q.jobs.parentOf(j).isWorkflow() && mayRunAgain
 	if parks && !j.ending() {
 		q.moveTo(j, noWait)
 		r := j.history()

@@ -24,12 +24,7 @@ func (q *Queue) overloaded() bool { return q.retention.spared.bytes > q.cfg.Keep
 
 // crowdedByYoung reports whether memory is short only until ended jobs reach KeepAtLeast.
 func (q *Queue) crowdedByYoung() bool {
-	return !q.retention.evictAt.IsZero() && q.lastingBytes() < q.bytesAt(evictMark)
-}
-
-// lastingBytes returns the memory that time alone does not free.
-func (q *Queue) lastingBytes() int64 {
-	return min(q.account.owed(), q.account.open()+q.bytesAt(submitMark)/2)
+	return !q.retention.evictAt.IsZero() && q.ledger.lastingBytes() < q.ledger.bytesAt(evictMark)
 }
 
 // paceDue is when the first throttled request has its turn; zero if there is none.
@@ -62,13 +57,13 @@ func (q *Queue) memoryDelay(items []item) float64 {
 	if !q.crowdedByYoung() {
 		return 0
 	}
-	free := q.roomToSubmit()
+	free := q.ledger.roomToSubmit()
 	if free <= q.newFootprint(items) {
 		return maxDelay
 	}
 	endedJobs := max(q.index.all.count(allStates&^openStates), 1)
-	bytes := float64(len(items)) * float64(q.account.ended()) / float64(endedJobs)
-	steady := bytes / float64(q.bytesAt(submitMark)-q.lastingBytes())
+	bytes := float64(len(items)) * float64(q.ledger.account.ended()) / float64(endedJobs)
+	steady := bytes / float64(q.ledger.bytesAt(submitMark)-q.ledger.lastingBytes())
 	untilEviction := float64(q.retention.evictAt.Sub(q.clock)) / float64(max(q.cfg.KeepAtLeast, 1))
 	return max(steady, min(bytes/float64(free), 1)*untilEviction)
 }

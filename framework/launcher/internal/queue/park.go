@@ -67,7 +67,7 @@ func (j *record) faultOf(report *envelope.Report) *envelope.Report {
 // although no new program has announced itself. The function may have run all the same, so this is
 // only for calls that are replayed anyway.
 func (q *Queue) probeHasCrashed(j *record, o *core.Outcome) bool {
-	if !j.isParked() || q.historySize(j) == 0 || q.atMostOnce(j) {
+	if !j.isParked() || q.index.historySize(j) == 0 || q.atMostOnce(j) {
 		return false
 	}
 	counted := o.Failures > j.run.failures || o.Losses > j.run.losses
@@ -98,7 +98,7 @@ func (j *record) changedTo(key string, t *core.Task) changedStep {
 // park follows the end of an attempt. The caller advances the job.
 func (q *Queue) park(j *record, slave offer.SlaveID, fault *envelope.Report) {
 	program := cmp.Or(fault.Program, earlierRelease)
-	q.noteProgram(j, program, slave)
+	q.stalls.noteProgram(j, program, slave)
 	x := j.editExtra()
 	if x.Parked == nil {
 		x.Parked = &parking{Since: q.now}
@@ -120,25 +120,25 @@ func (q *Queue) park(j *record, slave offer.SlaveID, fault *envelope.Report) {
 	if fault.Fault == faultCrashed { // another try is costly, and may take a shared worker down
 		j.run.notBefore = p.TryAt
 	}
-	q.joinStall(j)
+	q.stalls.join(j)
 	j.run.stall.avoid(slave)
 	q.noteStalled(j, "parked: "+p.Why)
 }
 
-// joinStall puts a job in the stall that its stored parking names, if it has one.
-func (q *Queue) joinStall(j *record) {
+// join puts a job in the stall that its stored parking names, if it has one.
+func (ss *stalls) join(j *record) {
 	p := j.extras().Parked
 	if p == nil || j.run == nil {
 		return
 	}
-	s := q.ensureStall(q.stalls.parked, p.key(j.name()), j.name())
+	s := ss.ensure(ss.parked, p.key(j.name()), j.name())
 	s.parked++
 	s.why = p.Why
-	q.leaveStall(j)
+	ss.leave(j)
 	j.run.stall = s
 }
 
-func (q *Queue) leaveStall(j *record) {
+func (ss *stalls) leave(j *record) {
 	if !j.isParked() {
 		return
 	}
@@ -146,20 +146,20 @@ func (q *Queue) leaveStall(j *record) {
 	j.run.stall, j.run.woken = nil, false
 	s.parked--
 	if s.parked == 0 {
-		q.dropStall(q.stalls.parked, s)
+		ss.drop(ss.parked, s)
 	}
 }
 
-func (q *Queue) unpark(j *record) {
-	q.leaveStall(j)
+func (ss *stalls) unpark(j *record) {
+	ss.leave(j)
 	if x := j.opts().extra; x != nil {
 		x.Parked = nil
 	}
 }
 
-func (q *Queue) wakeParked(j *record) {
+func (ss *stalls) wakeParked(j *record) {
 	j.run.woken = true
-	q.advance(j)
+	ss.advance(j)
 }
 
 // retryParked has any program run the job's next attempt, even one that has panicked.
@@ -171,14 +171,14 @@ func (j *record) retryParked() {
 }
 
 // noteProgram follows a report of the program that runs a job.
-func (q *Queue) noteProgram(j *record, program string, slave offer.SlaveID) {
+func (ss *stalls) noteProgram(j *record, program string, slave offer.SlaveID) {
 	if j.isParked() && !slices.Contains(j.parking().Unable, program) {
-		q.gotThrough(j, slave)
+		ss.gotThrough(j, slave)
 	}
 }
 
 // gotThrough wakes more calls of a stall, after one has reached a new program or has gone on.
-func (q *Queue) gotThrough(j *record, slave offer.SlaveID) {
+func (ss *stalls) gotThrough(j *record, slave offer.SlaveID) {
 	if !j.isParked() {
 		return
 	}
@@ -187,22 +187,22 @@ func (q *Queue) gotThrough(j *record, slave offer.SlaveID) {
 	for n := 0; n < wakeFactor && s.held.len() > 0; n++ {
 		next := s.held.pop()
 		next.parking().TryAt, next.run.notBefore = 0, 0
-		q.wakeParked(next)
+		ss.wakeParked(next)
 	}
-	q.leaveStall(j)
+	ss.leave(j)
 }
 
 // endParking follows an attempt that has not parked its job.
-func (q *Queue) endParking(j *record, o *core.Outcome, report *envelope.Report) {
+func (ss *stalls) endParking(j *record, o *core.Outcome, report *envelope.Report) {
 	if o.Status.State == offer.Finished || report != nil && report.Kind != envelope.Killed {
-		q.gotThrough(j, o.Placed.Slave)
+		ss.gotThrough(j, o.Placed.Slave)
 	}
-	q.unpark(j)
+	ss.unpark(j)
 }
 
 // parkedCalls counts those of a function.
-func (q *Queue) parkedCalls(name string) (n int) {
-	q.stalls.parked.Ascend(name, func(_ string, s *stall) bool {
+func (ss *stalls) parkedCalls(name string) (n int) {
+	ss.parked.Ascend(name, func(_ string, s *stall) bool {
 		if s.name == name {
 			n += s.parked
 		}

@@ -15,15 +15,15 @@ const (
 )
 
 // checkPause refuses one more paused name. The share is nil unless the caller is a tenant.
-func (q *Queue) checkPause(name string, share *Share) error {
-	all := q.dispatch.paused.Len()
+func (d *dispatch) checkPause(name string, share *Share) error {
+	all := d.paused.Len()
 	if all >= maxPausedNames {
 		return invalid("pause %q: %d names are paused (allowed: at most %d); resume some first", name, all, maxPausedNames)
 	}
 	if share == nil {
 		return nil
 	}
-	own := len(slices.DeleteFunc(q.dispatch.paused.Keys(), func(paused string) bool { return !matchesName(share.Names, paused) }))
+	own := len(slices.DeleteFunc(d.paused.Keys(), func(paused string) bool { return !matchesName(share.Names, paused) }))
 	if own >= maxOwnPauses || all >= maxTenantsPauses {
 		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: pause %q: too many names are paused "+
 			"(allowed: %d of yours, and %d in all); resume some first", name, maxOwnPauses, maxTenantsPauses))
@@ -47,18 +47,13 @@ func (Pauses) effect() {}
 
 func (q *Queue) reportPauses() {
 	var now Pauses
-	q.dispatch.paused.Scan(func(name string, held *heap) bool {
+	for name, held := range q.dispatch.paused.Scan {
 		now.Names = append(now.Names, PausedName{Name: name, Waiting: held.len()})
-		return true
-	})
-	for _, p := range q.periodics.Values() {
+	}
+	for _, p := range q.schedules.byName.Values() {
 		if p.Status.Paused {
 			now.Periodics = append(now.Periodics, p.Name)
 		}
 	}
-	last := q.pauses
-	if last == nil || !slices.Equal(now.Names, last.Names) || !slices.Equal(now.Periodics, last.Periodics) {
-		q.pauses = &now
-		q.effect(now)
-	}
+	q.report(now)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/unserved"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -38,6 +39,20 @@ type interval time.Duration
 
 func (d interval) Next(after time.Time) time.Time {
 	return time.Unix(0, (after.UnixNano()/int64(d)+1)*int64(d))
+}
+
+// schedules has the periodics, and decides which are due. The queue makes their jobs.
+type schedules struct {
+	*step
+	cfg     *Config
+	jobs    *jobTable
+	index   *index
+	journal *journal
+	hold    *hold
+
+	byName   ordered.Map[string, *periodic]
+	due      int64              // the earliest due time; 0 if there is none
+	troubled *TroubledPeriodics // the last report; nil before the first
 }
 
 // A periodic is stored in the same commit as each job that it makes, so no time is missed or doubled.
@@ -92,11 +107,11 @@ func periodicSpec(p *job.Periodic, due int64) Spec {
 	return Spec{Task: &t}
 }
 
-func (q *Queue) calendarOf(p *job.Periodic) (Calendar, error) {
+func (s *schedules) calendarOf(p *job.Periodic) (Calendar, error) {
 	if p.Cron == "" {
 		return interval(max(p.Every, time.Second)), nil
 	}
-	c, err := q.cfg.Crontab(p.Cron, p.Zone)
+	c, err := s.cfg.Crontab(p.Cron, p.Zone)
 	if err != nil {
 		return nil, invalid("periodic %q: %v", p.Name, err)
 	}
@@ -130,93 +145,93 @@ func (p *periodic) skipTo(at int64) {
 	p.Last = max(p.Last, at)
 }
 
-func (q *Queue) loadPeriodic(value []byte) (err error) {
+func (s *schedules) load(value []byte) (err error) {
 	var stored storedPeriodic
 	if err := json.Unmarshal(value, &stored); err != nil {
 		return err
 	}
 	p := &periodic{storedPeriodic: stored}
-	if p.calendar, err = q.calendarOf(&p.Periodic); err != nil {
+	if p.calendar, err = s.calendarOf(&p.Periodic); err != nil {
 		return err
 	}
-	p.schedule(q.now)
-	q.periodics.Set(p.Name, p)
-	q.periodicDue = q.now
+	p.schedule(s.now)
+	s.byName.Set(p.Name, p)
+	s.due = s.now
 	return nil
 }
 
-// setPeriodic adds or replaces a periodic. A new schedule counts from now; the same one goes on.
-func (q *Queue) setPeriodic(def *job.Periodic, owner *Owner) (err error) {
+// set adds or replaces a periodic. A new schedule counts from now; the same one goes on.
+func (s *schedules) set(def *job.Periodic, owner *Owner) (err error) {
 	p := &periodic{storedPeriodic: storedPeriodic{Periodic: *def, Owner: owner}}
 	p.Next, p.Task.Task.ID = time.Time{}, ""
 	p.Status = job.PeriodicStatus{}
-	if p.calendar, err = q.calendarOf(def); err != nil {
+	if p.calendar, err = s.calendarOf(def); err != nil {
 		return err
 	}
-	old, exists := q.periodics.Get(p.Name)
+	old, exists := s.byName.Get(p.Name)
 	if exists {
 		p.Last, p.Unserved = old.Last, old.Unserved
 		p.Run, p.RunSeq = old.Run, old.RunSeq
 		p.Status = old.Status
 	}
 	if !exists || !old.hasTimesOf(def) {
-		p.skipTo(q.now)
+		p.skipTo(s.now)
 	}
-	p.schedule(q.now)
+	p.schedule(s.now)
 	switch {
 	case exists && bytes.Equal(old.encode(), p.encode()):
 		return nil
 	case p.due == 0:
 		return invalid("periodic %q: Cron %q: must match at least one future time", p.Name, p.Cron)
-	case !exists && q.periodics.Len() >= MaxPeriodics:
+	case !exists && s.byName.Len() >= MaxPeriodics:
 		return invalid("periodic %q: there are %d periodic jobs (allowed: at most %d)", p.Name, MaxPeriodics, MaxPeriodics)
-	case q.journal.full:
-		return q.cfg.ErrFull
+	case s.journal.full:
+		return s.cfg.ErrFull
 	}
-	q.periodics.Set(p.Name, p)
-	q.writeSetting(periodicPrefix+p.Name, p.encode())
-	q.periodicDue = q.now
+	s.byName.Set(p.Name, p)
+	s.journal.writeSetting(periodicPrefix+p.Name, p.encode())
+	s.due = s.now
 	return nil
 }
 
 // replacedBy returns the periodic of the same name if that has other times or another input, or else nil.
-func (q *Queue) replacedBy(def *job.Periodic) *Details {
-	old, exists := q.periodics.Get(def.Name)
+func (s *schedules) replacedBy(def *job.Periodic) *Details {
+	old, exists := s.byName.Get(def.Name)
 	if !exists || old.hasTimesOf(def) && bytes.Equal(old.Task.Task.Data, def.Task.Task.Data) {
 		return nil
 	}
-	return &Details{Periodics: []job.Periodic{q.describePeriodic(old)}}
+	return &Details{Periodics: []job.Periodic{s.describe(old)}}
 }
 
 func (p *periodic) hasTimesOf(def *job.Periodic) bool {
 	return p.Every == def.Every && p.Cron == def.Cron && p.Zone == def.Zone
 }
 
-func (q *Queue) deletePeriodic(name string) {
-	if _, existed := q.periodics.Delete(name); existed {
-		q.writeSetting(periodicPrefix+name, nil)
+func (s *schedules) delete(name string) {
+	if _, existed := s.byName.Delete(name); existed {
+		s.journal.writeSetting(periodicPrefix+name, nil)
 	}
 }
 
-// listPeriodics leaves out all of each task but its name and role, so that the list fits one message.
-func (q *Queue) listPeriodics() (list []job.Periodic) {
-	for _, p := range q.periodics.Values() {
-		list = append(list, q.describePeriodic(p))
+// list leaves out all of each task but its name and role, so that the list fits one message.
+func (s *schedules) list() (list []job.Periodic) {
+	for _, p := range s.byName.Values() {
+		list = append(list, s.describe(p))
 	}
 	return list
 }
 
 // firePeriodics makes one job for each periodic that is due.
 func (q *Queue) firePeriodics() {
-	if q.periodicDue == 0 || q.periodicDue > q.now {
+	if q.schedules.due == 0 || q.schedules.due > q.now {
 		return
 	}
-	if q.hold.active || !q.hasRoom(1) || q.load() > q.bytesAt(beginMark) {
-		q.periodicDue = q.now + int64(periodicRetry)
+	if q.hold.active || !q.hasRoom(1) || q.ledger.load() > q.ledger.bytesAt(beginMark) {
+		q.schedules.due = q.now + int64(periodicRetry)
 		return
 	}
-	q.periodicDue = 0
-	for _, p := range q.periodics.Values() {
+	q.schedules.due = 0
+	for _, p := range q.schedules.byName.Values() {
 		if p.Status.Paused {
 			continue
 		}
@@ -224,16 +239,17 @@ func (q *Queue) firePeriodics() {
 			p.schedule(q.now)
 		}
 		due := p.due
+		crowded := q.ledger.isOverShare(q.ledger.byRole[p.Task.Role]) || q.stuck.isClogged(NameOf(&p.Task))
 		switch {
 		case due == 0 || due > q.now:
-		case q.mayFire(p) && q.makeWay(p):
+		case q.schedules.mayFire(p, crowded) && q.makeWay(p):
 			q.firePeriodic(p)
 			due = p.due
 		default:
 			due = q.now + int64(periodicRetry)
 		}
-		if due != 0 && (q.periodicDue == 0 || due < q.periodicDue) {
-			q.periodicDue = due
+		if due != 0 && (q.schedules.due == 0 || due < q.schedules.due) {
+			q.schedules.due = due
 		}
 	}
 }
@@ -250,7 +266,7 @@ func (q *Queue) firePeriodic(p *periodic) {
 	if it, err := newItem(spec, &q.templates.encoder); err != nil {
 		q.effect(Warn{fmt.Sprintf("skipping a run of the periodic job %q: %v", p.Name, err)})
 		p.Status.Skipped++
-	} else if q.skips(p) {
+	} else if q.schedules.skips(p) {
 		p.Status.Skipped++
 	} else {
 		q.noteShare(p.Task.Role, p.permit.share)
@@ -262,14 +278,14 @@ func (q *Queue) firePeriodic(p *periodic) {
 			p.Run, p.RunSeq = j.id, j.seq
 		}
 	}
-	q.passDueTime(p)
+	q.schedules.passDueTime(p)
 }
 
 // passDueTime goes on to the next due time, and stores that.
-func (q *Queue) passDueTime(p *periodic) {
+func (s *schedules) passDueTime(p *periodic) {
 	p.permit = permit{}
-	p.countSkipped(max(p.due, p.Last), q.now-int64(catchUp))
-	p.skipTo(max(p.due, q.now-int64(catchUp)))
-	p.schedule(q.now)
-	q.writeSetting(periodicPrefix+p.Name, p.encode())
+	p.countSkipped(max(p.due, p.Last), s.now-int64(catchUp))
+	p.skipTo(max(p.due, s.now-int64(catchUp)))
+	p.schedule(s.now)
+	s.journal.writeSetting(periodicPrefix+p.Name, p.encode())
 }

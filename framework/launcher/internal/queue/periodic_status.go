@@ -48,30 +48,30 @@ func (p *periodic) countSkipped(after, until int64) {
 	}
 }
 
-// setPeriodicPaused pauses or resumes a periodic. The times in between are not made up for.
-func (q *Queue) setPeriodicPaused(name string, paused bool) error {
-	p, exists := q.periodics.Get(name)
+// setPaused pauses or resumes a periodic. The times in between are not made up for.
+func (s *schedules) setPaused(name string, paused bool) error {
+	p, exists := s.byName.Get(name)
 	switch {
 	case !exists:
 		return fmt.Errorf("launcher: periodic %q: %w: no schedule has this name", name, ErrUnknownTask)
 	case p.Status.Paused == paused:
 		return nil
-	case q.journal.full:
-		return q.cfg.ErrFull
+	case s.journal.full:
+		return s.cfg.ErrFull
 	}
 	p.Status.Paused = paused
 	if !paused {
-		p.skipTo(q.now)
-		p.schedule(q.now)
-		q.periodicDue = q.now
+		p.skipTo(s.now)
+		p.schedule(s.now)
+		s.due = s.now
 	}
-	q.writeSetting(periodicPrefix+name, p.encode())
+	s.journal.writeSetting(periodicPrefix+name, p.encode())
 	return nil
 }
 
 // periodicOf returns the periodic that has made a job, or nil. Anybody can give a job the label, so its
 // name and role must be the periodic's too.
-func (q *Queue) periodicOf(j *record) *periodic {
+func (s *schedules) periodicOf(j *record) *periodic {
 	if j.options == nil || j.options.parent != "" {
 		return nil
 	}
@@ -79,41 +79,41 @@ func (q *Queue) periodicOf(j *record) *periodic {
 		if l.Key != periodicLabel || !strings.HasPrefix(j.id, l.Value+"-") {
 			continue
 		}
-		if p, exists := q.periodics.Get(l.Value); exists && j.name() == NameOf(&p.Task) && j.role() == p.Task.Role {
+		if p, exists := s.byName.Get(l.Value); exists && j.name() == NameOf(&p.Task) && j.role() == p.Task.Role {
 			return p
 		}
 	}
 	return nil
 }
 
-// periodicRunSettled counts the failures in a row of the periodic that has made a job, if any.
-func (q *Queue) periodicRunSettled(j *record) {
-	p := q.periodicOf(j)
+// runSettled counts the failures in a row of the periodic that has made a job, if any.
+func (s *schedules) runSettled(j *record) {
+	p := s.periodicOf(j)
 	if p == nil {
 		return
 	}
-	switch s := &p.Status; {
+	switch status := &p.Status; {
 	case j.state == failed:
-		s.Failures++
-		s.Failed = j.id
-		s.Error = j.shortError()
-	case j.state == succeeded && s.Failures > 0:
-		*s = job.PeriodicStatus{Paused: s.Paused, Skipped: s.Skipped}
+		status.Failures++
+		status.Failed = j.id
+		status.Error = j.shortError()
+	case j.state == succeeded && status.Failures > 0:
+		*status = job.PeriodicStatus{Paused: status.Paused, Skipped: status.Skipped}
 	default:
 		return
 	}
-	if !q.journal.full { // or else its next run stores it
-		q.writeSetting(periodicPrefix+p.Name, p.encode())
+	if !s.journal.full { // or else its next run stores it
+		s.journal.writeSetting(periodicPrefix+p.Name, p.encode())
 	}
 }
 
 // blocker returns the ID of the run that has made the next one late by overrunAfter, or "".
-func (q *Queue) blocker(p *periodic) string {
-	j := q.openRun(p)
-	if j == nil || j.finished() || p.Status.Paused || q.hold.active {
+func (s *schedules) blocker(p *periodic) string {
+	j := s.openRun(p)
+	if j == nil || j.finished() || p.Status.Paused || s.hold.active {
 		return ""
 	}
-	if next := p.nextAfter(j.submitted); next == 0 || q.now-next < int64(overrunAfter) {
+	if next := p.nextAfter(j.submitted); next == 0 || s.now-next < int64(overrunAfter) {
 		return ""
 	}
 	return j.id
@@ -121,30 +121,29 @@ func (q *Queue) blocker(p *periodic) string {
 
 // hungRun is for a periodic whose runs nothing keeps from piling up. It returns the ID of the oldest
 // run with an attempt, its own or a step's, that has outlasted two due times by overrunAfter, or "".
-func (q *Queue) hungRun(p *periodic) (id string) {
-	runs := q.index.terms[termKey{label: resource.Label{Key: periodicLabel, Value: p.Name}}]
+func (s *schedules) hungRun(p *periodic) (id string) {
+	runs := s.index.terms[termKey{label: resource.Label{Key: periodicLabel, Value: p.Name}}]
 	bounded := p.Overlap != "" || p.Task.Deadline > 0 || p.Task.Task.MaxCompletion > 0
-	if bounded || q.hold.active {
+	if bounded || s.hold.active {
 		return ""
 	}
 	const begun stateSet = 1<<running | 1<<suspended
 	visited := 0
 	var visit func(jobs *term, run *record)
 	visit = func(jobs *term, run *record) {
-		if jobs.count(begun) == 0 {
-			return
-		}
-		jobs.scan(&selector{states: begun}, 0, true, func(j *record) bool {
+		for j := range jobs.in(begun) {
 			visited++
 			switch top := cmp.Or(run, j); {
-			case q.periodicOf(top) != p:
-			case j.launched() && p.dueTwiceBetween(j.since, q.now-int64(overrunAfter)):
+			case s.periodicOf(top) != p:
+			case j.launched() && p.dueTwiceBetween(j.since, s.now-int64(overrunAfter)):
 				id = top.id
 			default:
-				visit(q.childrenOf(j.id), top)
+				visit(s.index.childrenOf(j.id), top)
 			}
-			return id == "" && visited < maxHungScan
-		})
+			if id != "" || visited >= maxHungScan {
+				return
+			}
+		}
 	}
 	visit(runs, nil)
 	return id
@@ -160,10 +159,10 @@ func (p *periodic) dueTwiceBetween(after, until int64) bool {
 	return true
 }
 
-func (q *Queue) describePeriodic(p *periodic) job.Periodic {
+func (s *schedules) describe(p *periodic) job.Periodic {
 	view := p.Periodic
 	view.Task = core.Task{Task: offer.Task{Name: NameOf(&p.Task)}, Role: p.Task.Role}
-	view.Status.Blocker = q.blocker(p)
+	view.Status.Blocker = s.blocker(p)
 	if why := p.permit.obstacle; why != "" {
 		view.Status.Failed, view.Status.Error = "", why
 	}
@@ -173,22 +172,32 @@ func (q *Queue) describePeriodic(p *periodic) job.Periodic {
 	return view
 }
 
-// reportPeriodics leaves out paused ones: somebody has seen to them.
-func (q *Queue) reportPeriodics() {
+// report leaves out paused ones: somebody has seen to them.
+func (s *schedules) report() {
 	var list []job.Periodic
-	for _, p := range q.periodics.Values() {
+	for _, p := range s.byName.Values() {
 		if p.Status.Paused {
 			continue
 		}
-		if late := cmp.Or(q.blocker(p), q.hungRun(p)); p.Status.Failures > 0 || p.permit.obstacle != "" || late != "" {
-			view := q.describePeriodic(p)
+		if late := cmp.Or(s.blocker(p), s.hungRun(p)); p.Status.Failures > 0 || p.permit.obstacle != "" || late != "" {
+			view := s.describe(p)
 			view.Status.Blocker = late
 			list = append(list, view)
 		}
 	}
 	same := func(a, b job.Periodic) bool { return a.Name == b.Name && a.Status == b.Status }
-	if q.troubled == nil || !slices.EqualFunc(list, q.troubled.List, same) {
-		q.troubled = &TroubledPeriodics{list}
-		q.effect(*q.troubled)
+	if s.troubled == nil || !slices.EqualFunc(list, s.troubled.List, same) {
+		s.troubled = &TroubledPeriodics{list}
+		s.effect(*s.troubled)
 	}
+}
+
+// callerOf returns the name of a periodic that calls a function, or "".
+func (s *schedules) callerOf(function string) string {
+	for name, p := range s.byName.Scan {
+		if NameOf(&p.Task) == function {
+			return name
+		}
+	}
+	return ""
 }

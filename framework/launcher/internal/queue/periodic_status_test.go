@@ -16,14 +16,14 @@ import (
 
 var writeStatusFixture = flag.String("write-status-fixture", "", "write the records of TestStatus_OpensFixture to this new file")
 
-func (p *player) periodicStatus() job.PeriodicStatus { return p.q.listPeriodics()[0].Status }
+func (p *player) periodicStatus() job.PeriodicStatus { return p.q.schedules.list()[0].Status }
 
 func TestPeriodic_CountsFailuresInARow(t *testing.T) {
 	p := newPlayer(t)
 	p.run("start\nset_periodic p every=1m\npass for=2m\nfail p-20260101T000100Z,p-20260101T000200Z error=boom")
 	p.run("takeover\nset_periodic p every=1m\npass for=1m")
 	require.Equal(t, job.PeriodicStatus{Failures: 2, Failed: "p-20260101T000200Z", Error: "boom"}, p.periodicStatus())
-	require.Len(t, p.q.troubled.List, 1)
+	require.Len(t, p.q.schedules.troubled.List, 1)
 
 	forged := function("p-forged", "other", "")
 	forged.Task.Labels = []resource.Label{{Key: periodicLabel, Value: "p"}}
@@ -33,19 +33,19 @@ func TestPeriodic_CountsFailuresInARow(t *testing.T) {
 
 	p.run("finish p-20260101T000300Z\npass for=5s")
 	require.Zero(t, p.periodicStatus())
-	require.Empty(t, p.q.troubled.List)
+	require.Empty(t, p.q.schedules.troubled.List)
 }
 
 func TestPeriodic_ReportsAHungRun(t *testing.T) {
 	for overlap, skipped := range map[string]int64{"skip": 44, "queue": 0} {
 		p := newPlayer(t)
 		p.run("start\nset_periodic p every=2s overlap=" + overlap + "\npass for=1m")
-		require.Empty(t, p.q.troubled.List)
+		require.Empty(t, p.q.schedules.troubled.List)
 		p.run("pass for=30s\ntakeover")
 		require.Equal(t, job.PeriodicStatus{Skipped: skipped, Blocker: "p-20260101T000002Z"}, p.periodicStatus())
-		require.Len(t, p.q.troubled.List, 1)
+		require.Len(t, p.q.schedules.troubled.List, 1)
 		p.run("cancel p-20260101T000002Z\npass for=5s")
-		require.Empty(t, p.q.troubled.List)
+		require.Empty(t, p.q.schedules.troubled.List)
 	}
 }
 
@@ -106,13 +106,13 @@ func TestPeriodic_ReportsAHungRunWithoutOverlap(t *testing.T) {
 	} {
 		p := newPlayer(t)
 		p.run("start\nset_periodic p every=10m" + c.options + "\npass for=10m\n" + c.then + "pass for=20m")
-		require.Empty(t, p.q.troubled.List, name)
+		require.Empty(t, p.q.schedules.troubled.List, name)
 		p.run("takeover\npass for=70s")
 		if c.hangs {
-			require.Len(t, p.q.troubled.List, 1, name)
-			require.Equal(t, run, p.q.troubled.List[0].Status.Blocker)
+			require.Len(t, p.q.schedules.troubled.List, 1, name)
+			require.Equal(t, run, p.q.schedules.troubled.List[0].Status.Blocker)
 			p.run("cancel " + run + "\npass for=5s")
 		}
-		require.Empty(t, p.q.troubled.List, name)
+		require.Empty(t, p.q.schedules.troubled.List, name)
 	}
 }

@@ -8,11 +8,11 @@ import (
 )
 
 // historySize counts the children, waits and clean-ups that a function call has stored.
-func (q *Queue) historySize(j *record) int {
+func (x *index) historySize(j *record) int {
 	if j.run == nil || !j.template.function || j.isArray() {
 		return 0
 	}
-	n := q.childrenOf(j.id).count(allStates)
+	n := x.childrenOf(j.id).count(allStates)
 	if f := j.flow(); f != nil {
 		n += len(f.Answers) + len(f.Cleanups)
 	}
@@ -25,7 +25,7 @@ func (q *Queue) historySize(j *record) int {
 // suspendOrPark is enterSuspension, but parks a job whose steps another program has stored
 // differently, and a workflow whose report is refused for any reason. It records which program has written to the history.
 func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Report) error {
-	before := q.historySize(j)
+	before := q.index.historySize(j)
 	foreign := before > 0 && envelope.IsForeign(j.extras().Program, report.Program)
 	err := q.enterSuspension(j, report)
 	step, changed := errors.AsType[changedStep](err)
@@ -40,12 +40,12 @@ func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Repor
 		q.park(j, o.Placed.Slave, fault)
 		err = nil
 	default:
-		q.endParking(j, o, report)
+		q.stalls.endParking(j, o, report)
 	}
 
 	mayRestartSteps := err == nil && len(report.Batch) > 0
 	switch {
-	case q.historySize(j) == before && !mayRestartSteps:
+	case q.index.historySize(j) == before && !mayRestartSteps:
 	case foreign:
 		j.editExtra().Program = envelope.MixedPrograms
 	case report.Program != "" && (before == 0 || j.extras().Build == ""):
@@ -62,7 +62,7 @@ func (q *Queue) noteStepBuild(j *record, build string) {
 	if j.opts().depth == 0 || build == "" {
 		return
 	}
-	if parent := q.parentOf(j); parent != nil && !parent.finished() && parent.hasOneAuthor() && parent.extras().Build != build {
+	if parent := q.jobs.parentOf(j); parent != nil && !parent.finished() && parent.hasOneAuthor() && parent.extras().Build != build {
 		parent.editExtra().Program = envelope.MixedPrograms
 		q.write(parent)
 	}
@@ -78,7 +78,7 @@ func (j *record) hasOneAuthor() bool {
 func (q *Queue) describePrograms(j *record, a *envelope.Attempt) {
 	x := j.extras()
 	a.Program, a.Workflow, a.Waived = x.Program, x.Workflow, j.waiver()
-	if parent := q.parentOf(j); parent != nil {
+	if parent := q.jobs.parentOf(j); parent != nil {
 		a.ParentProgram = parent.extras().Program
 	}
 	if p := x.Parked; p != nil {
@@ -93,9 +93,9 @@ func (q *Queue) observeProgram(j *record, o *core.Outcome, report *envelope.Repo
 	case o.Kind == core.Launching:
 		q.noteStepBuild(j, o.Build)
 	case wasServed(&o.Status, report):
-		q.noteServed(j.name())
+		q.stalls.noteServed(j.name())
 	}
 	if o.Kind == core.Changed && report != nil && report.Program != "" {
-		q.noteProgram(j, report.Program, o.Placed.Slave)
+		q.stalls.noteProgram(j, report.Program, o.Placed.Slave)
 	}
 }

@@ -266,12 +266,12 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold, scarce bool) {
 	for _, name := range w.q.stalls.served.Keys() {
 		delete(w.store, servedPrefix+name)
 	}
-	require.Zero(t, w.q.probeDue())
+	require.Zero(t, w.q.stalls.probeDue())
 	require.Empty(t, w.q.versions)
 	require.Equal(t, []string{clockKey, expiredKey, leadershipKey, sequenceKey}, slices.Sorted(maps.Keys(w.store)))
 	require.Zero(t, w.q.journal.inputBytes)
 	require.Zero(t, w.q.values.hot)
-	require.Zero(t, w.q.account)
+	require.Zero(t, w.q.ledger.account)
 	require.Empty(t, w.q.values.requests)
 	require.Empty(t, w.q.backlog.ids)
 	require.Empty(t, w.q.backlog.unwritten)

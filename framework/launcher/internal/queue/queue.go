@@ -48,16 +48,22 @@ type Config struct {
 	Crontab func(text, zone string) (Calendar, error)
 }
 
-// A Queue is the state of the leading instance for one session. It belongs to one goroutine at a time.
-type Queue struct {
-	cfg   Config
-	clock time.Time // of the present step
-	now   int64     // the same in Unix nanoseconds, as records have it
+// A step is the time and the effects of the present call of Step. The parts of a Queue share it.
+type step struct {
+	clock time.Time
+	now   int64 // the same in Unix nanoseconds, as records have it
 	out   []Effect
 
+	reported map[string]string // see report
+}
+
+// A Queue is the state of the leading instance for one session. It belongs to one goroutine at a time.
+type Queue struct {
+	step
+	cfg     Config
 	running runclock.Clock
 
-	jobs    map[string]*record
+	jobs    jobTable
 	members map[string]*record // groups that have not ended, by the IDs of their members
 	open    int                // tasks that are not settled
 	charged int64              // the bytes of their jobs; see Share
@@ -72,7 +78,7 @@ type Queue struct {
 	index     index
 	dispatch  dispatch
 	limits    limits
-	periodics ordered.Map[string, *periodic]
+	schedules schedules
 	journal   journal
 	retention retention
 	requests  requests
@@ -82,25 +88,21 @@ type Queue struct {
 	versions  map[string]map[int]int            // the open calls with a history, by name and version
 	streaks   ordered.Map[string, *FailedCalls] // by name: the failures since its last success
 	stats     stats
-	troubled  *TroubledPeriodics // the last one; nil before the first
-	pauses    *Pauses            // likewise
-	failures  *Failures          // likewise
 	values    values
-	account   account
-	memory    budgets
+	ledger    ledger
+	reserve   reserve
+	lines     lines
 	stuck     stuckCalls
 	lowMemory memoryReport
 
-	storeLimit  int64  // see Resized
-	peakLimit   int64  // the highest storeLimit that was read while there were tenants, or by this leader
-	storedSeq   uint64 // the value of sequenceKey
-	periodicDue int64  // the earliest due time of the periodics; 0 if there is none
-	sweepAt     time.Time
+	storeLimit int64  // see Resized
+	storedSeq  uint64 // the value of sequenceKey
+	sweepAt    time.Time
 
 	hinted map[string]bool // see hintAtWorkflow
 }
 
-// New returns an empty Queue, for Load.
+// New returns an empty Queue, for LoadOutline.
 func New(cfg Config) *Queue {
 	if cfg.Memory == 0 {
 		cfg.Memory = unlimited
@@ -109,28 +111,32 @@ func New(cfg Config) *Queue {
 		cfg.Window = int(min(defaultWindow, 1+cfg.Memory/memoryPerPlace))
 	}
 	q := &Queue{
-		cfg:       cfg,
-		members:   map[string]*record{},
-		deadlines: ordered.NewTree(deadlineBefore),
-		templates: templates{byText: map[string]*template{}, withSecrets: ordered.NewMap[uint64, *template]()},
-		index:     index{terms: map[termKey]*term{}, names: ordered.NewMap[string, *term]()},
-		dispatch:  dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}, paused: ordered.NewMap[string, *heap]()},
-		streaks:   ordered.NewMap[string, *FailedCalls](),
-		stalls:    newStalls(),
-		hinted:    map[string]bool{},
-		versions:  map[string]map[int]int{},
-		periodics: ordered.NewMap[string, *periodic](),
-		limits:    limits{keys: map[string]*limitKey{}, due: ordered.NewTree(dueBefore)},
-		requests:  requests{throttledIDs: map[string]int{}},
-		stats:     stats{byName: map[string]*nameStats{}},
-		backlog:   backlog{ids: map[string]bool{}},
-		memory:    budgets{byRole: map[string]*budget{}, byTop: map[*record]*budget{}},
-		stuck:     stuckCalls{families: map[*record]*stuckFamily{}, bytes: ordered.NewMap[string, int64](), retrying: ordered.NewMap[uint64, *record]()},
-
+		step:       step{reported: map[string]string{}},
+		cfg:        cfg,
+		members:    map[string]*record{},
+		deadlines:  ordered.NewTree(deadlineBefore),
+		templates:  templates{byText: map[string]*template{}, withSecrets: ordered.NewMap[uint64, *template]()},
+		index:      index{terms: map[termKey]*term{}, names: ordered.NewMap[string, *term]()},
+		dispatch:   dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}, paused: ordered.NewMap[string, *heap]()},
+		streaks:    ordered.NewMap[string, *FailedCalls](),
+		hinted:     map[string]bool{},
+		versions:   map[string]map[int]int{},
+		requests:   requests{throttledIDs: map[string]int{}},
+		ledger:     newLedger(cfg.Memory, cfg.StoreLimit),
 		storeLimit: cfg.StoreLimit,
-		peakLimit:  cfg.StoreLimit,
 	}
-	q.memory.all = []*budget{&q.memory.launcher}
+
+	q.stats = stats{step: &q.step, byName: map[string]*nameStats{}}
+	q.limits = limits{step: &q.step, jobs: &q.jobs, proceed: q.proceed, keys: map[string]*limitKey{}, due: ordered.NewTree(dueBefore)}
+	q.backlog = backlog{step: &q.step, jobs: &q.jobs, journal: &q.journal, retention: &q.retention, serveNow: q.serveNow, ids: map[string]bool{}}
+	q.schedules = schedules{step: &q.step, cfg: &q.cfg, jobs: &q.jobs, index: &q.index, journal: &q.journal, hold: &q.hold,
+		byName: ordered.NewMap[string, *periodic]()}
+	q.stalls = stalls{step: &q.step, index: &q.index, journal: &q.journal, hold: &q.hold, advance: q.advance,
+		parked: ordered.NewMap[string, *stall](), noWorker: ordered.NewMap[string, *stall](),
+		due: ordered.NewTree(probeBefore), served: ordered.NewMap[string, bool]()}
+	q.reserve = reserve{step: &q.step, ledger: &q.ledger, jobs: &q.jobs, index: &q.index, byTop: map[*record]*budget{}}
+	q.stuck = stuckCalls{ledger: &q.ledger, families: map[*record]*stuckFamily{},
+		bytes: ordered.NewMap[string, int64](), retrying: ordered.NewMap[uint64, *record]()}
 	return q
 }
 
@@ -143,7 +149,7 @@ func (q *Queue) Step(now time.Time, ev Event, out []Effect) []Effect {
 			q.receive(r)
 		}
 	case Withdrawn:
-		q.drainBacklog()
+		q.backlog.drain()
 		q.withdrawRequest(ev.Request, ev.Left)
 	case Reconnected:
 		q.requests.callersBackAt = now.Add(callerReturn)
@@ -168,7 +174,7 @@ func (q *Queue) Step(now time.Time, ev Event, out []Effect) []Effect {
 	case Forgiven:
 		q.forgive(ev.Backoff)
 	case Authorized:
-		q.authorized(ev)
+		q.schedules.authorized(ev)
 	case Tick:
 		q.tick()
 	default:
@@ -185,7 +191,7 @@ func (q *Queue) beginStep(now time.Time, out []Effect) {
 func (q *Queue) endStep() []Effect {
 	q.evictEnded()
 	q.serveThrottled()
-	q.serveBacklog()
+	q.backlog.serveDue()
 	q.serveLines()
 	q.notifyWatchers()
 	q.flush()
@@ -201,12 +207,12 @@ func (q *Queue) endStep() []Effect {
 func (q *Queue) Deadline() time.Time {
 	at := q.sweepAt
 	for _, t := range [...]time.Time{q.journal.lazyAt, q.journal.retryAt, q.values.retryAt, q.requests.confirmAt, q.hold.settledAt,
-		q.retention.evictAt, q.memory.wakeAt, q.paceDue()} {
+		q.retention.evictAt, q.lines.wakeAt, q.paceDue()} {
 		if !t.IsZero() && t.Before(at) {
 			at = t
 		}
 	}
-	for _, due := range [...]int64{q.timers.firstRank(), q.limits.firstDue(), q.periodicDue, q.throttleDue(), q.firstDeadline(), q.probeDue()} {
+	for _, due := range [...]int64{q.timers.firstRank(), q.limits.firstDue(), q.schedules.due, q.throttleDue(), q.firstDeadline(), q.stalls.probeDue()} {
 		if due == 0 {
 			continue
 		}
@@ -225,8 +231,8 @@ func (q *Queue) tick() {
 	for n := 0; n < maxWork && q.timers.len() > 0 && q.timers.firstRank() <= q.now; n++ {
 		q.advance(q.timers.pop())
 	}
-	q.wakeDueKeys()
-	q.sendProbes()
+	q.limits.wakeDue()
+	q.stalls.sendProbes()
 	q.firePeriodics()
 	q.tickJournal()
 	if q.passed(q.values.retryAt) {
@@ -248,18 +254,29 @@ func (q *Queue) tick() {
 		q.reportShortened()
 		q.reportMemory()
 		q.reportJobless()
-		q.reportPeriodics()
+		q.schedules.report()
 		q.reportPauses()
-		q.reportStalled()
-		q.reportFailures()
-		q.forgetIdleNames()
-		q.forgetIdleBudgets()
+		q.report(q.stalls.list(&q.schedules))
+		q.report(Failures{Cleanups: q.index.failedCleanups(), Failing: q.failingFunctions(), Retrying: q.stuck.retryingSteps()})
+		q.stats.forgetIdleNames(&q.index)
+		q.reserve.dropSmallTrees()
+		for _, role := range q.ledger.dropIdleTenants() {
+			q.journal.writeSetting(sharePrefix+role, nil)
+		}
 	}
 }
 
 // passed reports whether a timer is set and due.
-func (q *Queue) passed(at time.Time) bool { return !at.IsZero() && !at.After(q.clock) }
+func (s *step) passed(at time.Time) bool { return !at.IsZero() && !at.After(s.clock) }
 
-func (q *Queue) effect(e Effect) { q.out = append(q.out, e) }
+func (s *step) effect(e Effect) { s.out = append(s.out, e) }
+
+// report sends an effect, unless it says the same as the last one of its type. It must hold no pointer.
+func (s *step) report(e Effect) {
+	if kind, text := fmt.Sprintf("%T", e), fmt.Sprintf("%#v", e); s.reported[kind] != text {
+		s.reported[kind] = text
+		s.effect(e)
+	}
+}
 
 func (q *Queue) place(ev core.Event) { q.effect(Place{ev}) }

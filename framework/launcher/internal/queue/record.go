@@ -57,18 +57,18 @@ type record struct {
 	packed    packedRun // nil unless the job has succeeded; code that may see such a job uses readRun
 	tied      bool      // every submission had CancelIfAbandoned
 
-	// state is final only once the record is settled.
-	state      state
+	state      state      // is final only once the record is settled
+	deserted   bool       // a caller with CancelIfAbandoned has left
+	satisfied  int32      // how many of the first dependencies are met; see passMet
 	since      int64      // when it entered its state; 0 before the first change
 	charged    int32      // what it has added to the bytes of its name
 	stored     int32      // what it has added to its tenant's account of the store
 	secret     *Spec      // the spec with its inline secrets, which are never stored; else nil
 	waiters    []*Request // including watchers
 	dependents []*record  // may include some that have been settled since
-	satisfied  int32      // how many of the first dependencies are known to have succeeded
-	deserted   bool       // a caller with CancelIfAbandoned has left
 
 	heap    *heap
+	budget  *budget // in whose line it waits; else nil
 	heapPos int32
 	placed  bool // the placement core has the task, perhaps outside its window
 	wait    wait // only moveTo changes it

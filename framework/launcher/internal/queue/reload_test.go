@@ -225,7 +225,7 @@ func (w *world) checkReload() {
 		case sameState && was == is && (inLine(is) || is == job.ReasonBackoff || live.why(a) == loaded.why(b)):
 		case b.isParked() && a.state == waiting && b.state == backingOff: // a probe is not stored
 		case sameState && was == job.ReasonNoWorker && inLine(is): // nor is what probes have found
-		case sameState && inLine(was) && inLine(is) && live.keyOf(a) != nil: // nor which jobs of a key are in the window
+		case sameState && inLine(was) && inLine(is) && live.limits.keyOf(a) != nil: // nor which jobs of a key are in the window
 		case a.state == backingOff && w.wasFull && a.run.notBefore != b.history().notBefore: // nor a delay for a full store
 		default:
 			w.t.Errorf("%s is %s (%s, ending: %t), and after a takeover %s (%s, ending: %t)",

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -23,7 +22,7 @@ func (q *Queue) cancel(j *record, policy *offer.KillPolicy) bool {
 	}
 	if open {
 		// The youngest go first, so that none takes the place of another that is cancelled.
-		for _, child := range slices.Backward(q.childrenIn(j, openStates)) {
+		for _, child := range slices.Backward(q.index.childrenIn(j, openStates)) {
 			if !child.isCleanup() {
 				q.cancel(child, policy)
 			}
@@ -35,8 +34,8 @@ func (q *Queue) cancel(j *record, policy *offer.KillPolicy) bool {
 		q.advance(j)
 	case j.placed:
 		j.leaveHeap()
-		q.place(core.Killed{ID: j.id, Policy: policy, Release: !q.precedesCleanup(j)})
-	case j.launched() && q.precedesCleanup(j): // resumeAttempt kills it once it is adopted
+		q.place(core.Killed{ID: j.id, Policy: policy, Release: !q.jobs.precedesCleanup(j)})
+	case j.launched() && q.jobs.precedesCleanup(j): // resumeAttempt kills it once it is adopted
 	default:
 		q.finishCancelled(j)
 	}
@@ -47,7 +46,7 @@ func (q *Queue) cancel(j *record, policy *offer.KillPolicy) bool {
 // have ended. A retry then finds them all cancelled, and a new leader goes on cancelling them.
 func (q *Queue) finishCancelled(j *record) {
 	switch r := j.run; {
-	case q.openChildren(j) > 0:
+	case q.index.openChildren(j) > 0:
 		r.at = nil
 		q.advance(j)
 	case len(r.ends) == 1 && r.ends[0].State != "":
@@ -64,7 +63,7 @@ func (j *record) ending() bool {
 
 // mustEndBeforeRetry returns the job if it is ending, or a parent that would cancel it again, or nil.
 func (q *Queue) mustEndBeforeRetry(j *record) *record {
-	switch parent := q.parentOf(j); {
+	switch parent := q.jobs.parentOf(j); {
 	case j.ending():
 		return j
 	case parent != nil && parent.ending() && !parent.unwinding():
@@ -125,7 +124,7 @@ func (q *Queue) retry(j *record, allSteps bool) (changed bool, err error) {
 }
 
 func (q *Queue) retryMembers(array *record, allSteps bool) (changed bool) {
-	for _, member := range q.childrenIn(array, unsuccessful) {
+	for _, member := range q.index.childrenIn(array, unsuccessful) {
 		again, _ := q.retry(member, allSteps) // one that cannot be retried keeps its result
 		changed = changed || again
 	}
@@ -140,7 +139,7 @@ func (q *Queue) checkRetry(j *record) error {
 		return q.unknown(j.id)
 	case j.state == succeeded:
 		return invalid("retry job %q: it has succeeded; to run it again, forget it and submit it again", j.id)
-	case j.unwinding() && (j.run.shed || q.childrenOf(j.id) == nil):
+	case j.unwinding() && (j.run.shed || q.index.childrenOf(j.id) == nil):
 		return invalid("retry job %q: its steps have expired for lack of memory; forget it and submit it again", j.id)
 	case j.unwinding():
 		return invalid("retry job %q: its clean-ups have undone steps that a retry would skip; forget it and submit it again", j.id)
@@ -149,16 +148,16 @@ func (q *Queue) checkRetry(j *record) error {
 	case q.open+j.template.size > q.cfg.Core.MaxTasks:
 		return invalid("retry job %q: %d tasks have not ended (allowed: Config.Core.MaxTasks %d)", j.id, q.open, q.cfg.Core.MaxTasks)
 	}
-	for step := j; step != nil && !step.isCleanup(); step = q.parentOf(step) {
-		if parent := q.parentOf(step); parent != nil && parent.unwinding() {
+	for step := j; step != nil && !step.isCleanup(); step = q.jobs.parentOf(step) {
+		if parent := q.jobs.parentOf(step); parent != nil && parent.unwinding() {
 			return invalid("retry job %q: the clean-ups of %q have begun, and nothing would undo it; submit that job anew", j.id, parent.id)
 		}
 	}
-	if a := q.parentOf(j); a != nil && a.isArray() && a.state == cancelled && a.run.made < a.options.array.Len() {
+	if a := q.jobs.parentOf(j); a != nil && a.isArray() && a.state == cancelled && a.run.made < a.options.array.Len() {
 		return invalid("retry job %q: its array %q was cancelled before all members were queued; retry the array", j.id, a.id)
 	}
 	for _, id := range j.run.unmet {
-		if dep := q.dependency(j, id); dep == nil || dep.deleting {
+		if dep := q.jobs.dependency(j, id); dep == nil || dep.deleting {
 			return invalid("retry job %q: its dependency %q had not succeeded, and its record is gone; "+
 				"forget the job and submit both again", j.id, id)
 		}
@@ -179,7 +178,7 @@ func (q *Queue) reopen(j *record, allSteps bool) {
 		r.remember(r.decisive(), r.ended)
 	}
 	*r = run{attempts: r.attempts, started: r.started, past: r.past, progress: r.progress, group: r.group,
-		expanded: r.expanded, made: r.made, suspended: q.childrenOf(j.id) != nil}
+		expanded: r.expanded, made: r.made, suspended: q.index.childrenOf(j.id) != nil}
 	j.tied, j.deserted, j.read, j.satisfied = false, false, false, 0
 	q.resetForRetry(j, allSteps)
 	j.leaveList()
@@ -207,7 +206,7 @@ func (q *Queue) repairAll(a *Admin) *Details {
 	default:
 		s.states &= 1<<failed | 1<<cancelled | 1<<backingOff | 1<<scheduled
 	}
-	jobs, next := q.find(s, &query)
+	jobs, next := q.index.find(s, &query)
 	d := &Details{Next: next}
 	written := q.journal.appended
 	for _, j := range jobs {
@@ -216,7 +215,7 @@ func (q *Queue) repairAll(a *Admin) *Details {
 		}
 		changed := !s.states.has(j.state) // together with its parent
 		if a.Op == CancelAll {
-			changed = !q.withinCleanup(j) && q.cancel(j, nil)
+			changed = !q.jobs.withinCleanup(j) && q.cancel(j, nil)
 		} else if !changed {
 			changed, _ = q.retry(j, false) // one that cannot be retried is not counted
 		}
@@ -234,8 +233,7 @@ func (q *Queue) repairAll(a *Admin) *Details {
 
 // forgive ends the backoff of the jobs that share a delay of this name.
 func (q *Queue) forgive(backoff string) {
-	jobs, _ := q.find(&selector{states: 1 << backingOff}, &job.Query{Limit: len(q.jobs) + 1, OldestFirst: true})
-	for _, j := range jobs {
+	for _, j := range slices.Collect(q.index.all.in(1 << backingOff)) {
 		s, err := j.template.shared()
 		if err == nil && (s.Task != nil && s.Task.Backoff == backoff || s.Group != nil && s.Group.Backoff == backoff) {
 			_, _ = q.retry(j, false) // it cannot fail for an open job

@@ -7,7 +7,6 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -132,8 +131,7 @@ func (q *Queue) endHold(statuses []offer.Status) {
 	for i := range statuses {
 		q.hold.reported.Add(&statuses[i])
 	}
-	open, _ := q.find(&selector{states: openStates}, &job.Query{Limit: len(q.jobs) + 1, OldestFirst: true})
-	open = slices.DeleteFunc(open, func(j *record) bool { return j.finished() || j.refused || j.isArray() })
+	open := slices.DeleteFunc(slices.Collect(q.index.all.in(openStates)), func(j *record) bool { return j.finished() || j.refused || j.isArray() })
 	q.hold.active, q.hold.stopped = false, nil
 	for _, j := range open {
 		q.adoptReported(j)
@@ -179,7 +177,7 @@ func (q *Queue) adoptReported(j *record) {
 	for i, st := range statuses {
 		delete(q.hold.reported, offer.TaskID(ids[i]))
 		delete(q.hold.reported, st.TaskID)
-		q.hold.jobless.remove(st.TaskID)
+		delete(q.hold.jobless, st.TaskID)
 		if st.State.Terminal() {
 			j.setEnd(i, endOf(&core.Outcome{Status: st, Placed: at[i]}))
 		}
@@ -201,12 +199,12 @@ func (q *Queue) jobOf(id offer.TaskID) *record {
 // running: the store may have lost the job, which may be submitted again.
 func (q *Queue) unknownAttempt(st *offer.Status) {
 	held := q.hold.reported != nil
-	if held && !q.hasJob(st.TaskID) {
+	if held && q.jobOfAttempt(st.TaskID) == nil {
 		q.hold.reported.Add(st)
 		q.hold.jobless.update(st)
 		return
 	}
-	q.hold.jobless.remove(st.TaskID)
+	delete(q.hold.jobless, st.TaskID)
 	switch {
 	case st.State.Terminal():
 		if held && !st.UUID.IsZero() { // it may have been adopted since this status came

@@ -29,7 +29,6 @@ type retention struct {
 	// expired is the latest end time of a record that has expired, and expiring the same including
 	// deletions that are not committed yet.
 	expired, expiring int64
-	early             earlyExpiry
 	// evictAt is when evictEnded can go on; zero while it has nothing to do.
 	evictAt time.Time
 }
@@ -91,22 +90,21 @@ func (j *record) leaveList() {
 	l.bytes -= int(j.bytes)
 }
 
-func (q *Queue) listFor(j *record) *expiryList {
-	if j.state == failed {
-		return &q.retention.failed
+func (r *retention) listFor(j *record) *expiryList {
+	switch {
+	case j.state == failed:
+		return &r.failed
+	case j.state == succeeded && j.isMember():
+		return &r.members
+	case j.opts().depth > 0:
+		return &r.steps
 	}
-	if j.state == succeeded && j.opts().member > 0 {
-		return &q.retention.members
-	}
-	if j.opts().depth > 0 {
-		return &q.retention.steps
-	}
-	return &q.retention.others
+	return &r.others
 }
 
 // retain lines up a record that was just settled.
 func (q *Queue) retain(j *record) {
-	l := q.listFor(j)
+	l := q.retention.listFor(j)
 	l.link(j, l.tail, nil)
 	q.lineUpFailure(j)
 }
@@ -114,7 +112,7 @@ func (q *Queue) retain(j *record) {
 // retainFirst lines up a record that has been at the head of its list before.
 func (q *Queue) retainFirst(j *record) {
 	j.leaveList()
-	l := q.listFor(j)
+	l := q.retention.listFor(j)
 	l.link(j, nil, l.head)
 	q.recount(j)
 }
@@ -150,12 +148,12 @@ func (q *Queue) throttleDue() int64 {
 }
 
 func (q *Queue) pinned(j *record) bool {
-	return q.pinnedByParent(j) || j.pinnedByDependent() || q.pinnedByChildren(j)
+	return q.jobs.pinnedByParent(j) || j.pinnedByDependent() || q.index.pinnedByChildren(j)
 }
 
 // pinnedByParent reports whether a job's parent needs its record: to go on, or if it is retried.
-func (q *Queue) pinnedByParent(j *record) bool {
-	parent := q.parentOf(j)
+func (t jobTable) pinnedByParent(j *record) bool {
+	parent := t.parentOf(j)
 	switch {
 	case parent == nil || parent.state == succeeded:
 		return false
@@ -167,31 +165,21 @@ func (q *Queue) pinnedByParent(j *record) bool {
 
 // pinnedByChildren keeps a parent's ID in use for as long as its children's are. The children of one
 // that did not succeed are deleted together with it.
-func (q *Queue) pinnedByChildren(j *record) bool {
-	return q.childrenOf(j.id) != nil && (j.state == succeeded || q.neededDescendant(j) != nil)
+func (x *index) pinnedByChildren(j *record) bool {
+	return x.childrenOf(j.id) != nil && (j.state == succeeded || x.neededDescendant(j) != nil)
 }
 
 // neededDescendant returns a descendant that cannot be deleted yet, or nil.
-func (q *Queue) neededDescendant(j *record) *record {
-	for _, child := range q.childrenIn(j, allStates) {
-		if !child.settled() || child.pinnedByDependent() {
-			return child
-		}
-		if needed := q.neededDescendant(child); needed != nil {
-			return needed
-		}
-	}
-	return nil
+func (x *index) neededDescendant(j *record) *record {
+	return x.firstBelow(j, allStates, func(d *record) bool { return !d.settled() || d.pinnedByDependent() })
 }
 
 // chargeAncestor counts a record that is kept only for a settled ancestor as a part of that one.
-func (q *Queue) chargeAncestor(j *record) {
-	for up := q.parentOf(j); up != nil && up.settled(); up = q.parentOf(up) {
-		if up.list != nil {
-			up.bytes += j.bytes
-			up.list.bytes += int(j.bytes)
-			return
-		}
+func (t jobTable) chargeAncestor(j *record) {
+	up := t.firstAbove(t.parentOf(j), func(up *record) bool { return !up.settled() || up.list != nil })
+	if up != nil && up.settled() {
+		up.bytes += j.bytes
+		up.list.bytes += int(j.bytes)
 	}
 }
 
@@ -210,18 +198,18 @@ func (q *Queue) unpin(j *record) {
 // unpinOthers lets the records expire that were kept for a job which is settled now.
 func (q *Queue) unpinOthers(j *record) {
 	unpinLine := func(j *record) {
-		for ; j != nil; j = q.parentOf(j) {
-			if !q.pinnedByParent(j) {
+		for ; j != nil; j = q.jobs.parentOf(j) {
+			if !q.jobs.pinnedByParent(j) {
 				q.unpin(j)
 			}
 		}
 	}
-	for _, child := range slices.Backward(q.childrenIn(j, allStates)) {
+	for _, child := range slices.Backward(q.index.childrenIn(j, allStates)) {
 		q.unpin(child)
 	}
-	unpinLine(q.parentOf(j))
+	unpinLine(q.jobs.parentOf(j))
 	for _, id := range j.opts().after {
-		unpinLine(q.dependency(j, id))
+		unpinLine(q.jobs.dependency(j, id))
 	}
 }
 
@@ -272,12 +260,12 @@ func (q *Queue) expireJob(j *record) {
 		q.recount(j)
 	}
 	switch r := &q.retention; {
-	case q.pinnedByParent(j):
-		q.chargeAncestor(j)
-	case j.pinnedByDependent() || q.pinnedByChildren(j):
+	case q.jobs.pinnedByParent(j):
+		q.jobs.chargeAncestor(j)
+	case j.pinnedByDependent() || q.index.pinnedByChildren(j):
 	case q.protected(j):
 		q.spare(j)
-	case !wasKept && q.hasFailedCleanup(j):
+	case !wasKept && q.index.hasFailedCleanup(j):
 		r.uncleaned.link(j, r.uncleaned.tail, nil)
 	default:
 		r.expiring = max(r.expiring, j.ended())
@@ -286,16 +274,13 @@ func (q *Queue) expireJob(j *record) {
 }
 
 // hasFailedCleanup reports whether a descendant of a job is a clean-up that has failed.
-func (q *Queue) hasFailedCleanup(j *record) bool {
-	return slices.ContainsFunc(q.childrenIn(j, allStates), func(child *record) bool {
-		isOne := child.isCleanup() && child.state == failed && !child.deleting
-		return isOne || q.hasFailedCleanup(child)
-	})
+func (x *index) hasFailedCleanup(j *record) bool {
+	return x.firstBelow(j, allStates, func(d *record) bool { return d.isCleanup() && d.state == failed && !d.deleting }) != nil
 }
 
 // releaseUncleaned has the ancestors of a job that is retried or forgotten looked at again.
 func (q *Queue) releaseUncleaned(j *record) {
-	for up := q.parentOf(j); up != nil; up = q.parentOf(up) {
+	for up := q.jobs.parentOf(j); up != nil; up = q.jobs.parentOf(up) {
 		if up.list == &q.retention.uncleaned {
 			q.retainFirst(up)
 		}
@@ -303,7 +288,7 @@ func (q *Queue) releaseUncleaned(j *record) {
 }
 
 func (q *Queue) deleteChildren(j *record) {
-	for _, child := range q.childrenIn(j, allStates) {
+	for _, child := range q.index.childrenIn(j, allStates) {
 		if !child.deleting {
 			q.deleteJob(child, nil)
 		}
@@ -324,10 +309,10 @@ func (q *Queue) forget(j *record, r *Request) {
 	switch {
 	case !j.settled():
 		q.refuse(r, invalid("forget task %q: it has not ended; cancel it and wait for it first", j.id))
-	case q.pinnedByParent(j):
+	case q.jobs.pinnedByParent(j):
 		q.refuse(r, invalid("forget task %q: its parent %q still needs it; forget the parent when that has ended", j.id, j.options.parent))
-	case q.neededDescendant(j) != nil:
-		q.refuse(r, invalid("forget task %q: its descendant %q has not ended, or is needed by a job that has not", j.id, q.neededDescendant(j).id))
+	case q.index.neededDescendant(j) != nil:
+		q.refuse(r, invalid("forget task %q: its descendant %q has not ended, or is needed by a job that has not", j.id, q.index.neededDescendant(j).id))
 	case j.state == succeeded && j.pinnedByDependent():
 		q.refuse(r, invalid("forget task %q: the job %q has not ended, and may read its result or outputs", j.id, j.dependents[0].id))
 	case j.state != succeeded && j.pinnedByDependent() && q.journal.written < q.journal.appended:

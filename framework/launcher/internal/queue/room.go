@@ -95,7 +95,7 @@ func (q *Queue) mayDrop(j *record) bool {
 	if j.run == nil || !j.run.cancelled || j.refused || j.settled() {
 		return false
 	}
-	hasFamily := j.isArray() || j.opts().parent != "" || q.childrenOf(j.id) != nil
+	hasFamily := j.isArray() || j.opts().parent != "" || q.index.childrenOf(j.id) != nil
 	neverRan := j.run.attempts == 0
 	return neverRan && !hasFamily && !j.pinnedByDependent()
 }
@@ -104,7 +104,7 @@ func (q *Queue) mayDrop(j *record) bool {
 // was refused.
 func (q *Queue) cancelledByDeletion(j *record) {
 	j.refused = true
-	q.statsOf(j).Cancelled++
+	q.stats.of(j).Cancelled++
 	for _, wait := range q.journal.barriers {
 		if r := wait.request; r != nil && r.Cancel == j.id && len(r.items) == 0 {
 			q.answer(r, Answer{}, nil)

@@ -28,7 +28,7 @@ func (q *Queue) savedCall(j *record) *savedcall.Call {
 		c.Checkpoint = j.run.progress.Checkpoint
 	}
 	marked := q.markedSteps(j)
-	for _, child := range q.childrenIn(j, allStates) {
+	for _, child := range q.index.childrenIn(j, allStates) {
 		if _, restarts := marked[child]; !restarts {
 			c.Steps = append(c.Steps, savedcall.Call{ID: child.id})
 		}

@@ -183,7 +183,7 @@ func (p *player) play(fields []string) {
 	case "forget":
 		ask(Action{Forget: id})
 	case "watch":
-		ask(Action{Admin: &Admin{Op: Inspect, ID: id, Revision: p.q.revision(p.q.jobs[id])}})
+		ask(Action{Admin: &Admin{Op: Inspect, ID: id, Revision: p.q.index.revision(p.q.jobs[id])}})
 	case "update":
 		u := &job.Update{Priority: new(p.number("priority"))}
 		if p.args["timeout"] != "" {

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/meros-project/meros/offer"
 )
@@ -53,8 +56,8 @@ func (q *Queue) awaitLimit(r *Request) bool {
 // resized keeps the last limit if the master has not named one.
 func (q *Queue) resized(limit int64) {
 	q.storeLimit = cmp.Or(limit, q.storeLimit)
-	q.peakLimit = max(q.peakLimit, limit)
-	for _, b := range q.memory.tenants() {
+	q.ledger.peakLimit = max(q.ledger.peakLimit, limit)
+	for _, b := range q.ledger.tenants() {
 		q.saveShare(b, b.mib)
 	}
 
@@ -123,7 +126,7 @@ func (q *Queue) charge(j *record) {
 	j.template.open++
 	j.charged = chargeFor(j.id, j.data.len(), j.options)
 	q.addBytes(j, int(j.charged))
-	q.surcharge(j, q.familyBytes(j))
+	q.surcharge(j, q.index.familyBytes(j))
 }
 
 // refund undoes charge.
@@ -155,23 +158,22 @@ func (q *Queue) checkShare(r *Request) error {
 	}
 	var own amounts
 	var terms []*term
-	q.index.names.Scan(func(name string, t *term) bool {
+	for name, t := range q.index.names.Scan {
 		if t.memory > 0 && matchesName(s.Names, name) {
 			terms = append(terms, t)
 			own.stored += t.bytes
 			own.memory += t.memory
 		}
-		return true
-	})
-	failures := q.failuresIn(s.Roles)
-	_, clogging := q.clogged()
-	excess := q.tenantsExcess()
-	all := amounts{stored: q.charged - excess.stored, memory: q.account.open() - excess.memory - clogging}
+	}
+	failures := q.ledger.failuresIn(s.Roles)
+	_, clogging := q.stuck.clogged()
+	excess := q.ledger.tenantsExcess()
+	all := amounts{stored: q.charged - excess.stored, memory: q.ledger.account.open() - excess.memory - clogging}
 	check := func(own amounts) error {
 		if err := s.check("the store", s.scaled(q.storeLimit), own.stored, all.stored, more.stored); err != nil {
 			return err
 		}
-		err := s.check("the launcher's memory", s.ofMemory(q.bytesAt(submitMark)), own.memory+failures, all.memory, more.memory)
+		err := s.check("the launcher's memory", s.ofMemory(q.ledger.bytesAt(submitMark)), own.memory+failures, all.memory, more.memory)
 		if err != nil && failures > 0 {
 			return fmt.Errorf("%w; your failed jobs count in memory with %.1f MiB, until you retry or forget them", err, float64(failures)/(1<<20))
 		}
@@ -207,9 +209,6 @@ func (s Share) check(what string, room allowance, own, all, more int64) error {
 		"(allowed %s); all jobs that you may change count; wait for some to end, or submit less at once", float64(own+more)/(1<<20), what, allowed))
 }
 
-// amounts are the bytes that jobs take in the store and in memory.
-type amounts struct{ stored, memory int64 }
-
 // amountsInRoles counts the open jobs, with the children that they keep.
 func amountsInRoles(terms []*term, roles []string) (n amounts) {
 	counted := map[*template]bool{}
@@ -218,12 +217,12 @@ func amountsInRoles(terms []*term, roles []string) (n amounts) {
 		if t.nested != nil {
 			states = allStates
 		}
-		t.scan(&selector{states: states, roles: roles}, 0, true, func(j *record) bool {
+		for j := range t.matching(&selector{states: states, roles: roles}) {
 			if j.usage.isOpen() {
 				n.memory += int64(j.footprint)
 			}
 			if j.settled() {
-				return true
+				continue
 			}
 			if !counted[j.template] {
 				counted[j.template] = true
@@ -231,8 +230,88 @@ func amountsInRoles(terms []*term, roles []string) (n amounts) {
 				n.memory += int64(j.template.footprint)
 			}
 			n.stored += int64(j.charged)
-			return true
-		})
+		}
 	}
 	return n
+}
+
+// Members, children and the runs of schedules have the role of what made them, so the queue knows a
+// tenant's work by its role. It learns of the share from the tenant's submissions.
+
+// sharePrefix is followed by a role. The value is its Share.MiB in decimal, and after a space the
+// store's peak limit in bytes, if that is known.
+const sharePrefix = Prefix + "share/"
+
+// tenant returns the budget of the job's role, or nil.
+func (j *record) tenant() *budget {
+	if j.template == nil {
+		return nil
+	}
+	return j.template.tenant
+}
+
+// noteShare follows work that was admitted in a role. The share is nil unless it is a tenant's.
+func (q *Queue) noteShare(role string, s *Share) {
+	// A tenant that may use the default role shares that with the program.
+	if s == nil || len(s.Roles) == 0 || slices.Contains(s.Roles, "") || role == "" {
+		return
+	}
+	b := q.ledger.byRole[role]
+	if b == nil {
+		b = q.ledger.addTenant(role)
+		q.adoptRole(b)
+	}
+	q.saveShare(b, s.MiB)
+}
+
+// saveShare stores the peak limit too, because a new leader reads a low limit while a master is down.
+func (q *Queue) saveShare(b *budget, mib int) {
+	if b.mib == mib && b.peak == q.ledger.peakLimit {
+		return
+	}
+	b.mib = mib
+	b.peak = q.ledger.peakLimit
+
+	value := strconv.Itoa(mib)
+	if b.peak > 0 {
+		value += " " + strconv.FormatInt(b.peak, 10)
+	}
+	q.journal.writeSetting(sharePrefix+b.role, []byte(value))
+}
+
+func (q *Queue) loadShare(role, value string) (err error) {
+	b := q.ledger.addTenant(role)
+	mib, peak, hasPeak := strings.Cut(value, " ")
+	if b.mib, err = strconv.Atoi(mib); err != nil || !hasPeak {
+		return err
+	}
+	b.peak, err = strconv.ParseInt(peak, 10, 64)
+	q.ledger.peakLimit = max(q.ledger.peakLimit, b.peak)
+	return err
+}
+
+// adoptRole moves the jobs that a role has already into its new budget.
+func (q *Queue) adoptRole(b *budget) {
+	var jobs []*record
+	for j := range q.index.all.in(allStates) {
+		if j.role() == b.role {
+			jobs = append(jobs, j)
+			q.setFootprint(j, uncounted, amounts{})
+		}
+	}
+	for _, j := range jobs {
+		if j.settled() {
+			j.leaveHeap()
+		}
+		q.recount(j)
+	}
+}
+
+// tenantOf decodes a stored template only if there are tenants.
+func (q *Queue) tenantOf(t *template) *budget {
+	if len(q.ledger.byRole) == 0 {
+		return nil
+	}
+	t.loadSummary()
+	return q.ledger.byRole[t.role]
 }

@@ -91,7 +91,7 @@ func TestShare_CountsTheJobsThatItsRoleHadBefore(t *testing.T) {
 		w.must(Action{Share: earlier}, first)
 		w.must(Action{}, function("other", "g", ""))
 		require.NoError(t, w.submitAs("a", function("second", "h", "")))
-		return w.q.memory.byRole["a"].account.owed()
+		return w.q.ledger.byRole["a"].account.owed()
 	}
 	require.Equal(t, owed(shareOfRole("a")), owed(nil))
 }

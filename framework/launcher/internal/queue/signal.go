@@ -97,14 +97,6 @@ func (j *record) awaitsSignal(name string) bool {
 	return j.waits() && j.flow().Wait.Signal == name && j.flow().nextSignal() == 0
 }
 
-func (q *Queue) serveSend(j *record, r *Request) {
-	if err := q.addSignal(j, signalOf(r.Admin.Signal)); err != nil {
-		q.refuse(r, err)
-		return
-	}
-	q.answerWhenStored(r, nil)
-}
-
 // addSignal does nothing if the job has the signal already, even after its end.
 func (q *Queue) addSignal(j *record, s signal) error {
 	switch old := j.findSignal(s.ID); {

@@ -35,7 +35,7 @@ func (q *Queue) addMissedPredecessors(j *record, share *Share) {
 	if share != nil { // tenants may share a name
 		open.roles = share.Roles
 	}
-	recent, _ := q.find(open, &job.Query{Limit: recentPredecessors})
+	recent, _ := q.index.find(open, &job.Query{Limit: recentPredecessors})
 	for _, earlier := range recent {
 		missed := !earlier.refused && !slices.Contains(o.after, earlier.id)
 		if missed && len(o.after) < MaxDependencies {

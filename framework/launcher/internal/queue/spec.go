@@ -352,7 +352,7 @@ func (q *Queue) templateOf(it *item) *template {
 
 func (q *Queue) addTemplate(t *template) {
 	q.templates.byText[t.text] = t
-	t.class = q.joinClass(t.shape)
+	t.class = q.dispatch.joinClass(t.shape)
 	if t.function && strings.Contains(t.text, `"Secrets":`) { // a new leader must not decode them all
 		q.templates.withSecrets.Set(t.number, t)
 	}
@@ -395,7 +395,7 @@ func (q *Queue) deleteUnusedTemplates() {
 		if q.templates.byText[t.text] == t {
 			delete(q.templates.byText, t.text)
 		}
-		q.leaveClass(t.shape)
+		q.dispatch.leaveClass(t.shape)
 		q.templates.withSecrets.Delete(t.number)
 		if t.stored {
 			q.journal.deletions = append(q.journal.deletions, deletion{key: t.key()})
@@ -420,7 +420,7 @@ func (t *template) shared() (Spec, error) {
 	return s, err
 }
 
-// spec returns what the placement core is to run for a job.
+// spec returns what the placement core is to run for a job. The caller may change its tasks.
 func (j *record) spec() (Spec, error) {
 	s, err := j.template.shared()
 	if err != nil {
@@ -432,8 +432,9 @@ func (j *record) spec() (Spec, error) {
 	if s.Group != nil {
 		g := *s.Group
 		g.ID, g.After = j.id, nil
+		g.Tasks = slices.Clone(g.Tasks)
 		if o := j.opts(); o.member > 0 {
-			g.Tasks = o.indexedTasks(g.Tasks)
+			o.indexTasks(g.Tasks)
 		}
 		return Spec{Group: &g}, nil
 	}

@@ -36,33 +36,37 @@ type stall struct {
 	closed map[uint64]bool // without a worker: the shapes whose calls are held without an attempt
 }
 
+// stalls has the stalled calls of all functions, and wakes them.
 type stalls struct {
+	*step
+	index   *index
+	journal *journal
+	hold    *hold
+	advance func(*record)
+
 	parked   ordered.Map[string, *stall] // by parking.key
 	noWorker ordered.Map[string, *stall] // by name
 	due      ordered.Tree[*stall]
 	served   ordered.Map[string, bool] // the names under servedPrefix
-	reported *Stalled                  // nil before the first
 }
 
-func newStalls() stalls {
-	before := func(a, b *stall) bool { return a.probeAt < b.probeAt || a.probeAt == b.probeAt && a.key < b.key }
-	return stalls{parked: ordered.NewMap[string, *stall](), noWorker: ordered.NewMap[string, *stall](),
-		due: ordered.NewTree(before), served: ordered.NewMap[string, bool]()}
+func probeBefore(a, b *stall) bool {
+	return a.probeAt < b.probeAt || a.probeAt == b.probeAt && a.key < b.key
 }
 
-func (q *Queue) ensureStall(in ordered.Map[string, *stall], key, name string) *stall {
+func (ss *stalls) ensure(in ordered.Map[string, *stall], key, name string) *stall {
 	s, known := in.Get(key)
 	if !known {
-		s = &stall{key: key, name: name, probeAt: q.now + int64(firstProbe)}
+		s = &stall{key: key, name: name, probeAt: ss.now + int64(firstProbe)}
 		in.Set(key, s)
-		q.stalls.due.Set(s)
+		ss.due.Set(s)
 	}
 	return s
 }
 
-func (q *Queue) dropStall(from ordered.Map[string, *stall], s *stall) {
+func (ss *stalls) drop(from ordered.Map[string, *stall], s *stall) {
 	from.Delete(s.key)
-	q.stalls.due.Delete(s)
+	ss.due.Delete(s)
 }
 
 // avoid puts a slave first. If all slaves are listed, the master picks the last, so probes take turns.
@@ -78,8 +82,8 @@ func (s *stall) stopAvoiding(slave offer.SlaveID) {
 }
 
 // avoidedBy returns the slaves that a job's next attempt should not go to.
-func (q *Queue) avoidedBy(j *record) []offer.SlaveID {
-	if s := q.missingWorker(j); s != nil {
+func (ss *stalls) avoidedBy(j *record) []offer.SlaveID {
+	if s := ss.missingWorker(j); s != nil {
 		return s.slaves
 	}
 	if j.isParked() {
@@ -89,25 +93,25 @@ func (q *Queue) avoidedBy(j *record) []offer.SlaveID {
 }
 
 // probeDue returns 0 if no probe is due.
-func (q *Queue) probeDue() int64 {
-	if s, ok := q.stalls.due.Min(); ok && !q.hold.active {
+func (ss *stalls) probeDue() int64 {
+	if s, ok := ss.due.Min(); ok && !ss.hold.active {
 		return s.probeAt
 	}
 	return 0
 }
 
-func (q *Queue) sendProbes() {
+func (ss *stalls) sendProbes() {
 	for range maxWork {
-		if due := q.probeDue(); due == 0 || due > q.now {
+		if due := ss.probeDue(); due == 0 || due > ss.now {
 			return
 		}
-		s, _ := q.stalls.due.PopMin()
-		s.probeAt = q.now + int64(probeEvery)
-		q.stalls.due.Set(s)
+		s, _ := ss.due.PopMin()
+		s.probeAt = ss.now + int64(probeEvery)
+		ss.due.Set(s)
 		if s.parked == 0 {
-			q.probeForWorker(s)
-		} else if s.held.len() > 0 && s.held.first().run.notBefore <= q.now {
-			q.wakeParked(s.held.pop())
+			ss.probeForWorker(s)
+		} else if s.held.len() > 0 && s.held.first().run.notBefore <= ss.now {
+			ss.wakeParked(s.held.pop())
 		}
 	}
 }
@@ -171,35 +175,16 @@ type StalledFunction struct {
 
 func (Stalled) effect() {}
 
-func (q *Queue) stalled() (now Stalled) {
-	for _, s := range q.stalls.parked.Values() {
+func (ss *stalls) list(schedules *schedules) (now Stalled) {
+	for _, s := range ss.parked.Values() {
 		if n := len(now.Parked); n == 0 || now.Parked[n-1].Name != s.name {
-			now.Parked = append(now.Parked, StalledFunction{Name: s.name, Why: s.why, Calls: q.parkedCalls(s.name)})
+			now.Parked = append(now.Parked, StalledFunction{Name: s.name, Why: s.why, Calls: ss.parkedCalls(s.name)})
 		}
 	}
-	for _, s := range q.stalls.noWorker.Values() {
+	for _, s := range ss.noWorker.Values() {
 		if n := s.callsWithoutWorker(); n > 0 {
-			now.NoWorker = append(now.NoWorker, StalledFunction{Name: s.name, Calls: n, Schedule: q.scheduleOf(s.name)})
+			now.NoWorker = append(now.NoWorker, StalledFunction{Name: s.name, Calls: n, Schedule: schedules.callerOf(s.name)})
 		}
 	}
 	return now
-}
-
-// scheduleOf returns the name of a periodic that calls a function, or "".
-func (q *Queue) scheduleOf(function string) (found string) {
-	q.periodics.Scan(func(name string, p *periodic) bool {
-		if NameOf(&p.Task) == function {
-			found = name
-		}
-		return found == ""
-	})
-	return found
-}
-
-func (q *Queue) reportStalled() {
-	now, last := q.stalled(), q.stalls.reported
-	if last == nil || !slices.Equal(now.Parked, last.Parked) || !slices.Equal(now.NoWorker, last.NoWorker) {
-		q.stalls.reported = &now
-		q.effect(now)
-	}
 }

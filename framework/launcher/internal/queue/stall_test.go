@@ -70,11 +70,11 @@ func TestPark_ChangedStep(t *testing.T) {
 	p := newPlayer(t)
 	p.run(oldHistory + changeInput + "new\ntakeover")
 	require.Equal(t, "a: backing_off parked\na:pay: succeeded\n", p.run("reasons"))
-	require.Equal(t, []StalledFunction{{"f", `step "pay" was stored with another input, which differs at ".N"`, 1, ""}}, p.q.stalled().Parked)
+	require.Equal(t, []StalledFunction{{"f", `step "pay" was stored with another input, which differs at ".N"`, 1, ""}}, p.q.stalls.list(&p.q.schedules).Parked)
 	p.run("pass for=5s")
 	require.Equal(t, "old", p.given("a.4").Program, "an attempt that parks writes nothing")
 	require.Contains(t, p.run("finish a.4\nlookup a"), "succeeded")
-	require.Empty(t, p.q.stalled().Parked)
+	require.Empty(t, p.q.stalls.list(&p.q.schedules).Parked)
 }
 
 func TestPark_OnlyAfterAnotherProgram(t *testing.T) {
@@ -98,7 +98,7 @@ func TestPark_CancellingAndDeadlinesWork(t *testing.T) {
 		p := newPlayer(t)
 		p.run(oldHistory + "park a.3 program=new\n" + ending)
 		require.Equal(t, []offer.TaskID{"a:undo~cleanup"}, p.runningIDs())
-		require.Empty(t, p.q.stalled().Parked)
+		require.Empty(t, p.q.stalls.list(&p.q.schedules).Parked)
 	}
 }
 
@@ -181,10 +181,10 @@ func TestNoWorker_CallsOfAServedFunctionWait(t *testing.T) {
 	p.answerAll(2, "refuse")
 	p.submitMany(100)
 	require.Equal(t, 12, p.answerAll(60, "refuse"))
-	require.Equal(t, []StalledFunction{{Name: "f", Calls: 101}}, p.q.stalled().NoWorker)
+	require.Equal(t, []StalledFunction{{Name: "f", Calls: 101}}, p.q.stalls.list(&p.q.schedules).NoWorker)
 	require.Contains(t, p.run("reasons"), "j7: waiting no_worker")
 	require.Equal(t, 101, p.answerAll(5, "finish"))
-	require.Empty(t, p.q.stalled().NoWorker)
+	require.Empty(t, p.q.stalls.list(&p.q.schedules).NoWorker)
 }
 
 func TestNoWorker_WhichCallsFail(t *testing.T) {

@@ -75,6 +75,7 @@ type Stats struct {
 }
 
 type stats struct {
+	*step
 	byName map[string]*nameStats // looked up
 	named  []*nameStats          // the same, oldest first
 	other  nameStats
@@ -86,9 +87,9 @@ type nameStats struct {
 	used int64
 }
 
-// statsOf returns the totals of a job's name, and gives it a place if one is free.
-func (q *Queue) statsOf(j *record) *Totals {
-	s, name := &q.stats, j.name()
+// of returns the totals of a job's name, and gives it a place if one is free.
+func (s *stats) of(j *record) *Totals {
+	name := j.name()
 	own := s.byName[name]
 	switch {
 	case own != nil:
@@ -99,19 +100,18 @@ func (q *Queue) statsOf(j *record) *Totals {
 		s.byName[name] = own
 		s.named = append(s.named, own)
 	}
-	own.used = q.now
+	own.used = s.now
 	return &own.Totals
 }
 
 // forgetIdleNames frees places for new names.
-func (q *Queue) forgetIdleNames() {
-	s := &q.stats
+func (s *stats) forgetIdleNames(x *index) {
 	if len(s.named) < MaxStatsNames {
 		return
 	}
 	s.named = slices.DeleteFunc(s.named, func(n *nameStats) bool {
-		jobs, _ := q.index.names.Get(n.name)
-		idle := q.now-n.used > int64(statsIdle) && jobs.count(openStates) == 0
+		jobs, _ := x.names.Get(n.name)
+		idle := s.now-n.used > int64(statsIdle) && jobs.count(openStates) == 0
 		if idle {
 			delete(s.byName, n.name)
 		}
@@ -138,26 +138,26 @@ func (q *Queue) enteredAt(j *record, s state) int64 {
 	return min(at, q.now)
 }
 
-func (q *Queue) countLaunch(j *record, o *core.Outcome) {
+func (s *stats) countLaunch(j *record, o *core.Outcome) {
 	if o.Kind == core.Launching && j.state == waiting {
-		q.statsOf(j).Wait.observe(q.now - j.since)
+		s.of(j).Wait.observe(s.now - j.since)
 	}
 }
 
 // countAttempt follows the end of the job's attempt, if it has one.
-func (q *Queue) countAttempt(j *record, retried bool) {
+func (s *stats) countAttempt(j *record, retried bool) {
 	if !j.launched() || j.run.started == 0 {
 		return
 	}
-	totals := q.statsOf(j)
-	totals.Run.observe(q.now - j.run.started)
+	totals := s.of(j)
+	totals.Run.observe(s.now - j.run.started)
 	if retried {
 		totals.Retries++
 	}
 }
 
-func (q *Queue) countEnd(j *record) {
-	switch totals := q.statsOf(j); j.state {
+func (s *stats) countEnd(j *record) {
+	switch totals := s.of(j); j.state {
 	case succeeded:
 		totals.Succeeded++
 	case failed:
@@ -169,7 +169,7 @@ func (q *Queue) countEnd(j *record) {
 
 // Stats returns the statistics of at most MaxStatsNames names and OtherNames. It changes nothing.
 func (q *Queue) Stats(now time.Time) Stats {
-	out := Stats{Periodics: q.listPeriodics(), OpenBytes: q.account.open(), EndedBytes: q.account.ended(), SubmitBytes: q.bytesAt(submitMark)}
+	out := Stats{Periodics: q.schedules.list(), OpenBytes: q.ledger.account.open(), EndedBytes: q.ledger.account.ended(), SubmitBytes: q.ledger.bytesAt(submitMark)}
 	rest := q.index.all.counts
 	for _, n := range q.stats.named {
 		jobs, exists := q.index.names.Get(n.name)
@@ -185,7 +185,7 @@ func (q *Queue) Stats(now time.Time) Stats {
 		isOther := func(j *record) bool { return q.stats.byName[j.name()] == nil }
 		out.Names = append(out.Names, describeName(OtherNames, &q.stats.other.Totals, rest, &q.index.all, now, isOther))
 	}
-	stalled := q.stalled()
+	stalled := q.stalls.list(&q.schedules)
 	for i := range out.Names {
 		n := &out.Names[i]
 		n.Parked = q.stats.callsUnder(n.Name, stalled.Parked)
@@ -218,16 +218,15 @@ func describeName(name string, totals *Totals, counts [stateCount]int, jobs *ter
 // enters a state before its submission, so in a plain backlog the search ends at the second job.
 func (t *term) longestIn(s state, now time.Time, belongs func(*record) bool) time.Duration {
 	earliest, visited := now.UnixNano(), 0
-	if t.counts[s] == 0 {
-		return 0
-	}
-	t.scan(&selector{states: 1 << s}, 0, true, func(j *record) bool {
+	for j := range t.in(1 << s) {
 		held := s == waiting && j.isHeld()
 		if belongs(j) && !held && !j.isArray() {
 			earliest = min(earliest, j.since)
 		}
 		visited++
-		return j.submitted < earliest && visited < maxAgeScan
-	})
+		if j.submitted >= earliest || visited >= maxAgeScan {
+			break
+		}
+	}
 	return time.Duration(now.UnixNano() - earliest)
 }

@@ -24,8 +24,8 @@ func (j *record) workflow() *record {
 }
 
 // linkToWorkflow follows the insertion of a job, which is after its parent's.
-func (q *Queue) linkToWorkflow(j *record) {
-	if parent := q.parentOf(j); parent != nil && !parent.isArray() {
+func (t jobTable) linkToWorkflow(j *record) {
+	if parent := t.parentOf(j); parent != nil && !parent.isArray() {
 		j.options.workflow = parent.workflow()
 	}
 }

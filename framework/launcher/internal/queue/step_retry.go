@@ -38,16 +38,16 @@ func (j *record) isStep() bool { return j.opts().depth > 0 && !j.isCleanup() }
 // key returns the name that a function has given its child.
 func (j *record) key() string { return j.id[strings.LastIndexByte(j.id, ':')+1:] }
 
-func (q *Queue) hasFailedSteps(j *record) bool {
-	return !j.isArray() && q.childrenOf(j.id).count(unsuccessful) > 0
+func (x *index) hasFailedSteps(j *record) bool {
+	return !j.isArray() && x.childrenOf(j.id).count(unsuccessful) > 0
 }
 
 // eachFailedStep leaves out those that the workflow has cancelled itself.
-func (q *Queue) eachFailedStep(j *record, visit func(position int, step *record)) {
-	if !q.hasFailedSteps(j) {
+func (x *index) eachFailedStep(j *record, visit func(position int, step *record)) {
+	if !x.hasFailedSteps(j) {
 		return
 	}
-	for i, step := range q.childrenIn(j, allStates) {
+	for i, step := range x.childrenIn(j, allStates) {
 		if unsuccessful.has(step.state) && step.isStep() && !step.extras().Dismissed {
 			visit(i, step)
 		}
@@ -56,12 +56,12 @@ func (q *Queue) eachFailedStep(j *record, visit func(position int, step *record)
 
 // failedStepsOf returns what the record says. Earlier releases stored nothing, so a failure counts as
 // handled if the workflow has gone on since. Past has the attempts to consider for that.
-func (q *Queue) failedStepsOf(j *record, past []attempt) *failedSteps {
+func (x *index) failedStepsOf(j *record, past []attempt) *failedSteps {
 	if s := j.extras().FailedSteps; s != nil {
 		return s
 	}
 	var wentOn int64
-	for _, step := range q.childrenIn(j, allStates) {
+	for _, step := range x.childrenIn(j, allStates) {
 		wentOn = max(wentOn, step.submitted)
 	}
 	for _, a := range past {
@@ -70,7 +70,7 @@ func (q *Queue) failedStepsOf(j *record, past []attempt) *failedSteps {
 		}
 	}
 	s := new(failedSteps)
-	q.eachFailedStep(j, func(i int, step *record) {
+	x.eachFailedStep(j, func(i int, step *record) {
 		if step.ended() < wentOn {
 			s.Handled.Add(i)
 		}
@@ -80,11 +80,11 @@ func (q *Queue) failedStepsOf(j *record, past []attempt) *failedSteps {
 
 // keptSteps returns the IDs of the failed steps that a retry would leave as they are.
 func (q *Queue) keptSteps(j *record) (ids []string) {
-	if !q.hasFailedSteps(j) || j.run == nil || j.state == succeeded || j.unwinding() {
+	if !q.index.hasFailedSteps(j) || j.run == nil || j.state == succeeded || j.unwinding() {
 		return nil
 	}
-	s := q.failedStepsOf(j, j.run.past)
-	q.eachFailedStep(j, func(i int, step *record) {
+	s := q.index.failedStepsOf(j, j.run.past)
+	q.index.eachFailedStep(j, func(i int, step *record) {
 		if s.Handled.Has(i) && len(ids) < maxKeptSteps {
 			ids = append(ids, step.id)
 		}
@@ -102,15 +102,15 @@ func (q *Queue) noteHandledTimeout(j *record, report *envelope.Report) {
 
 // noteHandledSteps precedes the steps and the wait of a suspension.
 func (q *Queue) noteHandledSteps(j *record, report *envelope.Report) {
-	if !q.hasFailedSteps(j) {
+	if !q.index.hasFailedSteps(j) {
 		return
 	}
 	earlier := j.run.past[:len(j.run.past)-1]
-	s := q.failedStepsOf(j, earlier)
+	s := q.index.failedStepsOf(j, earlier)
 	j.editExtra().FailedSteps = s
 	q.write(j) // the store must not get a fallback sooner
 	oldWorker := report.Failures == nil
-	q.eachFailedStep(j, func(i int, step *record) {
+	q.index.eachFailedStep(j, func(i int, step *record) {
 		shownPending := s.Restart.Has(i) && j.run.attempts > s.StaleAttempt
 		switch {
 		case oldWorker && shownPending: // it waits for the step, and will not report it
@@ -125,12 +125,12 @@ func (q *Queue) noteHandledSteps(j *record, report *envelope.Report) {
 
 // markFailedSteps is a workflow's part of a retry. It reports whether any step is to restart.
 func (q *Queue) markFailedSteps(j *record, all bool) bool {
-	if !q.hasFailedSteps(j) {
+	if !q.index.hasFailedSteps(j) {
 		return false
 	}
-	s := q.failedStepsOf(j, j.history().past)
+	s := q.index.failedStepsOf(j, j.history().past)
 	j.editExtra().FailedSteps = s
-	q.eachFailedStep(j, func(i int, step *record) {
+	q.index.eachFailedStep(j, func(i int, step *record) {
 		if (all || !s.Handled.Has(i)) && q.checkRetry(step) == nil {
 			q.reopenHandled(j, i)
 			s.Restart.Add(i)
@@ -191,7 +191,7 @@ func (q *Queue) markedSteps(j *record) map[*record]int {
 		return nil
 	}
 	marked := map[*record]int{}
-	q.eachFailedStep(j, func(i int, step *record) {
+	q.index.eachFailedStep(j, func(i int, step *record) {
 		if s.Restart.Has(i) {
 			marked[step] = i
 		}
@@ -203,7 +203,7 @@ func (q *Queue) markedSteps(j *record) map[*record]int {
 // That input may be why it failed. A history or a checkpoint belongs to the first input, however.
 func (q *Queue) startsAfresh(step *record, t *core.Task) bool {
 	checkpointed := step.run.progress != nil && len(step.run.progress.Checkpoint) > 0
-	hasHistory := q.childrenOf(step.id) != nil || step.flow() != nil
+	hasHistory := q.index.childrenOf(step.id) != nil || step.flow() != nil
 	return NameOf(t) == step.name() && !checkpointed && !hasHistory
 }
 

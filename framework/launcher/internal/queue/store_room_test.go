@@ -305,8 +305,8 @@ func TestStoreRoom_StoredSharesLoad(t *testing.T) {
 		w := newSharedStore(t, 2<<20)
 		w.store[sharePrefix+"b"] = []byte(value)
 		w.lead()
-		require.Equal(t, 128, w.q.memory.byRole["b"].mib)
-		require.Equal(t, peak, w.q.peakLimit)
+		require.Equal(t, 128, w.q.ledger.byRole["b"].mib)
+		require.Equal(t, peak, w.q.ledger.peakLimit)
 	}
 }
 
@@ -321,7 +321,7 @@ func TestStoreRoom_SpentStepsRefuseNobodyWhileCommitsAreSlow(t *testing.T) {
 
 		w.slowStore = true
 		steps := w.tree(1, 20)
-		hog := w.q.memory.byRole["a"]
+		hog := w.q.ledger.byRole["a"]
 		for round := 0; hog.account.open() > 0; round++ {
 			require.Less(t, round, 2000, "the work does not end")
 			if w.q.journal.full || random.IntN(20) == 0 {

@@ -78,8 +78,8 @@ func (q *Queue) serveNow(r *Request) {
 	case r.Admin != nil && r.Admin.Op == Retry:
 		q.serveRetry(j, r)
 	case r.Admin != nil && r.Admin.Op == Send:
-		q.serveSend(j, r)
-	case r.Admin != nil && (j.settled() || q.revision(j) != r.Admin.Revision):
+		q.conclude(r, nil, q.addSignal(j, signalOf(r.Admin.Signal)))
+	case r.Admin != nil && (j.settled() || q.index.revision(j) != r.Admin.Revision):
 		q.answerInspect(j, r)
 	case j.settled():
 		q.answerResult(j, r)
@@ -99,35 +99,27 @@ func (q *Queue) administer(r *Request) {
 	case Identify:
 		q.answer(r, Answer{Details: q.holderOf(a.ID)}, nil)
 	case Periodics:
-		q.answer(r, Answer{Details: &Details{Periodics: q.listPeriodics()}}, nil)
+		q.answer(r, Answer{Details: &Details{Periodics: q.schedules.list()}}, nil)
 	case RetryAll, CancelAll:
 		q.answerWhenStored(r, q.repairAll(a))
-	case Pause, Unpause:
-		if err := q.setPaused(a.ID, a.Op == Pause, r.Share); err != nil {
-			q.refuse(r, err)
-			return
-		}
-		q.reportPauses()
-		q.answerWhenStored(r, nil)
 	case SetPeriodic:
-		replaced := q.replacedBy(a.Periodic)
-		if err := q.setPeriodic(a.Periodic, a.Owner); err != nil {
-			q.refuse(r, err)
-			return
-		}
-		q.answerWhenStored(r, replaced)
+		replaced := q.schedules.replacedBy(a.Periodic)
+		q.conclude(r, replaced, q.schedules.set(a.Periodic, a.Owner))
+	case Pause, Unpause:
+		q.concludePause(r, q.setPaused(a.ID, a.Op == Pause, r.Share))
 	case PausePeriodic, ResumePeriodic:
-		if err := q.setPeriodicPaused(a.ID, a.Op == PausePeriodic); err != nil {
-			q.refuse(r, err)
-			return
-		}
-		q.reportPauses()
-		q.answerWhenStored(r, nil)
+		q.concludePause(r, q.schedules.setPaused(a.ID, a.Op == PausePeriodic))
 	case DeletePeriodic:
-		q.deletePeriodic(a.ID)
-		q.reportPauses()
-		q.answerWhenStored(r, nil)
+		q.schedules.delete(a.ID)
+		q.concludePause(r, nil)
 	}
+}
+
+func (q *Queue) concludePause(r *Request, err error) {
+	if err == nil {
+		q.reportPauses()
+	}
+	q.conclude(r, nil, err)
 }
 
 func (j *record) addWaiter(r *Request) {
@@ -155,6 +147,15 @@ func (q *Queue) answer(r *Request, a Answer, err error) {
 
 func (q *Queue) refuse(r *Request, err error) {
 	q.requests.refusals = append(q.requests.refusals, refusal{r, err})
+}
+
+// conclude refuses a request that has failed, and answers any other once its changes are stored.
+func (q *Queue) conclude(r *Request, details *Details, err error) {
+	if err != nil {
+		q.refuse(r, err)
+		return
+	}
+	q.answerWhenStored(r, details)
 }
 
 func (q *Queue) confirmRefusals() {
@@ -243,10 +244,7 @@ func (q *Queue) admit(r *Request) error {
 	if err := q.checkShare(r); err != nil {
 		return err
 	}
-	if err := q.checkClogged(r.items); err != nil {
-		return err
-	}
-	if err := q.checkMemory(r); err != nil {
+	if err := q.checkMemory(r.items); err != nil {
 		return err
 	}
 	for i := range r.items[:lastNew+1] {
@@ -277,7 +275,7 @@ func (q *Queue) checkNew(r *Request, i int) error {
 	case r.Age > 0 && q.retention.expired > q.now-int64(r.Age):
 		return fmt.Errorf("launcher: id %q: %w: the request was interrupted for %v and newer records have expired; "+
 			"raise Config.KeepCount, KeepBytes or KeepFor", it.ID(), ErrOutcomeUnknown, r.Age.Round(time.Millisecond))
-	case q.members[it.ID()] != nil, q.childrenOf(it.ID()) != nil: // an operator may have deleted a damaged parent
+	case q.members[it.ID()] != nil, q.index.childrenOf(it.ID()) != nil: // an operator may have deleted a damaged parent
 		return reused(it.ID())
 	}
 	for _, id := range it.memberIDs() {
@@ -325,7 +323,7 @@ func (q *Queue) addJob(j *record, joined bool) {
 	q.writeLazily(j, joined)
 	q.register(j)
 	q.recount(j)
-	q.statsOf(j).Submitted++
+	q.stats.of(j).Submitted++
 	q.start(j)
 }
 
@@ -335,7 +333,7 @@ func (q *Queue) insert(j *record) {
 		j.template.refs++
 	}
 	q.index.add(j)
-	q.linkToWorkflow(j)
+	q.jobs.linkToWorkflow(j)
 }
 
 func (q *Queue) remove(j *record) {
@@ -344,7 +342,7 @@ func (q *Queue) remove(j *record) {
 	q.setStuck(j, false)
 	q.setFootprint(j, uncounted, amounts{})
 	q.index.remove(j)
-	if parent := q.parentOf(j); parent != nil && q.childrenOf(parent.id) == nil && !q.pinnedByParent(parent) {
+	if parent := q.jobs.parentOf(j); parent != nil && q.index.childrenOf(parent.id) == nil && !q.jobs.pinnedByParent(parent) {
 		q.unpin(parent)
 	}
 	if t := j.template; t != nil {

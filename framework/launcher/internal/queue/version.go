@@ -22,7 +22,7 @@ func (j *record) version() int {
 // countVersion counts an open call in Queue.versions once it has a history.
 func (q *Queue) countVersion(j *record) {
 	q.uncountVersion(j)
-	if q.historySize(j) == 0 {
+	if q.index.historySize(j) == 0 {
 		return
 	}
 	if q.versions[j.name()] == nil {
@@ -49,7 +49,7 @@ func (q *Queue) uncountVersion(j *record) {
 
 // countCalls adds the parked calls and the versions to the count of the jobs that s selects.
 func (q *Queue) countCalls(c job.Count, s *selector) job.Count {
-	parked, versions := q.parkedCalls(c.Name), q.versions[c.Name]
+	parked, versions := q.stalls.parkedCalls(c.Name), q.versions[c.Name]
 	if parked == 0 && versions == nil {
 		return c
 	}
@@ -65,10 +65,9 @@ func (q *Queue) countCalls(c job.Count, s *selector) job.Count {
 	own.names, own.prefix = []string{c.Name}, ""
 	own.states &= openStates
 	for _, t := range q.index.sources(&own) {
-		t.scan(&own, 0, true, func(j *record) bool {
+		for j := range t.matching(&own) {
 			j.addTo(&c)
-			return true
-		})
+		}
 	}
 	return c
 }

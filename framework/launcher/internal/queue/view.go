@@ -146,7 +146,7 @@ func (j *record) nextAttempt() time.Time {
 func (q *Queue) summary(j *record) job.Job {
 	o := j.opts()
 	v := job.Job{ID: j.id, Number: j.number(), Name: j.name(), Role: j.role(), State: j.state.public(), Labels: labelMap(o.labels),
-		Parent: o.parent, Children: q.childCounts(j), Submitted: timeOf(j.submitted), NextAttempt: j.nextAttempt()}
+		Parent: o.parent, Children: q.index.childCounts(j), Submitted: timeOf(j.submitted), NextAttempt: j.nextAttempt()}
 	if o.array != nil {
 		v.Array = new(job.Array(*o.array))
 	}
@@ -200,7 +200,7 @@ func exitStatus(e *offer.Exit) *int {
 }
 
 func (q *Queue) list(query *job.Query) *Details {
-	jobs, next := q.find(newSelector(&query.Filter), query)
+	jobs, next := q.index.find(newSelector(&query.Filter), query)
 	page := &Details{Next: next}
 	bytes := 0
 	for i, j := range jobs {
@@ -226,7 +226,7 @@ func (q *Queue) list(query *job.Query) *Details {
 }
 
 // revision is never 0, which a request uses for an answer at once.
-func (q *Queue) revision(j *record) uint32 {
+func (x *index) revision(j *record) uint32 {
 	c := newWriter(64)
 	add := func(n int64) { number(c, &n) }
 	add(int64(j.state))
@@ -238,7 +238,7 @@ func (q *Queue) revision(j *record) uint32 {
 			text(c, &p.Note)
 		}
 	}
-	children := q.childrenOf(j.id)
+	children := x.childrenOf(j.id)
 	add(int64(children.count(openStates)))
 	add(int64(children.count(allStates)))
 	if n := len(j.signals()); n > 0 {
@@ -259,7 +259,7 @@ func (q *Queue) answerInspect(j *record, r *Request) {
 		return
 	}
 	v, o := q.summary(j), j.opts()
-	v.Revision, v.Why, v.Headers = q.revision(j), q.why(j), labelMap(o.headers)
+	v.Revision, v.Why, v.Headers = q.index.revision(j), q.why(j), labelMap(o.headers)
 	v.After, v.AfterAny, v.AfterFailure = j.dependenciesByNeed()
 	p := j.process()
 	v.Directory, v.Stdout, v.Stderr = p.Directory, p.Stdout, p.Stderr
@@ -351,7 +351,7 @@ func (q *Queue) Why(id string) (why string, state job.State) {
 // that. For a group, and for an array of which nothing runs, a member stands in.
 func (q *Queue) WhyOrTask(id string) (why string, task offer.TaskID) {
 	j := q.jobs[id]
-	if members := q.childrenOf(id); j != nil && j.isArray() && members != nil && members.counts[running] == 0 {
+	if members := q.index.childrenOf(id); j != nil && j.isArray() && members != nil && members.counts[running] == 0 {
 		members.scan(&selector{states: 1 << waiting}, 0, true, func(member *record) bool {
 			j = member
 			return false
@@ -420,27 +420,25 @@ func (q *Queue) count(f *job.Filter, from string) *Details {
 		var last *template
 		var counts *[stateCount]int
 		for _, t := range q.index.sources(s) {
-			t.scan(s, 0, true, func(j *record) bool {
+			for j := range t.matching(s) {
 				if counts == nil || j.template != last {
 					last, counts = j.template, countsOf(j.name())
 				}
 				counts[j.state]++
-				return true
-			})
+			}
 		}
 	}
 	if totals.Len() > maxCounts {
 		out.Next, _, _ = totals.PopMax()
 	}
-	totals.Scan(func(name string, counts *[stateCount]int) bool {
+	for name, counts := range totals.Scan {
 		_, paused := q.dispatch.paused.Get(name)
 		states := publicCounts(*counts)
 		if states == nil {
 			states = map[job.State]int{}
 		}
 		out.Counts = append(out.Counts, q.countCalls(job.Count{Name: name, Paused: paused, States: states}, s))
-		return true
-	})
+	}
 	q.addSecrets(out.Counts, s)
 	return out
 }

@@ -7,32 +7,44 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 )
 
-// waits says how users see each wait. The manual's table and diagram of states are made from it.
+// traits are what the queue's rules need to know of a wait.
+type traits uint8
+
+const (
+	runnable   traits = 1 << iota // the job runs, or lacks only capacity
+	slotted                       // it has its key's slot
+	dispatched                    // it runs, or may be launched at any moment
+)
+
+func (w wait) has(t traits) bool { return waits[w].traits&t != 0 }
+
+// waits has all that depends on a wait. The manual's table and diagram of states are made from it.
 var waits = [waitCount]struct {
 	state  state
+	traits traits
 	reason job.Reason
 	manual string
 	why    func(*Queue, *record) string // nil if the queue has nothing to say
 }{
-	waitDependency: {blocked, job.ReasonDependency, "a dependency", whyBlocked},
-	waitStartTime:  {scheduled, job.ReasonStartTime, "its start time", withTime("starts at ")},
-	waitRoom:       {backingOff, job.ReasonLimit, "memory for its children", whyNoMemory},
-	waitBuild:      {backingOff, job.ReasonParked, "a build that can continue it", whyParked},
-	waitBackoff:    {backingOff, job.ReasonBackoff, "its next attempt", withTime("backs off until ")},
-	waitMembers:    {running, "", "its members, as an array", nil},
-	waitFirstChild: {suspended, job.ReasonChildren, "the first of some children", whySuspended},
-	waitSignal:     {suspended, job.ReasonWait, "a time or a signal", whySuspended},
-	waitChildren:   {suspended, job.ReasonChildren, "its children or clean-ups", whySuspended},
-	waitRelease:    {waiting, job.ReasonHeld, "its release", fixed("is held until it is released")},
-	waitLauncher:   {waiting, job.ReasonPaused, "the launcher to be resumed", whyLauncherHolds},
-	waitName:       {waiting, job.ReasonPaused, "its name to be resumed", whyPaused},
-	waitWorker:     {waiting, job.ReasonNoWorker, "a slave that has its function", fixed(noWorkerText)},
-	waitKey:        {waiting, job.ReasonLimit, "the limit of its key or array", whyLimited},
-	waitWindow:     {waiting, job.ReasonResources, "earlier jobs like it", whyBehind},
-	waitMemory:     {waiting, job.ReasonLimit, "the launcher's memory", whyNoMemory},
-	waitSlave:      {waiting, job.ReasonResources, "room on a slave", nil},
-	waitAttempt:    {running, "", "its attempt's end", nil},
-	waitResume:     {waiting, "", "its result, after a restore", func(q *Queue, j *record) string { return q.hold.stopped[j.id] }},
+	waitDependency: {blocked, 0, job.ReasonDependency, "a dependency", whyBlocked},
+	waitStartTime:  {scheduled, 0, job.ReasonStartTime, "its start time", withTime("starts at ")},
+	waitRoom:       {backingOff, 0, job.ReasonLimit, "memory for its children", whyNoMemory},
+	waitBuild:      {backingOff, 0, job.ReasonParked, "a build that can continue it", whyParked},
+	waitBackoff:    {backingOff, 0, job.ReasonBackoff, "its next attempt", withTime("backs off until ")},
+	waitMembers:    {running, 0, "", "its members, as an array", nil},
+	waitFirstChild: {suspended, 0, job.ReasonChildren, "the first of some children", whySuspended},
+	waitSignal:     {suspended, 0, job.ReasonWait, "a time or a signal", whySuspended},
+	waitChildren:   {suspended, 0, job.ReasonChildren, "its children or clean-ups", whySuspended},
+	waitRelease:    {waiting, 0, job.ReasonHeld, "its release", fixed("is held until it is released")},
+	waitLauncher:   {waiting, 0, job.ReasonPaused, "the launcher to be resumed", whyLauncherHolds},
+	waitName:       {waiting, 0, job.ReasonPaused, "its name to be resumed", whyPaused},
+	waitWorker:     {waiting, 0, job.ReasonNoWorker, "a slave that has its function", fixed(noWorkerText)},
+	waitKey:        {waiting, runnable, job.ReasonLimit, "the limit of its key or array", whyLimited},
+	waitWindow:     {waiting, runnable | slotted, job.ReasonResources, "earlier jobs like it", whyBehind},
+	waitMemory:     {waiting, runnable | slotted, job.ReasonLimit, "the launcher's memory", whyNoMemory},
+	waitSlave:      {waiting, runnable | slotted | dispatched, job.ReasonResources, "room on a slave", nil},
+	waitAttempt:    {running, runnable | slotted | dispatched, "", "its attempt's end", nil},
+	waitResume:     {waiting, runnable | slotted | dispatched, "", "its result, after a restore", func(q *Queue, j *record) string { return q.hold.stopped[j.id] }},
 }
 
 // shownWait puts a hold first, because only the user can end it.
@@ -59,13 +71,13 @@ func withTime(text string) func(*Queue, *record) string {
 }
 
 func whyNoMemory(q *Queue, j *record) string {
-	if b := j.tenant(); b != nil && q.waitsForStore(b) {
+	if b := j.tenant(); b != nil && q.ledger.waitsForStore(b) {
 		return "waits until other jobs of its role end, because they fill their share of the store; an operator can raise the store's limit"
 	}
-	if q.isOverShare(j.tenant()) {
+	if q.ledger.isOverShare(j.tenant()) {
 		return "waits until other jobs of its role end, because they exceed their share of the launcher's memory"
 	}
-	if b := q.treeOf(j); b != nil && (j.heap == &b.parents || j.heap == &b.steps) {
+	if j.budget != nil && j.budget.top != nil {
 		return "waits for earlier branches, because its tree of workflows takes much of the launcher's memory"
 	}
 	return "waits until other jobs end, because the launcher is near its memory budget"
@@ -77,14 +89,14 @@ func whyParked(_ *Queue, j *record) string {
 
 func whySuspended(q *Queue, j *record) string {
 	switch {
-	case q.awaitsKilledSteps(j):
+	case q.index.awaitsKilledSteps(j):
 		return "runs its clean-ups once its children have ended; a silent slave must confirm that, or be given up"
 	case j.unwinding():
 		return "runs its clean-ups"
 	case j.waits() && !j.ending():
 		return j.flow().why()
 	}
-	return fmt.Sprintf("waits for %d of its children", q.openChildren(j))
+	return fmt.Sprintf("waits for %d of its children", q.index.openChildren(j))
 }
 
 func whyLauncherHolds(q *Queue, _ *record) string {
@@ -99,7 +111,7 @@ func whyPaused(_ *Queue, j *record) string {
 }
 
 func whyLimited(q *Queue, j *record) string {
-	limit := q.keyOf(j).limit
+	limit := q.limits.keyOf(j).limit
 	if limit.Key[0] == 0 {
 		return fmt.Sprintf("waits because %d members of its array may run at once", limit.Running)
 	}

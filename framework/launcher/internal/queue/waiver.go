@@ -31,7 +31,7 @@ func (j *record) editWaiver() *envelope.Waiver {
 
 // positionOf returns the index of a job among the children of its parent.
 func (q *Queue) positionOf(child *record) int {
-	return slices.Index(q.childrenIn(q.parentOf(child), allStates), child)
+	return slices.Index(q.index.childrenIn(q.jobs.parentOf(child), allStates), child)
 }
 
 // waiveFrom lets a workflow take another path than the stored one: it need not reach its steps from a
@@ -41,7 +41,7 @@ func (q *Queue) waiveFrom(j *record, position int) {
 		return
 	}
 	w := j.editWaiver()
-	for i := position; i < q.childrenOf(j.id).count(allStates); i++ {
+	for i := position; i < q.index.childrenOf(j.id).count(allStates); i++ {
 		w.Steps.Add(i)
 	}
 	for i := range j.flow().answers() {
@@ -73,9 +73,9 @@ func (q *Queue) skip(j *record, age time.Duration) error {
 	}
 	if p != nil {
 		j.editWaiver().Merge(p.Difference)
-		q.unpark(j)
+		q.stalls.unpark(j)
 	} else {
-		s := q.failedStepsOf(j, j.run.past)
+		s := q.index.failedStepsOf(j, j.run.past)
 		j.editExtra().FailedSteps = s
 		j.interruptWait(s)
 	}
@@ -94,7 +94,7 @@ func (q *Queue) spareCleanups(j *record) {
 	if j.unwinding() {
 		return
 	}
-	for _, child := range q.childrenIn(j, openStates) {
+	for _, child := range q.index.childrenIn(j, openStates) {
 		q.spareCleanups(child)
 	}
 	if len(j.cleanups()) > 0 {

@@ -46,7 +46,7 @@ func (q *Queue) workflowFault(j *record, o *core.Outcome, report *envelope.Repor
 	counted := o.Kind == core.Ended || o.Failures > j.run.failures // the crash of a shared worker is not
 	failed := st.State != offer.Finished && counted || crashedAgain
 	ownError := report != nil && report.Kind == envelope.Error
-	refusedStep := st.State == offer.Error && q.parentOf(j).isWorkflow() // no Retry covers an invalid task
+	refusedStep := st.State == offer.Error && q.jobs.parentOf(j).isWorkflow() // no Retry covers an invalid task
 	if !failed || ownError || !j.isWorkflow() && !refusedStep {
 		return nil
 	}

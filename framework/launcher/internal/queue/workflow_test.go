@@ -168,12 +168,12 @@ func TestWorkflow_StepsAreRetriedWithoutEnd(t *testing.T) {
 	p.run(begin)
 	require.Greater(t, p.answerAll(60, "fail error=bug"), 10)
 	p.run("takeover")
-	require.Equal(t, []FailedCalls{{Name: "step", ID: "a:x", Error: "bug", Count: 1, Since: p.start}}, p.q.retryingSteps())
+	require.Equal(t, []FailedCalls{{Name: "step", ID: "a:x", Error: "bug", Count: 1, Since: p.start}}, p.q.stuck.retryingSteps())
 	require.True(t, p.q.jobs["a:x"].stuck)
 
 	p.run("retry a:x")
 	require.Contains(t, p.run(fmt.Sprint("fail permanent=1 ", p.runningIDs()[0])), "x:TASK_FAILED")
-	require.Empty(t, p.q.retryingSteps())
+	require.Empty(t, p.q.stuck.retryingSteps())
 
 	for _, other := range []string{strings.TrimSuffix(begin, "workflow=1"), begin + " retries=0"} {
 		require.Contains(t, newPlayer(t).run(other+"\nfail a:x"), "x:TASK_FAILED", other)
@@ -285,7 +285,7 @@ func TestNoWorker_NamesTheSchedule(t *testing.T) {
 	p := newPlayer(t)
 	p.run("start\nsubmit a\nfinish a\nset_periodic nightly every=5s")
 	p.answerAll(30, "refuse")
-	require.Equal(t, "nightly", p.q.stalled().NoWorker[0].Schedule)
+	require.Equal(t, "nightly", p.q.stalls.list(&p.q.schedules).NoWorker[0].Schedule)
 }
 
 // The fixture has a workflow whose first step stands, and which is parked because it leaves out its

@@ -45,6 +45,8 @@ type world struct {
 	read      int    // bytes that takeovers have read besides outlines
 	shortened Shortened
 	memoryLow MemoryLow
+	pauses    Pauses
+	failures  Failures
 	hints     []string
 	shortage  StoreResult // if not OK, the answer to commits with submissions
 
@@ -134,6 +136,10 @@ func (w *world) perform(effects []Effect) {
 			w.shortened = e
 		case MemoryLow:
 			w.memoryLow = e
+		case Pauses:
+			w.pauses = e
+		case Failures:
+			w.failures = e
 		case Confirm:
 			w.later(func() { w.step(Confirmed{}) })
 		case Place:

@@ -19,10 +19,10 @@ func TestPeriodic_OwnerFixture(t *testing.T) {
 		`"Resources":[{"name":"cpus","type":"SCALAR","scalar":{"value":1}}],"Function":"f"}},"Overlap":"replace",` +
 		`"Last":1767225600000000000,"Unserved":[[0,1767225600000000000]],"Owner":{"Name":"ann","Groups":["a"]}}`)
 	p.q = New(p.cfg)
-	_, err := p.q.Load(p.now, p.entries(), 1, nil)
+	_, err := p.q.LoadOutline(p.now, Whole(p.entries()), 1, nil)
 	require.NoError(t, err)
-	require.Equal(t, 128, p.q.memory.byRole["a"].mib)
-	require.Equal(t, &Owner{Name: "ann", Groups: []string{"a"}}, p.q.periodics.Values()[0].Owner)
+	require.Equal(t, 128, p.q.ledger.byRole["a"].mib)
+	require.Equal(t, &Owner{Name: "ann", Groups: []string{"a"}}, p.q.schedules.byName.Values()[0].Owner)
 
 	p.run("start")
 	require.NotContains(t, p.store, sharePrefix+"a", "the role has no jobs")
@@ -35,11 +35,11 @@ func TestPeriodic_EachRunIsAuthorized(t *testing.T) {
 
 	p.verdict = Authorized{Err: errors.New("ann may not"), Denied: true}
 	require.Empty(t, p.run("pass for=1m"), "nor is the last run replaced")
-	require.Equal(t, "ann may not", p.q.troubled.List[0].Status.Error)
+	require.Equal(t, "ann may not", p.q.schedules.troubled.List[0].Status.Error)
 
 	p.verdict = Authorized{Err: errors.New("no master answers")}
 	require.Empty(t, p.run("pass for=1m"))
-	require.Equal(t, "no master answers", p.q.troubled.List[0].Status.Error)
+	require.Equal(t, "no master answers", p.q.schedules.troubled.List[0].Status.Error)
 
 	p.verdict = Authorized{}
 	require.Equal(t, "kill p-20260101T000100Z\nlaunch p-20260101T000300Z\n", p.run("pass for=5s"))
@@ -55,5 +55,5 @@ func TestPeriodic_ARunMayCallWhatItsOwnerMayNow(t *testing.T) {
 	w.verdict.Headers = map[string]string{TenantHeader: "ann", FunctionsHeader: "flow"}
 	w.pass(time.Minute)
 	w.endAll(offer.Failed, suspension(t, calls("pay", 1)...))
-	require.Contains(t, w.q.periodics.Values()[0].Status.Error, `it calls "pay"`)
+	require.Contains(t, w.q.schedules.byName.Values()[0].Status.Error, `it calls "pay"`)
 }
