@@ -157,14 +157,15 @@ func (l *ledger) successLimit(m mark) int64 {
 func (l *ledger) failureLimit() int64 { return l.bytesAt(submitMark) / 2 }
 
 // stuckLimit is where a function gets no new calls, if its calls that need a repair take so much.
-func (l *ledger) stuckLimit() int64 { return l.bytesAt(submitMark) / 2 }
+// Failures, one such function and one tree get a half and two quarters, so any two leave others room.
+func (l *ledger) stuckLimit() int64 { return l.bytesAt(submitMark) / 4 }
 
 // roomInTree is roomBelow for the descendants of one job, which take so many bytes. Its reserve has no end.
 func (l *ledger) roomInTree(bytes int64, m mark) int64 {
 	if m >= handOverMark {
 		return unlimited
 	}
-	return l.bytesAt(m)/2 - bytes
+	return l.bytesAt(m)/4 - bytes
 }
 
 // lastingBytes returns the memory that time alone does not free.

@@ -61,6 +61,16 @@ func TestLedger_EachKindOfWorkLeavesTheNextRoom(t *testing.T) {
 	}
 }
 
+func TestLedger_AnyTwoLimitsLeaveRoomToSubmit(t *testing.T) {
+	empty := ledgerWith(nil)
+	limits := []int64{empty.failureLimit(), empty.stuckLimit(), empty.roomInTree(0, stepMark)}
+	for i, first := range limits {
+		for _, second := range limits[:i] {
+			require.Greater(t, empty.roomToSubmit()-first-second, int64(10*percent))
+		}
+	}
+}
+
 func TestLedger_ATenantsExcessRefusesNobodyElse(t *testing.T) {
 	l := ledgerWith(map[usage]int64{forBacklog: 40})
 	a := l.addDefaultTenant("a")

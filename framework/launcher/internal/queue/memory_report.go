@@ -9,15 +9,15 @@ import (
 
 // checkMemory refuses new jobs that do not fit, or that call a clogged function.
 func (q *Queue) checkMemory(items []item) error {
-	for i := 0; i < len(items) && len(q.stuck.families) > 0; i++ {
-		if name := NameOf(items[i].member(0)); q.stuck.isClogged(name) && q.jobs[items[i].ID()] == nil {
-			return fmt.Errorf("%w; only %q is refused: its parked calls, endless retries and failed clean-ups take half of the room",
-				q.cfg.ErrMemory, name)
-		}
-	}
 	if need := q.newFootprint(items); need > 0 && need > q.ledger.roomToSubmit() {
 		q.noteLowMemory()
 		return q.cfg.ErrMemory
+	}
+	for i := 0; i < len(items) && len(q.stuck.families) > 0; i++ {
+		if name := NameOf(items[i].member(0)); q.stuck.isClogged(name) && q.jobs[items[i].ID()] == nil {
+			return fmt.Errorf("%w; only %q is refused: its parked calls, endless retries and failed clean-ups take a quarter of the room",
+				q.cfg.ErrMemory, name)
+		}
 	}
 	return nil
 }

@@ -24,6 +24,10 @@ func failWithStack(bytes int) func(*record) []byte {
 	}
 }
 
+func park(*record) []byte {
+	return envelope.Report{Kind: envelope.Postponed, Fault: envelope.FaultChanged, Text: "it differs", Program: "p"}.Encode()
+}
+
 // failToUndo stores a clean-up, and fails. So does the clean-up.
 func failToUndo(j *record) []byte {
 	if j.isCleanup() || j.flow() != nil {
@@ -258,9 +262,7 @@ func hogs(w *world, random *rand.Rand) []hog {
 		{"failures", true, plain, failWithStack(random.IntN(4000))},
 		{"endless retries", false, func(t *core.Task) { t.Retry = &core.Retry{Failures: core.Forever, First: time.Minute} }, failWithStack(0)},
 		{"failed clean-ups", false, plain, failToUndo},
-		{"parked calls", false, plain, func(*record) []byte {
-			return envelope.Report{Kind: envelope.Postponed, Fault: envelope.FaultChanged, Text: "it differs", Program: "p"}.Encode()
-		}},
+		{"parked calls", false, plain, park},
 	}
 }
 
@@ -329,6 +331,74 @@ func playHog(w *world, h hog, random *rand.Rand) {
 	w.work(time.Hour, w.tree(2, 2+random.IntN(9), 2+random.IntN(5), 2+random.IntN(5)))
 	require.Zero(w.t, w.q.open)
 	require.Equal(w.t, 5, w.retryAll("owed"))
+}
+
+// Two hogs without a tenant, of which the first has a head start, never have another function refused.
+// Once they are repaired, all work ends.
+func TestHistories_TwoHogs(t *testing.T) {
+	pairs := [][]string{{"failing", "parking"}, {"parking", "failing"}, {"failing", "tree"}, {"tree", "failing"},
+		{"parking", "tree"}, {"tree", "parking"}, {"tree", "tree"}}
+	eachSeed(t, uint64(len(pairs)), func(seed uint64, random *rand.Rand) {
+		pair := pairs[seed%uint64(len(pairs))]
+		t.Run(fmt.Sprint(seed, pair), func(t *testing.T) { playTwoHogs(newWorld(t), pair, random) })
+	})
+}
+
+func playTwoHogs(w *world, pair []string, random *rand.Rand) {
+	w.total, w.cfg.Window = 1+random.IntN(3), 1
+	w.cfg.Memory, w.cfg.KeepAtLeast = 500_000+random.Int64N(100_000), 2*time.Second
+	w.lead()
+	answers := map[string]func(*record) []byte{"failing": failWithStack(0), "parking": park, "tree": w.tree(1, 30, 18+random.IntN(4))}
+	answer := func(j *record) []byte { return answers[j.workflow().name()](j) }
+
+	const headStart = 18
+	for round := range 2 * headStart {
+		for i, name := range pair[:1+round/headStart] {
+			if name != "tree" {
+				w.callUrgently(name, 10, answer)
+			} else if round == i*headStart {
+				require.NoError(w.t, w.submitAs("", function(fmt.Sprint(name, i), name, "")))
+			}
+		}
+		w.answerAttempts(4, answer)
+		w.pass(time.Second)
+		if random.IntN(15) == 0 {
+			w.lead()
+		}
+
+		other := function(fmt.Sprint("other", round), "other", "")
+		other.Held = true
+		require.NoError(w.t, w.submitAs("", other), "round %d", round)
+		w.must(Action{Cancel: string(other.Task.ID)})
+	}
+
+	answers["parking"] = succeed
+	w.work(time.Hour, answer)
+	require.Zero(w.t, w.q.open)
+}
+
+// callUrgently submits calls that pass all other work, and answers the first attempt of each that is accepted.
+func (w *world) callUrgently(name string, n int, answer func(*record) []byte) {
+	for range n {
+		task := function(fmt.Sprint(name, w.q.seq), name, strings.Repeat("i", 300))
+		task.Priority = 1
+		if w.submitAs("", task) != nil {
+			return
+		}
+		for j := w.q.jobs[string(task.Task.ID)]; len(w.running) > 0 && (j.state == waiting || j.state == running); {
+			w.answerAttempts(1, answer)
+		}
+	}
+}
+
+func TestMemory_ARefusalNamesAFunctionOnlyIfOthersPass(t *testing.T) {
+	w := newSmallWorld(t)
+	w.callUrgently("broken", 200, park)
+	require.ErrorContains(t, w.submitAs("", function("again", "broken", "")), `only "broken" is refused`)
+
+	w.setPaused("f", Pause)
+	_, full := w.fill(Action{}, func(id string) core.Task { return function(id, "f", "") })
+	require.Equal(t, full, w.submitAs("", function("again", "broken", strings.Repeat("i", 300))))
 }
 
 func TestMemory_ATreeLeavesOtherFunctionsRoom(t *testing.T) {
