@@ -253,3 +253,47 @@ func TestPool_FinishesAHandshakeThatHasBegun(t *testing.T) {
 		})
 	}
 }
+
+// A leader answers and dies, and the slave promotes the watch just as its reader finds the end.
+func TestPool_PromotionBesideAFailedReadDoesNotHang(t *testing.T) {
+	network := memtransport.New()
+	m := startMaster(t, network, "m:5050")
+	defer m.stop()
+	m.tell(m.addr)
+
+	for round := range 20 {
+		p := NewPool(Dialer{Network: network})
+		w, err := p.acquire(t.Context(), m.addr, freshFor)
+		require.NoError(t, err)
+
+		// A mutex with starved waiters serves them in order: the reader's first step, the
+		// promotion, the reader's second step. The pauses only make that order likely.
+		const starve = 2 * time.Millisecond
+		promoted := make(chan *Uplink)
+		p.mu.Lock()
+		m.mu.Lock()
+		_ = m.conns[round].Close()
+		m.mu.Unlock()
+		time.Sleep(starve)
+		go func() {
+			uplink, _ := w.promote()
+			promoted <- uplink
+		}()
+		time.Sleep(starve)
+		p.mu.Unlock()
+		p.mu.Lock()
+		time.Sleep(starve)
+		p.mu.Unlock()
+
+		if uplink := <-promoted; uplink != nil {
+			select {
+			case <-uplink.first:
+			case <-time.After(10 * time.Second):
+				t.Fatal("the uplink waits for a reader that has ended")
+			}
+			uplink.Close()
+		}
+		w.release()
+		p.Close()
+	}
+}

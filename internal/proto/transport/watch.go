@@ -73,12 +73,14 @@ func (w *watch) run(ctx context.Context) {
 
 	for {
 		envs, err := conn.Receive(nil)
+		if err != nil {
+			w.fail(err) // first, or promote could still make an Uplink that waits for this goroutine
+		}
 		if uplink := w.observe(envs); uplink != nil {
 			uplink.first <- envs
 			return
 		}
 		if err != nil {
-			w.fail(err)
 			_ = conn.Close()
 			return
 		}
