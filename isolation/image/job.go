@@ -10,6 +10,8 @@ type job struct {
 	Origin    string // the registry's host, if Reference is at a mirror
 	Dir       string // the folder that it may write to
 	Cached    string // resolution.Top of the image that the store has; empty if it has none
+	// HasFallback says that a cached image or another source will do if this one is down.
+	HasFallback bool
 }
 
 // An order is a line that follows on stdin: to unpack a layer into Dir/N/fs, which the puller makes. The end of stdin is the end of the slave,

@@ -90,6 +90,7 @@ func (w *worker) find(ctx context.Context) error {
 		ref.origin = w.job.Origin
 		src, err := c.pull(ref, w.job.Cached)
 		if err == nil {
+			src.outage.hasFallback = w.job.HasFallback
 			w.plan, err = c.plan(ctx, src)
 			switch {
 			case src.revalidator.unchanged.Load(): // whatever the Opener made of the error

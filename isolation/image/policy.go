@@ -140,6 +140,7 @@ func (s *Store) pullFrom(ctx context.Context, r *request, source *reference) (*U
 	if r.toleratesOutage() && source.folder == "" {
 		lookupTimeout = s.cfg.LookupTimeout
 	}
+	j.HasFallback = lookupTimeout > 0
 	if r.cached != nil {
 		j.Cached = cmp.Or(r.last.Top, r.last.Digest)
 	}

@@ -113,10 +113,12 @@ func TestStorePullPolicies(t *testing.T) {
 	s, err = NewStore(s.cfg) // the names survive a restart
 	require.NoError(t, err)
 	expect(":v1", offer.PullDefault, "a new", false)
-	_, err = get(":v1", offer.PullAlways)
-	require.ErrorContains(t, err, "connection refused")
-	_, err = get(":v2", offer.PullDefault)
-	require.ErrorContains(t, err, "connection refused")
+	if testenv.Thorough(t) { // each is retried for 8 s
+		_, err = get(":v1", offer.PullAlways)
+		require.ErrorContains(t, err, "connection refused")
+		_, err = get(":v2", offer.PullDefault)
+		require.ErrorContains(t, err, "connection refused")
+	}
 
 	require.NoError(t, s.CollectOlder(-time.Hour))
 	require.Zero(t, count(t, s, "names"))

@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/egress"
@@ -45,11 +46,16 @@ type pull struct {
 type outageDetector struct {
 	next http.RoundTripper
 	seen atomic.Bool
+	// hasFallback keeps a refused connection from being retried, which would only delay the launch.
+	hasFallback bool
 }
 
 func (d *outageDetector) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := d.next.RoundTrip(req)
 	d.seen.Store(err != nil || resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= 500)
+	if d.hasFallback && errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, errors.New(err.Error())
+	}
 	return resp, err
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -23,10 +25,48 @@ const (
 	dockerList     = "application/vnd.docker.distribution.manifest.list.v2+json"
 )
 
-// retryPolicy retries timeouts, resets, 408, 429 and 5xx five times, after 0.25 s to 4 s, or after
-// the Retry-After of a 429 up to 30 s.
+// maxWait bounds one pause between two attempts.
+const maxWait = 30 * time.Second
+
+// retryPolicy retries timeouts, refused and reset connections, 408, 429 and 5xx five times, after
+// 0.25 s to 4 s, or after the answer's Retry-After.
 func retryPolicy() retry.Policy {
-	return &retry.GenericPolicy{Retryable: retry.DefaultPredicate, Backoff: retry.DefaultBackoff, MaxWait: 30 * time.Second, MaxRetry: 5}
+	return &retry.GenericPolicy{Retryable: isTransient, Backoff: backoff, MaxWait: maxWait, MaxRetry: 5}
+}
+
+func isTransient(resp *http.Response, err error) (bool, error) {
+	if errors.Is(err, syscall.ECONNREFUSED) { // as during the registry's restart
+		return true, nil
+	}
+	return retry.DefaultPredicate(resp, err)
+}
+
+func backoff(attempt int, resp *http.Response) time.Duration {
+	if resp != nil {
+		if wait := retryAfter(resp.Header); wait > 0 {
+			return wait
+		}
+	}
+	return retry.DefaultBackoff(attempt, nil)
+}
+
+// retryAfter parses seconds or a date, which counts by the server's clock if the answer shows that.
+// It returns at most zero if there is no time to wait for.
+func retryAfter(header http.Header) time.Duration {
+	text := header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 64); err == nil {
+		return time.Duration(min(seconds, uint64(maxWait/time.Second))) * time.Second
+	}
+
+	at, err := http.ParseTime(text)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(header.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+	return at.Sub(now)
 }
 
 // explainRefusal adds advice if the registry wants a login, as some also do for a misspelled name.
