@@ -33,8 +33,8 @@
 //
 // # Leadership
 //
-// A leader that has not heard from the ensemble for two thirds of its session timeout steps down by
-// its own clock, before the session can have expired. If the session is still alive when a server
+// A leader whose transactions no quorum has confirmed for two thirds of its session timeout steps down
+// by its own clock, before the session can have expired. If the session is still alive when a server
 // responds, it starts a new leader epoch (reign). Otherwise it opens a new session and joins the end
 // of the queue. Clocks affect only who leads; writes are safe without them.
 package zookeeper

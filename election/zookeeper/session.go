@@ -169,10 +169,7 @@ func (s *session) keep() {
 		timeout := s.timeout()
 		began := time.Now()
 		done := make(chan error, 1)
-		go func() {
-			_, _, err := s.conn.Exists(s.address.Path)
-			done <- err
-		}()
+		go func() { done <- s.askSignOfLife() }()
 		patience := time.NewTimer(timeout / 3)
 		var err error
 		select {
@@ -195,6 +192,23 @@ func (s *session) keep() {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// askSignOfLife asks the server. A leader needs the word of a quorum, because a server that is cut off
+// from its ensemble answers reads for longer than the others keep its sessions. A transaction gets
+// that word although it changes nothing, and also if its check fails.
+func (s *session) askSignOfLife() error {
+	if !s.leading.Load() {
+		_, _, err := s.conn.Exists(s.address.Path)
+		return err
+	}
+
+	const anyVersion = -1
+	err := s.multi(&zk.CheckVersionRequest{Path: s.address.Path, Version: anyVersion})
+	if errors.Is(err, zk.ErrNoNode) || errors.Is(err, zk.ErrNoAuth) {
+		return nil
+	}
+	return err
 }
 
 // warnUnanswered names the one cause that does not pass. A new session would be accepted, but only an
