@@ -19,7 +19,8 @@ import (
 // as Output does. The Log methods of a launcher's job and of a controller's task return the reference.
 //
 // It waits up to Config.Timeout for an election and for the slave's return, and with Follow also for a
-// task that is being launched. The error matches ErrNotFound if there is no such attempt.
+// task that is being launched. With Follow and without Ended, it fails once the leader has listed the
+// task as unreachable for Config.Timeout. The error matches ErrNotFound if there is no such attempt.
 func (c *Client) Log(ctx context.Context, ref offer.LogRef, w io.Writer, opts OutputOptions) error {
 	if ref.Stored != "" {
 		return c.storedLog(ctx, ref.Stored, w, opts)
@@ -45,6 +46,9 @@ func (c *Client) Log(ctx context.Context, ref offer.LogRef, w io.Writer, opts Ou
 	})
 	if err != nil {
 		return err
+	}
+	if opts.Follow && opts.Ended == nil {
+		return c.followWhileReachable(ctx, task, w, opts)
 	}
 	return c.Output(ctx, task, w, opts)
 }
