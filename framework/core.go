@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/frameworkcore"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -30,5 +31,7 @@ func newCore(cfg Config, scheduler Scheduler) (*frameworkcore.Core, error) {
 		OwnFailures: !allFailures,
 		Answers:     true,
 		Seed:        seed,
+		// The link leaves a connection sooner if a new one works. Otherwise the master may only be paused.
+		LeastSilence: transport.MaxUnacknowledged,
 	})
 }

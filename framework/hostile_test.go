@@ -79,6 +79,7 @@ func hostile(t *testing.T, name string, act func(t *testing.T, m *fakeMaster, c 
 }
 
 func TestASessionSurvivesAMasterThatMisbehaves(t *testing.T) {
+	const comeBack = 20 * time.Second // less than two heartbeats, which this master never sends
 	raw := func(m *fakeMaster, e message.Envelope) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -86,13 +87,13 @@ func TestASessionSurvivesAMasterThatMisbehaves(t *testing.T) {
 	}
 	hostile(t, "a lower reign", func(t *testing.T, m *fakeMaster, c *counter) {
 		raw(m, message.Envelope{Cluster: "c", Reign: 4, Message: &message.Offers{Offers: []offer.Offer{anOffer("o-1")}}})
-		time.Sleep(time.Minute)
+		time.Sleep(comeBack)
 		require.Zero(t, c.get(&c.offers))
 		require.Equal(t, 1, c.get(&c.lost), "it left, and came back")
 	})
 	hostile(t, "another framework's subscription", func(t *testing.T, m *fakeMaster, c *counter) {
 		raw(m, m.envelope(&message.Subscribed{ID: "../../fw-2"}))
-		time.Sleep(time.Minute)
+		time.Sleep(comeBack)
 		require.Equal(t, 1, c.get(&c.lost))
 	})
 	hostile(t, "what is not for a framework", func(t *testing.T, m *fakeMaster, c *counter) {
@@ -123,7 +124,7 @@ func TestASessionSurvivesAMasterThatMisbehaves(t *testing.T) {
 		m.mu.Lock()
 		m.front.Refuse(offer.Refuse(offer.ReasonInternal, "go away"))
 		m.mu.Unlock()
-		time.Sleep(time.Minute)
+		time.Sleep(comeBack)
 		require.Equal(t, 1, c.get(&c.lost))
 		require.Equal(t, 2, c.get(&c.subscribed))
 	})

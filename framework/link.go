@@ -1,11 +1,13 @@
 package framework
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/election"
@@ -22,6 +24,8 @@ const (
 	minBackoff   = 50 * time.Millisecond
 	maxBackoff   = 5 * time.Second
 	flushTimeout = time.Second // for what was sent when the session ends
+
+	unknownHeartbeat = 15 * time.Second // until a master has named its interval
 )
 
 // A link keeps one connection to whoever leads, and makes a new one when it is lost.
@@ -31,6 +35,8 @@ type link struct {
 	dialer   transport.Dialer
 	log      *slog.Logger
 	exited   func(error) // see goexit.Group
+
+	announced atomic.Int64 // the interval of heartbeats that a master has named last; zero before
 
 	// Of the loop that performs effects.
 	pending []message.Envelope
@@ -113,6 +119,13 @@ func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (aliv
 			_ = c.Close()
 		}
 	})
+	watch.Go(func() {
+		// The old connection closes first: a second subscription beside a live one would end the session.
+		if l.dialer.AwaitForgotten(wctx, leader.Address, c, l.heartbeat) {
+			l.log.Warn("the connection to the leader is silent although a new one works; reconnecting", "leader", leader.Address)
+			_ = c.Close()
+		}
+	})
 	defer watch.Wait()
 	defer cancel()
 	l.log.Info("connected", "leader", leader.Address)
@@ -136,6 +149,7 @@ func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (aliv
 				l.leads(leader)
 				defer l.leads(election.Peer{})
 			}
+			l.noteHeartbeat(e.Message)
 			events = append(events, frameworkcore.FromMaster{Conn: number, Envelope: e})
 		}
 		if err := lp.PostAll(ctx, events); err != nil {
@@ -143,6 +157,19 @@ func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (aliv
 		}
 		envs, events = transport.Envelopes.Emptied(envs), spareEvents.Emptied(events)
 	}
+}
+
+func (l *link) noteHeartbeat(m message.Message) {
+	switch m := m.(type) {
+	case *message.Subscribed:
+		l.announced.Store(int64(m.Heartbeat))
+	case *message.StandBy:
+		l.announced.Store(int64(m.Heartbeat))
+	}
+}
+
+func (l *link) heartbeat() time.Duration {
+	return cmp.Or(time.Duration(l.announced.Load()), unknownHeartbeat)
 }
 
 // leads notes who is at the other end; the zero Peer means nobody.

@@ -140,7 +140,8 @@ type Config struct {
 	// TakeoverSilence is how long the leading instance may be silent while others stand by. It is
 	// rounded up to whole seconds. Defaults to 3 s.
 	TakeoverSilence time.Duration
-	// HeartbeatInterval is the longest time between two messages to a framework. Defaults to 15 s.
+	// HeartbeatInterval is the longest time between two messages to a framework. Defaults to 3 s, and
+	// to 15 s on Mesos' HTTP API.
 	HeartbeatInterval time.Duration
 	// ResumeAfter ends the hold of a restored cluster without an operator, once a master has led it for
 	// so long. That also confirms the work that ends; see [Master.Resume]. A copy ignores it. Defaults

@@ -12,6 +12,9 @@ import (
 	"github.com/meros-project/meros/offer/allocator"
 )
 
+// sessionHeartbeat lets a framework notice a dead connection in seconds.
+const sessionHeartbeat = 3 * time.Second
+
 // newCore builds the state machine of one epoch from the registry.
 func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) stateMachine {
 	seed := m.cfg.Seed
@@ -41,6 +44,7 @@ func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) state
 		FairShareHalfLife: m.cfg.FairShareHalfLife,
 		OfferTimeout:      m.cfg.OfferTimeout,
 		Heartbeat:         m.cfg.HeartbeatInterval,
+		SessionHeartbeat:  cmp.Or(m.cfg.HeartbeatInterval, sessionHeartbeat),
 		MaxStoreBytes:     math.MaxInt64, // each commit brings its limits; see stores.Limiter
 		MaxAllStoreBytes:  math.MaxInt64,
 	}))

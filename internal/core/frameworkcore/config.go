@@ -40,6 +40,8 @@ type Config struct {
 	SubscribeAttempts int
 	// HeartbeatMisses is how many missed heartbeats make a connection dead. Defaults to 5.
 	HeartbeatMisses int
+	// LeastSilence is how long a silent connection is kept however short the heartbeats are. Defaults to none.
+	LeastSilence time.Duration
 	// Heartbeat is the interval of heartbeats if the master does not name one. Defaults to 15 s.
 	Heartbeat time.Duration
 	// ReconcileInterval is the time between two periodic reconciliations. Defaults to 15 min.

@@ -150,7 +150,7 @@ func (c *Core) announceLeaving() {
 
 // resetHeartbeatDeadline sets the time at which a silent master counts as lost.
 func (c *Core) resetHeartbeatDeadline() {
-	c.heartbeatDeadline = c.now.Add(c.heartbeat * time.Duration(c.cfg.HeartbeatMisses))
+	c.heartbeatDeadline = c.now.Add(max(c.heartbeat*time.Duration(c.cfg.HeartbeatMisses), c.cfg.LeastSilence))
 }
 
 // handleSubscribed completes a subscription. It sends the soft state and the queued calls to the

@@ -75,7 +75,7 @@ func (c *Core) handleFrameworkTimer(n uint32, f *framework) {
 		c.proposeRemoval(n, f, answerTo{})
 	default:
 		c.probeFramework(f)
-		c.setFrameworkTimer(n, f, f.lastSent+moment(c.cfg.Heartbeat))
+		c.setFrameworkTimer(n, f, f.lastSent+moment(c.heartbeatOf(f)))
 	}
 }
 

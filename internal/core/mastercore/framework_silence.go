@@ -18,16 +18,24 @@ type probe struct {
 	silentSince moment // the framework's last message; zero unless it is listed as silent
 }
 
+// heartbeatOf returns the longest silence on the connection of a framework's leading instance.
+func (c *Core) heartbeatOf(f *framework) time.Duration {
+	if cn := c.conns[f.conn]; cn != nil && cn.answers {
+		return c.cfg.SessionHeartbeat
+	}
+	return c.cfg.Heartbeat
+}
+
 // probeFramework sends a heartbeat if the connection is quiet in either direction. Silence counts
 // only after an unanswered heartbeat, so a master that was stalled asks before it reports.
 func (c *Core) probeFramework(f *framework) {
-	due := time.Duration(c.tick-f.lastSent) >= c.cfg.Heartbeat
+	due := time.Duration(c.tick-f.lastSent) >= c.heartbeatOf(f)
 	if cn := c.conns[f.conn]; cn != nil && cn.answers && len(f.standbys) == 0 { // else standby.go probes
 		silence := time.Duration(c.tick - cn.heardAt)
 		if f.probe.pending && silence >= frameworkSilence {
 			f.probe.silentSince = max(cn.heardAt, 1)
 		}
-		due = due || silence >= c.cfg.Heartbeat
+		due = due || silence >= c.heartbeatOf(f)
 		f.probe.pending = f.probe.pending || due
 	}
 	if due {

@@ -108,7 +108,7 @@ func (c *Core) standBy(n uint32, f *framework, sub *subscription) bool {
 func restarted(was, is *offer.Framework) bool { return is.WebURL != "" && is.WebURL == was.WebURL }
 
 func (c *Core) standByMessage() *message.StandBy {
-	return &message.StandBy{Heartbeat: c.cfg.Heartbeat, Relays: true}
+	return &message.StandBy{Heartbeat: c.cfg.SessionHeartbeat, Relays: true}
 }
 
 // relay forwards a message from a stand-by instance to the leading one, or back. It never crosses
@@ -223,7 +223,7 @@ func (c *Core) handleStandbyTimer(n uint32, f *framework, late time.Duration) {
 		return
 	}
 	if c.tick >= f.standbyHeartbeatAt {
-		f.standbyHeartbeatAt = c.in(c.cfg.Heartbeat)
+		f.standbyHeartbeatAt = c.in(c.cfg.SessionHeartbeat)
 		for _, sub := range f.standbys {
 			c.send(sub.conn, &message.Heartbeat{})
 		}

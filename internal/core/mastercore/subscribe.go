@@ -311,10 +311,10 @@ func (c *Core) completeSubscription(sub *subscription, f *framework) {
 	f.probe = probe{}
 	f.registered.add(c.tick, f.registered.first != 0)
 	c.replaceInfo(f, sub.info, sub.suppressed)
-	c.sendToFramework(f, &message.Subscribed{ID: f.info.ID, Services: true, Heartbeat: c.cfg.Heartbeat, Demands: c.planner.alloc != nil, Problems: true, Slaves: true, Volumes: true,
+	c.sendToFramework(f, &message.Subscribed{ID: f.info.ID, Services: true, Heartbeat: c.heartbeatOf(f), Demands: c.planner.alloc != nil, Problems: true, Slaves: true, Volumes: true,
 		StoreParts: true, Reign: c.cfg.Reign, OnHold: f.onHold, Marks: true, StoreViews: true})
 	c.announceNames(f)
-	c.setFrameworkTimer(sub.n, f, c.in(c.cfg.Heartbeat))
+	c.setFrameworkTimer(sub.n, f, c.in(c.heartbeatOf(f)))
 	c.apply(allocator.FrameworkActive{Framework: f.info.ID, Active: !f.onHold})
 	c.resendMissed(f)
 	c.note(Note{Event: "framework subscribed", Framework: f.info.ID})

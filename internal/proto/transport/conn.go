@@ -92,6 +92,7 @@ type Conn struct {
 	nc        net.Conn
 	cfg       ConnConfig
 	principal string
+	socket    timedReader // reads nc
 	in        *bufio.Reader
 	greeted   bool // a frame has come; of the receiver
 	encoded   []byte
@@ -145,9 +146,11 @@ func NewConn(nc net.Conn, cfg ConnConfig) *Conn {
 	if u, ok := nc.(interface{ Unbatched() bool }); ok && u.Unbatched() {
 		cfg.Unbatched = true
 	}
-	return &Conn{
-		nc: nc, cfg: cfg.withDefaults(), principal: principalOf(nc), in: bufio.NewReaderSize(nc, readBuffer), done: make(chan struct{}),
-	}
+	c := &Conn{nc: nc, cfg: cfg.withDefaults(), principal: principalOf(nc), done: make(chan struct{})}
+	c.socket.from = nc
+	c.socket.opened = time.Now()
+	c.in = bufio.NewReaderSize(&c.socket, readBuffer)
+	return c
 }
 
 // Send queues messages, in order, and never blocks. One that is too large for a frame (ReasonTooLarge) is left out, those behind it are not, and

@@ -9,9 +9,9 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 )
 
-// maxUnacknowledged is five heartbeats, after which a scheduler gives up its side too. A shorter
+// MaxUnacknowledged is the time after which a scheduler gives up its side too. A shorter
 // time would start failover timeouts during partitions that the connection survives.
-const maxUnacknowledged = 75 * time.Second
+const MaxUnacknowledged = 75 * time.Second
 
 // BoundUnacknowledged makes a TCP connection fail once sent data has stayed unacknowledged for 75 s.
 // Keepalive does not cover that case, and the kernel's own limit is about 16 minutes. It does
@@ -29,7 +29,7 @@ func boundUnacknowledged(nc net.Conn) {
 	case *prefixConn:
 		boundUnacknowledged(c.Conn)
 	case *net.TCPConn:
-		setUserTimeout(c, maxUnacknowledged)
+		setUserTimeout(c, MaxUnacknowledged)
 	}
 }
 
