@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/meros-project/meros/internal/base/logfile"
 	"github.com/meros-project/meros/offer/access"
@@ -26,16 +27,37 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// A File is an access.Auditor. It hands each record to the operating system before Audit returns, but
-// does not wait for the disk. Records that cannot be written are counted and dropped, so that a full
-// disk does not stop the cluster.
-type File struct {
-	cfg Config
+const (
+	// writeTimeout is how long Audit waits for a disk that hangs, and closeTimeout how long Close does.
+	writeTimeout, closeTimeout = time.Second, 5 * time.Second
+	maxBacklog                 = 16 << 20 // bytes
+)
 
-	mu     sync.Mutex
-	file   *logfile.File
-	lost   int
-	closed bool
+// A File is an access.Auditor. It hands each record to the operating system before Audit returns, but
+// does not wait for the disk. If that takes over a second, up to 16 MiB of records wait in memory, and
+// Audit no longer waits for them. Records that cannot be written or kept are counted and dropped, so
+// that a full or hung disk does not stop the cluster.
+type File struct {
+	cfg  Config
+	file lineFile // belongs to the goroutine that writes
+
+	mu           sync.Mutex
+	backlog      []entry
+	backlogBytes int
+	idle         chan struct{} // closed when the goroutine that writes has ended; nil without one
+	hung         bool          // a write has timed out since the backlog was last empty
+	lost         int
+	closed       bool
+}
+
+type lineFile interface {
+	WriteLine([]byte) error
+	Close() error
+}
+
+type entry struct {
+	line    []byte
+	written chan struct{}
 }
 
 // Open opens a log for appending, and creates it with mode 0600 if necessary.
@@ -63,29 +85,113 @@ func Open(cfg Config) (*File, error) {
 func (f *File) Audit(r access.Record) {
 	r.Time = r.Time.UTC()
 	line, err := json.Marshal(&r)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
+	written := f.enqueue(line, err)
+	if written == nil {
 		return
 	}
-	if err == nil {
-		err = f.file.WriteLine(line)
-	}
-	switch {
-	case err != nil:
-		if f.lost++; f.lost == 1 {
-			f.cfg.Logger.Error("failed to write the audit log; records are being dropped", "path", f.cfg.Path, "err", err)
-		}
-	case f.lost > 0:
-		f.cfg.Logger.Warn("the audit log is being written again", "path", f.cfg.Path, "dropped", f.lost)
-		f.lost = 0
+
+	select {
+	case <-written:
+	case <-time.After(writeTimeout):
+		f.noteHung()
 	}
 }
 
-// Close flushes the file to disk and closes it. Later records are dropped.
-func (f *File) Close() error {
+// enqueue returns nil if the caller is not to wait for the line.
+func (f *File) enqueue(line []byte, err error) (written chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.closed {
+		return nil
+	}
+	if err == nil && f.backlogBytes >= maxBacklog {
+		err = errors.New("its disk does not answer")
+	}
+	if err != nil {
+		f.noteLost(err)
+		return nil
+	}
+
+	written = make(chan struct{})
+	f.backlog = append(f.backlog, entry{line, written})
+	f.backlogBytes += len(line)
+	if f.idle == nil {
+		f.idle = make(chan struct{})
+		go f.writeBacklog()
+	}
+
+	if f.hung {
+		return nil
+	}
+	return written
+}
+
+func (f *File) writeBacklog() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for len(f.backlog) > 0 {
+		next := f.backlog[0]
+		f.backlog = f.backlog[1:]
+		f.backlogBytes -= len(next.line)
+
+		f.mu.Unlock()
+		err := f.file.WriteLine(next.line)
+		f.mu.Lock()
+
+		if err != nil {
+			f.noteLost(err)
+		} else if f.lost > 0 {
+			f.cfg.Logger.Warn("the audit log is being written again", "path", f.cfg.Path, "dropped", f.lost)
+			f.lost = 0
+		}
+		close(next.written)
+	}
+
+	close(f.idle)
+	f.idle = nil
+	f.backlog = nil
+	f.hung = false
+}
+
+// noteLost counts a dropped record. The caller holds mu.
+func (f *File) noteLost(err error) {
+	f.lost++
+	if f.lost == 1 {
+		f.cfg.Logger.Error("failed to write the audit log; records are being dropped", "path", f.cfg.Path, "err", err)
+	}
+}
+
+func (f *File) noteHung() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.hung && f.idle != nil {
+		f.hung = true
+		f.cfg.Logger.Error("the audit log's disk does not answer; records wait in memory", "path", f.cfg.Path)
+	}
+}
+
+// Close flushes the file to disk and closes it. It fails if that takes over 5 s. Later records are dropped.
+func (f *File) Close() error {
+	f.mu.Lock()
+	idle, wasClosed := f.idle, f.closed
 	f.closed = true
-	return f.file.Close()
+	f.mu.Unlock()
+	if wasClosed {
+		return nil
+	}
+
+	closed := make(chan error, 1)
+	go func() {
+		if idle != nil {
+			<-idle
+		}
+		closed <- f.file.Close()
+	}()
+
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(closeTimeout):
+		return fmt.Errorf("auditlog: close %s: no answer in %v; the last records may be lost", f.cfg.Path, closeTimeout)
+	}
 }
