@@ -11,6 +11,8 @@ import (
 	"strconv"
 
 	"github.com/wneessen/go-mail"
+
+	"github.com/meros-project/meros/internal/base/plain"
 )
 
 // Mail is a Notifier that mails a job's owners over SMTP. It skips jobs without an owner.
@@ -30,6 +32,25 @@ func (m Mail) Notify(ctx context.Context, n Notice) error {
 	if len(n.To) == 0 {
 		return nil
 	}
+
+	// The library heeds ctx only until it has connected, and then bounds each step itself. A delivery
+	// that passes the deadline is waited for, because a retry beside it would send the mail twice.
+	m, n = plain.Clone(m), plain.Clone(n)
+	delivered := make(chan error, 1)
+	go func() { delivered <- m.deliver(ctx, n) }()
+	select {
+	case err := <-delivered:
+		return err
+	case <-ctx.Done():
+	}
+
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ctx.Err()
+	}
+	return <-delivered
+}
+
+func (m Mail) deliver(ctx context.Context, n Notice) error {
 	client, err := m.newClient()
 	if err != nil {
 		return err
