@@ -10,11 +10,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/shareddir"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/proto/files"
 )
 
@@ -39,6 +42,11 @@ type Store interface {
 var ErrArchived = errors.New("it is archived, and can be read only after the bucket has restored it")
 
 // Dir is a Store in a directory. Several masters need one that they share, as over NFS.
+//
+// If the directory stops answering, a call fails when its context ends, or after a minute without
+// progress (Put and Delete: two). The context of Get also ends the reads of its result. A Put or
+// Delete that has failed in this way may still take effect; until that is known, this process's other
+// calls on the key wait. At most 256 calls use one directory at once.
 type Dir string
 
 const (
@@ -47,6 +55,8 @@ const (
 	abandonedAfter = time.Minute
 	// syncEvery keeps a large flush from holding up the master's log, which may be on the same disk.
 	syncEvery = 16 << 20
+	// listBatch is how many entries of a directory one file call reads.
+	listBatch = 256
 )
 
 func (d Dir) path(key string) string { return filepath.Join(string(d), filepath.FromSlash(key)) }
@@ -55,18 +65,62 @@ func (d Dir) path(key string) string { return filepath.Join(string(d), filepath.
 func (d Dir) String() string { return string(d) }
 
 // Put implements Store.
-func (d Dir) Put(_ context.Context, key string, _ int64, r io.Reader) error {
+func (d Dir) Put(ctx context.Context, key string, size int64, r io.Reader) error {
+	// Only this goroutine may read r, since the one that writes can outlive the call.
+	content, feed := io.Pipe()
+	defer feed.CloseWithError(io.ErrUnexpectedEOF) // if r panics
+
+	written := make(chan error, 1)
+	go func() {
+		written <- shareddir.Change(ctx, string(d), key, func(ctx context.Context) error {
+			defer context.AfterFunc(ctx, func() { feed.CloseWithError(ctx.Err()) })()
+			return d.write(ctx, key, size, content)
+		})
+		content.Close()
+	}()
+
+	_, err := files.Copy(feed, r)
+	feed.CloseWithError(err)
+	return <-written
+}
+
+func (d Dir) write(ctx context.Context, key string, size int64, content io.Reader) error {
 	dir := filepath.Dir(d.path(key))
 	if err := makeDirs(dir); err != nil {
 		return err
 	}
-	options := osfile.ReplaceOptions{Temp: filepath.Join(dir, partial), Unique: true}
-	return osfile.Replace(d.path(key), options, func(f *os.File) error {
+
+	options := osfile.ReplaceOptions{Temp: filepath.Join(dir, partial), Unique: true, Flush: osfile.FlushNothing}
+	err := osfile.Replace(d.path(key), options, func(f *os.File) error {
 		w := &syncingWriter{f: f}
-		_, err := files.Copy(w, r)
+		buffer := make([]byte, min(max(size, 4<<10), 256<<10))
+		_, err := io.CopyBuffer(w, upload{ctx, content}, buffer)
 		w.syncing.Wait()
-		return cmp.Or(err, w.err)
+		if err := cmp.Or(err, w.err); err != nil {
+			return err
+		}
+
+		if err := f.Sync(); err != nil {
+			return err
+		}
+		return ctx.Err() // a flush that returns late must not replace what a later leader has written
 	})
+	if err != nil {
+		return err
+	}
+	return osfile.SyncDir(dir)
+}
+
+// An upload is the content of a Put. Waiting for it is no silence of the directory.
+type upload struct {
+	ctx     context.Context
+	content io.Reader
+}
+
+func (u upload) Read(p []byte) (int, error) {
+	silence.Progress(u.ctx)
+	defer silence.PauseInnermost(u.ctx)()
+	return u.content.Read(p)
 }
 
 // A syncingWriter flushes what it has written while it writes the next part.
@@ -105,23 +159,17 @@ func makeDirs(dir string) error {
 }
 
 // Get implements Store.
-func (d Dir) Get(_ context.Context, key string, offset int64) (io.ReadCloser, error) {
-	f, err := os.Open(d.path(key))
+func (d Dir) Get(ctx context.Context, key string, offset int64) (io.ReadCloser, error) {
+	f, err := shareddir.Open(ctx, string(d), key, offset)
 	if err != nil {
 		return nil, err
-	}
-	if offset == 0 {
-		return f, nil
-	}
-	if _, err := f.Seek(offset, io.SeekStart); err != nil {
-		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
 
 // Size implements Store.
-func (d Dir) Size(_ context.Context, key string) (int64, error) {
-	info, err := os.Stat(d.path(key))
+func (d Dir) Size(ctx context.Context, key string) (int64, error) {
+	info, err := shareddir.Read(ctx, string(d), key, func(context.Context) (fs.FileInfo, error) { return os.Stat(d.path(key)) })
 	if err != nil {
 		return 0, err
 	}
@@ -129,30 +177,87 @@ func (d Dir) Size(_ context.Context, key string) (int64, error) {
 }
 
 // Delete implements Store.
-func (d Dir) Delete(_ context.Context, key string) error {
-	if err := os.Remove(d.path(key)); !errors.Is(err, fs.ErrNotExist) {
-		return err
+func (d Dir) Delete(ctx context.Context, key string) error {
+	err := shareddir.Change(ctx, string(d), key, func(context.Context) error { return os.Remove(d.path(key)) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // List implements Store. It also removes what a crash has left of uploads.
 func (d Dir) List(ctx context.Context, prefix string, found func(key string, size int64)) error {
-	return fs.WalkDir(os.DirFS(d.path(prefix)), ".", func(name string, e fs.DirEntry, err error) error {
-		var info fs.FileInfo
-		if err == nil && e.Type().IsRegular() {
-			info, err = e.Info()
+	entries, err := shareddir.Read(ctx, string(d), prefix, func(ctx context.Context) ([]fs.DirEntry, error) {
+		return readDir(ctx, d.path(prefix))
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	for batch := range slices.Chunk(entries, listBatch) {
+		sizes, err := shareddir.Do(ctx, string(d), func(ctx context.Context) (map[string]int64, error) {
+			return d.sizesOf(ctx, prefix, batch)
+		})
+		if err != nil {
+			return err
 		}
-		switch {
+
+		for _, e := range batch {
+			if size, isWhole := sizes[e.Name()]; isWhole {
+				found(prefix+e.Name(), size)
+			} else if e.IsDir() {
+				err = d.List(ctx, prefix+e.Name()+"/", found)
+			}
+			if err := cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// readDir is os.ReadDir, but reports its progress.
+func readDir(ctx context.Context, path string) (entries []fs.DirEntry, err error) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+
+	for err == nil {
+		var batch []fs.DirEntry
+		batch, err = dir.ReadDir(listBatch)
+		entries = append(entries, batch...)
+		err = cmp.Or(err, ctx.Err())
+		silence.Progress(ctx)
+	}
+	if err != io.EOF {
+		return nil, err
+	}
+
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+	return entries, nil
+}
+
+// sizesOf returns the sizes of the whole files among entries, by name, and removes abandoned uploads.
+func (d Dir) sizesOf(ctx context.Context, prefix string, entries []fs.DirEntry) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for _, e := range entries {
+		if !e.Type().IsRegular() {
+			continue
+		}
+
+		info, err := e.Info()
+		switch err := cmp.Or(ctx.Err(), err); {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
-			return err
-		case info == nil:
+			return nil, err
 		case !strings.HasPrefix(e.Name(), partial):
-			found(prefix+name, info.Size())
+			sizes[e.Name()] = info.Size()
 		case time.Since(info.ModTime()) > abandonedAfter:
-			_ = os.Remove(d.path(prefix + name)) // or the next time
+			_ = os.Remove(d.path(prefix + e.Name())) // or the next time
 		}
-		return ctx.Err()
-	})
+		silence.Progress(ctx)
+	}
+	return sizes, nil
 }

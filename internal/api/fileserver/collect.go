@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/shareddir"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/master/filestore"
 )
@@ -173,12 +175,18 @@ func (s *Server) delete(ctx context.Context, keys []string, unlessAfter time.Tim
 		return nil
 	}
 	err := remove(ctx, storeKeys)
+	// An abandoned deletion may still take effect, so nobody may be told that the file is there. If it
+	// stays, the next listing counts it again.
+	abandoned := err != nil && (ctx.Err() != nil || shareddir.IsSilent(err))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, e := range chosen {
 		e.deleting = false
-		if err == nil {
+		if err == nil || abandoned {
 			s.drop(key)
+		}
+		if err == nil {
 			freed.Files++
 			freed.Bytes += e.size
 		}
@@ -268,6 +276,17 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 
 // Holds reports whether a store is or was in use by a cluster, and has not been moved.
 func Holds(ctx context.Context, store filestore.Store, cluster string) bool {
+	return lookForMarker(ctx, store, cluster) == nil
+}
+
+// LacksMarker reports whether a store answers, and is known not to have a cluster's files.
+func LacksMarker(ctx context.Context, store filestore.Store, cluster string) bool {
+	return errors.Is(lookForMarker(ctx, store, cluster), fs.ErrNotExist)
+}
+
+func lookForMarker(ctx context.Context, store filestore.Store, cluster string) error {
+	ctx, cancel := silence.Limit(ctx, probeSilence)
+	defer cancel()
 	_, err := store.Size(ctx, cluster+"/"+markerName)
-	return err == nil
+	return err
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/master/filestore"
 )
 
@@ -148,6 +149,9 @@ func (p *packedStore) list(ctx context.Context, prefix string) (listing, error) 
 		extents, err := p.reload(ctx, key)
 		if ctx.Err() != nil {
 			return l, ctx.Err()
+		}
+		if shareddir.IsSilent(err) { // no fault of this pack
+			return l, err
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			l.unreadable[key] = err

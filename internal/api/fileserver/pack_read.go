@@ -6,9 +6,9 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/master/filestore"
 )
 
@@ -53,12 +53,8 @@ func openPackOnce(ctx context.Context, store filestore.Store, key string) (*pack
 
 // randomAccess reads a pack into memory unless it is a file. A directory may have been copied to a bucket.
 func randomAccess(r io.Reader) (*io.SectionReader, error) {
-	if f, ok := r.(*os.File); ok {
-		info, err := f.Stat()
-		if err != nil {
-			return nil, err
-		}
-		return io.NewSectionReader(f, 0, info.Size()), nil
+	if f, ok := r.(*shareddir.File); ok {
+		return io.NewSectionReader(f, 0, f.Size()), nil
 	}
 	data, err := io.ReadAll(io.LimitReader(r, int64(maxPackBytes)))
 	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), err
@@ -100,7 +96,7 @@ func (p *packedStore) readPacked(ctx context.Context, id fileID) (data []byte, e
 		data, err = pack.readFile(id.sum)
 		pack.close()
 	}
-	if err != nil && ctx.Err() == nil { // the next request finds another copy, or this one by a rescan
+	if err != nil && ctx.Err() == nil && !shareddir.IsSilent(err) { // the next request finds another copy, or this one by a rescan
 		p.forget(id, key)
 	}
 	if isLost(err) {

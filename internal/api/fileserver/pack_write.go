@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"time"
 )
 
 // minPackFiles bounds the number of new packs, each of which a listing has to open.
 const minPackFiles = 8
+
+// loadAfterLeave is how long a new pack's header is waited for after its request has ended.
+const loadAfterLeave = 5 * time.Second
 
 // putPack stores a batch of files of one space, by key, with one flush.
 func (p *packedStore) putPack(ctx context.Context, byKey map[string][]byte) error {
@@ -42,7 +46,12 @@ func (p *packedStore) writePack(ctx context.Context, key string, contents map[di
 	if err := p.store.Put(ctx, key, int64(len(data)), bytes.NewReader(data)); err != nil {
 		return err
 	}
-	_, err := p.load(context.WithoutCancel(ctx), key) // it counts against the caps even if the client has left
+
+	// It counts against the caps even if the client has left, but must not hold up the master's stop.
+	loading, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(loadAfterLeave, cancel) })()
+	_, err := p.load(loading, key)
 	return err
 }
 

@@ -25,7 +25,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
-	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
@@ -36,6 +35,8 @@ const (
 	// markerName is a file that tells a cluster's store from an empty mount point.
 	markerName = "meros-store"
 	probeEvery = 5 * time.Second
+	// probeSilence is how long the store has for a look at the marker.
+	probeSilence = 10 * time.Second
 	// restoreGap is more epochs than elections add, and fewer than a restore does.
 	restoreGap = 1 << 19
 )
@@ -79,7 +80,7 @@ type Server struct {
 	content   *packedStore // cfg.Store with the files in its packs
 	mux       *http.ServeMux
 	transfers access.Slots
-	opening   sync.Mutex
+	opening   chan struct{} // a lock that a request can stop waiting for
 	sweeping  sync.Mutex
 	lastAway  time.Time // when a collection last found a framework away; guarded by sweeping
 
@@ -113,6 +114,7 @@ type entry struct {
 // New returns a server. It does not touch the store until that is used.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, content: newPackedStore(cfg.Store), transfers: access.Slots{Requests: true}, since: map[string]time.Time{}}
+	s.opening = make(chan struct{}, 1)
 	s.writing = map[string]int{}
 	s.content.needsReserve = cfg.Disk == "" // on the log's disk, uploads leave room
 	s.mux = s.routes()
@@ -165,8 +167,12 @@ func (s *Server) open(ctx context.Context, resume bool) error {
 	if opened && !resume {
 		return nil
 	}
-	s.opening.Lock()
-	defer s.opening.Unlock()
+	select {
+	case s.opening <- struct{}{}:
+		defer func() { <-s.opening }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if s.index != nil && !resume { // only this function sets it
 		return nil
 	}
@@ -174,11 +180,15 @@ func (s *Server) open(ctx context.Context, resume bool) error {
 		return err
 	}
 	rec := record{Key: []byte(rand.Text() + rand.Text()), Reign: s.cfg.Reign}
+	unmarked := lookForMarker(ctx, s.cfg.Store, s.cfg.Cluster())
+	if unmarked != nil && !errors.Is(unmarked, fs.ErrNotExist) { // it must not pass for a new store
+		return s.setDown(ctx, unmarked)
+	}
 	if stored := s.cfg.Load(); stored != nil {
 		if err := json.Unmarshal(stored, &rec); err != nil {
 			return fmt.Errorf("decode the file store's record: %w", err)
 		}
-	} else if Holds(ctx, s.cfg.Store, s.cfg.Cluster()) {
+	} else if unmarked == nil {
 		rec.Reign = 0 // a restored snapshot may be older than the record
 	}
 	restored := s.cfg.Reign > rec.Reign+restoreGap
@@ -269,9 +279,7 @@ func (s *Server) drop(key string) {
 
 // probe returns an error unless the cluster's store answers.
 func (s *Server) probe(ctx context.Context) error {
-	limited, cancel := silence.Limit(ctx, 10*time.Second)
-	defer cancel()
-	_, err := s.cfg.Store.Size(limited, s.storeKey(markerName))
+	err := lookForMarker(ctx, s.cfg.Store, s.cfg.Cluster())
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("it does not have this cluster's files; mount or restore it, use meros files move FROM TO, or give the files up with meros files resume")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/fileserver"
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/filestore"
@@ -72,7 +73,7 @@ func (f storeOpener) open(text string) (filestore.Store, error) {
 	const allowed = "must be a directory, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME&proxy=URL] without credentials"
 	if !strings.Contains(text, "://") {
 		dir, err := filepath.Abs(text)
-		if info, missing := os.Stat(dir); err != nil || missing == nil && !info.IsDir() {
+		if info, missing := shareddir.Glance(dir); err != nil || missing == nil && !info.IsDir() {
 			return nil, cmdutil.Usagef("%s %q: %s", f.what, text, allowed)
 		}
 		if err := f.checkMeansDirectory(text, dir); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/master"
@@ -77,8 +78,9 @@ func localProvider(dir string, private ...string) (local.Provider, error) {
 	err = errors.Join(err, os.MkdirAll(dir, 0o711), os.MkdirAll(private[0], 0o700)) // only what exists can be hidden
 	for _, path := range append(private, dir) {
 		abs, _ := filepath.Abs(path)
-		st, missing := os.Stat(abs)
-		if path != "" && missing == nil && (st.IsDir() || st.Mode().IsRegular()) { // not /dev/stdout
+		st, missing := shareddir.Glance(abs)
+		isFileOrDir := missing == nil && (st.IsDir() || st.Mode().IsRegular()) // not /dev/stdout
+		if path != "" && (isFileOrDir || shareddir.IsSilent(missing)) {
 			p.Command = append(p.Command, "--hide-path="+abs)
 		}
 	}

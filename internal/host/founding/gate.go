@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -22,6 +23,7 @@ const (
 	foundingLogInterval = 15 * time.Second
 	placeInterval       = 2 * time.Second // between two listings of the place
 	autoRestoreInterval = 30 * time.Second
+	directorySilence    = 10 * time.Second
 	peerDialTimeout     = 2 * time.Second
 )
 
@@ -68,6 +70,11 @@ func (g *gate) check(ctx context.Context) string {
 	place := g.cfg.Backups.Place
 	if place == nil || time.Since(g.listed) < placeInterval {
 		return g.objection
+	}
+	if _, isDir := place.(filestore.Dir); isDir { // a master that can join the others need not wait a minute
+		var cancel context.CancelFunc
+		ctx, cancel = silence.Limit(ctx, directorySilence)
+		defer cancel()
 	}
 	listing, err := backups.List(ctx, place)
 	g.hasBackups = err == nil && !listing.Empty()

@@ -75,7 +75,7 @@ func (s *sizedReader) Read(p []byte) (int, error) {
 }
 
 // A watchedReader keeps its source's error, which those who read through it may not pass on intact.
-// It also ends with its context, which a directory's files do not.
+// It also ends with its context.
 type watchedReader struct {
 	ctx context.Context
 	r   io.Reader

@@ -4,10 +4,11 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
+	"path"
+	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/master/filestore"
 )
 
@@ -52,19 +53,26 @@ func abortAbandoned(ctx context.Context, place filestore.Store) error {
 }
 
 // freeBytes returns math.MaxInt64 for a place that does not say, such as a bucket.
-func freeBytes(place filestore.Store) int64 {
-	if dir, ok := unsupervised(place).(filestore.Dir); ok {
-		if free, total := osfile.Space(string(dir)); total > 0 {
-			return free
-		}
+func freeBytes(ctx context.Context, place filestore.Store) (int64, error) {
+	dir, ok := unsupervised(place).(filestore.Dir)
+	if !ok {
+		return math.MaxInt64, nil
 	}
-	return math.MaxInt64
+	return shareddir.Do(ctx, string(dir), func(context.Context) (int64, error) {
+		if free, total := osfile.Space(string(dir)); total > 0 {
+			return free, nil
+		}
+		return math.MaxInt64, nil
+	})
 }
 
 // removeEmptyParent undoes the directory that a failed write has made, which no listing would show.
-func removeEmptyParent(place filestore.Store, key string) {
+// It also tries after ctx has ended, but not for long.
+func removeEmptyParent(ctx context.Context, place filestore.Store, key string) {
 	if dir, ok := unsupervised(place).(filestore.Dir); ok {
-		_ = os.Remove(filepath.Dir(filepath.Join(string(dir), key)))
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = dir.Delete(ctx, path.Dir(key))
 	}
 }
 

@@ -18,7 +18,7 @@ func confirmed() error { return nil }
 func TestWriter_LeavesRoomForTheState(t *testing.T) {
 	f := newFixture(t)
 	w := f.begin(strings.Repeat("s", 1<<20))
-	w.free = func() int64 { return 3 << 20 }
+	w.free = func(context.Context, filestore.Store) (int64, error) { return 3 << 20, nil }
 	require.NoError(t, w.AddFile(t.Context(), fileOf(looseKey(1), strings.Repeat("x", 1<<20))))
 	require.NoError(t, w.AddFile(t.Context(), fileOf(looseKey(2), "small")))
 	info, err := w.Finish(t.Context(), Head{})

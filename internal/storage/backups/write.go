@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
 
 	"github.com/meros-project/meros/internal/base/lazy"
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/master/filestore"
 )
 
@@ -24,9 +26,9 @@ type Writer struct {
 	namingKey  []byte
 	info       Info
 	files      []fileName
-	lacking    string             // the whole reason, of which info.FilesError is the public part
-	stored     map[fileName]int64 // the size of each copy in the series; nil until a file is added
-	free       func() int64       // the place's free bytes
+	lacking    string                                                // the whole reason, of which info.FilesError is the public part
+	stored     map[fileName]int64                                    // the size of each copy in the series; nil until a file is added
+	free       func(context.Context, filestore.Store) (int64, error) // the place's free bytes
 	// refusedSize is that of the smallest file that the place has refused, or math.MaxInt64. Only
 	// smaller ones are tried after it, so a place that is full or down costs few attempts.
 	refusedSize int64
@@ -38,7 +40,7 @@ func NewWriter(place filestore.Store, recipients Recipients, salt []byte, info I
 	info.ID = NewName(info.Taken)
 	info.Keys = recipients.Abbreviated()
 	return &Writer{place: place, recipients: recipients, namingKey: recipients.namingKey(salt), info: info,
-		free: func() int64 { return freeBytes(place) }, refusedSize: math.MaxInt64}
+		free: freeBytes, refusedSize: math.MaxInt64}
 }
 
 // WriteState calls state twice, because a bucket needs the size in advance.
@@ -54,7 +56,7 @@ func (w *Writer) WriteState(ctx context.Context, state io.WriterTo) (err error) 
 	key := stateKey(w.info)
 	err = w.recipients.put(ctx, w.place, key, key, w.info.StateBytes, &sizedReader{content, w.info.StateBytes})
 	if err != nil {
-		removeEmptyParent(w.place, key)
+		removeEmptyParent(ctx, w.place, key)
 	}
 	return err
 }
@@ -99,6 +101,9 @@ func (w *Writer) AddFile(ctx context.Context, f File) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+		if errors.Is(err, errSilentPlace) { // each further file would wait as long
+			return err
+		}
 		if err != nil {
 			w.Lack(1, err)
 			return nil
@@ -137,9 +142,15 @@ func (w *Writer) reserve() int64 {
 // FilledPlace reports whether the place has refused a file, so that the others may have taken all its room.
 func (w *Writer) FilledPlace() bool { return w.refusedSize != math.MaxInt64 }
 
+var errSilentPlace = errors.New("the place does not answer")
+
 func (w *Writer) copyFile(ctx context.Context, name fileName, f File) error {
+	free, err := w.free(ctx, w.place)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errSilentPlace, err)
+	}
 	needed := w.recipients.objectSize(f.Key, f.Size) + w.reserve()
-	if f.Size >= w.refusedSize || needed > w.free() {
+	if f.Size >= w.refusedSize || needed > free {
 		return fmt.Errorf("the place has no room for the %d bytes of %s beside the next backups", f.Size, f.Key)
 	}
 	content, size, err := f.Open()
@@ -149,6 +160,9 @@ func (w *Writer) copyFile(ctx context.Context, name fileName, f File) error {
 	defer content.Close()
 	source := &watchedReader{ctx: ctx, r: &sizedReader{content, size}}
 	err = w.recipients.put(ctx, w.place, name.key(w.info.Series), f.Key, size, source)
+	if source.err == nil && shareddir.IsSilent(err) {
+		return fmt.Errorf("%w: %w", errSilentPlace, err)
+	}
 	if err != nil && source.err == nil {
 		w.refusedSize = f.Size
 	}

@@ -60,6 +60,7 @@ var rooms = []room{
 	{path: "internal/base/plain"},
 	{path: "internal/base/goexit"},
 	{path: "internal/base/restorewait"},
+	{path: "internal/base/shareddir"},
 	{path: "internal/base/silence"},
 	{path: "internal/base/streak"},
 	{path: "internal/base/syntax", pure: true},

@@ -1,6 +1,7 @@
 package backupwriter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,8 @@ import (
 
 const (
 	maxCheckInterval = 15 * time.Second
-	probeTimeout     = time.Minute
+	// probeTimeout lets a silent place be listed within a minute.
+	probeTimeout = time.Minute - maxCheckInterval
 )
 
 // checkInterval is how often a master looks at the place between backups.
@@ -34,15 +36,18 @@ func (s *Service) Run(ctx context.Context) {
 		case err == nil:
 			failingSince = time.Time{}
 			s.unseen.Store(nil)
-		case failingSince.IsZero(): // the backup may have just been replaced
+		case failingSince.IsZero() && !errors.Is(err, errNoAnswer): // the backup may have just been replaced
 			failingSince = time.Now()
 		default:
+			failingSince = cmp.Or(failingSince, time.Now())
 			s.unseen.Store(new(s.unseenProblem(failingSince, series, err)))
 		}
 	}
 }
 
-// probe has at most one call in flight. A dead mount blocks that call, and must not keep a master from stopping.
+var errNoAnswer = errors.New("the place does not answer")
+
+// probe has at most one call in flight. A custom store may block that call, and must not keep a master from stopping.
 func (s *Service) probe(ctx context.Context, series backupSeries) error {
 	if _, hasLeader := s.env.Leader(); !hasLeader || series.Last.ID == "" { // without a leader the record may be stale
 		return nil
@@ -59,7 +64,7 @@ func (s *Service) probe(ctx context.Context, series backupSeries) error {
 		s.probing = nil
 		return err
 	case <-ctx.Done():
-		return errors.New("the place does not answer")
+		return errNoAnswer
 	}
 }
 

@@ -106,7 +106,7 @@ func (w *backupWriter) checkPlace(ctx context.Context) {
 	go goexit.Notify(func() { outdated <- listing.Outdated(limited, w.cfg.Place) }, w.env.Exited)
 	listed := slices.ContainsFunc(w.listing.Backups, func(i backups.Info) bool { return i.ID == w.series.Last.ID })
 	select {
-	case <-ctx.Done(): // a dead mount ignores that, and must not keep the master from stopping
+	case <-ctx.Done(): // a custom store may ignore that, and must not keep the master from stopping
 	case changed := <-outdated:
 		if changed || !listed {
 			_, _ = w.readPlace(ctx) // it takes a round trip for each backup, and bounds silence itself
