@@ -46,6 +46,7 @@ func (m *Master) listDuties() []dutyHooks {
 			lead:     func(ctx context.Context, ep *epoch) { ep.leadFiles(ctx) },
 			problems: m.fileProblems,
 		},
+		{run: m.watchSharedFiles, problems: m.unsharedFileProblems},
 		{
 			begin:          func(*duty.Term) { m.limits.BeginEpoch() },
 			problems:       m.limits.Problems,

@@ -31,6 +31,7 @@ type filesState struct {
 	leading  atomic.Pointer[filesTerm]
 	archive  atomic.Pointer[archiveState] // of the last epoch; nil without a place for it
 	stranded atomic.Pointer[time.Time]    // since when Config.LocalFiles has files that the cluster cannot use
+	unshared atomic.Pointer[time.Time]    // since when Config.Files lacks the marker that a leader wrote
 }
 
 type filesTerm struct {
