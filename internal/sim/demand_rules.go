@@ -525,7 +525,7 @@ func (x *demandWatch) quotaMayHold(v *fleet, d *knownDemand, free map[offer.Slav
 	}
 	var guaranteed resource.Scalar
 	for role := range v.Roles() {
-		if role.Role == d.Role && len(role.Limit) > 0 {
+		if role.Role == d.Role && x.limitMayHold(v, d, role.Limit) {
 			return true
 		}
 		if role.Role != d.Role {
@@ -538,6 +538,44 @@ func (x *demandWatch) quotaMayHold(v *fleet, d *knownDemand, free map[offer.Slav
 		}
 	}
 	return spare < guaranteed || v.Summary().QuotaHeld
+}
+
+// limitMayHold reports whether the limit of a demand's role may lack room for it. Room may be kept there
+// for the role's other demands, for services, and for the guarantees of the roles below.
+func (x *demandWatch) limitMayHold(v *fleet, d *knownDemand, limit resource.Quantities) bool {
+	if len(limit) == 0 {
+		return false
+	}
+	for id := range x.kept { // in any order
+		if x.mayBeKept(id) { // the plan of an absent framework has an unknown size
+			return true
+		}
+	}
+
+	taken := uses(v.View, d.Role).Add(offered(v.View, d.Role)).Quantities()
+	for _, s := range v.slaves {
+		taken = taken.Add(s.Resources.Filter(func(e resource.Resource) bool { return e.Reserved() }).Quantities())
+		for _, e := range s.Executors {
+			if e.Role == d.Role || resource.IsDescendant(e.Role, d.Role) {
+				taken = taken.Add(e.Resources.Quantities())
+			}
+		}
+	}
+	for _, other := range x.demands {
+		if other.Role == d.Role {
+			units := max(other.next(), min(len(other.reserved), other.unit.Count))
+			taken = taken.Add(other.unit.Resources.Quantities().Scale(int64(units)))
+		}
+	}
+	for _, room := range x.rooms {
+		taken = taken.Add(resource.Quantities{{Name: resource.CPUs, Amount: room.cpus}})
+	}
+	for role := range v.Roles() {
+		if resource.IsDescendant(role.Role, d.Role) {
+			taken = taken.Add(role.Guarantee)
+		}
+	}
+	return slices.ContainsFunc(limit, func(l resource.Quantity) bool { return taken.Get(l.Name) > l.Amount })
 }
 
 // checkPromise looks for the cause when a planned start has passed (D3). It blames the leader if the
