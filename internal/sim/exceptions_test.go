@@ -107,6 +107,17 @@ func TestD2_PlanOfAnAbsentFrameworkExpires(t *testing.T) {
 	l.requireBroken(t, "D2")
 }
 
+func TestD2_ALimitExcusesOnlyWhatExceedsIt(t *testing.T) {
+	for limit, rule := range map[int64]string{1: "", 2: "D2", 1000: "D2"} {
+		l := newDemandLab(t, 1)
+		d := l.declare(l.waiter, "d", 2)
+		quota := resource.Quantities{{Name: resource.CPUs, Amount: resource.Units(limit)}}
+		require.NoError(t, l.Operate(message.Operate{Verb: message.VerbSetQuota, Role: d.Role, Limit: quota}))
+		l.wait(2 * time.Minute)
+		l.requireBroken(t, rule)
+	}
+}
+
 // The leader never grants the demand, as if it kept the room for good.
 func TestD2_KeptRoomExcusesOneMinute(t *testing.T) {
 	for name, tc := range map[string]struct {

@@ -228,27 +228,15 @@ func hasBorrowed(guarantee, consumed, lost vec, which kindSet) bool {
 	return false
 }
 
-// couldStrikeBack reports whether a victim's role has a claim that reaches the tasks that replace it.
-// The books are those after the exchange.
-func (s *state) couldStrikeBack(b *books, fair *shares, v victim, newcomer victim) bool {
-	for r := range s.lineage(s.roleOf[v.work]) {
-		quota := &s.quotas[r]
-		c := claim{ground: byGuarantee, role: r, work: v.work}
-		for k, amount := range quota.guarantee {
-			c.covered[k] = b.consumed[r][k] < amount
+// couldStrikeBack reports whether a victim, once it is queued again, has a claim that reaches the tasks
+// that replace it. The books are those after the exchange.
+func (s *state) couldStrikeBack(b *books, fair *shares, v victim, newcomer victim, lastResort bool) bool {
+	return slices.ContainsFunc(s.claimsOf(b, fair, v.work), func(c claim) bool {
+		if lastResort {
+			c.borrowed = s.scarceKinds(*b, &c, len(v.tasks))
 		}
-		c.borrowed = c.covered
-		if quota.mode != offer.PreemptNone && c.covered.any() && s.mayKill(b, fair, &c, newcomer) {
-			return true
-		}
-
-		c = claim{ground: byShare, role: r, work: v.work}
-		belowShare := s.dominant(b.held[r]) <= fair[r]+shareSlack
-		if quota.mode == offer.PreemptShare && belowShare && s.mayKill(b, fair, &c, newcomer) {
-			return true
-		}
-	}
-	return false
+		return s.mayKill(b, fair, &c, newcomer)
+	})
 }
 
 // newcomer returns the tasks that a work would have on some slaves, as a victim.

@@ -152,6 +152,7 @@ func (r *run) startCluster(plant *sim.Plant) {
 		withDepth = *plant
 	}
 	withDepth.Master = func(cfg *mastercore.Config) {
+		cfg.PassDepth = w.depth
 		if plant != nil && plant.Master != nil {
 			plant.Master(cfg)
 		}
@@ -228,6 +229,7 @@ func (r *run) startLaunchers() {
 }
 
 func (r *run) startLauncher(name string, cfg core.Config) *launcher.Launcher {
+	cfg.MaxDeclared = r.w.window
 	l, err := launcher.New(launcher.Config{Core: cfg, OnOutcomes: func(_ *launcher.Launcher, outcomes []launcher.Outcome, done func(error)) {
 		for i := range outcomes {
 			r.noteOutcome(&outcomes[i])

@@ -169,7 +169,7 @@ func (x *review) unjustified() string {
 		if !ok {
 			break
 		}
-		if !x.makesRoom(&c, n, x.preemption.victims) {
+		if !x.makesRoom(n, x.preemption.victims) {
 			if why == "" {
 				return "it still cannot start"
 			}
@@ -195,28 +195,73 @@ func (x *review) flaw(c *claim, n int) string {
 			return x.describeClaim(c) + " does not reach all of them"
 		}
 	}
+	if c.beyond.any() || c.borrowed.any() {
+		if why := x.flawByResource(c, n); why != "" {
+			return why
+		}
+	}
 	if !x.still {
 		return ""
 	}
 
 	for i := range victims {
-		if x.makesRoom(c, n, slices.Delete(slices.Clone(victims), i, i+1)) {
+		if x.makesRoom(n, slices.Delete(slices.Clone(victims), i, i+1)) {
 			return fmt.Sprintf("%d of its tasks would also start without killing %s", n, describeVictims(victims[i:i+1]))
 		}
 	}
 	return ""
 }
 
-// makesRoom reports whether n tasks can start once some victims have ended. What a claim needs beyond
-// its guarantee must be free without them.
-func (x *review) makesRoom(c *claim, n int, victims []victim) bool {
-	var frees kindSet
-	for k := range frees {
-		frees[k] = !c.beyond[k]
+// flawByResource checks the further conditions of a claim that exceeds its guarantee in some kind, or
+// that pushes a borrower below its guarantee.
+func (x *review) flawByResource(c *claim, n int) string {
+	victims, k := x.preemption.victims, &x.w.work[x.work]
+	for _, v := range victims {
+		if c.beyond.any() && x.w.work[v.work].size.only(c.covered) == (vec{}) {
+			return fmt.Sprintf("w%d holds nothing in which the claim is within its guarantee", v.work)
+		}
 	}
+	free := x.freeInAll(&x.room)
+	for kind, beyond := range c.beyond {
+		need := n * k.size[kind]
+		excess := min(need, x.least.consumed[c.role][kind]+need-x.quotas[c.role].guarantee[kind])
+		if beyond && excess > free[kind]+x.reservedFor(kind) {
+			return fmt.Sprintf("the %s that it needs beyond the guarantee are not free", kindNames[kind])
+		}
+	}
+	if !x.still {
+		return ""
+	}
+
+	after := x.least
+	for _, v := range victims {
+		x.remove(&after, v, allKinds)
+	}
+	slaves := make([]int, n)
+	x.place(&after, x.work, slaves)
+	for _, v := range victims {
+		if x.large == x.little && x.couldStrikeBack(&after, &x.large, v, x.newcomer(x.work, slaves), false) {
+			return fmt.Sprintf("w%d could then preempt it", v.work)
+		}
+	}
+	return ""
+}
+
+// reservedFor returns how much of a kind is free in the reservations of the demand's role.
+func (x *review) reservedFor(kind int) (sum int) {
+	for i, s := range x.w.slaves {
+		if kind == cpus && s.owner == x.w.work[x.work].role {
+			sum += x.room.reserved[i]
+		}
+	}
+	return sum
+}
+
+// makesRoom reports whether n tasks can start once some victims have ended.
+func (x *review) makesRoom(n int, victims []victim) bool {
 	b := x.room
 	for _, v := range victims {
-		x.remove(&b, v, frees)
+		x.remove(&b, v, allKinds)
 	}
 	return x.fits(b, &x.before, x.work, n)
 }

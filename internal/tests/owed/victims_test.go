@@ -174,7 +174,7 @@ func (h *search) provokes(b books) bool {
 	}
 	h.place(&b, h.claim.work, h.slaves)
 	newcomer := h.newcomer(h.claim.work, h.slaves)
-	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, v, newcomer) })
+	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, v, newcomer, true) })
 }
 
 func (h *search) describe() string {
