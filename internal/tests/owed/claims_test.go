@@ -229,11 +229,12 @@ func hasBorrowed(guarantee, consumed, lost vec, which kindSet) bool {
 }
 
 // couldStrikeBack reports whether a victim, once it is queued again, has a claim that reaches the tasks
-// that replace it. The books are those after the exchange.
+// that replace it. The books are those after the exchange. lastResort adds the claim to a borrowed
+// resource, which other work may have made scarce by then.
 func (s *state) couldStrikeBack(b *books, fair *shares, v victim, newcomer victim, lastResort bool) bool {
 	return slices.ContainsFunc(s.claimsOf(b, fair, v.work), func(c claim) bool {
 		if lastResort {
-			c.borrowed = s.scarceKinds(*b, &c, len(v.tasks))
+			c.borrowed = c.covered
 		}
 		return s.mayKill(b, fair, &c, newcomer)
 	})

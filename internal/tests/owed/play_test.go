@@ -331,9 +331,10 @@ func (r *run) submit(work int) {
 	tasks := slices.Repeat([]launcher.Task{t}, k.count)
 	for i := range tasks {
 		tasks[i].Task.ID = offer.TaskID(fmt.Sprint(name, "-", i))
-		tasks[i].Task.Kill.Grace = k.grace
-		if k.separate { // tasks share a demand only if their graces are equal
-			tasks[i].Task.Kill.Grace = k.killGrace() - time.Duration(i)*time.Microsecond
+		// Tasks share a demand only if their graces are equal.
+		tasks[i].Task.Kill.Grace = k.killGrace() - time.Duration(work)*time.Millisecond
+		if k.separate {
+			tasks[i].Task.Kill.Grace -= time.Duration(i) * time.Microsecond
 		}
 	}
 	if l := r.launchers[k.role]; k.gang {
