@@ -21,7 +21,7 @@ const (
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
 	excuseBudget     excuse = "Preemption breaks a budget only when the budget has kept a role from its guarantee for 10 minutes."
 	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task."
-	excuseBacklog    excuse = "Deep in a role's own backlog, only the first demand for each guaranteed resource is owed."
+	excuseBacklog    excuse = "Deep in a role's own backlog, only the first demand for each resource of its guarantee is owed."
 	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
 )
 
@@ -50,9 +50,6 @@ func (t tally) String() string {
 }
 
 func TestExcuses_AreInTheManual(t *testing.T) {
-	if *seeds == 0 {
-		t.Skip("needs -owed.seeds")
-	}
 	text, err := os.ReadFile("../../../docs/scheduling.md")
 	require.NoError(t, err)
 	manual := strings.Join(strings.Fields(string(text)), " ")

@@ -65,8 +65,6 @@ func TestSavedWorlds(t *testing.T) {
 	require.NoError(t, err)
 	if *worldFile != "" {
 		files = []string{*worldFile}
-	} else if *seeds == 0 {
-		t.Skip("needs -owed.seeds")
 	}
 
 	for _, file := range files {

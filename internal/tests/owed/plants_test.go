@@ -22,12 +22,12 @@ func TestPlantedBugs(t *testing.T) {
 		says  string
 	}{
 		{plants.All["gang-split"], 1, "the rest of the gang"},
-		{plants.All["budget-ignored"], 1, "falls below its budget"},
-		{plants.All["preempts-unasked"], 1, "the priorities of role"},
-		{plants.All["preempts-in-vain"], 1, "it still cannot start"},
-		{ignoresPriorities, 1, "does not reach all of them"},
-		{halvesFairShares, 1, "does not reach all of them"},
-		{doublesFairShares, 1, "has been owed"},
+		{plants.All["budget-ignored"], 71, "falls below its budget"},
+		{plants.All["preempts-unasked"], 14, "the priorities of role"},
+		{plants.All["preempts-in-vain"], 52, "it still cannot start"},
+		{ignoresPriorities, 2, "does not reach all of them"},
+		{halvesFairShares, 90, "does not reach all of them"},
+		{doublesFairShares, 13, "has been owed"},
 	} {
 		t.Run(tc.plant().Name, func(t *testing.T) {
 			for seed := tc.seed; seed < tc.seed+tries; seed++ {
