@@ -248,3 +248,13 @@ func (s *state) newcomer(work int, slaves []int) victim {
 	}
 	return v
 }
+
+// preempts reports whether a role or one above it has a mode.
+func (s *state) preempts(role int) bool {
+	for r := range s.lineage(role) {
+		if s.quotas[r].mode != offer.PreemptNone {
+			return true
+		}
+	}
+	return false
+}

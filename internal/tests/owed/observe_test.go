@@ -26,7 +26,7 @@ type observed struct {
 	credits      map[creditKey]*credit
 	preempted    map[int]int // tasks, by work
 	slaveNumbers map[offer.SlaveID]int
-	lastKill     time.Duration // of another role's task
+	lastKill     time.Duration // of a task whose role may preempt in turn
 	version      int           // grows with every event
 	// situations counts how often a preemption has led to the same tasks since the last change.
 	situations map[string]int
@@ -157,7 +157,9 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 	for _, v := range victims {
 		if from := r.roleOf[v.work]; from != by {
 			r.truces[from][by] = r.now + truce
-			r.lastKill = r.now
+			if r.preempts(from) {
+				r.lastKill = r.now
+			}
 		}
 		for _, t := range v.tasks {
 			c := r.creditOf(t.work)

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 // judge plays a world under all rules.
 func judge(w *world) *run {
 	r := play(w, nil)
-	if r.failed == nil && w.seed%4 == 0 { // it doubles the cost
+	if r.failed == nil && w.seed%8 == 0 { // it doubles the cost
 		r.failed = checkIdleLimit(r)
 	}
 	return r

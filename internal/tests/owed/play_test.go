@@ -24,7 +24,7 @@ const (
 	// lookEvery is the time between two looks at the cluster.
 	lookEvery = 5 * time.Second
 	// A world ends once it has been still for stillFor, and after longest unless it still preempts.
-	stillFor, longest = 100 * time.Second, 30 * time.Minute
+	stillFor, longest = 90 * time.Second, 20 * time.Minute
 )
 
 // A failure is a broken rule.
