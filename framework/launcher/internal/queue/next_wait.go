@@ -58,7 +58,7 @@ func (q *Queue) nextWait(j *record) wait {
 		return waitFirstChild
 	case j.waits():
 		return waitSignal
-	case r != nil && r.suspended && q.index.openChildren(j) > 0:
+	case r != nil && r.suspended && !j.isParked() && q.index.openChildren(j) > 0: // a parked suspension does not count
 		return waitChildren
 
 	case j.isHeld():

@@ -141,6 +141,7 @@ func TestHistories_Regressions(t *testing.T) {
 		"a dismissed step":     "submit a; suspend a children=x more=1; suspend a.2 cancel=x wait=w for=9s; retry a:x",
 		"an array is ending":   "submit a last=1 deadline=1s; fail a_0; store slow; pass for=1s; retry a_0; store fast",
 		"a parent is ready":    "submit a name=g; suspend a children=x; pause g; fail a:x; retry a:x",
+		"a parked parent":      "submit a; suspend a children=x more=1 workflow=1 input=1; suspend a.2 children=x; pass for=11s",
 		"a race is decided":    "submit a name=g; suspend a children=x,y wait=w among=x,y; pause g; fail a:x; retry a:x",
 	} {
 		assert.Nil(t, replay(t, strings.Split("start; "+history, "; ")), name)

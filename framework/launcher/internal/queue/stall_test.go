@@ -77,6 +77,20 @@ func TestPark_ChangedStep(t *testing.T) {
 	require.Empty(t, p.q.stalls.list(&p.q.schedules).Parked)
 }
 
+// The suspension that parks the call is not carried out, and the loser of its race may never end.
+func TestPark_AProbeDoesNotWaitForOpenSteps(t *testing.T) {
+	const parkAfterRace = "start cpus=4\nsubmit a\nsuspend a children=x,y wait=w among=x,y workflow=1\nfinish a:x\n" +
+		"suspend a.2 children=x input=1 workflow=1\n"
+	for _, then := range []string{"pass for=5s", "takeover\npass for=5s", "retry a"} {
+		p := newPlayer(t)
+		p.run(parkAfterRace)
+		require.Contains(t, p.run("reasons"), "a: backing_off parked")
+
+		p.run(then)
+		require.ElementsMatch(t, []offer.TaskID{"a.3", "a:y"}, p.runningIDs(), then)
+	}
+}
+
 func TestPark_OnlyAfterAnotherProgram(t *testing.T) {
 	require.Contains(t, newPlayer(t).run(oldHistory+changeInput+"old"), "launch a:undo~cleanup")
 	for name, history := range map[string]string{
