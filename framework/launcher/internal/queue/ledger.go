@@ -9,7 +9,7 @@ import (
 // A mark is a percentage of the memory that jobs may take. As the load passes one mark after another,
 // the queue deletes records, refuses new jobs, and then delays accepted ones. Each kind of work stops
 // at a lower mark than the work that it leads to, so accepted work can end. Results and clean-ups
-// never wait, and no open job is ever deleted.
+// never wait, and no open job is ever deleted. A record is young for Config.KeepAtLeast after its end.
 type mark int64
 
 const (
@@ -17,15 +17,16 @@ const (
 	// as much against accepted work.
 	historyMark mark = 5
 
-	evictMark  mark = 50 // successes are deleted, oldest first, except young ones and unread results
+	evictMark  mark = 50 // the oldest successes are deleted, unless young; unread results from 73
 	submitMark mark = 68 // submissions are refused
-	beginMark  mark = 74 // top-level jobs do not begin, since a record grows when its job runs
+	beginMark  mark = 74 // top-level jobs do not begin, since records grow; those that have begun go on
 	childMark  mark = 79 // running jobs cannot add children
-	stepMark   mark = 84 // children do not begin, and young successes are deleted too
+	stepMark   mark = 84 // children do not begin, and young successes are deleted too, unless unread
 
-	// One job at a time holds the reserve, which exempts its children from the two marks above.
-	handOverMark mark = 88 // an idle holder keeps the reserve, and all attempts wait for due deletions
-	reserveMark  mark = 95 // the holder waits too
+	// In each budget one parent, of the oldest workflow that waits, holds the reserve. That exempts its
+	// children from the two marks above. If the holder is idle, the reserve passes to another parent.
+	handOverMark mark = 88 // it no longer does, and all attempts wait while time alone will free memory
+	reserveMark  mark = 95 // the holder cannot add children either; work may stall, which MemoryLow reports
 
 	// unlimited is the default of Config.Memory.
 	unlimited = 1 << 50
@@ -129,7 +130,7 @@ func (l *ledger) release(tenant *budget, u usage, bytes amounts) {
 
 func (l *ledger) bytesAt(m mark) int64 { return l.memory / 100 * int64(m) }
 
-// load is what counts against the marks. Old unread results do not, since they give way at once.
+// load is what counts against the marks. Old unread results do not: they are deleted to make room.
 func (l *ledger) load() int64 {
 	return l.account.owed() + max(l.account[forSuccesses]-l.bytesAt(historyMark), 0)
 }
@@ -160,7 +161,7 @@ func (l *ledger) failureLimit() int64 { return l.bytesAt(submitMark) / 2 }
 // Failures, one such function and one tree get a half and two quarters, so any two leave others room.
 func (l *ledger) stuckLimit() int64 { return l.bytesAt(submitMark) / 4 }
 
-// roomInTree is roomBelow for the descendants of one job, which take so many bytes. Its reserve has no end.
+// roomInTree is roomBelow for one job's descendants, which take so many bytes. Their reserve has no end.
 func (l *ledger) roomInTree(bytes int64, m mark) int64 {
 	if m >= handOverMark {
 		return unlimited

@@ -63,7 +63,7 @@ func (ss *stalls) leastNeededServed() (found string) {
 }
 
 // awaitsWorker reports whether a call waits, instead of failing, after a slave of this build has
-// lacked its function.
+// lacked its function. It stores the evidence that the function existed, since records expire.
 func (q *Queue) awaitsWorker(j *record, build string) bool {
 	if q.cfg.FailUnknownFunctions {
 		return false

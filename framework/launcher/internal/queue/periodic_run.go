@@ -46,7 +46,7 @@ type permit struct {
 	obstacle string // why the run waits
 }
 
-// mayFire reports whether a periodic that is due has the room and the permit for a run.
+// mayFire reports whether a due periodic has the room and the permit for a run. It asks for the permit.
 func (s *schedules) mayFire(p *periodic, crowded bool) bool {
 	replaces := p.Overlap == job.OverlapReplace && s.openRun(p) != nil
 	switch {
