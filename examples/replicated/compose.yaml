@@ -9,6 +9,10 @@ x-node: &node
   cpus: 0.5
   mem_limit: 512m
   stop_grace_period: 30s
+  healthcheck:
+    test: [CMD, /replicated, -check-ready]
+    interval: 5s
+    start_period: 1m
 
 x-replica: &replica
   <<: *node

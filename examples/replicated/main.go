@@ -39,6 +39,8 @@ var (
 	worker        = flag.String("worker", "", "run as a worker that others reach at this HOST:PORT")
 	workerToken   = flag.String("worker-token", "/data/worker.token", "file with a join token; replicas write it, and workers read it")
 	operatorToken = flag.String("operator-token", "/data/operator.token", "file to which a replica writes an operator's token")
+	adminToken    = flag.String("admin-token", "/data/admin.token", "file to which a replica writes an admin's token")
+	checkOnly     = flag.Bool("check-ready", false, "exit with 0 if the node in this container is ready")
 	listen        = flag.String("http", ":8000", "address of the product's API and of the probes")
 	siteText      = flag.String("serve-site", "", "serve this text on $PORT, as a site's tasks do")
 )
@@ -51,6 +53,8 @@ func main() {
 	}
 	run := runReplica
 	switch {
+	case *checkOnly:
+		run = checkReady
 	case *worker != "":
 		run = runWorker
 	case *restoreKey != "":

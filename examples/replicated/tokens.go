@@ -17,13 +17,15 @@ import (
 
 const tokenLifetime = 24 * time.Hour
 
-// publishTokens keeps a valid token for workers and one for an operator in their files.
+// publishTokens keeps valid tokens for workers, an operator and an admin in their files.
 func publishTokens(ctx context.Context, node *meros.Node) {
 	workers := pki.TokenSpec{Join: true, Groups: []string{access.GroupSlave}, Uses: 100, TTL: tokenLifetime}
 	operator := pki.TokenSpec{Principal: "operator", Groups: []string{access.GroupOperator}, TTL: tokenLifetime}
+	admin := pki.TokenSpec{Principal: "admin", Groups: []string{access.GroupAdmin}, TTL: tokenLifetime}
 	for ctx.Err() == nil {
 		wait := tokenLifetime / 2
-		err := errors.Join(writeToken(ctx, node, workers, *workerToken), writeToken(ctx, node, operator, *operatorToken))
+		err := errors.Join(writeToken(ctx, node, workers, *workerToken), writeToken(ctx, node, operator, *operatorToken),
+			writeToken(ctx, node, admin, *adminToken))
 		if err != nil && ctx.Err() == nil {
 			slog.Warn("failed to publish the tokens; will retry", "err", err)
 			wait = 10 * time.Minute

@@ -43,11 +43,16 @@ func testCompose(t *testing.T, b builds) {
 		if name != "worker" {
 			d.await("GET", name, "/health", "")
 		}
+		if name == "replica-2" {
+			require.False(t, d.isHealthy(d.Services[name]), "one replica is no cluster")
+		}
 	}
-	d.masters = d.connect("")
-	d.await("GET", "worker", "/ready", "")
-	slaves := d.checkCluster()
+	for _, name := range order { // as docker compose up --wait does
+		testenv.Eventually(t, name+" is healthy", func() bool { return d.isHealthy(d.Services[name]) })
+	}
 	d.followReadme()
+	d.masters = d.connect("")
+	slaves := d.checkCluster()
 	d.checkSessions()
 
 	t.Log("a rolling deploy, with new addresses")

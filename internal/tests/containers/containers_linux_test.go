@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -130,6 +131,23 @@ func testStatefulSet(t *testing.T, b builds) {
 	restore := slices.Concat([]string{"exec", p.running["replica-1"].id, "/replicated", "-restore=/secret/private-key"}, template.Args)
 	p.output(restore...)
 	awaitProblem(t, p.connect("." + set.Spec.ServiceName)["replica-0"], "cluster-on-hold", "")
+	resumeAsInReadme(p, "replica-0."+set.Spec.ServiceName)
+	p.await("PUT", "replica-0", "/jobs/restored", `"one two three"`)
+	require.Equal(t, result, p.await("GET", "replica-0", "/jobs/restored", ""))
+}
+
+// resumeAsInReadme runs the README's command in replica-0, whose master has the given name.
+func resumeAsInReadme(p *platform, host string) {
+	require.Regexp(p.t, `(?m)^COPY --from=build .*/meros /$`, readFile(p.t, example+"/Dockerfile"))
+	line := regexp.MustCompile(`(?m)^docker compose exec replica-0 (/meros resume .*)`).FindStringSubmatch(readFile(p.t, example+"/README.md"))
+	require.NotNil(p.t, line)
+	testenv.Eventually(p.t, "the admin's token", func() bool {
+		_, err := os.Stat(p.path("volumes/replica-0/admin.token"))
+		return err == nil
+	})
+
+	command := strings.Fields(strings.ReplaceAll(line[1], "replica-0", host) + " --yes")
+	require.Contains(p.t, p.output(append([]string{"exec", p.running["replica-0"].id}, command...)...), "the cluster is resumed")
 }
 
 func awaitProblem(t *testing.T, master *client.Client, code, text string) {

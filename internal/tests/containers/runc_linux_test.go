@@ -22,15 +22,16 @@ const user = 10001
 
 // A service has the fields of a compose file that the test's platform understands.
 type service struct {
-	Hostname   string
-	Command    []string
-	Volumes    []string // NAME:PATH or NAME:PATH:ro
-	Secrets    []string
-	Init       bool
-	Privileged bool
-	ReadOnly   bool `yaml:"read_only"`
-	CPUs       float64
-	MemLimit   string `yaml:"mem_limit"`
+	Hostname    string
+	Command     []string
+	Volumes     []string // NAME:PATH or NAME:PATH:ro
+	Secrets     []string
+	Init        bool
+	Privileged  bool
+	ReadOnly    bool `yaml:"read_only"`
+	CPUs        float64
+	MemLimit    string                  `yaml:"mem_limit"`
+	Healthcheck struct{ Test []string } // CMD and its arguments
 }
 
 type container struct {
@@ -144,6 +145,11 @@ func (p *platform) output(args ...string) string {
 	out, err := p.runc(args...).CombinedOutput()
 	require.NoError(p.t, err, "runc %v: %s", args, out)
 	return string(out)
+}
+
+// isHealthy runs a service's health check in its container.
+func (p *platform) isHealthy(s service) bool {
+	return p.runc(append([]string{"exec", p.running[s.Hostname].id}, s.Healthcheck.Test[1:]...)...).Run() == nil
 }
 
 func (p *platform) signal(name, signal string) { p.output("kill", p.running[name].id, signal) }
