@@ -16,7 +16,7 @@ func (c *Chronos) Describe() string {
 // serveMetrics serves the figures of this instance: one that does not lead has no jobs.
 func (c *Chronos) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	leads := c.Leading()
-	figures := []web.Figure{{Name: "leadership.elected", Value: web.One(leads)}}
+	figures := []web.Figure{{Name: "leadership.elected", Help: "1 if this instance leads, else 0.", Value: web.One(leads)}}
 	if leads {
 		var disabled, running, queued, successes, errors, missed int64
 		views := c.views()
@@ -27,9 +27,15 @@ func (c *Chronos) serveMetrics(w http.ResponseWriter, r *http.Request) {
 			successes, errors, missed = successes+int64(v.State.Successes), errors+int64(v.State.Errors), missed+int64(v.State.Missed)
 		}
 		// The last three fall when a job is deleted.
-		figures = append(figures, web.Figure{Name: "jobs.known", Value: int64(len(views))}, web.Figure{Name: "jobs.disabled", Value: disabled},
-			web.Figure{Name: "runs.running", Value: running}, web.Figure{Name: "runs.queued", Value: queued}, web.Figure{Name: "runs.succeeded", Value: successes},
-			web.Figure{Name: "runs.failed", Value: errors}, web.Figure{Name: "runs.missed", Value: missed})
+		figures = append(figures, []web.Figure{
+			{Name: "jobs.known", Help: "Jobs that are defined.", Value: int64(len(views))},
+			{Name: "jobs.disabled", Help: "Jobs that are disabled.", Value: disabled},
+			{Name: "runs.running", Help: "Runs that have been launched and have not ended.", Value: running},
+			{Name: "runs.queued", Help: "Runs that wait to be launched.", Value: queued},
+			{Name: "runs.succeeded", Help: "Successful runs of the jobs that exist now.", Value: successes},
+			{Name: "runs.failed", Help: "Failed runs of the jobs that exist now.", Value: errors},
+			{Name: "runs.missed", Help: "Missed runs of the jobs that exist now.", Value: missed},
+		}...)
 	}
 	web.Metrics(w, r, "chronos", figures)
 }

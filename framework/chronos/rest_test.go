@@ -197,6 +197,8 @@ func TestTheInterfaceRunsRealJobs(t *testing.T) {
 	require.Contains(t, x.ok("GET", "/scheduler/graph/csv", ""), "link,once,next")
 	require.Contains(t, x.ok("GET", "/metrics", ""), `"chronos.jobs.known.gauge":{"value":5}`)
 	require.Contains(t, x.ok("GET", "/metrics/prometheus", ""), "\nchronos_runs_succeeded ")
+	require.NotRegexp(t, `(?m)^# HELP \S+ *$`, x.ok("GET", "/metrics/prometheus", ""))
+	require.Contains(t, x.ok("GET", "/metrics/prometheus", ""), "# HELP chronos_jobs_known Jobs")
 	require.Contains(t, x.ok("GET", "/scheduler/info", ""), `"elected":true`)
 	require.Contains(t, x.ok("GET", "/", ""), "touch ")
 	require.Equal(t, `{"ROOT":"OFF"}`, x.ok("GET", "/logging", ""))

@@ -246,7 +246,7 @@ func (m *Marathon) info(w http.ResponseWriter, r *http.Request) {
 // metrics serves /metrics, for this instance: one that does not lead has no apps.
 func (m *Marathon) metrics(w http.ResponseWriter, r *http.Request) {
 	l := m.leading()
-	figures := []web.Figure{{Name: "leadership.elected", Value: web.One(l != nil)}}
+	figures := []web.Figure{{Name: "leadership.elected", Help: "1 if this instance leads, else 0.", Value: web.One(l != nil)}}
 	if l != nil {
 		l.view(func(k *core.Core) { figures = append(figures, count(k)...) })
 	}
@@ -262,15 +262,15 @@ func count(k *core.Core) []web.Figure {
 	for _, q := range k.Queue() {
 		waiting += q.Count
 	}
-	var out []web.Figure
-	for _, f := range []struct {
-		name  string
-		value int
-	}{{"apps.active", apps}, {"deployments.active", len(k.Deployments())}, {"instances.staged", staged}, {"instances.running", running},
-		{"instances.healthy", healthy}, {"instances.unhealthy", unhealthy}, {"instances.waiting", waiting}} {
-		out = append(out, web.Figure{Name: f.name, Value: int64(f.value)})
+	return []web.Figure{
+		{Name: "apps.active", Help: "Apps that are defined.", Value: int64(apps)},
+		{Name: "deployments.active", Help: "Deployments in progress.", Value: int64(len(k.Deployments()))},
+		{Name: "instances.staged", Help: "Instances of apps that are launched and do not run yet.", Value: int64(staged)},
+		{Name: "instances.running", Help: "Instances of apps that run.", Value: int64(running)},
+		{Name: "instances.healthy", Help: "Instances of apps that pass their health checks.", Value: int64(healthy)},
+		{Name: "instances.unhealthy", Help: "Instances of apps that fail a health check.", Value: int64(unhealthy)},
+		{Name: "instances.waiting", Help: "Instances in the launch queue.", Value: int64(waiting)},
 	}
-	return out
 }
 
 // logging serves /logging, for this instance.

@@ -233,6 +233,7 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 		{`GET /v2/events`, 405, `text/event-stream`},
 		{`GET /metrics`, 200, `"marathon.apps.active.gauge":{"value":`},
 		{`GET /metrics/prometheus`, 200, `marathon_instances_running `},
+		{`GET /metrics/prometheus`, 200, `# HELP marathon_instances_running Instances`},
 		{`POST /v2/eventSubscriptions?callbackUrl=file:///etc/passwd`, 422, `must be http`},
 		{`DELETE /v2/eventSubscriptions?callbackUrl=http://nobody`, 404, `No events are posted`},
 		{`DELETE /v2/groups/shop?force=true`, 200, `"deploymentId":"`},

@@ -14,6 +14,7 @@ type Figure struct {
 	Name  string // such as apps.active
 	Value int64
 	Total bool
+	Help  string // a sentence for Prometheus' HELP line; optional
 }
 
 // Metrics serves metrics, each name preceded by prefix. It uses Prometheus' text format if the
@@ -36,7 +37,7 @@ func Metrics(w http.ResponseWriter, r *http.Request, prefix string, figures []Fi
 	}
 	all := make([]metrics.Figure, len(figures))
 	for i, f := range figures {
-		all[i] = metrics.Figure{Name: prefix + "_" + strings.ReplaceAll(f.Name, ".", "_"), Total: f.Total, Value: float64(f.Value)}
+		all[i] = metrics.Figure{Name: prefix + "_" + strings.ReplaceAll(f.Name, ".", "_"), Help: f.Help, Total: f.Total, Value: float64(f.Value)}
 	}
 	metrics.Write(w, r, nil, all)
 }
