@@ -28,12 +28,12 @@ type prometheus struct {
 
 // startPrometheus scrapes one node with the shipped rules. Unlike the defaults, it listens on loopback
 // only, and keeps its data in the test's directory.
-func startPrometheus(t *testing.T, target string) *prometheus {
+func startPrometheus(t *testing.T, master, slave string) *prometheus {
 	c := harness.New(t)
 	rules, err := filepath.Abs("../../../deploy/prometheus/*alerts.yaml")
 	require.NoError(t, err)
 	config := fmt.Sprintf(`{global: {scrape_interval: 250ms, scrape_timeout: 250ms, evaluation_interval: 250ms}, rule_files: [%q],
-  scrape_configs: [{job_name: meros, static_configs: [{targets: [%q]}]}]}`, rules, target)
+  scrape_configs: [{job_name: meros, static_configs: [{targets: [%q, %q]}]}]}`, rules, master, slave)
 	require.NoError(t, os.WriteFile(c.Path("config.yaml"), []byte(config), 0o600))
 	p := &prometheus{t, harness.Address(t)}
 	c.MustStart(t, "prometheus", harness.Local, exec.Command("prometheus", "--config.file="+c.Path("config.yaml"),
@@ -64,23 +64,62 @@ func (p *prometheus) await(query string) {
 	})
 }
 
+// panelsOf returns the queries of a dashboard by the title of their panel, as Grafana would send them.
+func panelsOf(t *testing.T, file string) map[string][]string {
+	text, err := os.ReadFile("../../../deploy/grafana/" + file)
+	require.NoError(t, err)
+	var dashboard struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr string }
+		}
+	}
+	require.NoError(t, json.Unmarshal(text, &dashboard))
+	require.NotEmpty(t, dashboard.Panels)
+
+	variables := strings.NewReplacer("$launcher", "jobs", "$function", ".*", "$__rate_interval_ms", "60000", "$__rate_interval", "1m0s")
+	panels := map[string][]string{}
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			panels[panel.Title] = append(panels[panel.Title], variables.Replace(target.Expr))
+		}
+	}
+	return panels
+}
+
+// A name's series begins with its first jobs, here 6. Those of a target that was not scraped before are old.
+func TestDashboard_CountsTheFirstJobsOfAName(t *testing.T) {
+	testenv.Programs(t, "promtool")
+	t.Parallel()
+	const unitTest = `
+tests:
+  - interval: 15s
+    input_series:
+      - {series: 'meros_launcher_leading{instance="a",launcher="jobs"}', values: 1+0x20}
+      - {series: 'meros_launcher_jobs_submitted_total{instance="a",launcher="jobs",function="new"}', values: _x8 6+0x12}
+      - {series: 'meros_launcher_leading{instance="b",launcher="jobs"}', values: _x8 1+0x12}
+      - {series: 'meros_launcher_jobs_submitted_total{instance="b",launcher="jobs",function="old"}', values: _x8 900+0x12}
+    promql_expr_test:
+      - {expr: %[1]q, eval_time: 150s, exp_samples: [{labels: '{function="new"}', value: 0.1}, {labels: '{function="old"}', value: 0}]}
+      - {expr: %[1]q, eval_time: 240s, exp_samples: [{labels: '{function="new"}', value: 0}, {labels: '{function="old"}', value: 0}]}
+`
+	file := filepath.Join(t.TempDir(), "test.yaml")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, unitTest, panelsOf(t, "launcher.json")["Submitted"][0]), 0o600))
+	out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
 func TestPrometheus_AnswersTheDashboardAndTheRules(t *testing.T) {
 	testenv.Programs(t, "prometheus")
 	t.Parallel()
 	s := startService(t)
-	p := startPrometheus(t, s.address)
+	p := startPrometheus(t, s.address, s.slaveAddress)
 
-	text, err := os.ReadFile("../../../deploy/grafana/launcher.json")
-	require.NoError(t, err)
-	var dashboard struct {
-		Panels []struct{ Targets []struct{ Expr string } }
-	}
-	require.NoError(t, json.Unmarshal(text, &dashboard))
-	require.NotEmpty(t, dashboard.Panels)
-	variables := strings.NewReplacer("$launcher", "jobs", "$function", ".*", "$__rate_interval", "1m")
-	for _, panel := range dashboard.Panels {
-		for _, target := range panel.Targets {
-			p.await(variables.Replace(target.Expr))
+	for _, file := range []string{"launcher.json", "cluster.json"} {
+		for _, queries := range panelsOf(t, file) {
+			for _, query := range queries {
+				p.await(query)
+			}
 		}
 	}
 	p.await(`meros_launcher_oldest_job_age_seconds{function="hung", state="running"} > 1`)
@@ -109,4 +148,5 @@ func TestPrometheus_AnswersTheDashboardAndTheRules(t *testing.T) {
 	}
 	require.True(t, slices.Contains(names, "MerosJobHung"), names)
 	require.Contains(t, s.request("GET", "/service/jobs/metrics"), `meros_launcher_leading{launcher="jobs"} 1`)
+	p.await(`meros_launcher_wait_seconds_bucket{le=~"600(.0)?"}`) // without it, a wait of 9 minutes is shown as 30
 }

@@ -8,6 +8,7 @@ import (
 	"html"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,9 +55,10 @@ func TestMain(m *testing.M) {
 }
 
 type service struct {
-	t       *testing.T
-	address string
-	jobs    *launcher.Launcher
+	t            *testing.T
+	address      string
+	slaveAddress string
+	jobs         *launcher.Launcher
 }
 
 // startService returns a node with four schedules, of which only "nightly-report" is well.
@@ -73,7 +75,9 @@ func startService(t *testing.T) *service {
 		broken.With(retried).Periodic(ctx, jobs, every, 0),
 		gone.Periodic(ctx, jobs, every, 0),
 		hung.Periodic(ctx, jobs, task.Schedule{Every: time.Second, Overlap: job.OverlapSkip}, 0)))
-	return &service{t, c.Masters()[0], jobs}
+	ofSlave := httptest.NewServer(c.Node(0).Slave().Handler())
+	t.Cleanup(ofSlave.Close)
+	return &service{t, c.Masters()[0], ofSlave.Listener.Addr().String(), jobs}
 }
 
 func (s *service) request(method, path string) string {

@@ -20,9 +20,12 @@ const (
 	maxAgeScan = 2000
 )
 
-// HistogramBounds are the upper bounds of a Histogram's buckets.
+// HistogramBounds are the upper bounds of a Histogram's buckets. Prometheus interpolates a quantile
+// within its bucket, so from a second to four hours each bound is at most 2.5 times the last.
 var HistogramBounds = [...]time.Duration{5 * time.Millisecond, 25 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond,
-	time.Second, 5 * time.Second, 15 * time.Second, time.Minute, 5 * time.Minute, 30 * time.Minute, 2 * time.Hour, 12 * time.Hour}
+	time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 15 * time.Second, 30 * time.Second,
+	time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 15 * time.Minute, 30 * time.Minute,
+	time.Hour, 2 * time.Hour, 4 * time.Hour, 12 * time.Hour}
 
 // A Histogram counts durations. The last bucket has those beyond HistogramBounds.
 type Histogram struct {
