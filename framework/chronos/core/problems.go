@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/fair"
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -107,7 +108,7 @@ func (c *Core) reportFailures() {
 			text += "; last error: " + reason
 		}
 		list = append(list, offer.Problem{Code: "job-failed", Severity: offer.SeverityWarning,
-			Advice: "Read its output with meros logs job:NAME, then run it again or disable it.",
+			Advice: "Read its output with meros logs " + shellword.Quote("job:"+j.def.Name) + ", then run it again or disable it.",
 			Kind:   "job", Subject: j.def.Name, Message: text})
 	}
 	list = list[:min(len(list), offer.MaxProblems)]
