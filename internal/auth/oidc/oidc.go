@@ -139,6 +139,24 @@ func (p *Provider) Verify(ctx context.Context, idToken string) (who access.Princ
 	return who, err
 }
 
+// GroupsAdvice says how to get groups if the provider lists a scope with the name of the groups claim,
+// and the masters do not ask for it. It is empty otherwise, and before the first sign-in.
+func (p *Provider) GroupsAdvice() string {
+	var listed struct {
+		Scopes []string `json:"scopes_supported"`
+	}
+	if found := p.found.Load(); found == nil || found.Claims(&listed) != nil {
+		return ""
+	}
+
+	scope := p.cfg.GroupsClaim
+	if !slices.Contains(listed.Scopes, scope) || slices.Contains(p.cfg.Scopes, scope) {
+		return ""
+	}
+	wanted := strings.Join(append(slices.Clone(p.cfg.Scopes), scope), ",")
+	return fmt.Sprintf("the identity provider sent no groups, but it has the scope %s: start the masters with --oidc-scopes %s", scope, wanted)
+}
+
 func (p *Provider) verify(ctx context.Context, found *oidc.Provider, raw, nonce string, grant *oauth2.Token) (access.Principal, error) {
 	token, err := found.Verifier(&oidc.Config{ClientID: p.cfg.ClientID}).Verify(ctx, raw)
 	var claims map[string]any
@@ -164,13 +182,17 @@ func (p *Provider) verify(ctx context.Context, found *oidc.Provider, raw, nonce 
 	return p.cfg.principal(claims)
 }
 
-// addUserInfo asks the UserInfo endpoint for the groups and email_verified, if claims lacks them.
+// addUserInfo asks the UserInfo endpoint for the name, the groups and email_verified, if claims lacks
+// them. OpenID Connect Core 5.4 lets a provider keep all of them out of the ID token.
 func (c *Config) addUserInfo(ctx context.Context, found *oidc.Provider, grant *oauth2.Token, claims map[string]any) error {
-	needsGroups := claimAt(claims, c.GroupsClaim) == nil
+	needsName := claims[c.UsernameClaim] == nil
+	needsGroups := claimAt(claims, c.GroupsClaim) == nil && !c.groupsOmitted(claims)
 	needsVerified := c.UsernameClaim == "email" && !c.TrustEmail && claims["email_verified"] == nil
-	if !needsGroups && !needsVerified || found.UserInfoEndpoint() == "" || c.groupsOmitted(claims) {
+	needsIdentity := needsName || needsVerified
+	if !needsIdentity && !needsGroups || found.UserInfoEndpoint() == "" {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout/2)
 	defer cancel()
 	var more map[string]any
@@ -181,17 +203,22 @@ func (c *Config) addUserInfo(ctx context.Context, found *oidc.Provider, grant *o
 	switch {
 	case err != nil && (strings.HasPrefix(err.Error(), "401 ") || strings.HasPrefix(err.Error(), "403 ")):
 		return nil // the endpoint is closed to this client, so the ID token is all there is
-	case err != nil && !needsVerified && c.GroupsOptional != nil && c.GroupsOptional():
+	case err != nil && !needsIdentity && c.GroupsOptional != nil && c.GroupsOptional():
 		return nil
 	case err != nil:
 		return fmt.Errorf("%w: UserInfo: %.300v", signon.ErrProvider, err.Error())
 	case claims["sub"] != info.Subject:
 		return errors.New("the provider's UserInfo is about another subject than the ID token")
 	}
+
+	if needsName {
+		claims[c.UsernameClaim] = more[c.UsernameClaim]
+	}
 	if needsGroups {
 		claims[c.GroupsClaim] = claimAt(more, c.GroupsClaim)
 	}
-	if needsVerified && claims["email"] == info.Email {
+	// email_verified describes only the address that came with it.
+	if needsIdentity && claims["email"] == info.Email {
 		claims["email_verified"] = more["email_verified"]
 	}
 	return nil
@@ -218,7 +245,8 @@ func (c *Config) principal(claims map[string]any) (who access.Principal, err err
 	who.Name, _ = claims[c.UsernameClaim].(string)
 	switch verified := claims["email_verified"]; {
 	case !validName(who.Name):
-		return who, fmt.Errorf("the ID token's claim %q is missing or not valid (allowed: text of 1 to %d bytes without '*')", c.UsernameClaim, maxName)
+		return who, fmt.Errorf("the identity provider's claim %q is missing or not valid (allowed: text of 1 to %d bytes without '*'); "+
+			"see the masters' --oidc-username-claim and --oidc-scopes", c.UsernameClaim, maxName)
 	case c.UsernameClaim != "email" || !strings.Contains(who.Name, "@"):
 		who.Name = Prefix + who.Name
 	case verified == nil && !c.TrustEmail:

@@ -31,4 +31,5 @@ type Provider interface {
 	Start(ctx context.Context, verifier, redirect string) (address, state string, err error)
 	Finish(ctx context.Context, verifier, redirect, code string) (access.Principal, error)
 	Verify(ctx context.Context, idToken string) (access.Principal, error)
+	GroupsAdvice() string
 }
