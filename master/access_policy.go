@@ -188,7 +188,8 @@ func needsTenantLevel(p *access.Policy) bool {
 }
 
 func (m *Master) accessSource() masterhttp.AccessSource {
-	s := masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review, Defaults: m.defaultsOf, Kinds: m.kindsOf}
+	s := masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review, Defaults: m.defaultsOf, Kinds: m.kindsOf,
+		Lockout: m.lockoutBy}
 	switch {
 	case !m.verifiesClients():
 		s.Warning = "the masters ask for no certificates, so whoever can connect, except a task on their host, can pose as a master and bypass the policy"

@@ -29,9 +29,12 @@ func (c *consoleState) mount(m *Master, console Console, api http.Handler) http.
 	c.server = console.Attach(m.consoleSource())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		browser := r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
-		if path := r.URL.Path; path == "/ui" || strings.HasPrefix(path, "/ui/") || path == "/" && browser {
+		switch path := r.URL.Path; {
+		case path == "/ui", strings.HasPrefix(path, "/ui/"), path == "/" && browser:
 			c.server.ServeHTTP(w, r)
-		} else {
+		case path == "/" && r.Method == http.MethodGet:
+			http.Error(w, "404 page not found; a browser is led from here to the web console at /ui/", http.StatusNotFound)
+		default:
 			api.ServeHTTP(w, r)
 		}
 	})
@@ -80,6 +83,6 @@ func (m *Master) consoleSource() host.Source {
 		Drain: m.Drain, Reactivate: m.Reactivate,
 		NewSignIn: m.credentials.NewSignIn, RedeemSignIn: m.credentials.RedeemSignIn, EndSignIn: m.credentials.EndSignIn,
 		OpenTunnel: m.tunnels.dialForConsole, APIURL: m.apiURL, TLSDomain: m.cfg.TLSDomain,
-		SSO: m.consoleSSO(), TLS: m.cfg.TLS, Version: m.cfg.Version,
+		ExplainNoRule: m.explainNoRule, SSO: m.consoleSSO(), TLS: m.cfg.TLS, Version: m.cfg.Version,
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/meros-project/meros/master/internal/credentials"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
-	"github.com/meros-project/meros/offer/access/pki"
 )
 
 // OIDC configures single sign-on with an OpenID Connect provider, for `meros login --sso` and the
@@ -147,10 +146,11 @@ func (s *singleSignOn) start(r *http.Request, verifier, redirect string) (addres
 
 // login exchanges the provider's proof of identity for a short-lived credential of the cluster.
 // Nothing asks the provider afterwards.
-func (s *singleSignOn) login(r *http.Request, in masterhttp.SSOLogin) (token pki.Token, err error) {
+func (s *singleSignOn) login(r *http.Request, in masterhttp.SSOLogin) (grant masterhttp.SSOGrant, err error) {
 	if err := checkSSORequest(r); err != nil {
-		return token, err
+		return grant, err
 	}
+
 	var who access.Principal
 	if in.IDToken != "" {
 		who, err = s.provider.Verify(r.Context(), in.IDToken)
@@ -161,13 +161,23 @@ func (s *singleSignOn) login(r *http.Request, in masterhttp.SSOLogin) (token pki
 		if !errors.Is(err, signon.ErrProvider) {
 			access.Log(s.m.access.checker.Context(r.Context(), access.Principal{}, r.RemoteAddr, "single sign-on"), "", access.Object{}, access.Unauthenticated)
 		}
-		return token, ssoError(err)
+		return grant, ssoError(err)
 	}
-	if token, err = s.m.credentials.IssueForSSO(r.Context(), who, s.lifetime, in.Certificate); err == nil {
-		who.Credential = credentials.TokenPrefix + token.ID
-		access.Log(s.m.access.checker.Context(r.Context(), who, r.RemoteAddr, "single sign-on"), "", access.Object{}, access.Allowed)
+
+	if grant.Token, err = s.m.credentials.IssueForSSO(r.Context(), who, s.lifetime, in.Certificate); err != nil {
+		return grant, err
 	}
-	return token, err
+	who.Credential = credentials.TokenPrefix + grant.ID
+	access.Log(s.m.access.checker.Context(r.Context(), who, r.RemoteAddr, "single sign-on"), "", access.Object{}, access.Allowed)
+
+	if unnamed := s.m.explainNoRule(who); unnamed != "" {
+		grant.Warnings = append(grant.Warnings, unnamed)
+	}
+	if advice := s.provider.GroupsAdvice(); advice != "" && len(who.Groups) == 0 {
+		grant.Warnings = append(grant.Warnings, advice)
+		s.m.log.Warn("a user signed in without groups", "principal", who.Name, "advice", advice)
+	}
+	return grant, nil
 }
 
 // consoleSSO returns nil without Config.OIDC.
@@ -176,8 +186,9 @@ func (m *Master) consoleSSO() *host.SSO {
 	if s == nil {
 		return nil
 	}
-	return &host.SSO{Start: s.start, Finish: func(r *http.Request, verifier, redirect, code string) (string, time.Time, error) {
-		token, err := s.login(r, masterhttp.SSOLogin{Verifier: verifier, Redirect: redirect, Code: code})
-		return token.Token, token.Expires, err
-	}}
+	finish := func(r *http.Request, verifier, redirect, code string) (string, time.Time, error) {
+		grant, err := s.login(r, masterhttp.SSOLogin{Verifier: verifier, Redirect: redirect, Code: code})
+		return grant.Token.Token, grant.Expires, err
+	}
+	return &host.SSO{Start: s.start, Finish: finish, GroupsAdvice: s.provider.GroupsAdvice}
 }

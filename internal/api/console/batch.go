@@ -193,6 +193,7 @@ type batchPage struct {
 type stateTile struct {
 	Badge   badge
 	Count   int
+	Nested  int // members and children that Count leaves out
 	Link    string
 	Current bool
 }
@@ -238,10 +239,8 @@ func (p *batchPage) fill() (err error) {
 	if p.List, err = a.list(s); err != nil {
 		return err
 	}
-	all := s.tally(a.q.seesJob)
-	p.States = []stateTile{{badge{Text: "All"}, all.Total(), s.link("batch", "state", ""), s.State == ""}}
-	for _, state := range job.States() {
-		p.States = append(p.States, stateTile{jobBadge(state), all[state], s.link("batch", "state", string(state)), s.State == state})
+	if err := p.addStates(); err != nil {
+		return err
 	}
 	p.addNames()
 	p.AllNames, p.OtherDepth = s.link("batch", "name", ""), s.link("batch", "nested", "true")
@@ -260,6 +259,37 @@ func (p *batchPage) fill() (err error) {
 		}
 	}
 	return p.addPeriodics()
+}
+
+// addStates counts the selected jobs by state. Members and children are counted apart, or the tiles
+// would say that nothing waits beside an array whose members do.
+func (p *batchPage) addStates() error {
+	listed := p.tally(p.q.seesJob)
+	withNested := listed
+	if p.filter.TopLevel && listed.Total() > 0 {
+		deep := *p.selection
+		deep.filter.TopLevel = false
+		counts, err := p.client.Count(p.q.Context(), deep.filter)
+		if err != nil {
+			return err
+		}
+		deep.counts = counts
+		withNested = deep.tally(p.q.seesJob)
+	}
+
+	add := func(b badge, state job.State, shown, all int) {
+		tile := stateTile{Badge: b, Count: shown, Nested: max(all-shown, 0), Current: p.State == state}
+		tile.Link = p.link("batch", "state", string(state))
+		if tile.Count == 0 && tile.Nested > 0 {
+			tile.Link = p.link("batch", "state", string(state), "nested", "true")
+		}
+		p.States = append(p.States, tile)
+	}
+	add(badge{Text: "All"}, "", listed.Total(), withNested.Total())
+	for _, state := range job.States() {
+		add(jobBadge(state), state, listed[state], withNested[state])
+	}
+	return nil
 }
 
 // addNames lists the names with the most jobs, in the order of the alphabet, so that rows stay in place.

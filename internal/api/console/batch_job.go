@@ -101,10 +101,11 @@ func (p *batchJobPage) addChildren(state job.State) (err error) {
 	if family.Total() == 0 {
 		return nil
 	}
-	p.ChildStates = []stateTile{{badge{Text: "All"}, family.Total(), p.Job.Link, state == ""}}
+	p.ChildStates = []stateTile{{Badge: badge{Text: "All"}, Count: family.Total(), Link: p.Job.Link, Current: state == ""}}
 	for _, s := range job.States() {
 		if family[s] > 0 || s == state {
-			p.ChildStates = append(p.ChildStates, stateTile{jobBadge(s), family[s], p.Job.Link + "&state=" + string(s), s == state})
+			tile := stateTile{Badge: jobBadge(s), Count: family[s], Link: p.Job.Link + "&state=" + string(s), Current: s == state}
+			p.ChildStates = append(p.ChildStates, tile)
 		}
 	}
 	s := &selection{State: state, filter: job.Filter{Parent: p.Job.ID}, params: url.Values{"parent": {p.Job.ID}}}

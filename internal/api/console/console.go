@@ -101,10 +101,10 @@ func pages() []page {
 		{"task", "task", "Tasks", buildTask},
 		{"services", "services", "Services", buildServices},
 		{"service", "service", "Services", buildService},
-		{"jobs", "jobs", "Jobs", buildJobs},
-		{"job", "job", "Jobs", buildJob},
-		{"batch", "batch", "Batch", buildBatch},
-		{"batchjob", "batchjob", "Batch", buildBatchJob},
+		{"jobs", "jobs", "Cron jobs", buildJobs},
+		{"job", "job", "Cron jobs", buildJob},
+		{"batch", "batch", "Batch jobs", buildBatch},
+		{"batchjob", "batchjob", "Batch jobs", buildBatchJob},
 		{"usage", "usage", "Usage", buildUsage},
 		{"{other}", "problem", "", func(q *request) (any, error) {
 			return nil, failf(http.StatusNotFound, "The console has no page %.80q.", q.PathValue("other"))

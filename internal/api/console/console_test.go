@@ -190,8 +190,9 @@ func TestRequests(t *testing.T) {
 
 	answer, _ = r.with("Accept", "text/html").do(http.MethodGet, "/", "")
 	require.Equal(t, "ui/", answer.Header.Get("Location"))
-	answer, _ = r.do(http.MethodGet, "/", "")
+	answer, html = r.do(http.MethodGet, "/", "")
 	require.Equal(t, http.StatusNotFound, answer.StatusCode, "only browsers are sent to the console")
+	require.Contains(t, html, "/ui/")
 
 	// A form on another site can send this type without asking first.
 	answer, _ = r.with("Content-Type", "text/plain").do(http.MethodPost, "/ui/drain?id=s-1", "")

@@ -18,7 +18,7 @@ import (
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"link": link, "clip": clip, "count": count, "plural": plural, "amount": amount, "amounts": amounts, "size": size,
-		"list": func(items ...any) []any { return items }, "quote": shellQuote,
+		"list": func(items ...any) []any { return items }, "quote": shellQuote, "cpus": cpus,
 		"ago":   func(t time.Time) template.HTML { return timeElement(t, "") },
 		"clock": func(t time.Time) template.HTML { return timeElement(t, ` class="clock"`) },
 		"badge": func(tone, text string) template.HTML { return badge{tone, text}.HTML() },
@@ -175,6 +175,14 @@ func amount(kind string, n resource.Scalar) string {
 		return byteSize(n.Float() * (1 << 20))
 	}
 	return decimal(n.Float())
+}
+
+// cpus writes a number of processors with its unit.
+func cpus(n float64) string {
+	if text := decimal(n); text != "1" {
+		return text + " cpus"
+	}
+	return "1 cpu"
 }
 
 // amounts writes quantities as in "2 cpus, 4 GiB mem".

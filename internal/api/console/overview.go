@@ -20,7 +20,8 @@ const (
 )
 
 type overview struct {
-	Whole      bool // the reader may see the cluster, and not only frameworks
+	Whole      bool     // the reader may see the cluster, and not only frameworks
+	NoAccess   []string // why the reader sees nothing
 	Troubles   []trouble
 	Recent     []trouble // past events
 	Slaves     int
@@ -55,6 +56,8 @@ func buildOverview(q *request) (any, error) {
 	if o.Whole {
 		o.addMasters(q)
 		o.addSlaves(q)
+	} else if o.NoAccess = q.explainNoAccess(); o.NoAccess != nil {
+		return o, nil
 	}
 	o.addProblems(q)
 	o.addWork(q)
@@ -63,6 +66,24 @@ func buildOverview(q *request) (any, error) {
 		return !strings.HasSuffix(e.Name, " admitted") // "registered" or "subscribed" follows at once
 	})
 	return o, nil
+}
+
+// explainNoAccess returns nil unless the policy has no rule for the reader.
+func (q *request) explainNoAccess() []string {
+	reader, _ := access.PrincipalFrom(q.Context())
+	unnamed := q.s.src.ExplainNoRule(reader)
+	if unnamed == "" {
+		return nil
+	}
+
+	sentences := []string{sentence(unnamed)}
+	fromProvider := strings.Contains(reader.Name, "@") || strings.HasPrefix(reader.Name, "sso:")
+	if sso := q.s.src.SSO; sso != nil && fromProvider && len(reader.Groups) == 0 {
+		if advice := sso.GroupsAdvice(); advice != "" {
+			sentences = append(sentences, capital(advice))
+		}
+	}
+	return sentences
 }
 
 func (o *overview) addMasters(q *request) {
@@ -158,6 +179,9 @@ func (q *request) events(most int, keep func(*host.Event) bool) []eventRow {
 			row.Subject, row.Link = q.frameworkName(e.Framework), link("tasks", "framework", e.Framework)
 		case e.Slave != "":
 			row.Subject, row.Link = q.hostname(e.Slave), link("slave", "id", e.Slave)
+		}
+		if e.Name == "plan expired" { // its text is a demand's ID
+			row.Text = demandName(offer.DemandID(e.Text))
 		}
 		if strings.EqualFold(row.Text, row.Subject) {
 			row.Text = ""

@@ -25,12 +25,17 @@ type queuePage struct {
 
 type demandRow struct {
 	*mastercore.QueuedDemand
+	Name            string
+	Rank            int // among the reader's demands, from 1; zero if it is not queued
 	Badge           badge
 	Reason          string
 	Advice, Command string
 	Blockers        []offer.Victim
 	MoreBlockers    int
 }
+
+// Ahead is the number of tasks in the whole cluster that come before the demand's next one.
+func (r demandRow) Ahead() int { return r.Position - 1 }
 
 // demands returns the queue as far as the reader may see it.
 func (q *request) demands() []*mastercore.QueuedDemand {
@@ -55,6 +60,7 @@ func buildQueue(q *request) (any, error) {
 	}
 	p, words, all := &queuePage{Search: q.param("q"), State: state}, q.search(), q.demands()
 	p.Timeline = q.timeline(all)
+	ranks := rankDemands(all)
 	all = slices.DeleteFunc(all, func(d *mastercore.QueuedDemand) bool {
 		return state != "" && d.State.String() != state || !words.matches(string(d.ID), d.FrameworkName, d.Role)
 	})
@@ -62,15 +68,33 @@ func buildQueue(q *request) (any, error) {
 		return nil, err
 	}
 	for _, d := range all {
-		p.Demands = append(p.Demands, q.demandRow(d))
+		row := q.demandRow(d)
+		row.Rank = ranks[d]
+		p.Demands = append(p.Demands, row)
 	}
 	return p, nil
 }
 
+// rankDemands numbers the queued demands. Their positions count tasks, and would leave gaps.
+func rankDemands(inOrder []*mastercore.QueuedDemand) map[*mastercore.QueuedDemand]int {
+	ranks := map[*mastercore.QueuedDemand]int{}
+	for _, d := range inOrder {
+		if d.Position > 0 {
+			ranks[d] = len(ranks) + 1
+		}
+	}
+	return ranks
+}
+
+// demandName leaves out the suffix with which a launcher tells its demands apart.
+func demandName(id offer.DemandID) string {
+	return cmp.Or(string(mastercore.FirstTaskOf(id)), string(id))
+}
+
 func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {
 	tones := map[offer.DemandState]string{offer.DemandWaiting: warn, offer.DemandGranted: good, offer.DemandInfeasible: bad}
-	row := demandRow{QueuedDemand: d, Badge: badge{cmp.Or(tones[d.State], busy), capital(d.State.String())}}
-	// The position and the planned start are shown beside the sentence, and amounts get their units.
+	row := demandRow{QueuedDemand: d, Name: demandName(d.ID), Badge: badge{cmp.Or(tones[d.State], busy), capital(d.State.String())}}
+	// The rank and the planned start are shown beside the sentence, and amounts get their units.
 	row.Reason = sentence("it " + strings.NewReplacer(
 		fmt.Sprintf("is number %d in the queue and ", d.Position), "", " and starts by "+d.Start.Format(time.RFC3339), "",
 		"lacks "+d.Lacks.String(), "lacks "+amounts(d.Lacks), "("+d.TooLarge.String()+")", "("+amounts(d.TooLarge)+")").Replace(d.Message))

@@ -28,7 +28,7 @@ func parseTemplates() map[string]*template.Template {
 type frame struct {
 	Title, Cluster, Version string
 	Section                 string
-	Sections                []section
+	Groups                  []sectionGroup
 	Principal               string
 	Session                 bool // the reader came by a sign-in link
 	Static                  bool // there is nothing to follow
@@ -37,11 +37,6 @@ type frame struct {
 
 	status   int
 	template string
-}
-
-type section struct {
-	Name, Link, Icon string
-	Key              int
 }
 
 // build makes the frame of a page, or of the error that prevents it.
@@ -55,7 +50,7 @@ func (s *Server) build(r *http.Request, p page, refresh bool) (*frame, *request)
 		f.Data, err = p.build(q)
 	}
 	if err != nil {
-		f = problem(err)
+		f = s.problem(r, err)
 	}
 	f.Title, f.Section, f.Version = cmp.Or(f.Title, q.title, p.section), p.section, s.src.Version
 	if f.status == http.StatusUnauthorized {
@@ -67,28 +62,15 @@ func (s *Server) build(r *http.Request, p page, refresh bool) (*frame, *request)
 		id := string(q.snap.figures.Cluster)
 		f.Cluster = id[:max(strings.LastIndexByte(id, '-'), 0)]
 	}
-	whole := q.seesCluster()
-	for _, entry := range sections() {
-		if whole || entry.Name != "Roles" && entry.Name != "Slaves" && entry.Name != "Usage" {
-			f.Sections = append(f.Sections, entry)
-		}
-	}
+	f.Groups = navigation(q.seesCluster())
 	return f, q
 }
 
-// sections returns the navigation, in the order of pages. The keys 1 to 9 and 0 lead to the sections.
-func sections() (all []section) {
-	for _, p := range pages() {
-		if p.section != "" && (len(all) == 0 || all[len(all)-1].Name != p.section) {
-			all = append(all, section{Name: p.section, Link: strings.Replace(p.pattern, "{$}", "./", 1),
-				Icon: strings.ToLower(p.section), Key: (len(all) + 1) % 10})
-		}
+func (s *Server) problem(r *http.Request, err error) *frame {
+	why := problemPage{failure: failureOf(err)}
+	if s.src.SSO != nil {
+		why.SSO = link("sso", "to", pageAskedFor(r))
 	}
-	return all
-}
-
-func problem(err error) *frame {
-	why := failureOf(err)
 	titles := map[int]string{http.StatusUnauthorized: "Sign in", http.StatusForbidden: "Not allowed", http.StatusNotFound: "Not found",
 		http.StatusBadRequest: "Bad address", http.StatusServiceUnavailable: "Not available"}
 	return &frame{status: why.Status, template: "problem", Data: why, Title: cmp.Or(titles[why.Status], "Something failed"),
@@ -98,15 +80,12 @@ func problem(err error) *frame {
 // A problemPage is the data of the template "problem".
 type problemPage struct {
 	*failure
-	SSO bool // the master has single sign-on
+	SSO string // the address that starts a single sign-on; empty if the master has none
 }
 
 // render executes the whole "document" or only its live part, "app".
 func (s *Server) render(out *bytes.Buffer, f *frame, part string) (string, error) {
 	out.Reset()
-	if why, ok := f.Data.(*failure); ok {
-		f.Data = problemPage{why, s.src.SSO != nil}
-	}
 	err := s.templates()[f.template].ExecuteTemplate(out, part, f)
 	return printable(out.String()), err
 }

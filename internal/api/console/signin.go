@@ -67,7 +67,7 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		replyError(w, err)
 		return
 	}
-	f := problem(err)
+	f := s.problem(r, err)
 	f.Static = f.Static || r.URL.Path == "/ui/signin" // a stream would try the code again
 	s.writeDocument(w, f)
 }

@@ -1,16 +1,19 @@
 package console
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/offer"
 )
 
-// ssoCookie holds a sign-in that is in progress: its state, its PKCE verifier and its redirect URI.
+// ssoCookie holds a sign-in that is in progress: its state, its PKCE verifier, its redirect URI and
+// the page to return to.
 const ssoCookie = "meros_sso"
 
 // serveSSO sends a browser to the identity provider, and signs it in when it returns.
@@ -20,10 +23,7 @@ func (s *Server) serveSSO(w http.ResponseWriter, r *http.Request) {
 		s.startSSO(w, r)
 		return
 	}
-	var begun url.Values
-	if c, err := r.Cookie(ssoCookie); err == nil {
-		begun, _ = url.ParseQuery(c.Value)
-	}
+	begun := begunSSO(r)
 	if begun.Get("state") == "" || begun.Get("state") != query.Get("state") {
 		s.refuse(w, r, failf(http.StatusUnauthorized, "This sign-in has expired, or began in another browser."))
 		return
@@ -43,7 +43,38 @@ func (s *Server) serveSSO(w http.ResponseWriter, r *http.Request) {
 	}
 	s.setHeaders(w, r)
 	s.setSession(w, token, expires)
-	redirect(w, "./")
+	redirect(w, cmp.Or(pageAskedFor(r), "./"))
+}
+
+func begunSSO(r *http.Request) (begun url.Values) {
+	if c, err := r.Cookie(ssoCookie); err == nil {
+		begun, _ = url.ParseQuery(c.Value)
+	}
+	return begun
+}
+
+// maxReturnAddress keeps the cookie within the 4 KiB that browsers store.
+const maxReturnAddress = 1000
+
+// pageAskedFor returns the relative address at which a sign-in should end, for a request of a page or
+// of either step of the sign-in. It is empty for the overview, and for anything but a page of the console.
+func pageAskedFor(r *http.Request) string {
+	address := strings.TrimPrefix(r.URL.Path, "/ui/") + "?" + r.URL.RawQuery
+	switch query := r.URL.Query(); {
+	case r.URL.Path == "/ui/sso" && query.Has("state"):
+		address = begunSSO(r).Get("to")
+	case r.URL.Path == "/ui/sso":
+		address = query.Get("to")
+	}
+
+	name, rawQuery, _ := strings.Cut(address, "?")
+	isPage := slices.ContainsFunc(pages(), func(p page) bool { return p.pattern == name && p.name == name })
+	query, _ := url.ParseQuery(rawQuery) // what does not parse is left out
+	address = strings.TrimSuffix(name+"?"+query.Encode(), "?")
+	if !isPage || len(address) > maxReturnAddress {
+		return ""
+	}
+	return address
 }
 
 func (s *Server) startSSO(w http.ResponseWriter, r *http.Request) {
@@ -60,7 +91,8 @@ func (s *Server) startSSO(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.setHeaders(w, r)
-	s.setSSOCookie(w, url.Values{"state": {state}, "verifier": {verifier}, "redirect": {back}}.Encode(), 10*60)
+	begun := url.Values{"state": {state}, "verifier": {verifier}, "redirect": {back}, "to": {pageAskedFor(r)}}
+	s.setSSOCookie(w, begun.Encode(), 10*60)
 	redirect(w, address)
 }
 

@@ -207,7 +207,7 @@ func (p *taskPage) measure(q *request) {
 	}
 	p.UsageNote = "The slave measures them only with its cgroup isolator."
 	for _, c := range containers {
-		if c.Statistics == nil || c.Framework != t.Framework || c.Source != string(t.ID) && c.Source != string(t.Executor) {
+		if !c.Statistics.measured() || c.Framework != t.Framework || c.Source != string(t.ID) && c.Source != string(t.Executor) {
 			continue
 		}
 		readings := q.s.meters.add(string(t.Slave)+"/"+id+"/"+string(t.Framework)+"/"+c.Source, q.now, *c.Statistics)
@@ -255,6 +255,9 @@ type reading struct {
 	Reclaimable float64 `json:"mem_reclaimable_bytes"` // zero from an older slave
 	MemoryLimit float64 `json:"mem_limit_bytes"`
 }
+
+// measured is false for the zeros of a slave without the cgroup isolator.
+func (r *reading) measured() bool { return r != nil && r.User+r.System+r.Memory+r.RSS > 0 }
 
 // meters holds the recent readings of the tasks that were looked at last.
 type meters struct {

@@ -38,6 +38,11 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 	require.NoError(t, err)
 	ann := admin.with("Authorization", "Bearer "+token.Token)
 
+	token, err = m.CreateToken(t.Context(), pki.TokenSpec{Principal: "ben", Groups: []string{"guests"}})
+	require.NoError(t, err)
+	ben := admin.with("Authorization", "Bearer "+token.Token)
+	require.NotContains(t, ben.page("", http.StatusOK, "No rule of the policy names &#34;ben&#34; (groups: guests)"), "healthy")
+
 	ann.page("", http.StatusOK, "Running tasks</span><b>1<")
 	list := ann.page("tasks", http.StatusOK, "alpha_web")
 	ofMarathon := html.UnescapeString(regexp.MustCompile(`href="(tasks\?framework=[^"]*)"`).FindStringSubmatch(list)[1])
@@ -53,7 +58,7 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 	status, text := admin.post("/service/marathon/v2/pods", `{"id": "/alpha/pod", "containers": [
 		{"name": "a", "exec": {"command": {"shell": "true"}}, "resources": {"cpus": 999, "mem": 32}}]}`)
 	require.Equal(t, http.StatusCreated, status, text)
-	admin.page("queue", http.StatusOK, "3 demands")
+	require.NotRegexp(t, `#\w+</(span|a)>`, admin.page("queue", http.StatusOK, "3 demands"), "a demand's suffix is shown")
 	require.NotContains(t, ann.page("queue", http.StatusOK, "2 demands", "alpha_huge", "alpha_pod"), "omega")
 	require.NotContains(t, ann.page("", http.StatusOK, "Waiting demands</span><b>2<", "your tasks only"), "omega")
 

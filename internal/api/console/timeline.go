@@ -52,7 +52,7 @@ func (q *request) timeline(demands []*mastercore.QueuedDemand) *timeline {
 		if d.Position == 0 || len(planned) == timelineDemands {
 			break
 		}
-		planned = append(planned, timelineRow{Name: d.FrameworkName + " · " + string(d.ID), Link: link("queue", "q", d.ID), Demand: true,
+		planned = append(planned, timelineRow{Name: d.FrameworkName + " · " + demandName(d.ID), Link: link("queue", "q", d.ID), Demand: true,
 			start: d.Since, end: d.Start})
 		for _, v := range d.Victims {
 			blockers[taskKey{v.Framework, v.Task}] = true

@@ -12,7 +12,9 @@ import (
 type useCard struct {
 	Scope  string // whose tasks, if not all
 	Gauges []namedGauge
-	Notes  []string
+	// Note says in a few words what is missing, and Reasons say why.
+	Note    string
+	Reasons []string
 
 	tasks map[offer.TaskID]*top.Used
 }
@@ -21,7 +23,7 @@ type useCard struct {
 func (q *request) measureUse(query top.Query) useCard {
 	result, err := q.s.src.Top(q.Context(), query)
 	if err != nil {
-		return useCard{Notes: []string{failureOf(err).Message}}
+		return useCard{Note: failureOf(err).Message}
 	}
 	q.waited += result.Waited
 	card := useCard{tasks: map[offer.TaskID]*top.Used{}}
@@ -32,11 +34,16 @@ func (q *request) measureUse(query top.Query) useCard {
 		card.tasks[row.Task] = row.Used
 	}
 	for _, warning := range result.Warnings() {
-		card.Notes = append(card.Notes, sentence(warning))
+		card.Reasons = append(card.Reasons, sentence(warning))
 	}
 	total := result.Total
-	if total.Unmeasured > 0 {
-		card.Notes = append(card.Notes, fmt.Sprintf("No measurement of %d of %s.", total.Unmeasured, plural(int(total.Tasks), "task")))
+	switch {
+	case total.Unmeasured > 0 && total.Unmeasured == total.Tasks:
+		card.Note = "No task is measured."
+	case total.Unmeasured > 0:
+		card.Note = fmt.Sprintf("No measurement of %d of %s.", total.Unmeasured, plural(int(total.Tasks), "task"))
+	case len(card.Reasons) > 0:
+		card.Note = "Some tasks are not measured."
 	}
 	if total.Used != nil && total.Requested != (top.Amounts{}) {
 		card.Gauges = useGauges(total.Used, total.Requested)
@@ -65,7 +72,7 @@ func (c useCard) Of(task string) string {
 	if u == nil {
 		return ""
 	}
-	text := decimal(u.CPUs) + " cpus, " + byteSize(float64(u.Memory)) + " mem"
+	text := cpus(u.CPUs) + ", " + byteSize(float64(u.Memory)) + " mem"
 	if u.Throttled > 0 {
 		text += fmt.Sprintf(", %.0f%% throttled", 100*u.Throttled)
 	}

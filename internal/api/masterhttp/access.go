@@ -33,6 +33,8 @@ type AccessSource struct {
 	Defaults func(p access.Principal, account string) (role, user string)
 	// Kinds returns the kinds of objects that a principal's rules name. It may be nil.
 	Kinds func(p access.Principal) []string
+	// Lockout says which connections a policy would close. It may be nil.
+	Lockout func(ctx context.Context, p *access.Policy) Lockout
 }
 
 // PolicyPath is where the policy is read and written.
@@ -50,15 +52,17 @@ func (h *handler) accessRoutes() []route {
 	}
 }
 
-func (h *handler) policy(w http.ResponseWriter, r *http.Request) {
+func (h *handler) policy(w http.ResponseWriter, r *http.Request) { h.replyPolicy(w, r, nil) }
+
+// replyPolicy answers with the policy, and adds its own probable mistakes to the given ones.
+func (h *handler) replyPolicy(w http.ResponseWriter, r *http.Request, mistakes []string) {
 	p, version, err := h.s.Access.Policy()
 	if err != nil {
 		fail(w, statusOf(err), err)
 		return
 	}
-	var mistakes []string
 	if p != nil {
-		mistakes = p.Warnings(h.resourceNames(r.Context()))
+		mistakes = append(mistakes, p.Warnings(h.resourceNames(r.Context()))...)
 		mistakes = append(mistakes, h.diskLimitWarnings(r.Context(), p)...)
 	}
 	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, version))
@@ -119,6 +123,16 @@ func (h *handler) setPolicy(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
+	var lockout Lockout
+	if p != nil && h.s.Access.Lockout != nil {
+		lockout = h.s.Access.Lockout(r.Context(), p)
+	}
+	if r.URL.Query().Has(KeepSlaves) && lockout.hitsEverySlave() {
+		fail(w, http.StatusConflict, lockout.refusal())
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
 	if err := h.s.Access.SetPolicy(ctx, p, version); err != nil {
@@ -128,7 +142,7 @@ func (h *handler) setPolicy(w http.ResponseWriter, r *http.Request) {
 	if _, now, err := h.s.Access.Policy(); err == nil {
 		access.Annotate(r.Context(), "version", strconv.FormatUint(now, 10))
 	}
-	h.policy(w, r)
+	h.replyPolicy(w, r, lockout.warnings())
 }
 
 func (h *handler) review(w http.ResponseWriter, r *http.Request) {

@@ -20,7 +20,14 @@ const (
 // error that is no *offer.Refusal is the identity provider's fault.
 type SSOSource struct {
 	Start func(r *http.Request, verifier, redirect string) (address, state string, err error)
-	Login func(*http.Request, SSOLogin) (pki.Token, error)
+	Login func(*http.Request, SSOLogin) (SSOGrant, error)
+}
+
+// An SSOGrant is the answer to a login.
+type SSOGrant struct {
+	pki.Token
+	// Warnings say why the credential may allow less than its holder expects.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // An SSOLogin is the body of both routes. A login has either an ID token or the other three strings.
@@ -65,8 +72,8 @@ func (h *handler) ssoStart(w http.ResponseWriter, r *http.Request) {
 
 func (h *handler) ssoLogin(w http.ResponseWriter, r *http.Request) {
 	if in, ok := h.readSSO(w, r); ok {
-		token, err := h.s.SSO.Login(r, in)
-		answerSSO(w, token, err)
+		grant, err := h.s.SSO.Login(r, in)
+		answerSSO(w, grant, err)
 	}
 }
 

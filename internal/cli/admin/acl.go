@@ -130,6 +130,7 @@ func ParsePolicy(text []byte) (*access.Policy, error) {
 
 func newACLSet() *cobra.Command {
 	var mode string
+	var force bool
 	cmd := cmdutil.ClientCommand("set FILE", "Replace the policy with a file in YAML or JSON; - reads standard input", func(cmd *cobra.Command, c *client.Client, args []string) error {
 		if mode = strings.ToLower(mode); !slices.Contains([]access.Mode{"", access.Enforce, access.AuditOnly}, access.Mode(mode)) {
 			return cmdutil.BadFlag("mode", mode, "must be enforce or audit")
@@ -142,8 +143,8 @@ func newACLSet() *cobra.Command {
 		if err := keepLocalAccess(cmd, c, p); err != nil {
 			return err
 		}
-		var got policyAnswer
-		if err := c.Do(cmd.Context(), http.MethodPut, masterhttp.PolicyPath, p, &got); err != nil {
+		got, err := putPolicy(cmd, c, p, force)
+		if err != nil {
 			return err
 		}
 		if got.Warning != "" {
@@ -157,7 +158,20 @@ func newACLSet() *cobra.Command {
 	})
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().StringVar(&mode, "mode", "", "`enforce` the policy, or audit: only log what it would deny; by default the file's mode")
+	cmd.Flags().BoolVar(&force, "force", false, "set the policy even if it locks out every connected slave")
 	return cmd
+}
+
+func putPolicy(cmd *cobra.Command, c *client.Client, p *access.Policy, force bool) (got policyAnswer, err error) {
+	path := masterhttp.PolicyPath
+	if !force {
+		path += "?" + masterhttp.KeepSlaves + "=true"
+	}
+	err = c.Do(cmd.Context(), http.MethodPut, path, p, &got)
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Reason == offer.ReasonConditionFailed {
+		err = fmt.Errorf("%w. The file replaces the whole policy: add your rules to the output of meros acl show, or pass --force", err)
+	}
+	return got, err
 }
 
 func newACLRemove() *cobra.Command {

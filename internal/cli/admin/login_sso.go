@@ -8,11 +8,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,7 +21,6 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
-	"github.com/meros-project/meros/offer/access/pki"
 )
 
 // ssoWait is how long a person has to sign in at the provider.
@@ -46,17 +43,32 @@ func (f *ssoFlags) login(cmd *cobra.Command, name string) error {
 	if err := cmdutil.CheckContextName(cmp.Or(name, "default")); err != nil {
 		return err
 	}
+	back, err := listenForCallback(f.port)
+	if err != nil {
+		return err
+	}
+	err = f.loginWith(cmd, name, back)
+	back.finish(err)
+	return err
+}
+
+func (f *ssoFlags) loginWith(cmd *cobra.Command, name string, back *callback) error {
 	// Credentials from an earlier login may have expired.
 	m := &f.master
 	m.Anonymous, m.TLS.Cert, m.TLS.Key, m.TokenFile, m.Token = true, "", "", "", ""
-	var token pki.Token
+	var grant masterhttp.SSOGrant
 	err := m.With(func(c *client.Client) (err error) {
-		token, err = f.signIn(cmd, c)
+		grant, err = f.signIn(cmd, c, back)
 		return err
 	})
 	if err != nil {
 		return cmdutil.OrUpgrade(err)
 	}
+	for _, warning := range grant.Warnings {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s", warning)
+	}
+
+	token := grant.Token
 	if token.Kind == ca.KindJoin {
 		return login(cmd, token.Token, name, m.Given(cmd))
 	}
@@ -77,55 +89,35 @@ func (f *ssoFlags) login(cmd *cobra.Command, name string) error {
 }
 
 // signIn has a browser sign in at the provider, which sends it back to this process with a code.
-func (f *ssoFlags) signIn(cmd *cobra.Command, c *client.Client) (token pki.Token, err error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(int(f.port)))
-	if err != nil {
-		return token, cmdutil.BadFlag("sso-port", strconv.Itoa(int(f.port)), err.Error())
-	}
-	defer ln.Close()
-	in := masterhttp.SSOLogin{Verifier: rand.Text() + rand.Text(), Redirect: "http://" + ln.Addr().String() + "/callback", Certificate: true}
+func (f *ssoFlags) signIn(cmd *cobra.Command, c *client.Client, back *callback) (grant masterhttp.SSOGrant, err error) {
+	in := masterhttp.SSOLogin{Verifier: rand.Text() + rand.Text(), Redirect: back.url(), Certificate: true}
 	var begun struct{ URL, State string }
 	if err := c.Do(cmd.Context(), http.MethodPost, masterhttp.SSOStartPath, in, &begun); err != nil {
-		return token, err
+		return grant, err
 	}
 	if !strings.HasPrefix(begun.URL, "https://") && !strings.HasPrefix(begun.URL, "http://") {
-		return token, fmt.Errorf("the identity provider's address %.100q is not valid (allowed: an http or https URL)", begun.URL)
+		return grant, fmt.Errorf("the identity provider's address %.100q is not valid (allowed: an http or https URL)", begun.URL)
 	}
-	returned := make(chan url.Values, 1)
-	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/callback" || r.URL.Query().Get("state") != begun.State {
-			http.Error(w, "This is not the sign-in that meros login is waiting for.", http.StatusBadRequest)
-			return
-		}
-		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-		const text = "You can close this page and return to the terminal.\n"
-		w.Header().Set("Content-Length", strconv.Itoa(len(text)))
-		fmt.Fprint(w, text)
-		_ = http.NewResponseController(w).Flush()
-		select {
-		case returned <- r.URL.Query():
-		default:
-		}
-	})}
-	go func() { _ = server.Serve(ln) }() // until Close
-	defer server.Close()
+
+	returned := back.serve(begun.State)
 	cmdutil.PrintNotice(cmd.ErrOrStderr(), "sign in with a browser on this machine at:")
 	cmdutil.PrintLine(cmd.ErrOrStderr(), "%s", begun.URL)
 	if !f.noBrowser {
 		_ = openBrowser(begun.URL) // the address has been printed
 	}
+
 	ctx, cancel := context.WithTimeoutCause(cmd.Context(), ssoWait, fmt.Errorf("nobody signed in within %v", ssoWait))
 	defer cancel()
 	select {
 	case <-ctx.Done():
-		return token, context.Cause(ctx)
+		return grant, context.Cause(ctx)
 	case query := <-returned:
 		if in.Code = query.Get("code"); in.Code == "" {
-			return token, fmt.Errorf("the identity provider refused the sign-in: %.60q %.200q", query.Get("error"), query.Get("error_description"))
+			return grant, fmt.Errorf("the identity provider refused the sign-in: %.60q %.200q", query.Get("error"), query.Get("error_description"))
 		}
 	}
-	err = c.Do(cmd.Context(), http.MethodPost, masterhttp.SSOLoginPath, in, &token)
-	return token, err
+	err = c.Do(cmd.Context(), http.MethodPost, masterhttp.SSOLoginPath, in, &grant)
+	return grant, err
 }
 
 var notInContextName = regexp.MustCompile(`[^A-Za-z0-9._@-]`)

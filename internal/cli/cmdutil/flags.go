@@ -46,11 +46,15 @@ func (f *TLSFlags) Config() (*tls.Config, error) {
 		return nil, nil
 	}
 	if f.Credentials == nil {
-		var err error
-		if f.Credentials, err = f.Load(nil); err != nil {
+		loaded, err := f.Load(nil)
+		if err != nil {
 			return nil, err
 		}
-		remindToRenew(os.Stderr, f.Credentials, time.Now())
+		if err := checkLoginExpiry(loaded, time.Now()); err != nil {
+			return nil, err
+		}
+		remindToRenew(os.Stderr, loaded, time.Now())
+		f.Credentials = loaded
 	}
 	return f.Credentials.TLS(), nil
 }

@@ -57,6 +57,8 @@ type Source struct {
 	RedeemSignIn func(ctx context.Context, code string) (token string, expires time.Time, err error)
 	EndSignIn    func(ctx context.Context, token string) error
 
+	// ExplainNoRule tells a caller that no rule of the policy applies to it. It is empty if one does.
+	ExplainNoRule func(access.Principal) string
 	// SSO is nil unless the master has single sign-on.
 	SSO *SSO
 
@@ -76,6 +78,8 @@ type Source struct {
 type SSO struct {
 	Start  func(r *http.Request, verifier, redirect string) (address, state string, err error)
 	Finish func(r *http.Request, verifier, redirect, code string) (token string, expires time.Time, err error)
+	// GroupsAdvice says how to get groups from the provider. It may be empty.
+	GroupsAdvice func() string
 }
 
 // An Event is something that happened in the cluster. Fields that do not apply are empty.

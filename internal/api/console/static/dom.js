@@ -37,6 +37,7 @@ export function morph(old, next) {
     return;
   }
   if (old.hasAttribute("data-keep") && next.hasAttribute("data-keep")) return;
+  if (old instanceof HTMLDetailsElement) next.toggleAttribute("open", old.open); // the reader's choice
   for (const name of old.getAttributeNames()) {
     if (!next.hasAttribute(name)) old.removeAttribute(name);
   }
