@@ -4,7 +4,6 @@ package sso
 
 import (
 	"bufio"
-	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
@@ -12,12 +11,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,32 +27,21 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"github.com/zitadel/oidc/v3/example/server/exampleop"
-	"github.com/zitadel/oidc/v3/example/server/storage"
-	"github.com/zitadel/oidc/v3/pkg/oidc"
-	"github.com/zitadel/oidc/v3/pkg/op"
 
 	"github.com/meros-project/meros/internal/testutil/harness"
 )
 
-// The provider's example user.
-const username, password, email = "test-user2", "verysecure", "test-user2@zitadel.ch"
-
-// withGroups adds a claim of groups to the ID tokens of the provider's example storage.
-type withGroups struct{ *storage.Storage }
-
-func (s withGroups) SetUserinfoFromRequest(ctx context.Context, info *oidc.UserInfo, token op.IDTokenRequest, _ []string) error {
-	err := s.Storage.SetUserinfoFromRequest(ctx, info, token, []string{oidc.ScopeOpenID, oidc.ScopeEmail})
-	info.AppendClaims("groups", []string{"team-a", "admin"})
-	return err
-}
-
 type world struct {
 	t                   *testing.T
+	cluster             *harness.Cluster
 	dir, master, issuer string
+	callback            string      // the address at which meros login waits
 	down                atomic.Bool // the provider drops every connection
-	storage             withGroups
 	browser             *http.Client
+
+	// fillIn answers the provider's forms, and returns the last page.
+	fillIn  func(status int, page string) (int, string)
+	storage withGroups // of Zitadel
 }
 
 func (w *world) command(user string, args ...string) *exec.Cmd {
@@ -69,24 +55,21 @@ func (w *world) meros(user string, args ...string) string {
 	return harness.MustOutput(w.t, w.command(user, args...))
 }
 
-// start runs a provider that is down, and a master that uses it.
-func start(t *testing.T) *world {
+// start runs a provider, and a master that uses it and has further flags.
+func start(t *testing.T, newProvider func(*world) http.Handler, flags ...string) *world {
 	c := harness.New(t)
-	w := &world{t: t, dir: c.Dir, master: harness.Address(t)}
+	w := &world{t: t, cluster: c, dir: c.Dir, master: harness.Address(t), callback: harness.Address(t)}
 	require.NoError(t, harness.BuildMeros(t.Context(), c.Path("meros")))
 
 	server := httptest.NewUnstartedServer(nil)
 	w.issuer = "http://" + server.Listener.Addr().String() + "/"
-	client := storage.NativeClient("meros", "http://127.0.0.1/callback", "https://"+w.master+"/ui/sso")
-	w.storage = withGroups{storage.NewStorageWithClients(storage.NewUserStore(w.issuer), map[string]*storage.Client{"meros": client})}
-	provider := exampleop.SetupServer(w.issuer, w.storage, slog.New(slog.DiscardHandler), false)
+	provider := newProvider(w)
 	server.Config.Handler = http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if w.down.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		provider.ServeHTTP(rw, r)
 	})
-	w.down.Store(true)
 	server.Start()
 	t.Cleanup(server.Close)
 
@@ -95,6 +78,7 @@ func start(t *testing.T) *world {
 	require.NoError(t, json.Unmarshal([]byte(w.meros("admin", "init", "--work-dir", work, "--listen", w.master, "--json")), &tokens))
 	master := w.command("master", "master", "--work-dir", work, "--listen", w.master, "--oidc-issuer", w.issuer, "--oidc-client-id", "meros",
 		"--oidc-lifetime", "1h", "--audit-log", filepath.Join(w.dir, "audit.log"))
+	master.Args = append(master.Args, flags...)
 	c.MustStart(t, "master", harness.Local, master)
 	w.meros("admin", "login", tokens["admin_token"])
 	pem, roots := w.meros("admin", "ca", "pem"), x509.NewCertPool()
@@ -117,51 +101,86 @@ func (w *world) read(resp *http.Response, err error) (int, string) {
 // signIn follows an address to the provider's form, fills it in, and returns the last page.
 func (w *world) signIn(address string) (int, string) {
 	w.t.Helper()
-	_, form := w.read(w.browser.Get(address))
-	id := regexp.MustCompile(`name="id" value="([^"]+)"`).FindStringSubmatch(form)
-	require.NotNil(w.t, id, form)
-	return w.read(w.browser.PostForm(w.issuer+"login/username", url.Values{"id": {id[1]}, "username": {username}, "password": {password}}))
+	return w.fillIn(w.read(w.browser.Get(address)))
 }
 
 func (w *world) exchange(idToken string) (int, string) {
 	return w.read(w.browser.Post("https://"+w.master+"/access/sso/login", "application/json", strings.NewReader(fmt.Sprintf(`{"id_token": %q}`, idToken))))
 }
 
-// documentedLogin returns the arguments of the command in docs/sso.md, for this world.
-func (w *world) documentedLogin() []string {
+// documented returns the first group of a pattern in docs/sso.md.
+func (w *world) documented(pattern string) string {
 	page, err := os.ReadFile("../../../docs/sso.md")
 	require.NoError(w.t, err)
-	line := string(regexp.MustCompile("(?m)^meros login .*").Find(page))
+	found := regexp.MustCompile(pattern).FindSubmatch(page)
+	require.NotNil(w.t, found, pattern)
+	return string(found[1])
+}
+
+// documentedLogin returns the arguments of the command in docs/sso.md, for this world.
+func (w *world) documentedLogin() []string {
+	line := w.documented("(?m)^(meros login .*)")
 	return strings.Fields(strings.NewReplacer("10.0.0.1:5050", w.master, "ca.pem", filepath.Join(w.dir, "ca.pem")).Replace(line))[1:]
 }
 
-func (w *world) login(args ...string) string {
-	cmd := w.command("person", append(args, "--no-browser", "--sso-port", "0")...)
+// A loginResult is what meros login printed, and what the browser showed last.
+type loginResult struct {
+	stdout, stderr, page string
+	err                  error
+}
+
+// tryLogin runs meros login, and has browse open the address that it prints.
+func (w *world) tryLogin(browse func(address string) (int, string), args ...string) (r loginResult) {
+	_, port, _ := strings.Cut(w.callback, ":")
+	cmd := w.command("person", append(args, "--no-browser", "--sso-port", port)...)
 	var stdout strings.Builder
 	cmd.Stdout = &stdout
 	stderr, err := cmd.StderrPipe()
 	require.NoError(w.t, err)
 	require.NoError(w.t, cmd.Start())
-	var said []string
+
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
-		if said = append(said, lines.Text()); strings.HasPrefix(lines.Text(), w.issuer) {
-			w.signIn(lines.Text())
+		r.stderr += lines.Text() + "\n"
+		if strings.HasPrefix(lines.Text(), w.issuer) {
+			_, r.page = browse(lines.Text())
 		}
 	}
-	require.NoError(w.t, cmd.Wait(), "%q", said)
-	return stdout.String()
+	r.err = cmd.Wait()
+	r.stdout = stdout.String()
+	return r
+}
+
+func (w *world) login(args ...string) loginResult {
+	w.t.Helper()
+	r := w.tryLogin(w.signIn, args...)
+	require.NoError(w.t, r.err, r.stderr)
+	return r
+}
+
+// fails returns the output of a command that must fail.
+func (w *world) fails(user string, args ...string) string {
+	w.t.Helper()
+	out, err := w.command(user, args...).CombinedOutput()
+	require.Error(w.t, err, "%s", out)
+	return string(out)
 }
 
 func TestSingleSignOn(t *testing.T) {
-	w := start(t)
-	w.meros("admin", "tenant", "add", "team-a", "--principal", "group:sso:team-a")
-	out, err := w.command("person", w.documentedLogin()...).CombinedOutput()
-	require.Error(t, err)
-	require.Contains(t, string(out), "the identity provider does not answer")
-	w.down.Store(false)
+	t.Run("Zitadel", func(t *testing.T) {
+		w := start(t, zitadel)
+		w.checkIDTokens()
+		w.checkSignOn()
+	})
+	t.Run("oidc-provider", func(t *testing.T) { start(t, oidcProvider, "--oidc-scopes", "email,profile,groups").checkSignOn() })
+}
 
-	w.login(w.documentedLogin()...)
-	printed := w.login("login", "--sso", "--json") // with the context
+func (w *world) checkSignOn() {
+	t := w.t
+	w.meros("admin", "tenant", "add", "team-a", "--principal", "group:sso:team-a")
+	first := w.login(w.documentedLogin()...)
+	assert.NotContains(t, first.stderr, "warning")
+	assert.Contains(t, first.page, "You are signed in")
+	printed := w.login("login", "--sso", "--json").stdout // with the context
 	var result map[string]string
 	require.NoError(t, json.Unmarshal([]byte(printed), &result))
 	assert.Equal(t, email, result["principal"])
@@ -176,9 +195,7 @@ func TestSingleSignOn(t *testing.T) {
 	assert.ElementsMatch(t, []string{"sso:admin", "sso:team-a"}, me.Groups)
 	assert.WithinDuration(t, time.Now().Add(time.Hour), me.Expires, 5*time.Minute)
 	for want, args := range map[string][]string{"cannot be renewed": {"ca", "renew"}, "is not allowed token.manage": {"token"}} {
-		out, err := w.command("person", args...).CombinedOutput()
-		assert.Error(t, err)
-		assert.Contains(t, string(out), want)
+		assert.Contains(t, w.fails("person", args...), want)
 	}
 
 	console := "https://" + w.master + "/ui/"
@@ -190,8 +207,7 @@ func TestSingleSignOn(t *testing.T) {
 	status, page = w.signIn(console + "sso")
 	assert.Equal(t, http.StatusOK, status)
 	assert.Contains(t, page, email)
-
-	w.checkIDTokens()
+	assert.NotContains(t, page, "No rule")
 
 	w.down.Store(true)
 	w.meros("admin", "roles")
