@@ -12,7 +12,7 @@ type claim uint8
 
 const (
 	claimGuarantee claim = iota // its role is within its guarantee
-	claimPartial                // in some scalars, and what it needs beyond the guarantee is free
+	claimPartial                // in some scalars, and what it needs of the others is free
 	claimShare                  // its role is within its fair share
 	claimPriority               // the victims are of its role and of lower priority
 	claimScarce                 // like the first two, and a borrower may fall below its guarantee of other scalars
@@ -59,17 +59,16 @@ func (p *Planner) titles(role string, byPriority bool) (list []title) {
 // A stake is how a need relates to a role's guarantee.
 type stake struct {
 	covered []string            // the scalars of the need in which the role stays within its guarantee
-	excess  resource.Quantities // the part of the need that is beyond the guarantee
+	excess  resource.Quantities // the need in the scalars in which it does not
 }
 
 func stakeOf(guarantee, consumed, need resource.Quantities) (s stake) {
 	for _, g := range guarantee {
 		more := need.Get(g.Name)
-		excess := min(more, consumed.Get(g.Name)+more-g.Amount)
 		switch {
 		case more == 0:
-		case excess > 0:
-			s.excess = s.excess.Add(resource.Quantities{{Name: g.Name, Amount: excess}})
+		case consumed.Get(g.Name)+more > g.Amount:
+			s.excess = s.excess.Add(resource.Quantities{{Name: g.Name, Amount: more}})
 		default:
 			s.covered = append(s.covered, g.Name)
 		}

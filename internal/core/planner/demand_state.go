@@ -31,6 +31,8 @@ type planRetry struct {
 	// further opening ends the pause from earlyAt on. Otherwise openings is zero.
 	openings openingEpoch
 	earlyAt  moment
+	// blockedIn is the epoch in which blocked was set. A service may have ended since.
+	blockedIn openingEpoch
 
 	skipped  int32 // ordinary plans that other roles got while it was the first of its own
 	expired  uint8 // plans that ran out, up to maxDoublings

@@ -98,8 +98,9 @@ func (p *Planner) whyWaiting(d *demand) cause {
 			return causeHeadroom
 		}
 	}
+	blocked := d.retry.blocked && d.retry.blockedIn == p.epoch.openings
 	switch {
-	case d.retry.blocked && d.memo.failed == p.epoch.tries, d.retry.blocked && !anyFree:
+	case blocked && d.memo.failed == p.epoch.tries, blocked && !anyFree:
 		return causeServices
 	case anyFree:
 		return causeBooked

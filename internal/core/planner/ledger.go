@@ -141,13 +141,23 @@ func (l *ledger) postScalar(role, owner, name string, amount resource.Scalar) {
 	}
 }
 
-// setFloors takes the present shortfalls of unlent guarantees as given.
-func (l *ledger) setFloors() {
+// shortfalls lists by how much the unlent guarantees could not be met now.
+func (l *ledger) shortfalls() (list []floor) {
 	for _, level := range l.levels {
 		for _, name := range l.names {
 			if a := l.account(level, name); a.slack() < 0 {
-				l.floors = append(l.floors, floor{accountKey{level, name}, a.slack()})
+				list = append(list, floor{accountKey{level, name}, a.slack()})
 			}
+		}
+	}
+	return list
+}
+
+// setFloors takes some earlier shortfalls as given, as far as they are still there.
+func (l *ledger) setFloors(earlier []floor) {
+	for _, f := range earlier {
+		if slack := l.account(f.role, f.name).slack(); slack < 0 {
+			l.floors = append(l.floors, floor{f.accountKey, max(f.slack, slack)})
 		}
 	}
 }
@@ -162,27 +172,35 @@ func (l *ledger) floorOf(key accountKey) resource.Scalar {
 // shortages lists the quota room that the demand lacks for some resources: under each limit above it,
 // beside the unlent guarantees there, and in the cluster's headroom.
 func (l *ledger) shortages(need resource.Resources) (list []shortage) {
-	l.post(l.role, need, starts)
-	defer l.post(l.role, need, ends)
-
+	type charged struct {
+		accountKey
+		slack resource.Scalar // before
+	}
+	var accounts []charged
 	for _, name := range l.names {
 		for _, level := range l.levels {
-			if !counts(need, level, name) {
-				continue
-			}
-			key, a := accountKey{level, name}, l.account(level, name)
-			var lack resource.Scalar
-			if level != wholeCluster { // whether the cluster has room is for the slaves to say
-				lack = -a.left
-			}
-			if a.unmetBelow > 0 && a.left != allocator.Unlimited {
-				lack = max(lack, l.floorOf(key)-a.slack())
-			}
-			if lack > 0 {
-				list = append(list, shortage{key, lack})
+			if a := l.account(level, name); a.left != allocator.Unlimited && counts(need, level, name) {
+				accounts = append(accounts, charged{accountKey{level, name}, a.slack()})
 			}
 		}
 	}
+
+	l.post(l.role, need, starts)
+	for _, c := range accounts {
+		a := l.account(c.role, c.name)
+		var lack resource.Scalar
+		if c.role != wholeCluster { // whether the cluster has room is for the slaves to say
+			lack = -a.left
+		}
+		takesFromOthers := a.unmetBelow > 0 && a.slack() < c.slack
+		if takesFromOthers {
+			lack = max(lack, l.floorOf(c.accountKey)-a.slack())
+		}
+		if lack > 0 {
+			list = append(list, shortage{c.accountKey, lack})
+		}
+	}
+	l.post(l.role, need, ends)
 	return list
 }
 

@@ -16,6 +16,13 @@ type schedule struct {
 	serial  uint64
 	version uint64 // counts the changes of timed plans
 	tasks   []Task // scratch
+	gaps    []gap
+}
+
+// A gap follows a hold that has failed. No quota room is held in it, so that work which can start does.
+type gap struct {
+	role  string
+	until moment
 }
 
 type planKind uint8
@@ -89,6 +96,8 @@ const (
 	// overdueHoldShare replaces holdShare for a demand that is overdue. Behind tasks that all run
 	// for an hour, a sixteenth would allow the first hold only after 12 hours.
 	overdueHoldShare = 12
+	// holdGap is the length of a gap.
+	holdGap = time.Second
 	// maxRest bounds the doubling pause of a demand whose plans expire.
 	maxRest = 8 * time.Minute
 	// improveEvery is the least time between two searches for an earlier start.
@@ -469,6 +478,10 @@ func (p *Planner) expire(pl *plan) {
 			p.wake(pl.expires)
 			return
 		}
+	}
+	if pl.kind == planHold || len(pl.slots) == 0 {
+		p.gaps = slices.DeleteFunc(p.gaps, func(g gap) bool { return g.until <= p.now })
+		p.gaps = append(p.gaps, gap{pl.who.Role, p.now + holdGap})
 	}
 	if pl.kind == planHold {
 		d.retry.holdAfter = p.now + (p.now - pl.made)

@@ -251,6 +251,7 @@ func (p *Planner) findPlan(s planSearch) (pl *plan, retry moment) {
 	case pl == nil:
 		if s.look.except == "" && len(p.plans) == 0 {
 			d.retry.blocked = true
+			d.retry.blockedIn = p.epoch.openings
 		} else if s.look.except == "" { // the plans may be all that is in its way
 			return nil, p.now + time.Second + p.costly(before)
 		}
@@ -282,6 +283,9 @@ func (p *Planner) reserveRoom(d *demand, kind planKind) bool {
 }
 
 func (p *Planner) mayReserveRoom(d *demand, kind planKind) bool {
+	if slices.ContainsFunc(p.gaps, func(g gap) bool { return (kind == planHeadroom || g.role == d.client.Role) && p.waitsFor(g.until) }) {
+		return false
+	}
 	return len(p.plans) < maxPlans/2 && !slices.ContainsFunc(p.plans, func(pl *plan) bool {
 		return !pl.ignored && (pl.who.Role == d.client.Role || kind == planHeadroom && pl.kind == planHeadroom)
 	})

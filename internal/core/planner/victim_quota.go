@@ -39,6 +39,13 @@ func (h *search) openLedger() *ledger {
 			l.post(o.Role, o.Resources, ends)
 		}
 	}
+	for _, k := range skim(&p.work, p.kept.rooms) {
+		if !h.mayTake(k) {
+			l.post(k.who.Role, k.resources, starts)
+		}
+	}
+	shortfalls := l.shortfalls()
+
 	leaves := func(t *Task) {
 		h.counted[t.Number] = true
 		l.post(t.Role, t.Resources, ends)
@@ -64,12 +71,7 @@ func (h *search) openLedger() *ledger {
 			}
 		}
 	}
-	for _, k := range skim(&p.work, p.kept.rooms) {
-		if !h.mayTake(k) {
-			l.post(k.who.Role, k.resources, starts)
-		}
-	}
-	l.setFloors()
+	l.setFloors(shortfalls)
 	return l
 }
 
@@ -99,6 +101,7 @@ func (h *search) withQuota(u *unit, o option) (option, bool) {
 	if !h.p.cluster.State().Quotas {
 		return o, true
 	}
+	h.countLeaving(o.slave)
 	got, _ := h.cutAfter(u, o.slave, o.victims)
 	reserved := h.taken.Add(chargeOf(got))
 	if over, _ := quotaLack(h.p.limitReserving(h.d, nil), reserved); len(over) > 0 {
@@ -128,7 +131,7 @@ func (h *search) withQuota(u *unit, o option) (option, bool) {
 func (h *search) settle(u *unit, first uint32, victims []victim) (option, bool) {
 	slaves := []uint32{first}
 	for _, t := range tasksOf(victims) {
-		if !slices.Contains(slaves, t.Slave) && h.mayPlace(u, t.Slave) && h.hasExcessFree(t.Slave) {
+		if !slices.Contains(slaves, t.Slave) && h.mayPlace(u, t.Slave) && h.hasExcessFree(u, t.Slave) {
 			slaves = append(slaves, t.Slave)
 		}
 	}
@@ -145,6 +148,7 @@ func (h *search) settle(u *unit, first uint32, victims []victim) (option, bool) 
 
 	var best option
 	for _, n := range slaves[:min(len(slaves), maxQuotaTries)] {
+		h.countLeaving(n)
 		if _, met := onSlave(n)(victims); !met {
 			continue
 		}
@@ -198,6 +202,18 @@ func (h *search) quotaCandidates(o option, got resource.Resources) [][]*Task {
 
 // ownLimit reports whether a shortage is under the limit of the claiming role, or of one below it.
 func (h *search) ownLimit(s shortage) bool { return s.role != wholeCluster && within(s.role, h.role) }
+
+// countLeaving enters the ends of the tasks whose room on a slave the search counts on. An unlent
+// guarantee may have the first call on that room.
+func (h *search) countLeaving(n uint32) {
+	l, tasks := h.quota(), h.tasksOn(n)
+	for i := range tasks {
+		if t := &tasks[i]; !h.counted[t.Number] && h.leavesAnyway(t) {
+			l.post(t.Role, t.Resources, ends)
+			h.counted[t.Number] = true
+		}
+	}
+}
 
 // await counts on the quota room of a task that leaves anyway.
 func (h *search) await(t *Task) {

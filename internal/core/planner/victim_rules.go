@@ -59,6 +59,9 @@ type candidate struct {
 // candidatesOn returns those of a slave that pass a test, which may be nil.
 func (h *search) candidatesOn(n uint32, test func(*Task) bool) (list []candidate) {
 	const most = 256
+	if h.given != nil {
+		return nil
+	}
 	var gangs []uint32
 	tasks := skim(&h.p.work, h.tasksOn(n))
 	for i := 0; i < len(tasks) && len(list) < most; i++ {

@@ -24,14 +24,15 @@ type search struct {
 	// passed over for that; zero if there was none.
 	wait, tooSlow time.Duration
 	fit           *fit
+	given         []victim // if set, these are its victims, and it chooses no more
+	units         int      // placed so far
 	groups        []victim
 	victims       []*Task // the tasks of groups
 	chosen        map[uint32]bool
 	tasks         map[uint32][]Task             // by slave
 	freed         map[uint32]resource.Resources // by slave
 	usage         map[string]*usage
-	spare         map[uint32]int      // by budget
-	mustBeFree    resource.Quantities // the part of the unit that is being placed that no victim may free
+	spare         map[uint32]int // by budget
 
 	// For quotas; see victim_quota.go.
 	before, after *ledger             // nil until they are needed
@@ -136,29 +137,62 @@ func (h *search) find() *search {
 	}
 	all := func(u *unit, yield func(uint32) bool) { p.eachSlave(u, p.cursor, yield) }
 	if len(d.colocate) == 0 {
-		if !h.place(all) {
+		if !h.place(all, maxPreemptUnits) {
 			return nil
 		}
-		return h
+		return h.trim()
 	}
 	var best *search
 	var least cost
 	domains := p.domains(d, all)
 	for _, domain := range domains[:min(len(domains), maxDomains)] {
 		one := h.again()
-		if one.place(among(domain)) {
+		if one.place(among(domain), maxPreemptUnits) {
 			if c := one.costOf(one.victims); best == nil || cmp.Or(cmp.Compare(c.lost, least.lost), cmp.Compare(c.tasks, least.tasks)) < 0 {
 				best, least = one, c
 			}
 		}
 		h.learn(one)
 	}
-	return best
+	if best == nil {
+		return nil
+	}
+	return best.trim()
 }
 
-func (h *search) place(slaves slaveSource) bool {
+// trim spares the victims of earlier units that those of later units have made needless.
+func (h *search) trim() *search {
+	const most = 16 // victims, each of which costs a placement
+	if h.units < 2 || len(h.groups) > most {
+		return h
+	}
+
+	var slaves []uint32
+	for _, sl := range h.fit.slots {
+		slaves = append(slaves, sl.slave)
+	}
+	for _, t := range h.victims {
+		if len(h.d.colocate) == 0 && !slices.Contains(slaves, t.Slave) {
+			slaves = append(slaves, t.Slave)
+		}
+	}
+	return inTrial(func(t *trial) *search {
+		preserve(t, &h.p.cursor)
+		best := h
+		for i := len(h.groups) - 1; i >= 0 && len(best.groups) > 1; i-- {
+			try := h.again()
+			try.warrant, try.given = h.warrant, without(best.groups, i)
+			if try.place(among(slaves), h.units) && try.units == h.units {
+				best = try
+			}
+		}
+		return best
+	})
+}
+
+// place places a gang, or up to most units of another demand.
+func (h *search) place(slaves slaveSource, most int) bool {
 	p, d := h.p, h.d
-	most := maxPreemptUnits
 	if d.gang {
 		most = d.waiting
 	}
@@ -170,16 +204,17 @@ func (h *search) place(slaves slaveSource) bool {
 		return h.besidePreemptions(n, free(n).Add(killed).Add(ending)).Add(h.freed[n])
 	})
 	h.fit.replacePlans(most)
+	h.take(h.given)
+
 	var placed resource.Quantities
 	for _, i := range h.fit.order() {
 		u := &d.units[i]
 		var options []option
 		for first := true; h.fit.wants(i); first = false {
 			next := placed.Add(u.quantities())
-			if !d.gang && !h.entitle(next) {
+			if !d.gang && !h.extendWarrant(placed, next) {
 				break
 			}
-			h.mustBeFree = h.excessOf(placed, next)
 			if first {
 				options = h.options(u, min(h.fit.want[i], h.fit.most), slaves)
 			}
@@ -187,6 +222,7 @@ func (h *search) place(slaves slaveSource) bool {
 				break
 			}
 			placed = next
+			h.units++
 		}
 		if d.gang && h.fit.want[i] > 0 {
 			return false
@@ -216,6 +252,19 @@ func (h *search) place(slaves slaveSource) bool {
 	return slices.ContainsFunc(h.fit.slots, useful) || h.takesQuotaOver()
 }
 
+// extendWarrant reports whether the claim covers one more unit, on the same terms as those placed.
+func (h *search) extendWarrant(placed, next resource.Quantities) bool {
+	before := h.warrant
+	if !h.entitle(next) {
+		return false
+	}
+	if len(placed) > 0 && len(h.excess) != len(before.excess) {
+		h.warrant = before
+		return false
+	}
+	return true
+}
+
 // takesQuotaOver reports whether the search uses quota room that is about to be free, or kept for others.
 func (h *search) takesQuotaOver() bool {
 	if len(h.awaited) > 0 || len(h.keptInTheWay()) > 0 {
@@ -226,15 +275,6 @@ func (h *search) takesQuotaOver() bool {
 	}
 	limit, headroom := quotaLack(h.p.rooms(h.d, h.d.roomPlan()), h.taken)
 	return len(limit)+len(headroom) > 0
-}
-
-// excessOf returns how much of one more unit is beyond the guarantee.
-func (h *search) excessOf(placed, next resource.Quantities) resource.Quantities {
-	if len(h.excess) == 0 {
-		return nil
-	}
-	guarantee, consumed := h.p.cluster.Role(h.role).Guarantee, h.usageOf(h.role).consumed
-	return stakeOf(guarantee, consumed, next).excess.Sub(stakeOf(guarantee, consumed, placed).excess)
 }
 
 // mayUse reports whether the search may plan on a slave. A claim of a role goes before the plans of
@@ -311,6 +351,11 @@ func (h *search) placeOne(i int, options *[]option) bool {
 		}
 		got, _ := h.cutAfter(u, o.slave, o.victims)
 		h.take(o.victims)
+		for _, t := range tasksOf(o.victims) { // what is left of a victim's room is used first
+			if j := slices.IndexFunc(*options, func(other option) bool { return other.slave == t.Slave }); j >= 0 {
+				(*options)[j].cost = cost{}
+			}
+		}
 		h.taken = h.taken.Add(chargeOf(got))
 		if h.p.cluster.State().Quotas {
 			h.quota().post(h.d.client.Role, got, starts)
@@ -322,7 +367,7 @@ func (h *search) placeOne(i int, options *[]option) bool {
 
 // option finds the cheapest victims that make room for a unit on a slave.
 func (h *search) option(u *unit, n uint32) (option, bool) {
-	if !h.hasExcessFree(n) {
+	if !h.hasExcessFree(u, n) {
 		return option{}, false
 	}
 	left := h.fit.leftOn(n)
@@ -341,9 +386,14 @@ func (h *search) option(u *unit, n uint32) (option, bool) {
 	return option{n, victims, h.costOf(tasksOf(victims))}, ok
 }
 
-// hasExcessFree reports whether a slave has the part of a unit free that is beyond the guarantee.
-func (h *search) hasExcessFree(n uint32) bool {
-	return len(h.mustBeFree) == 0 || h.mustBeFree.Fits(h.usable(h.fit.leftOn(n)).Sub(h.usable(h.freed[n])))
+// hasExcessFree reports whether a slave has free what a unit needs of the scalars in which the role exceeds
+// its guarantee.
+func (h *search) hasExcessFree(u *unit, n uint32) bool {
+	if len(h.excess) == 0 {
+		return true
+	}
+	need, free := u.quantities(), h.usable(h.fit.leftOn(n)).Sub(h.usable(h.freed[n]))
+	return !slices.ContainsFunc(h.excess, func(q resource.Quantity) bool { return free.Get(q.Name) < need.Get(q.Name) })
 }
 
 func (h *search) usable(r resource.Resources) resource.Quantities {
