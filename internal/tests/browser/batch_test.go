@@ -75,7 +75,7 @@ func (w *world) testBatch(t *testing.T, p *tab, address string) {
 	row := func(id string) string { return fmt.Sprintf(`tr[data-key=%q]`, id) }
 	p.open(address)
 	p.see("#live", "Live")
-	p.press('9')
+	p.press('7')
 	p.see(row("photos"), "8 members: 2 succeeded, 1 failed, 1 running, 4 waiting")
 	for id, state := range map[string]string{"gallery": "Blocked", "newsletter": "Starts in 6 h", "webhook": "Tries again",
 		"import": "Failed", "novel": "Children: 1 succeeded, 1 running", "odd<b>": hostile} {
