@@ -117,7 +117,8 @@ func TestAsUser_TasksAreKeptFromTheUserAndTheSlave(t *testing.T) {
 		"/proc/1/root"+s.home+"/notes", "/proc/1/cwd/key"))
 	require.Equal(t, []string{output, "own"}, s.usable(canWrite, s.home+"/.profile", s.home+"/project/key", journal, s.dir+"/new", program, output, "own"))
 	require.FileExists(t, output)
-	require.Equal(t, "t-3", s.run("ls .."), "no other sandbox")
+	require.Equal(t, "1", s.run("ls .. | wc -l"), "no other sandbox")
+	require.Equal(t, "t-4", s.run("ls "+s.dir+"/slaves/s-1/frameworks/f-1/tasks"), "nor by its long path")
 	require.Empty(t, s.usable("kill -0 $f", fmt.Sprint(os.Getpid())))
 	require.Regexp(t, fmt.Sprintf(`^%d\nCapEff:\s+0+\nCapAmb:\s+0+$`, os.Getuid()), s.run("id -u; grep -E 'Cap(Eff|Amb)' /proc/self/status"))
 	outside := t.TempDir()
@@ -148,6 +149,8 @@ func TestAsUser_PathsAreShownAndHiddenOnRequest(t *testing.T) {
 	paths := []string{home + "/notes", home + "/models/m", home + "/project/input", home + "/.ssh/id", s.dir + "/meta/journal"}
 	require.Equal(t, paths[:2], s.usable(canRead, paths...))
 	require.Equal(t, paths[:1], s.usable(canWrite, paths...))
+	require.Equal(t, "real\nsame", s.run(`[ "$HOME" = "$(pwd -P)" ] && echo real
+		[ . -ef `+s.dir+`/slaves/s-1/frameworks/f-1/tasks/$MESOS_TASK_ID ] && echo same`))
 	s.stop()
 
 	s = startUserSlave(t, Config{WorkDir: home + "/work", Namespace: namespace.Config{Shown: []string{"/"}}})

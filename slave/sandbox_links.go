@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -22,6 +23,9 @@ import (
 type sandboxLinks struct {
 	// Each link's path is one of these prefixes and linkName. inRun is empty unless it is the shorter.
 	inRun, inWorkDir string
+	// inRealDir is inWorkDir without symbolic links, or empty if that has none. A mounted sandbox needs
+	// it, because a link on the way may be hidden from the container.
+	inRealDir string
 }
 
 // runLinksDir holds the links of root's slaves with long work directories.
@@ -33,7 +37,12 @@ const intoLink = sep + "."
 
 func newSandboxLinks(workDir string) sandboxLinks {
 	l := sandboxLinks{inWorkDir: filepath.Join(workDir, "links") + sep}
-	if inRun := filepath.Join(runLinksDir, workdir.InstanceName(workDir)); os.Geteuid() == 0 && len(inRun) < len(l.inWorkDir) {
+	if real := filepath.Join(workdir.ResolveLinks(workDir), "links") + sep; real != l.inWorkDir {
+		l.inRealDir = real
+	}
+
+	inRun := filepath.Join(runLinksDir, workdir.InstanceName(workDir))
+	if os.Geteuid() == 0 && len(inRun) < max(len(l.inWorkDir), len(l.inRealDir)) {
 		l.inRun = inRun
 	}
 	return l
@@ -47,10 +56,7 @@ func linkName(container string) string {
 }
 
 func (l sandboxLinks) prefixes() []string {
-	if l.inRun == "" {
-		return []string{l.inWorkDir}
-	}
-	return []string{l.inRun, l.inWorkDir}
+	return slices.DeleteFunc([]string{l.inRun, l.inWorkDir, l.inRealDir}, func(prefix string) bool { return prefix == "" })
 }
 
 // paths returns the places where a container's link may be.
@@ -124,7 +130,10 @@ func (l sandboxLinks) create(spec *isolation.Spec, plan *isolation.Plan) string 
 		}
 	}
 
-	if n := plan.Namespaces; n != nil && len(n.Hidden) > 0 && !mountsSandbox(plan) { // the work directory may be among them
+	if mountsSandbox(plan) {
+		return makeLink(cmp.Or(l.inRealDir, l.inWorkDir), spec)
+	}
+	if n := plan.Namespaces; n != nil && len(n.Hidden) > 0 { // the work directory may be among them
 		n.ShownReadOnly = append(slices.Clip(n.ShownReadOnly), filepath.Dir(l.inWorkDir))
 	}
 	return makeLink(l.inWorkDir, spec)

@@ -239,15 +239,23 @@ func (r *room) alias(rule pathRule) error {
 }
 
 // linkHostPath makes the host path of a sandbox a link to its mount. A second mount would not do,
-// because renames between the two would fail. A host path that is not covered stays as it is.
+// because renames between the two would fail.
 func (r *room) linkHostPath(rule pathRule) error {
-	dir, name := filepath.Split(rule.real)
+	if err := r.link(rule.real, rule.at); err != nil || rule.name == rule.real {
+		return err
+	}
+	return r.link(realPath(rule.name), rule.at) // a link on the way there may be covered
+}
+
+// link creates a symbolic link in a cover. A path that is not covered stays as it is.
+func (r *room) link(path, target string) error {
+	dir, name := filepath.Split(path)
 	fd, err := view{fd: r.root.fd, resolve: noLinks, makes: true}.ensure(dir, true, owner{})
 	if err != nil {
 		return err
 	}
 
-	if err := unix.Symlinkat(rule.at, r.keep(fd), name); !errors.Is(err, unix.EEXIST) {
+	if err := unix.Symlinkat(target, r.keep(fd), name); !errors.Is(err, unix.EEXIST) {
 		return err
 	}
 	return nil
