@@ -30,6 +30,7 @@ type lap struct {
 	stored, goal uint64
 	absent       bool // its next answer begins a lap
 	returned     bool // it is the first lap after an absence
+	excused      bool // a return has excused its lag, and it has not finished a lap since
 	began        time.Time
 	previous     time.Duration // how long the last one took
 	lateSince    time.Time     // the start of the first of the latest late laps; zero if the last was in time
@@ -44,7 +45,7 @@ func (f *followerLag) record(id hraft.ServerID, term, stored, leaderLast uint64)
 	}
 	l, known := f.laps[id]
 	if !known || l.absent {
-		l = lap{stored: l.stored, goal: leaderLast, began: time.Now(), returned: l.absent}
+		l = lap{stored: l.stored, goal: leaderLast, began: time.Now(), returned: l.absent && !l.excused, excused: l.excused}
 	}
 	l.stored = max(l.stored, stored)
 	if l.stored >= l.goal {
@@ -61,9 +62,13 @@ func (f *followerLag) record(id hraft.ServerID, term, stored, leaderLast uint64)
 func (f *followerLag) forget(id hraft.ServerID, term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.enter(term) {
-		f.laps[id] = lap{stored: f.laps[id].stored, absent: true}
+	if !f.enter(term) {
+		return
 	}
+
+	l := f.laps[id]
+	usedExcuse := l.returned && time.Since(l.began) > maxLag
+	f.laps[id] = lap{stored: l.stored, absent: true, excused: l.excused || usedExcuse}
 }
 
 // enter moves on to a later term, and reports whether term is the latest. The caller holds the mutex.

@@ -144,6 +144,26 @@ func TestFollowerLag_AReturnIsExcusedForALimitedTime(t *testing.T) {
 	})
 }
 
+func TestFollowerLag_IsExcusedOnlyOnceBeforeItCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lag followerLag
+		returnWithout := func(entry uint64) offer.Severity {
+			lag.forget("f", 1)
+			lag.forget("f", 1)
+			lag.record("f", 1, entry-1, entry)
+			time.Sleep(maxLag + time.Second)
+			return lag.problems([]hraft.Server{{ID: "f", Suffrage: hraft.Voter}}, 1, entry)[0].Severity
+		}
+
+		require.Equal(t, offer.SeverityInfo, returnWithout(9))
+		require.Equal(t, offer.SeverityWarning, returnWithout(9))
+		require.Equal(t, offer.SeverityWarning, returnWithout(9))
+
+		lag.record("f", 1, 9, 9)
+		require.Equal(t, offer.SeverityInfo, returnWithout(10))
+	})
+}
+
 // appendInParts relies on this: the library takes the entries that a request has after the call for
 // those that the follower has stored.
 func TestLibrary_SendsWhatWasRemovedFromARequestAgain(t *testing.T) {
