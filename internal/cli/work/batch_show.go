@@ -13,10 +13,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
-	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
-	"github.com/meros-project/meros/master/client"
-	"github.com/meros-project/meros/offer"
 )
 
 // maxShownData bounds a job's input and result, except with --json.
@@ -29,7 +26,8 @@ func newBatchList(use, short string) *cobra.Command {
 	var f batchFilter
 	var limit int
 	var failed bool
-	cmd := batchCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) (err error) {
+	cmd := launcherCommand(use, short, func(r *resolver, jobs *jobclient.Client, args []string) (err error) {
+		cmd := r.cmd
 		if limit < 0 {
 			return cmdutil.BadFlag("limit", strconv.Itoa(limit), "must be above zero, or 0 for all")
 		}
@@ -54,6 +52,7 @@ func newBatchList(use, short string) *cobra.Command {
 		if more {
 			defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "these are the first %d; --limit 0 lists all", len(found))
 		}
+		r.noteReturnedSlaves(found)
 		return printBatchJobs(cmd, found)
 	})
 	f.add(cmd)
@@ -101,43 +100,6 @@ func showBatchJob(r *resolver, jobs *jobclient.Client, args []string) error {
 	}
 	r.reviewUnconfirmedKills(&j)
 	return printBatchJob(r.cmd, j)
-}
-
-// A launcher stores unconfirmedKill when it gives up on a kill, and never changes the record.
-const (
-	unconfirmedKill = "its slave does not answer; the task may still run, and is killed when the slave returns"
-	confirmedKill   = "its slave did not answer at first; it has returned, and the task has ended"
-)
-
-// reviewUnconfirmedKills rewords the warnings about tasks that are now known to have ended.
-func (r *resolver) reviewUnconfirmedKills(j *jobapi.Job) {
-	inDoubt := func(a jobapi.Attempt) bool { return strings.Contains(a.Error, unconfirmedKill) }
-	isGang := len(j.Members) > 0 // its history names only one of its slaves
-	if r.master == nil || isGang || !slices.ContainsFunc(j.History, inDoubt) {
-		return
-	}
-
-	for i, a := range j.History {
-		if inDoubt(a) && r.hasEnded(a) {
-			j.History[i].Error = strings.Replace(a.Error, unconfirmedKill, confirmedKill, 1)
-		}
-	}
-	if !slices.ContainsFunc(j.History, inDoubt) {
-		j.Error = strings.Replace(j.Error, unconfirmedKill, confirmedKill, 1)
-	}
-}
-
-// hasEnded reports whether an attempt's slave is connected, and no longer has its task.
-func (r *resolver) hasEnded(a jobapi.Attempt) bool {
-	ctx, cancel := silence.Limit(r.cmd.Context(), lookupTimeout)
-	defer cancel()
-	slave, err := r.master.FindSlave(ctx, a.Slave)
-	if err != nil || slave.State != "connected" {
-		return false
-	}
-
-	tasks, err := r.master.Tasks(ctx, client.TaskFilter{Slave: slave.ID, ID: offer.TaskID(a.Task)})
-	return err == nil && !slices.ContainsFunc(tasks, func(t client.Task) bool { return !t.State.Terminal() })
 }
 
 // wayOn returns the rows of advice for a call that a deploy or a rollback may have stranded.

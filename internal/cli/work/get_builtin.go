@@ -66,6 +66,7 @@ func getBuiltIn(cmd *cobra.Command, s *restSession, kind string, args []string) 
 	if err != nil {
 		return err
 	}
+	(&resolver{restSession: s, cmd: cmd}).noteReturnedSlaves(found)
 	return printBatchJobs(cmd, found)
 }
 
