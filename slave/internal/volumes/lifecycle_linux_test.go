@@ -196,6 +196,30 @@ func TestTrash_WarningOutlastsTheLastTask(t *testing.T) {
 	require.Contains(t, last.Problem.Message, "300 MiB of disk while 250 MiB were free")
 }
 
+// A service may run for ever, and must not keep the warning alive once its advice has been followed.
+func TestTrash_WarningEndsWithTheTrash(t *testing.T) {
+	x := newTrashTest(t)
+	x.destroy("db", "deleted")
+	synctest.Test(t, func(t *testing.T) {
+		reports := make(chan slavecore.SetProblem, 10)
+		x.env.Report = func(events ...slavecore.Event) { reports <- events[0].(slavecore.SetProblem) }
+		x.restart()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go x.WatchTrash(ctx)
+
+		x.WarnOfTrash("service", 300<<20, 250<<20)
+		time.Sleep(2 * time.Second)
+		require.False(t, (<-reports).Event)
+		require.Empty(t, reports)
+
+		require.True(t, x.purge(x.trash.chooseVictim(false, true), "an operator has asked"))
+		time.Sleep(2 * time.Second)
+		require.Len(t, reports, 1)
+		require.True(t, (<-reports).Event)
+	})
+}
+
 func TestLeftBehind_IsNamedUntilItIsRemoved(t *testing.T) {
 	x := newTrashTest(t)
 	_, former := volumeOf("db", "former", 1)

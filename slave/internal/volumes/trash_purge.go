@@ -237,6 +237,9 @@ func (s *Set) WatchTrash(ctx context.Context) {
 			untilFull := min(float64(lack.free)/fastestWrite, 1) * float64(time.Second)
 			retry.Sleep(ctx, max(time.Duration(untilFull), 10*time.Millisecond))
 		}
+		if ctx.Err() == nil {
+			s.endTrashWarning()
+		}
 	}
 }
 

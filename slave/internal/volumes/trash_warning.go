@@ -16,7 +16,7 @@ type crowdedTasks struct {
 }
 
 // WarnOfTrash reports that the trash holds space that a container has been promised. The problem lasts
-// until offer.ProblemEventTime after the last such container has been passed to Ended.
+// until offer.ProblemEventTime after the last such container has ended, or the trash has become empty.
 func (s *Set) WarnOfTrash(container string, need, free uint64) {
 	c := &s.crowded
 	c.mu.Lock()
@@ -45,6 +45,17 @@ func (s *Set) Ended(container string) {
 
 	delete(c.containers, container)
 	if len(c.containers) == 0 {
+		s.env.Report.PassingProblem(c.problem)
+	}
+}
+
+// endTrashWarning is called when the trash has become empty, and so holds nobody's space.
+func (s *Set) endTrashWarning() {
+	c := &s.crowded
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.containers) > 0 {
+		clear(c.containers)
 		s.env.Report.PassingProblem(c.problem)
 	}
 }
