@@ -98,10 +98,9 @@ func TestHTTPStatus(t *testing.T) {
 
 func TestCheckTask_AgreesWithStart(t *testing.T) {
 	for says, edit := range map[string]func(*launcher.Task){
-		"":                func(*launcher.Task) {},
-		"Files":           func(t *launcher.Task) { t.Task.Files = &offer.Files{Outputs: []string{"../up"}} },
-		"with a store":    func(t *launcher.Task) { t.Held = true },
-		"in a warm call,": func(t *launcher.Task) { *t = warmCallWithPort() },
+		"":             func(*launcher.Task) {},
+		"Files":        func(t *launcher.Task) { t.Task.Files = &offer.Files{Outputs: []string{"../up"}} },
+		"with a store": func(t *launcher.Task) { t.Held = true },
 	} {
 		task := script{Volume: true}.task()
 		edit(&task)

@@ -87,9 +87,3 @@ func TestFunction_IsToldItsPorts(t *testing.T) {
 	first, second := strconv.FormatUint(last.At.Ports[0], 10), strconv.FormatUint(last.At.Ports[1], 10)
 	require.Equal(t, []string{first, second, first, first + "," + second}, told)
 }
-
-func warmCallWithPort() launcher.Task {
-	call, _ := ownPorts.With(task.Options{Warm: true}).Task("main", struct{}{})
-	call.Ports = 1
-	return call
-}

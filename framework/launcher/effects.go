@@ -31,6 +31,7 @@ func (l *Launcher) perform(e core.Effect) {
 		b.outcomes = append(b.outcomes, e.Outcome)
 		return
 	case core.Accept:
+		l.warnOfIgnoredFields(e.Tasks)
 		if b.postpone(deferred{effect: e}) {
 			b.setPending(e.Tasks, true)
 			return
@@ -115,13 +116,31 @@ func (l *Launcher) note(call string, err error) {
 // warnOfIgnoredFields logs each field that a warm call sets in vain, the first time that one does.
 func (l *Launcher) warnOfIgnoredFields(tasks []offer.Task) {
 	for i := range tasks {
-		for _, field := range warmcall.IgnoredFields(&tasks[i]) {
+		fields := warmcall.IgnoredFields(&tasks[i])
+		if warmcall.Is(&tasks[i]) && l.hasChosenPorts(&tasks[i]) {
+			fields = append(fields, "Ports")
+		}
+
+		for _, field := range fields {
 			if !slices.Contains(l.warnedFields, field) {
 				l.warnedFields = append(l.warnedFields, field)
 				l.log.Warn("a warm call has a field that its worker ignores; call it without Options.Warm", "field", field, "task", tasks[i].ID)
 			}
 		}
 	}
+}
+
+// hasChosenPorts reports whether an attempt that was just placed got ports by Task.Ports.
+func (l *Launcher) hasChosenPorts(t *offer.Task) bool {
+	if len(t.Resources.Ports()) == 0 {
+		return false
+	}
+	for _, o := range slices.Backward(l.ledger.outcomes) {
+		if o.Placed.Task == t.ID {
+			return len(o.Placed.Ports) > 0
+		}
+	}
+	return false
 }
 
 // accept launches tasks. Those that cannot be launched have ended as TASK_ERROR.
@@ -138,7 +157,6 @@ func (l *Launcher) accept(e core.Accept) {
 		})
 	}
 	l.setKeys(e)
-	l.warnOfIgnoredFields(e.Tasks)
 	tasks := e.Tasks
 	if l.cfg.Prepare != nil {
 		tasks = nil

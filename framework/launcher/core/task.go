@@ -93,7 +93,7 @@ type Task struct {
 	// Ports is how many ports the task needs; it gets the lowest offered. A command finds them in
 	// its environment as PORT0, PORT1 and so on, PORT (the first) and PORTS (all, separated by
 	// commas). So does a function, whose variables also list the ports that Resources name; a warm
-	// call can have none. Mappings in Task.Ports with a Host of 0 get them in order. Defaults to none.
+	// call is not told. Mappings in Task.Ports with a Host of 0 get them in order. Defaults to none.
 	Ports int
 	// Set names the tasks that constraints and Spread count together, such as the instances of one
 	// app. Defaults to its own ID: a set of one.
@@ -329,8 +329,6 @@ func (t *Task) validate(path string, cfg Config, known map[Constraint]*rule, sco
 		return invalidField(path+".Attempts", t.Attempts, "must be a number of attempts")
 	case t.Ports < 0 || t.Ports > MaxPorts:
 		return invalidField(path+".Ports", t.Ports, fmt.Sprintf("must be 0 to %d", MaxPorts))
-	case t.Ports > 0 && warmcall.Is(&t.Task) && !cfg.Prepared && scope == taskcheck.New:
-		return invalidField(path+".Ports", t.Ports, "must be 0 in a warm call, which could not learn their numbers; call it without Options.Warm")
 	case len(t.Set) > offer.MaxID || strings.HasPrefix(t.Set, "\x00"):
 		return invalidField(path+".Set", quoteShort(t.Set), fmt.Sprintf("must have at most %d bytes, of which the first is not zero", offer.MaxID))
 	case len(t.Lineage) > MaxLineage:

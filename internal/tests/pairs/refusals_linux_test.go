@@ -100,11 +100,11 @@ var refusals = []refusal{
 		why: "They apply to a process or a container, and warm calls share their worker's.",
 	},
 	{
-		ways: "warm", options: "ports", outcome: refused, says: `warm call`,
-		why: "Warm calls share their worker's environment, and so could not learn the numbers.",
+		ways: "warm", options: "ports", outcome: ignored, says: `its worker ignores.* field=(Ports)`,
+		why: "It gets the ports, but cannot learn their numbers.",
 	},
 	{
-		ways: functions, clusters: "old-slave mid-upgrade", options: "ports", outcome: mayLack, says: `without the effect of ports$`,
+		ways: "controller-function function workflow", clusters: "old-slave mid-upgrade", options: "ports", outcome: mayLack, says: `without the effect of ports$`,
 		why: "An older slave does not tell a function its ports.",
 	},
 	{

@@ -270,7 +270,7 @@ func (w *work) verifyWarning(r *refusal) error {
 	}
 	log, err := os.ReadFile(filepath.Join(w.lab.dir, "node.log"))
 	for _, found := range regexp.MustCompile(r.says).FindAllStringSubmatch(string(log), -1) {
-		if slices.Contains(fieldsSetIn(w.task().Task), found[1]) {
+		if t := w.task(); slices.Contains(fieldsSetIn(t.Task), found[1]) || slices.Contains(fieldsSetIn(t), found[1]) {
 			return nil
 		}
 	}
