@@ -77,13 +77,14 @@ func (m *member) unreachableTimeout(c *Core) time.Duration {
 
 // isMovableService reports whether the task is endless, and has no setting that ties it to its slave
 // or speaks against a second copy. It has no progress to lose, so it is replaced early. In return,
-// the replaced attempt may resume until its replacement is ready.
+// the replaced attempt may resume until its replacement is ready. A durable queue's job is none,
+// because its record, log and token go by the number of the last attempt.
 func (m *member) isMovableService(c *Core) bool {
 	t := m.task
 	tied := t.resident() || t.Slave != "" || m.unit.group
 	exclusive := t.Task.Lease > 0 || m.unit.retry.Losses == Never
 	ownWait := t.Unreachable != nil || c.cfg.Unreachable.Replace != 0
-	return t.Task.Endless && !tied && !exclusive && !ownWait
+	return t.Task.Endless && !tied && !exclusive && !ownWait && !m.unit.gated
 }
 
 // isReady reports whether a status says that an attempt runs and has passed its health check.
