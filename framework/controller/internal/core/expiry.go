@@ -85,7 +85,8 @@ func (c *Core) checkExpiry() {
 	e.running.Observe(c.now)
 	waiting := false
 	for _, o := range c.objects.Values() {
-		if o.ExpiringSince.IsZero() || o.Deleting {
+		asked := !o.ExpiringSince.IsZero() || o.deleteAfter != nil // the date may not be stored yet
+		if !asked || o.Deleting {
 			continue
 		}
 		waiting = true
