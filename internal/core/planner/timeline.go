@@ -52,15 +52,17 @@ func (p *Planner) timeline(n uint32, look outlook) *timeline {
 	p.tasks = p.listTasks(OnSlave, n, p.tasks)
 	for i := range p.tasks {
 		var at moment
-		switch t := &p.tasks[i]; {
+		t := &p.tasks[i]
+		endsByLimit := t.End != 0 && p.now < t.End+slip // a task stays while its files wait for the store
+		switch {
 		case victimsBy != 0 && t.Killed && t.Leaves > p.now+slip:
 			late = append(late, release{at: min(t.Leaves, p.now+horizon), resources: t.Resources.NonShared()})
 			continue
-		case victimsBy != 0 && (t.Killed || t.End != 0 && t.End <= min(victimsBy, p.now+slip)):
+		case victimsBy != 0 && (t.Killed || endsByLimit && t.End <= min(victimsBy, p.now+slip)):
 			at = p.now
 		case look.stays(t.Role) || t.End > p.now+horizon:
 			continue
-		case t.End != 0 && p.now < t.End+slip:
+		case endsByLimit:
 			at = t.End
 		case look.guess && t.Killed:
 			at = min(max(t.Leaves, p.now+min(t.Grace, offer.DefaultKillGrace)), p.now+horizon)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer/resource"
 )
 
 func TestRoom_TakesLinearWorkForPlansThatShareStarts(t *testing.T) {
@@ -20,4 +22,25 @@ func TestRoom_TakesLinearWorkForPlansThatShareStarts(t *testing.T) {
 
 	require.Equal(t, amounts{cpus: 1000 - plans}, room)
 	require.Less(t, p.work.used, 4*plans)
+}
+
+// oneTask is a cluster with a single task and no offers.
+type oneTask struct {
+	Cluster
+	task Task
+}
+
+func (c oneTask) Tasks(_ TaskSet, _ uint32, out []Task) []Task { return append(out, c.task) }
+func (c oneTask) Offers(uint32, func(Offer) bool)              {}
+
+// A task stays past its limit while its files wait for the store. If it offset the booking of a
+// preemption, other work could take the room that the victims free.
+func TestTimeline_DoesNotCountOnATaskThatIsLongPastItsLimit(t *testing.T) {
+	const end = time.Hour
+	for now, releases := range map[moment]int{end - time.Second: 1, end + time.Second: 1, end + slip: 0} {
+		p := &Planner{now: now, cluster: oneTask{task: Task{Role: "a", End: end, Resources: resource.Must("cpus:2")}}}
+		p.slaves.ensure(1).bookings = []booking{{plan: &plan{kind: planPreempt, start: now + 3*time.Second}}}
+
+		require.Len(t, p.timeline(1, outlook{}).by(now), releases, "at %v", now)
+	}
 }
