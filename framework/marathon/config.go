@@ -27,8 +27,8 @@ type Config struct {
 	// Address is the host:port at which others reach Handler. Clients and other instances find the
 	// leader by it, and Framework.WebURL defaults to it. Defaults to empty: unknown.
 	Address string
-	// Secrets returns the content of a secret's source. It is called while an instance is launched and
-	// must not block. Defaults to none: apps with secrets are refused.
+	// Secrets returns the content of a secret's source. It is called while an instance is launched, and
+	// must neither block nor call the Marathon. Defaults to none: apps with secrets are refused.
 	Secrets func(source string) ([]byte, error)
 	// Probe runs the health and readiness checks that slaves do not run, and calls done once, at once
 	// or later. Defaults to checks over the network.
