@@ -120,6 +120,7 @@ func TestStorePullPolicies(t *testing.T) {
 		require.ErrorContains(t, err, "connection refused")
 	}
 
+	require.NoError(t, s.Release("c"))
 	require.NoError(t, s.CollectOlder(-time.Hour))
 	require.Zero(t, count(t, s, "names"))
 }
