@@ -48,9 +48,12 @@ func (p *Planner) checkFeasible(d *demand) bool {
 	if d.parked {
 		return false
 	}
-	f := p.newFit(d, nil, d.planSize(), p.totalOf)
-	f.declined = true
-	fits := f.pack(func(u *unit, yield func(uint32) bool) { p.eachSlave(u, 0, yield) })
+	f, fits := p.fitEmpty(d, nil)
+	if fits && p.reserving > 0 && p.overLimit(d, chargeOfSlots(f.slots)) != "" { // its role's reservations count already
+		if limited, ok := p.fitEmpty(d, p.wholeLimits(d)); ok {
+			f = limited
+		}
+	}
 	switch {
 	case fits && p.overLimit(d, chargeOfSlots(f.slots)) == "" && p.overReservable(d) == "":
 		d.memo.feasible = p.epoch.shape
@@ -78,6 +81,13 @@ func (p *Planner) checkFeasible(d *demand) bool {
 	}
 	p.show(d, why, place{})
 	return false
+}
+
+// fitEmpty places a demand's gang or next unit as if nothing ran, within rooms, which may be nil.
+func (p *Planner) fitEmpty(d *demand, rooms []room) (*fit, bool) {
+	f := p.newFit(d, nil, d.planSize(), p.totalOf)
+	f.declined, f.rooms = true, rooms
+	return f, f.pack(func(u *unit, yield func(uint32) bool) { p.eachSlave(u, 0, yield) })
 }
 
 func (p *Planner) whyNoSlaveFits(d *demand) cause {

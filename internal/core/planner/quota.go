@@ -129,13 +129,33 @@ func (p *Planner) headroomPossible(d *demand) bool {
 		}
 	}
 	need := d.next()
-	for k, name := range amountNames {
-		r := p.alloc.Room(d.client.Role, name)
-		if r.Headroom != allocator.Unlimited && need.Get(name) > r.Headroom+max(0, resource.Scalar(total[k]-p.free[k])-r.Deficit)+p.inPlainOffers(name) {
+	for _, q := range need {
+		r := p.alloc.Room(d.client.Role, q.Name)
+		if q.Amount <= r.Headroom {
+			continue
+		}
+		var used resource.Scalar
+		if k := slices.Index(amountNames[:], q.Name); k >= 0 {
+			used = resource.Scalar(total[k] - p.free[k])
+		} else {
+			used = p.inUse(q.Name)
+		}
+		if q.Amount > r.Headroom+max(0, used-r.Deficit)+p.inPlainOffers(q.Name) {
 			return false
 		}
 	}
 	return true
+}
+
+// inUse returns how much of a scalar is taken on the slaves that are not closed, apart from plain offers.
+func (p *Planner) inUse(name string) (sum resource.Scalar) {
+	for _, r := range p.slaves.rows {
+		if r.value.presence != Closed {
+			p.work.charge(1)
+			sum += p.info(r.number).Resources.Scalar(name) - r.value.exact.Scalar(name)
+		}
+	}
+	return sum
 }
 
 func (p *Planner) inPlainOffers(name string) (sum resource.Scalar) {
@@ -200,6 +220,20 @@ func (p *Planner) overLimit(d *demand, need resource.Quantities) string {
 		}
 	}
 	return ""
+}
+
+// wholeLimits returns the room that a demand's role would have if nothing ran and nothing were guaranteed.
+func (p *Planner) wholeLimits(d *demand) (rooms []room) {
+	for _, role := range lineage(d.client.Role) {
+		for _, l := range p.cluster.Role(role).Limit {
+			if i := slices.IndexFunc(rooms, func(r room) bool { return r.name == l.Name }); i >= 0 {
+				rooms[i].Limit = min(rooms[i].Limit, l.Amount)
+			} else {
+				rooms = append(rooms, room{l.Name, allocator.Room{Limit: l.Amount, Headroom: allocator.Unlimited}})
+			}
+		}
+	}
+	return rooms
 }
 
 // limiting returns the role, from the demand's own upwards, whose limit leaves the least of a scalar.
