@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/calendar"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/jsonvalue"
+	"github.com/meros-project/meros/offer"
 )
 
 // Revision returns ten hexadecimal digits that change when the JSON of the values does. Pass it the
@@ -30,6 +32,9 @@ func Revision(values ...any) string {
 // so that a bad spec is refused instead of making every pass fail. It does not check access rights.
 func CheckTask(t launcher.Task) error {
 	_, err := core.Template{Task: &t}.Checked()
+	if _, refused := errors.AsType[*offer.Refusal](err); err != nil && !refused {
+		return offer.Refuse(offer.ReasonInvalidField, err.Error())
+	}
 	return err
 }
 

@@ -28,8 +28,8 @@ const maxMissedAttempts = 10
 // Each piece comes with the position behind it. Pass that as from to resume there, in any process;
 // the position is safe to take from your own users, since it can only name this key's attempts. It
 // counts from the oldest output that is kept, so it drifts once a log is rotated. An empty from, or
-// that of an earlier Start of the key, means the beginning. Write must not keep data, and its error
-// ends the call.
+// that of an earlier Start of the key, means the beginning of the present or last attempt. Write must
+// not keep data, and its error ends the call.
 //
 // Masters is from meros.NewClient. Of opts, Tail and Ended are not allowed; Warn also learns of earlier
 // attempts whose output cannot be read. The error is ErrNotFound if there is no such object or,

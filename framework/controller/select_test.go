@@ -111,7 +111,22 @@ func TestCheckTask_AgreesWithStart(t *testing.T) {
 			require.NoError(t, errors.Join(err, p.err))
 		} else {
 			require.ErrorContains(t, err, says)
-			require.ErrorContains(t, p.err, err.Error())
+			require.Equal(t, http.StatusBadRequest, HTTPStatus(err), says)
+			refusal, _ := errors.AsType[*offer.Refusal](err)
+			require.ErrorContains(t, p.err, refusal.Message)
 		}
 	}
+}
+
+func TestApply_RefusalOfValidateNamesItsReasonOnce(t *testing.T) {
+	kind := scriptKind()
+	kind.Validate = func(_, _ *script) error { return CheckTask(launcher.Task{}) }
+	c, err := New(kind, Config{})
+	require.NoError(t, err)
+	c.client.attach(&countingLeader{sim: simulate(t, 1, kind)})
+
+	_, err = c.Apply(t.Context(), "a", script{})
+
+	require.Error(t, err)
+	require.Equal(t, 1, strings.Count(err.Error(), "REASON_"), err)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
@@ -188,7 +189,9 @@ func (c *Core) notAdmitted(o *object, err error) *offer.Refusal {
 	if _, stalled := errors.AsType[Stalled](err); stalled {
 		reason = offer.ReasonRegistryUnavailable
 	}
-	return c.refusal(reason, o.name, "%s", clip(err.Error(), maxErrorBytes))
+
+	text := strings.TrimSuffix(err.Error(), " ("+reason.String()+")") // err may be a refusal itself
+	return c.refusal(reason, o.name, "%s", clip(text, maxErrorBytes))
 }
 
 // change carries out an Apply or a Delete.
