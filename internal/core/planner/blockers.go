@@ -81,7 +81,9 @@ func (d *demand) shownBlockers(why cause) (b blockers) {
 		b.unlimited = d.status.blockers.unlimited
 		b.hasDefault = d.status.blockers.hasDefault
 	}
-	b.noVictims = owed && d.victimRetry.failures > 0 && (noStart || why == causeServices || why == causeLimit || why == causeHeadroom)
+	lacksQuota := why == causeLimit || why == causeHeadroom || why == causeHeadroomHeld
+	lacksRoom := noStart || lacksQuota || why == causeServices
+	b.noVictims = owed && lacksRoom && d.victimRetry.failures > 0
 	if d.service && (noStart || why == causePlanned || why == causeServices) {
 		b.role = cmp.Or(d.status.blockers.reserver, d.status.blockers.role)
 	}

@@ -36,6 +36,7 @@ const (
 	causeOnHold
 	causeLentRoom
 	causeReserved
+	causeHeadroomHeld // the guarantees would leave enough, but for the plans of other demands
 )
 
 // An Obstacle is what keeps a demand from starting.
@@ -62,7 +63,7 @@ func (q *Entry) Obstacle() Obstacle {
 		return ObstacleBooked
 	case causeLimit, causeOverLimit:
 		return ObstacleLimit
-	case causeHeadroom, causeLentRoom:
+	case causeHeadroom, causeHeadroomHeld, causeLentRoom:
 		return ObstacleGuarantees
 	case causePaused:
 		return ObstaclePaused
@@ -95,7 +96,7 @@ func (p *Planner) whyWaiting(d *demand) cause {
 		case len(limit) > 0:
 			return causeLimit
 		case len(headroom) > 0 && anyFree:
-			return causeHeadroom
+			return p.whyNoHeadroom(d)
 		}
 	}
 	blocked := d.retry.blocked && d.retry.blockedIn == p.epoch.openings
@@ -108,6 +109,15 @@ func (p *Planner) whyWaiting(d *demand) cause {
 	return causeResources
 }
 
+func (p *Planner) whyNoHeadroom(d *demand) cause {
+	for _, q := range d.next() {
+		if q.Amount > p.alloc.Room(d.client.Role, q.Name).Headroom {
+			return causeHeadroom
+		}
+	}
+	return causeHeadroomHeld
+}
+
 // lack returns how much more must be free for a demand's gang or next unit.
 func (p *Planner) lack(d *demand, why cause) (lack resource.Quantities) {
 	switch why {
@@ -116,7 +126,7 @@ func (p *Planner) lack(d *demand, why cause) (lack resource.Quantities) {
 	case causeLimit:
 		lack, _ = quotaLack(p.rooms(d, d.firstPlan()), d.next())
 		return lack
-	case causeHeadroom:
+	case causeHeadroom, causeHeadroomHeld:
 		_, lack = quotaLack(p.rooms(d, d.firstPlan()), d.next())
 		return lack
 	case causeResources, causeServices, causeBooked:
@@ -222,6 +232,8 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 		text = p.limitText(d, st.Lacks[0].Name)
 	case causeHeadroom:
 		text = "waits because what is free is kept for the guarantees of other roles"
+	case causeHeadroomHeld:
+		text = "waits because what is not kept for the guarantees of other roles is held for another demand"
 	case causePaused:
 		text = "is paused because the framework has not used its grants"
 	case causeQuotaHeld:

@@ -241,7 +241,7 @@ var noLoanTexts = [...]string{
 }
 
 func (p *Planner) whyNoLoan(d *demand, why cause) noLoan {
-	waitsForRoom := [...]cause{causeResources, causeServices, causeBooked, causeLimit, causeHeadroom, causePlanned}
+	waitsForRoom := [...]cause{causeResources, causeServices, causeBooked, causeLimit, causeHeadroom, causeHeadroomHeld, causePlanned}
 	if !d.borrows || !slices.Contains(waitsForRoom[:], why) {
 		return noLoanWanted
 	}
