@@ -141,6 +141,8 @@ func (s *state) scarceKinds(b books, c *claim, n int) (short kindSet) {
 type victim struct {
 	work  int
 	tasks []*task
+	// onlyFor is set for a victim of last resort: the borrowed kinds, of which one must need it.
+	onlyFor kindSet
 }
 
 // victims groups tasks by their gangs.

@@ -10,9 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// sample is how many worlds the plain tier plays.
+const sample = 40
+
 var (
 	firstSeed = flag.Uint64("owed.seed", 1, "the seed of the first world")
-	seeds     = flag.Int("owed.seeds", 0, "how many worlds to play")
+	seeds     = flag.Int("owed.seeds", sample, "how many worlds to play")
 	worldFile = flag.String("owed.world", "", "play only the world in this file, and print its log")
 	shrinks   = flag.Int("owed.shrink", 1, "how many failing worlds of each rule to shrink and print")
 )
@@ -57,6 +60,12 @@ func TestWorlds(t *testing.T) {
 		t.Errorf("seed %d, shrunk; save the world and pass it to -owed.world:\n%s", seed, describeFailure(judge(small)))
 	}
 	t.Logf("%d worlds; failures by rule: %v\n%v", *seeds, failures, sum)
+
+	for g := range byPriority + 1 {
+		if *seeds >= sample && sum[kill(g)] == 0 {
+			t.Errorf("no world has preempted on ground %d", g)
+		}
+	}
 }
 
 // The worlds in testdata once broke a rule.

@@ -14,6 +14,7 @@ type wait struct {
 	open      bool          // it is owed, though perhaps excused
 	unexcused time.Duration // in a row
 	held      time.Duration // by holds
+	quotaHeld time.Duration // when holds of quota room began to delay it, or last gained
 	budgeted  time.Duration // by budgets, in a row
 	// settled is the run's version at which the work was found not to be owed, with the excuse, if any.
 	settled int
@@ -91,10 +92,7 @@ func (r *run) owed(work int) (bool, excuse) {
 // howToStart says how an owed work could start now, or returns what excuses its wait for the time being.
 func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (string, excuse) {
 	if b := r.booksOf(anyTask); r.canStart(b, work) {
-		if r.yields(b, work, w, queue) {
-			return "", excusePlan
-		}
-		return "it can start without victims", ""
+		return "it can start without victims", r.yields(b, work, w, queue)
 	}
 
 	t := terms{strikeBack: true, truce: true}
@@ -134,17 +132,28 @@ func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (st
 	return how, ""
 }
 
-// yields reports whether a work that can start leaves the room to a planned start, or to a hold that
+// yields returns an excuse if a work that can start leaves the room to a planned start, or to a hold that
 // has not lasted longer than one hold may.
-func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand) bool {
-	if !r.startsBeside(b, work, queue, func(q *mastercore.QueuedDemand) bool { return !q.Start.IsZero() }) {
-		return true
+func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand) excuse {
+	hasStart := func(q *mastercore.QueuedDemand) bool { return !q.Start.IsZero() }
+	hasSlaves := func(q *mastercore.QueuedDemand) bool { return len(q.Slaves) > 0 }
+	switch {
+	case !r.startsBeside(b, work, queue, hasStart):
+		return excusePlan
+	case !r.startsBeside(b, work, queue, hasSlaves):
+		w.held += lookEvery
+		if w.held <= max(minHold, r.now/16)+lookEvery {
+			return excusePlan
+		}
+	case !r.startsBeside(b, work, queue, r.mayHold):
+		if w.quotaHeld == 0 || r.now < r.lastChange+lookEvery { // the room may have grown
+			w.quotaHeld = r.now
+		}
+		if r.now <= w.quotaHeld+2*maxQuotaHold { // the hold in which it last grew, and the next
+			return excuseQuotaHold
+		}
 	}
-	if r.startsBeside(b, work, queue, r.mayHold) {
-		return false
-	}
-	w.held += lookEvery
-	return w.held <= max(minHold, r.now/16)+lookEvery
+	return ""
 }
 
 // mayHold reports whether a demand has slaves reserved, or waits for quota room. The queue does not
@@ -185,8 +194,13 @@ func (r *run) reserve(b *books, work int, q *mastercore.QueuedDemand) {
 			b.reserved[i] = 0
 		}
 	}
+
+	kept := r.kept(b)[root]
 	for role := range r.lineage(r.roleOf[work]) {
 		b.consumed[role] = b.consumed[role].plus(need, 1)
+	}
+	if len(q.Slaves) > 0 { // planned work counts against what guarantees leave free, even within its own
+		b.promised = b.promised.plus(kept.plus(r.kept(b)[root], -1), 1)
 	}
 }
 

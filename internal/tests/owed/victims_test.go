@@ -13,6 +13,7 @@ const (
 	budgetLasts   = 10 * time.Minute
 	patience      = 15 * time.Second // for room that a time limit frees
 	minHold       = time.Minute
+	maxQuotaHold  = 8 * time.Minute
 	startWithin   = time.Minute
 )
 
@@ -107,7 +108,7 @@ func (h *search) missing(room books) int {
 func (h *search) extend(b, room books, taken uint64) bool {
 	missing := h.missing(room)
 	if missing == 0 {
-		return !h.provokes(b)
+		return h.needsBorrowers(room) && !h.provokes(b)
 	}
 
 	for i, v := range h.candidates {
@@ -126,6 +127,7 @@ func (h *search) extend(b, room books, taken uint64) bool {
 		}
 
 		h.tried[with] = true
+		v.onlyFor = h.lastResortKinds(&b, v)
 		h.chosen = append(h.chosen, v)
 		if h.extend(nextBooks, nextRoom, with) {
 			return true
@@ -133,6 +135,38 @@ func (h *search) extend(b, room books, taken uint64) bool {
 		h.chosen = h.chosen[:len(h.chosen)-1]
 	}
 	return false
+}
+
+// lastResortKinds returns the borrowed kinds for which a victim may be killed, unless the claim reaches it anyway.
+func (h *search) lastResortKinds(b *books, v victim) (which kindSet) {
+	c := h.claim
+	c.borrowed = kindSet{}
+	if h.mayKill(b, h.fair, &c, v) {
+		return which
+	}
+	for k, borrowed := range h.claim.borrowed {
+		c.borrowed = kindSet{}
+		c.borrowed[k] = borrowed
+		which[k] = h.mayKill(b, h.fair, &c, v)
+	}
+	return which
+}
+
+// needsBorrowers reports whether each victim of last resort is needed for the resource that it has borrowed.
+func (h *search) needsBorrowers(room books) bool {
+	for _, v := range h.chosen {
+		if !v.onlyFor.any() {
+			continue
+		}
+		with := room
+		for _, t := range v.tasks {
+			h.enter(&with, t, v.onlyFor, 1)
+		}
+		if h.missing(with) == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // hasEarlierTwin reports whether an equal candidate comes before the ith and has not been taken.
