@@ -210,7 +210,7 @@ func (r *run) setRole(q role) {
 	} {
 		r.must(r.cluster.Operate(op))
 	}
-	r.keptRule = keptRule{}
+	r.known = false
 }
 
 func (r *run) startLaunchers() {
@@ -344,6 +344,10 @@ func (r *run) submit(work int) {
 	}
 	r.submitted[work] = true
 	r.noteChange("%s is submitted", name)
+	if view := r.cluster.Leading(); view != nil { // a window may overflow for less than one look
+		r.read(view)
+		r.noteExceeded()
+	}
 }
 
 // workOf returns the number of the work that the ID of a task, an attempt or a demand names.

@@ -1,6 +1,6 @@
 package owed
 
-// keptRule is the memory of checkKept. It begins anew when a quota changes.
+// keptRule is the memory of checkKept. known is false after a quota has changed.
 type keptRule struct {
 	known bool
 	// short and consumed are as they were after the change: older tasks may be in a new quota's way.
@@ -21,7 +21,9 @@ func (r *run) checkKept() {
 		} else if r.now < r.lastQuota+lookEvery { // grants may be on their way
 			return
 		}
-		r.keptRule = keptRule{known: true, short: r.shortfalls(&b), consumed: b.consumed}
+		r.known = true
+		r.short = r.shortfalls(&b)
+		r.consumed = b.consumed
 		b = r.booksOf(anyTask)
 	}
 

@@ -6,7 +6,7 @@ import "slices"
 // tasks must start, end and be killed.
 func checkIdleLimit(first *run) *failure {
 	w := first.w.clone()
-	if len(w.roles) == 0 {
+	if len(w.roles) == 0 || len(w.failovers) > 0 { // under a new leader, any quota makes its role wait for the slaves
 		return nil
 	}
 	q := &w.roles[w.seed%uint64(len(w.roles))]
