@@ -30,7 +30,8 @@ type upgradeProgress struct{ waiting, old, newAvailable int }
 // watchBlockage follows every change during an upgrade. Only progress starts the wait for blockedAfter
 // again, and not the result of a probe.
 func (c *Core) watchBlockage(a *app) {
-	if a.overlaps || !hasLimitingConstraints(a.want.def) {
+	mayHaveBroken := a.count(stale, available|terminating|inactive) > 0
+	if a.overlaps || !hasLimitingConstraints(a.want.def) && !mayHaveBroken {
 		return
 	}
 	progress := upgradeProgress{waiting: a.waiting, old: a.count(stale, 0), newAvailable: a.count(available, stale)}
@@ -45,10 +46,34 @@ func (c *Core) watchBlockage(a *app) {
 		switch {
 		case c.disconnected || c.onHold() || c.now.Sub(c.connectedAt) < slavesReturnWithin:
 			c.watchBlockage(a)
-		case a.blocked() && a.maySharePlaces() && checksReachOnlyItself(a.want.def):
+		case !a.blocked():
+		case hasLimitingConstraints(a.want.def) && a.maySharePlaces() && checksReachOnlyItself(a.want.def):
 			c.beginOverlap(a)
+		default:
+			c.retireBrokenRelease(a)
 		}
 	})
+}
+
+// retireBrokenRelease frees the places of old instances that serve nobody, and whose configuration
+// was never fully available. An upgrade keeps them while it is below its minimum, in case they
+// recover, so they would block the rollback of their own release.
+func (c *Core) retireBrokenRelease(a *app) {
+	if a.want.def.Resident() { // its new instances take the places of the old ones anyway
+		return
+	}
+	broken := a.instancesWhere(func(i *instance) bool {
+		outdatedAndDown := i.class&(stale|available|terminating|inactive) == stale
+		return outdatedAndDown && i.placed() && !i.availabilityUnknown() && !a.wasAvailable(i.version.configVersion)
+	})
+	for _, i := range broken {
+		c.retire(i)
+	}
+}
+
+// wasAvailable reports whether a configuration was fully available, with any number of instances.
+func (a *app) wasAvailable(config spec.Time) bool {
+	return slices.ContainsFunc(a.versions, func(v *version) bool { return v.available && v.configVersion == config })
 }
 
 func hasLimitingConstraints(def *spec.App) bool {

@@ -86,3 +86,47 @@ func TestOverlap_AdvisesStoppingFirst(t *testing.T) {
 	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0}}`)})
 	require.True(t, w.c.instances[w.id("web1")].terminating)
 }
+
+// rollBackOverBrokenRelease stops one of two instances for a release that never passes its check, and
+// then goes back. The instance that the rollback needs has no place.
+func rollBackOverBrokenRelease(t *testing.T, placement string) *world {
+	w := newWorld(t, Config{Seed: 1})
+	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
+	w.begin()
+	do("create", `{"id":"web","cmd":"good","instances":2,`+placement+`,"healthChecks":[{"port":8080,"intervalSeconds":5}]}`)
+	do("place", "")
+	do("run", "web1 web2")
+	w.pass(5 * time.Second)
+	do("well", "web1 web2")
+	w.pass(time.Minute)
+
+	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"cmd":"broken","upgradeStrategy":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0}}`)})
+	do("kill-done", "web2")
+	do("place", "")
+	do("run", "web3")
+	w.pass(2 * blockedAfter)
+	require.False(t, w.c.instances[w.id("web3")].terminating, "the release may still be starting")
+
+	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"cmd":"good","upgradeStrategy":{"minimumHealthCapacity":1,"maximumOverCapacity":1}}`)})
+	return w
+}
+
+func TestBlockedUpgrade_StopsTheInstanceOfABrokenRelease(t *testing.T) {
+	for _, placement := range []string{`"constraints":[["hostname","UNIQUE"]]`, `"requirePorts":true,"portDefinitions":[{"port":31000}]`} {
+		w := rollBackOverBrokenRelease(t, placement)
+		w.pass(blockedAfter)
+		assert.True(t, w.c.instances[w.id("web3")].terminating, placement)
+		assert.False(t, w.c.instances[w.id("web1")].terminating, placement)
+	}
+}
+
+func TestBlockedUpgrade_KeepsAnIllInstanceOfAProvenRelease(t *testing.T) {
+	w := blockUpgrade(t, `"port":8080,"maxConsecutiveFailures":0`, 0)
+	for range 4 {
+		w.pass(5 * time.Second)
+		w.run(t, &datadriven.TestData{Cmd: "ill", Input: "web1"})
+	}
+	old := w.c.instances[w.id("web1")]
+	require.False(t, old.available())
+	require.False(t, old.terminating)
+}
