@@ -33,6 +33,18 @@ func lastRegistration(records []slavecore.Record) (last *slavecore.Registered) {
 	return last
 }
 
+// recallID is for a start that ended before the journal was replayed, as when the node hears at once
+// that its certificate is revoked. Without the ID, the node could not ask for its readmission.
+func (s *Slave) recallID() {
+	if s.workDir == nil || s.ID() != "" {
+		return
+	}
+	contents, _ := journal.Load(s.workDir.Journal()) // the next start reports any damage
+	if was := lastRegistration(contents.Records); was != nil {
+		s.id.Store(was.Slave.ID)
+	}
+}
+
 // openJournal begins a new journal in place of a gone slave's, if the masters have readmitted its host.
 func (s *Slave) openJournal() (*journal.Journal, []slavecore.Record, error) {
 	j, records, err := journal.Open(s.workDir.Journal())

@@ -33,6 +33,24 @@ func TestChangedHostnameKeepsTasksAndNamesTheWayOut(t *testing.T) {
 	s.stop()
 }
 
+// A revoked certificate stops the node while the slave still opens its network. The node then needs
+// the ID to ask for the host's readmission.
+func TestIDIsKnownAfterAStartThatEndedEarly(t *testing.T) {
+	t.Parallel()
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Runner: &isolationtest.Runner{}}
+	first := startSlave(t, cfg)
+	take(t, "a registration", m.register)
+	<-first.Ready()
+	first.stop()
+	require.NotEmpty(t, first.ID())
+
+	second := startSlave(t, cfg, func(s *Slave) { s.cfg.Listen = "master:5050" })
+	require.Error(t, take(t, "the end of Run", second.done), "the address is taken")
+	require.Equal(t, first.ID(), second.ID())
+}
+
 func TestClusterIsCheckedBeforeRegistering(t *testing.T) {
 	t.Parallel()
 	network := memtransport.New()

@@ -194,6 +194,7 @@ func (s *Slave) Run(ctx context.Context) error {
 		}
 	}()
 	if err != nil {
+		s.recallID()
 		if ctx.Err() != nil {
 			return nil
 		}
