@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
+	"github.com/meros-project/meros/internal/cli/apply"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
@@ -74,6 +75,28 @@ func nameDeletedData(cmd *cobra.Command, s *restSession, owners []string) {
 		}
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s starts on empty volumes, while the trash has %v; %s", owner, entries[0], advice)
 	}
+}
+
+// alreadyAwaiting returns the apps of the files that waited for their data before this apply, as after
+// a rollback that brought them back.
+func alreadyAwaiting(cmd *cobra.Command, s *restSession, a *apply.Applier, started []apply.Rollout) (owners []string) {
+	if a.Marathon() == nil || s.master == nil {
+		return nil
+	}
+	earlier, _ := a.StillDeploying(cmd.Context(), started) // following the deployments asks again
+	if len(earlier) == 0 {
+		return nil
+	}
+
+	inv := s.lookAtVolumes(cmd)
+	for _, r := range earlier {
+		for _, id := range r.IDs {
+			if len(inv.emptyVolumesOf(id)) > 0 {
+				owners = append(owners, id)
+			}
+		}
+	}
+	return owners
 }
 
 // adviseRecovery follows an apply with --await-data. It prints the commands that give the owners their

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -125,11 +126,18 @@ func (h *volumeHold) awaitTarget(ctx context.Context) (to client.Slave, err erro
 			return to, err
 		}
 	}
-	why := cmdutil.OrDash(h.Why)
-	if h.TargetSlave != "" { // as when the master had taken the offer back
-		why = fmt.Sprintf("slave %s was chosen and does not have it; run the command again", h.TargetSlave)
+	return to, fmt.Errorf("nothing was changed: the new volume was not created within %v: %s", targetWait, h.whyNoTarget())
+}
+
+func (h *volumeHold) whyNoTarget() string {
+	switch {
+	case h.TargetSlave != "": // as when the master had taken the offer back
+		return fmt.Sprintf("slave %s was chosen and does not have it; run the command again", h.TargetSlave)
+	case strings.Contains(h.Why, "it is behind tasks"): // a new time limit would not end those
+		return fmt.Sprintf("%s. To take the room from running tasks, have an operator run "+
+			"meros quota %s --guarantee RESOURCES --preempt, and try again", h.Why, h.v.Role)
 	}
-	return to, fmt.Errorf("nothing was changed: the new volume was not created within %v: %s", targetWait, why)
+	return cmdutil.OrDash(h.Why)
 }
 
 // finish lets the instance start on what was written, and makes Marathon destroy what that replaces.

@@ -264,3 +264,12 @@ func TestVolumes_TheManualsAppIsValid(t *testing.T) {
 	_, refusal := spec.ReadApp(spec.NewApp("/team-a/db"), "/", body)
 	require.Nil(t, refusal)
 }
+
+func TestVolumes_AFullSlaveNamesTheWayToMakeRoom(t *testing.T) {
+	h := &volumeHold{v: &volume{Role: "shop"}}
+	h.Why = "waits for resources; it lacks cpus:2; it is behind tasks that started before role research had a time limit"
+	require.Contains(t, h.whyNoTarget(), "meros quota shop --guarantee RESOURCES --preempt")
+
+	h.Why = "is infeasible"
+	require.Equal(t, h.Why, h.whyNoTarget())
+}

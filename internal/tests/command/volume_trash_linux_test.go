@@ -125,6 +125,7 @@ func (c *trashCluster) undoCancelledRemoval() {
 	send("DELETE", "/v2/deployments/"+stuck, "")
 
 	c.awaitOutput("meros volumes recover", "status")
+	require.Contains(c.t, c.sh(0, "meros apply --await-data --timeout 10s db.yaml"), "/db waits for")
 	c.sh(0, regexp.MustCompile(`meros volumes recover \S+\.0`).FindString(c.said("status")))
 	c.awaitServing("before the cancel")
 }
