@@ -201,6 +201,7 @@ func (s *Session) UpdateFramework(c Config) error {
 			return offer.Refuse(f.reason, fmt.Sprintf("framework: update framework: Config.%s %#v: cannot change (allowed: %#v)", f.field, f.is, f.was))
 		}
 	}
+	s.link.noFailover.Store(c.FailoverTimeout < 0)
 	return s.call(&message.UpdateFramework{Framework: is, Suppressed: c.Suppressed})
 }
 

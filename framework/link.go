@@ -37,6 +37,8 @@ type link struct {
 	exited   func(error) // see goexit.Group
 
 	announced atomic.Int64 // the interval of heartbeats that a master has named last; zero before
+	// noFailover says that the master kills the framework's tasks as soon as its connection closes.
+	noFailover atomic.Bool
 
 	// Of the loop that performs effects.
 	pending []message.Envelope
@@ -50,6 +52,7 @@ type link struct {
 
 func newLink(cfg Config, log *slog.Logger) *link {
 	l := &link{log: log}
+	l.noFailover.Store(cfg.FailoverTimeout < 0)
 	exited := func(exit error) { l.exited(exit) } // which Run sets
 	l.detector = transport.GuardDetector(cfg.Detector, exited)
 	network := goexit.GuardDials(cfg.Network, exited)
@@ -121,7 +124,8 @@ func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (aliv
 	})
 	watch.Go(func() {
 		// The old connection closes first: a second subscription beside a live one would end the session.
-		if l.dialer.AwaitForgotten(wctx, leader.Address, c, l.heartbeat) {
+		// Without failover it is kept, since after a partition it may only be slow to retransmit.
+		if l.dialer.AwaitForgotten(wctx, leader.Address, c, l.heartbeat) && !l.noFailover.Load() {
 			l.log.Warn("the connection to the leader is silent although a new one works; reconnecting", "leader", leader.Address)
 			_ = c.Close()
 		}
