@@ -53,9 +53,26 @@ func noSuchTag(tag string, names []string) error {
 
 	there := cmp.Or(strings.Join(listed, ", "), "none")
 	if tag == "" && len(names) > 1 {
+		if shared := sharedTag(names); shared != "" {
+			return fmt.Errorf("has several images of tag %.60q, which selects only the first; "+
+				"give each its own tag or archive, and add :TAG to the reference (there: %s)", shared, there)
+		}
 		return fmt.Errorf("has several images; add :TAG to the reference, without the image's name (there: %s)", there)
 	}
 	return fmt.Errorf("has no image of tag %.60q (there: %s)", tag, there)
+}
+
+// sharedTag returns a tag that two of the names have, or "".
+func sharedTag(names []string) string {
+	seen := map[string]bool{}
+	for _, name := range names {
+		tag := name[strings.LastIndexByte(name, ':')+1:]
+		if tag != "" && seen[tag] {
+			return tag
+		}
+		seen[tag] = true
+	}
+	return ""
 }
 
 func (l *layout) open(_ context.Context, d descriptor) (io.ReadCloser, error) {

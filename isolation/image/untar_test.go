@@ -73,3 +73,13 @@ func TestArchive_OfSeveralImagesListsTheirTags(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestArchive_OfImagesWithOneTagAdvisesNoTag(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const list = `[{"RepoTags": ["web:latest"]}, {"RepoTags": ["localhost:5000/db:latest"]}]`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "manifest.json"), []byte(list), 0o644))
+
+	_, err := newStore(t, nil).Get(t.Context(), "c", "archive:"+tarOf(t, dir))
+	require.ErrorContains(t, err, `has several images of tag "latest", which selects only the first`)
+}
