@@ -143,6 +143,12 @@ func newACLSet() *cobra.Command {
 		if err := keepLocalAccess(cmd, c, p); err != nil {
 			return err
 		}
+		if p.Mode == access.AuditOnly && !force {
+			if me, ok := losesAdminWithoutPolicy(cmd, c); ok {
+				return fmt.Errorf("audit mode would lock out %s, since the cluster then decides as if it had no policy. "+
+					"Set it as a member of the group admin, try it with meros acl check --file, or pass --force", me)
+			}
+		}
 		got, err := putPolicy(cmd, c, p, force)
 		if err != nil {
 			return err
@@ -158,8 +164,17 @@ func newACLSet() *cobra.Command {
 	})
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().StringVar(&mode, "mode", "", "`enforce` the policy, or audit: only log what it would deny; by default the file's mode")
-	cmd.Flags().BoolVar(&force, "force", false, "set the policy even if it locks out every connected slave")
+	cmd.Flags().BoolVar(&force, "force", false, "set the policy even if it locks out every connected slave, or you by its audit mode")
 	return cmd
+}
+
+// losesAdminWithoutPolicy reports whether the built-in rules deny the caller to set a policy, as
+// they do everybody from single sign-on. If the masters do not answer, the change itself fails.
+func losesAdminWithoutPolicy(cmd *cobra.Command, c *client.Client) (me access.Principal, loses bool) {
+	if err := c.Do(cmd.Context(), http.MethodGet, "/access/whoami", nil, &me); err != nil {
+		return me, false
+	}
+	return me, !access.Default().Decide(me, access.SetPolicy, access.Object{}).Allowed
 }
 
 func putPolicy(cmd *cobra.Command, c *client.Client, p *access.Policy, force bool) (got policyAnswer, err error) {
@@ -176,6 +191,9 @@ func putPolicy(cmd *cobra.Command, c *client.Client, p *access.Policy, force boo
 
 func newACLRemove() *cobra.Command {
 	cmd := cmdutil.ClientCommand("remove", "Remove the policy, so that the built-in rules apply", func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		if me, ok := losesAdminWithoutPolicy(cmd, c); ok {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s is not an admin without the policy, and cannot set one again", me)
+		}
 		if err := cmdutil.Confirm(cmd, "This deletes the policy, of which meros acl show prints a copy. Every framework will be allowed every role and user"); err != nil {
 			return err
 		}
