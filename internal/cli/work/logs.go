@@ -124,10 +124,8 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 	}
 	for len(tasks) > 0 && err == nil {
-		if err = c.Output(cmd.Context(), tasks[0], &checkedWriter{out: out}, opts); err == nil {
-			opts.Tail = 0 // a retry is shown from its beginning
-			tasks, err = later.await(cmd.Context(), opts.Warn)
-		}
+		tasks, err = later.printAttempt(cmd.Context(), c, tasks[0], &checkedWriter{out: out}, opts)
+		opts.Tail = 0 // a retry is shown from its beginning
 	}
 	if errors.As(err, new(*net.OpError)) {
 		err = fmt.Errorf("%w; the output is kept on that slave only, so try again when it is back", err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/lazy"
@@ -51,6 +52,9 @@ type mergedLogs struct {
 	subject *subject
 	tasks   []client.Task
 	later   taskFeed
+
+	// finished is set once no more tasks will start.
+	finished atomic.Bool
 
 	mu  sync.Mutex // keeps lines whole
 	out io.Writer
@@ -153,6 +157,7 @@ func (l *mergedLogs) follow(ctx context.Context, opts client.OutputOptions) erro
 			return err
 		}
 	}
+	l.finished.Store(true)
 	readers.Wait()
 	return context.Cause(ctx)
 }
@@ -165,7 +170,8 @@ func (l *mergedLogs) copy(ctx context.Context, t client.Task, opts client.Output
 	w := &prefixWriter{prefix: cmdutil.EscapeControls(cmp.Or(label, string(t.ID))) + " | ", mu: &l.mu, out: l.out}
 	warn := opts.Warn
 	opts.Warn = func(err error) { warn(fmt.Errorf("%s: %w", t.ID, err)) }
-	err := errors.Join(l.client.Output(ctx, t, w, opts), w.flush())
+	err := copyUnlessLeftBehind(ctx, l.client, t, w, opts, func(context.Context) bool { return l.finished.Load() })
+	err = errors.Join(err, w.flush())
 	if err == nil && l.subject.kind == kindBatch {
 		l.mu.Lock()
 		defer l.mu.Unlock()

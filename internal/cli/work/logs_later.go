@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -38,6 +41,65 @@ func (feed taskFeed) await(ctx context.Context, warn func(error)) ([]client.Task
 		answered = err == nil
 	}
 	return nil, nil
+}
+
+// printAttempt copies the output of a task, and returns the next tasks as await does.
+func (feed taskFeed) printAttempt(ctx context.Context, c *client.Client, task client.Task, w io.Writer, opts client.OutputOptions) ([]client.Task, error) {
+	if feed == nil {
+		return nil, c.Output(ctx, task, w, opts)
+	}
+
+	var next []client.Task
+	err := copyUnlessLeftBehind(ctx, c, task, w, opts, func(ctx context.Context) bool {
+		var last bool
+		next, last, _ = feed(ctx) // it is asked again
+		return len(next) > 0 || last
+	})
+
+	switch {
+	case len(next) > 0 && errors.Is(err, errLeftBehind):
+		opts.Warn(fmt.Errorf("%w; following its retry, %s", err, next[0].ID))
+		return next, nil
+	case len(next) > 0 || err != nil:
+		return next, err
+	}
+	return feed.await(ctx, opts.Warn)
+}
+
+var errLeftBehind = errors.New("its slave is unreachable")
+
+// copyUnlessLeftBehind is Client.Output, which would wait for a dead slave forever. It fails with
+// errLeftBehind once neither this command nor the leader reaches the slave, and the job has moved on.
+func copyUnlessLeftBehind(ctx context.Context, c *client.Client, task client.Task, w io.Writer, opts client.OutputOptions, movedOn func(context.Context) bool) error {
+	var troubled atomic.Bool // spares the leader a question each second while all is well
+	warn := opts.Warn
+	opts.Warn = func(err error) {
+		troubled.Store(true)
+		warn(err)
+	}
+
+	reading, stop := context.WithCancelCause(ctx)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer stop(nil)
+	watch.Go(func() {
+		for retry.Sleep(reading, logPoll) {
+			if troubled.Load() && isOutOfReach(reading, c, task.Slave) && movedOn(reading) {
+				stop(errLeftBehind)
+			}
+		}
+	})
+
+	err := c.Output(reading, task, w, opts)
+	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(reading), errLeftBehind) {
+		return fmt.Errorf("the rest of the output of task %q is missing: %w", task.ID, errLeftBehind)
+	}
+	return err
+}
+
+func isOutOfReach(ctx context.Context, c *client.Client, id offer.SlaveID) bool {
+	slave, err := c.FindSlave(ctx, string(id))
+	return err == nil && (slave.State == "unreachable" || slave.State == "gone")
 }
 
 // laterTasks returns what --follow adds to the first tasks: an app's new instances, or a batch job's
