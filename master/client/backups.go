@@ -61,8 +61,8 @@ func (c *Client) createBackup(ctx context.Context, path string) (Backup, error) 
 type BackupStatus struct {
 	// Configured reports whether the leader has a place for backups.
 	Configured bool `json:"configured"`
-	// LastID and LastTaken are zero if there is no backup since the cluster was founded or restored,
-	// and while a new leader has not read the place.
+	// LastID and LastTaken are zero if there is no backup since the cluster was founded or restored.
+	// While a new leader has not read the place, they are what the masters' log records.
 	LastID    string    `json:"last_id,omitempty"`
 	LastTaken time.Time `json:"last_taken,omitzero"`
 	// CAPending means that the built-in CA has changed since the last backup.

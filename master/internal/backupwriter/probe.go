@@ -62,6 +62,9 @@ func (s *Service) probe(ctx context.Context, series backupSeries) error {
 	select {
 	case err := <-s.probing:
 		s.probing = nil
+		if errors.Is(err, context.DeadlineExceeded) {
+			return errNoAnswer
+		}
 		return err
 	case <-ctx.Done():
 		return errNoAnswer

@@ -45,8 +45,9 @@ type backupSchedule struct {
 
 type backupState struct {
 	last       backups.Info // zero if the series has none, or the place has not been read
-	failure    error        // of the last attempt
-	since      time.Time    // when attempts began to fail
+	placeRead  bool
+	failure    error     // of the last attempt
+	since      time.Time // when attempts began to fail
 	pruneError error
 	pruneSince time.Time
 }
@@ -70,6 +71,18 @@ func (s *backupSchedule) snapshot() backupState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state
+}
+
+// newest returns the last backup. Until this leader has read its place, that is the one that the log
+// records there.
+func (s *backupSchedule) newest(state backupState) backupMark {
+	if state.placeRead {
+		return markOf(state.last)
+	}
+	if series := s.writer.recordedSeries(); series.Place == s.writer.cfg.Place.String() {
+		return series.Last
+	}
+	return backupMark{}
 }
 
 func (s *backupSchedule) update(change func(*backupState)) {
@@ -196,9 +209,12 @@ func (s *backupSchedule) open(ctx context.Context) error {
 		return err
 	}
 	s.opened = true
-	s.update(func(state *backupState) { *state = backupState{} })
+	read := backupState{placeRead: true}
+	if len(existing) > 0 {
+		read.last = existing[len(existing)-1]
+	}
+	s.update(func(state *backupState) { *state = read })
 	for _, info := range existing {
-		s.update(func(state *backupState) { state.last = info })
 		if info.Reason != backups.ReasonSchedule {
 			continue
 		}

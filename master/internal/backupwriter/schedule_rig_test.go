@@ -377,3 +377,43 @@ func TestService_ReportsAPlaceThatDoesNotAnswer(t *testing.T) {
 		require.Contains(t, r.requireProblems("backup-unreachable")[0].Message, "does not answer")
 	})
 }
+
+// A silentMount answers no probe, but heeds its context.
+type silentMount struct{ *rigPlace }
+
+func (silentMount) Size(ctx context.Context, _ string) (int64, error) {
+	<-ctx.Done()
+	return 0, ctx.Err()
+}
+
+func TestService_WordsEverySilenceOfThePlaceAlike(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.lead()
+		r.cfg.Place = silentMount{r.place}
+		go r.Run(t.Context())
+		r.pass(maxCheckInterval + probeTimeout)
+
+		for range 8 {
+			r.pass(maxCheckInterval)
+			require.Contains(t, r.requireProblems("backup-unreachable")[0].Message, "does not answer")
+		}
+	})
+}
+
+func TestService_ANewLeaderKnowsTheLastBackupWithoutItsPlace(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.lead()
+		last := r.listed()[0]
+
+		r.place.failing["List"] = true
+		r.lead()
+
+		require.Equal(t, last.ID, r.Status().LastID)
+		require.EqualValues(t, last.Taken.Unix(), r.Figures()[0].Value)
+
+		r.place.Dir = filestore.Dir(t.TempDir())
+		r.lead()
+
+		require.Empty(t, r.Status().LastID, "that backup is in another place")
+	})
+}

@@ -160,9 +160,10 @@ func (s *Service) Status() masterhttp.BackupStatus {
 	if schedule == nil {
 		return masterhttp.BackupStatus{}
 	}
-	last := schedule.snapshot().last
-	return masterhttp.BackupStatus{Configured: true, LastID: last.ID, LastTaken: last.Taken,
-		CAPending: caStateVersion(s.env.Items.Current()) != last.Authority}
+	state := schedule.snapshot()
+	newest := schedule.newest(state)
+	return masterhttp.BackupStatus{Configured: true, LastID: newest.ID, LastTaken: newest.Taken,
+		CAPending: caStateVersion(s.env.Items.Current()) != state.last.Authority}
 }
 
 // Figures returns the metrics.
