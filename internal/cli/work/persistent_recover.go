@@ -99,7 +99,8 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 	}
 
 	all := inv.findTrash("")
-	if inv.nameLeftBehind(isRival) > 0 {
+	rivals := inv.nameLeftBehind(isRival)
+	if rivals > 0 && v.State == "lost" {
 		return nil, cmdutil.Usagef("recover: nothing was changed: entries of the trash may be older than the data that %v has left behind; "+
 			"restore those, or name an ENTRY from meros volumes --trash", v)
 	}

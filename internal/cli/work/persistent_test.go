@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,8 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 		"ephemeral": {state, "connected", `"attributes":{"meros.reclaimable":"true"}`, `"ephemeral":true`},
 		"returned": append([]string{`"slaveId":"s-1"`, `"slaveId":"","empty":[0]`, trash[0],
 			`"left_behind":[{"volume":"db.22222222-2222-4222-8222-222222222222.0","role":"db","directory":"/work dir/v"}],` + trash[1]}, trash...),
+		"restored": append([]string{state, "connected", trash[0],
+			`"left_behind":[{"volume":"db.33333333-3333-4333-8333-333333333333.0","role":"db","directory":"/work dir/v"}],` + trash[1]}, trash...),
 		"revived": append([]string{`"slaveId":"s-1"`, revived, `["data"],"sizes":[1]`, twoPaths}, trash...),
 	}[state]...)
 	for path, answer := range map[string]string{
@@ -193,6 +196,39 @@ func TestVolumes_NamesWhatASlaveHasLeftBehind(t *testing.T) {
 	out, err = onVolumes(t.Context(), "returned", nil)
 	require.NoError(t, err)
 	require.Contains(t, out, advice)
+}
+
+func TestVolumes_DoesNotAdviseRestoringOverALiveVolume(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{nil, {"--trash"}, {"recover", "/db"}} {
+		out, err := onVolumes(t.Context(), "restored", nil, args...)
+		if slices.Contains(args, "recover") {
+			require.ErrorContains(t, err, "name the ENTRY")
+		} else {
+			require.NoError(t, err)
+		}
+		require.Regexp(t, `/work dir/v .*remove that directory`, out)
+		require.NotContains(t, out, "volumes restore")
+	}
+}
+
+func TestVolumes_TheHeirOfALeftDirectory(t *testing.T) {
+	const own, other = "db.11111111-1111-4111-8111-111111111111.0", "db.22222222-2222-4222-8222-222222222222.0"
+	const third = "db.33333333-3333-4333-8333-333333333333.0"
+	for name, c := range map[string]struct {
+		volumes []*volume
+		want    string
+	}{
+		"no volume":           {nil, ""},
+		"restored":            {[]*volume{{ID: other, State: "in-use"}}, ""},
+		"awaited":             {[]*volume{{ID: other, State: "lost"}}, other},
+		"its own is lost":     {[]*volume{{ID: other, State: "in-use"}, {ID: own, State: "lost"}}, own},
+		"its own is live":     {[]*volume{{ID: other, State: "lost"}, {ID: own, State: "in-use"}}, ""},
+		"one of two is lost":  {[]*volume{{ID: other, State: "in-use"}, {ID: third, State: "lost"}}, "VOLUME"},
+		"none of two is lost": {[]*volume{{ID: other, State: "in-use"}, {ID: third, State: "idle"}}, ""},
+	} {
+		require.Equal(t, c.want, (&volumeList{volumes: c.volumes}).heirOf(leftVolume{Volume: own}), name)
+	}
 }
 
 func TestVolumes_MoveAsksBeforeAnEphemeralSlave(t *testing.T) {

@@ -48,6 +48,10 @@ func TestGone_NamesTheVolumesThatAreLeftBehind(t *testing.T) {
 		require.NoError(t, err, out)
 		c.await("the database", time.Minute, func() bool { return c.running("db") == 1 })
 		require.Len(t, tables(), 2)
+		out, err = c.try("", "volumes")
+		require.NoError(t, err, out)
+		require.Regexp(t, dir+`.*remove that directory`, out)
+		require.NotContains(t, c.run("status")+out, "old.tar")
 
 		c.run("apps delete /data/db --yes")
 		time.Sleep(time.Minute)

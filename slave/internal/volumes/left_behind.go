@@ -104,6 +104,6 @@ func leftBehindProblem(left []foundVolume) offer.Problem {
 
 	return offer.Problem{Code: leftBehindCode, Severity: offer.SeverityInfo,
 		Message: "has data of volumes that it no longer offers: " + strings.Join(dirs, ", "),
-		Advice: "To reuse one, run on its host: tar -C DIRECTORY -cf old.tar . && meros volumes restore VOLUME old.tar " +
-			"(meros volumes prints that for each). The directories stay until you remove them."}
+		Advice: "If a lost volume waits for these data, meros volumes prints the command that restores them. " +
+			"Otherwise remove each directory once you have checked that you do not need its data."}
 }
