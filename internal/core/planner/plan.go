@@ -25,6 +25,12 @@ type gap struct {
 	until moment
 }
 
+// inGap reports whether a hold has just failed. Holds of slaves then keep no headroom either, or
+// they would bridge the gaps between the holds of other roles.
+func (p *Planner) inGap() bool {
+	return slices.ContainsFunc(p.gaps, func(g gap) bool { return g.until > p.now })
+}
+
 type planKind uint8
 
 const (

@@ -47,7 +47,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 				if r.Limit != allocator.Unlimited && pl.who.Role == d.client.Role && !p.yieldsToFirm(pl, d, need, r.Limit) {
 					r.Limit = max(0, r.Limit-need)
 				}
-				if r.Headroom == allocator.Unlimited || pl.kind == planLimit {
+				if r.Headroom == allocator.Unlimited || pl.kind == planLimit || pl.kind == planHold && p.inGap() {
 					continue
 				}
 				switch { // its slaves will free the rest
