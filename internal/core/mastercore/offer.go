@@ -85,7 +85,11 @@ func (c *Core) offerAllotments() {
 		if usable && s.unfit() { // it offers only its volumes
 			usable = c.trimToVolumes(a)
 		}
-		if !usable || c.planner.Claimed(a.Role, a.Resources) {
+		if usable && c.planner.Claimed(a.Role, a.Resources) {
+			// A framework that did not see its volumes would create empty ones.
+			usable = c.trimToVolumes(a) && !c.planner.Claimed(a.Role, a.Resources)
+		}
+		if !usable {
 			c.markAnswered(a.Framework, a.Role, a.Slave)
 			c.apply(allocator.Recovered{Allotment: *a, Refuse: time.Second})
 			continue

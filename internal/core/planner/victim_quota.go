@@ -297,6 +297,11 @@ func (p *Planner) Claimed(role string, r resource.Resources) bool {
 		// An offer within its role's unlent guarantee takes nothing that the plan could have.
 		l := p.newLedger(pl.demand)
 		l.floors = pl.floors
+		need := heldIn(pl.slots)
+		if len(l.shortages(need)) == 0 { // the usual case, which needs no look at tasks
+			continue
+		}
+
 		for _, sl := range pl.slots {
 			for _, t := range p.cluster.Tasks(OnSlave, sl.slave, nil) {
 				if t.Killed {
@@ -304,7 +309,6 @@ func (p *Planner) Claimed(role string, r resource.Resources) bool {
 				}
 			}
 		}
-		need := heldIn(pl.slots)
 		with := sumOf(l.shortages(need))
 		l.post(role, r, ends)
 		if !with.Equal(sumOf(l.shortages(need))) {
