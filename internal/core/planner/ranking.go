@@ -157,6 +157,15 @@ func (p *Planner) interrupts(s *slave, d *demand, start moment) bool {
 	return !over && window.Start.Before(begins.Add(run))
 }
 
+// inMaintenance reports whether a slave's maintenance window has begun and is not over.
+func (p *Planner) inMaintenance(s *slave) bool {
+	window, now := s.maintenance, p.timeOf(p.now)
+	if window == nil || window.Start.After(now) {
+		return false
+	}
+	return window.Duration == 0 || window.Start.Add(window.Duration).After(now)
+}
+
 func (p *Planner) bandOf(d *demand, r *ranking, n uint32) band {
 	s := p.slaves.at(n)
 	if s.rankSlot == 0 {

@@ -296,7 +296,10 @@ func (h *search) mayUse(n uint32) bool {
 	})
 }
 
-func (h *search) mayPlace(u *unit, n uint32) bool { return h.mayUse(n) && h.fit.allows(u, n) }
+// mayPlace leaves out a slave in maintenance: launchers decline its grants, so kills would be in vain.
+func (h *search) mayPlace(u *unit, n uint32) bool {
+	return h.mayUse(n) && h.fit.allows(u, n) && !h.p.inMaintenance(h.p.slaves.at(n))
+}
 
 // option is a way to place one unit on a slave.
 type option struct {
