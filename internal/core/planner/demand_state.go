@@ -29,8 +29,8 @@ type planRetry struct {
 
 	// If planAfter is the pause after a failed search, openings is the epoch of that search, and a
 	// further opening ends the pause from earlyAt on. Otherwise openings is zero.
-	openings openingEpoch
 	earlyAt  moment
+	openings openingEpoch
 	// blockedIn is the epoch in which blocked was set. A service may have ended since.
 	blockedIn openingEpoch
 

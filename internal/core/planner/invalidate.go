@@ -6,7 +6,7 @@ package planner
 type (
 	tryEpoch     uint64 // a demand did not fit, or got no plan
 	startEpoch   uint64 // a plan has no earlier start
-	openingEpoch uint64 // a search for a plan is not worth repeating before its pause ends
+	openingEpoch uint32 // a search for a plan is not worth repeating before its pause ends
 	shapeEpoch   uint64 // what follows from the slaves' totals and the quotas: feasibility, areas
 )
 
