@@ -16,7 +16,7 @@ type excuse string
 const (
 	excuseGrace      excuse = "Owed work starts within a minute after its victims' graces and protections end."
 	excusePlan       excuse = "It yields to a planned start or to one hold, never to holds in turn."
-	excuseQuotaHold  excuse = "Such room is also held for a demand that lacks it, for 1 to 8 minutes, and again as long while it grows."
+	excuseQuotaHold  excuse = "A demand that lacks such room holds it for a minute or more, and again while it grows."
 	excuseFragments  excuse = "Fragmentation, lost slaves and tasks older than the guarantee excuse a wait."
 	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt `web`."
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
