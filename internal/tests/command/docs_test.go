@@ -175,6 +175,15 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	table["go test ./framework/launcher -run 'TestDeploys$' -deploys.seed 100 -deploys.seeds 500"] = func(t *testing.T, line string) {
 		shell(t, strings.Replace(line, "500", "1", 1))
 	}
+	table["go test ./internal/tests/owed -run TestWorlds -owed.seed 1000 -owed.seeds 500"] = func(t *testing.T, line string) {
+		shell(t, strings.Replace(line, "-owed.seed 1000 -owed.seeds 500", "-owed.seed 1 -owed.seeds 1", 1))
+	}
+	table["go test ./internal/tests/owed -run Saved -v -owed.world FILE"] = func(t *testing.T, line string) {
+		worlds, err := filepath.Glob("../owed/testdata/*.world")
+		require.NoError(t, err)
+		require.NotEmpty(t, worlds)
+		require.Contains(t, shell(t, strings.Replace(line, "FILE", "testdata/"+filepath.Base(worlds[0]), 1)), "--- PASS")
+	}
 	for _, flags := range []string{"", " -embedded -detach"} {
 		table["go run ./internal/tests/multihost/run -hard"+flags] = there(hardClusterTest) // which starts both
 	}
