@@ -228,7 +228,8 @@ func TestPlanned_Exits(t *testing.T) {
 		if !e.planned {
 			continue
 		}
-		e.noVolume = !slices.Contains([]string{"Drain", "Maintenance", "Restart"}, e.name)
+		// A drain without a window that strands a volume fails the check; see TestPlanned_ADrainExcusesNoOutage.
+		e.noVolume = !slices.Contains([]string{"Maintenance", "Restart"}, e.name)
 		t.Run(e.name, func(t *testing.T) {
 			inCluster(t, func(_ *testing.T, c *cluster) {
 				c.load(e)
