@@ -148,7 +148,8 @@ func (c *Controller[Spec, Status]) List(ctx context.Context) ([]Object[Spec, Sta
 
 // Select is List for the objects that match a filter. The leading instance sends only those.
 func (c *Controller[Spec, Status]) Select(ctx context.Context, filter Filter) ([]Object[Spec, Status], error) {
-	return c.several(c.client.list(ctx, filter, "", 0))
+	all, err := c.client.list(ctx, filter, "", 0)
+	return objectsOf(&c.kind, all), err
 }
 
 // SelectPage is Select for up to limit objects whose names sort behind after. Begin with an empty
@@ -157,16 +158,18 @@ func (c *Controller[Spec, Status]) SelectPage(ctx context.Context, filter Filter
 	if limit < 1 {
 		return nil, invalid("SelectPage: limit %d: is out of range (allowed: 1 or more)", limit)
 	}
-	return c.several(c.client.list(ctx, filter, after, limit))
+	page, err := c.client.list(ctx, filter, after, limit)
+	return objectsOf(&c.kind, page), err
 }
 
-func (c *Controller[Spec, Status]) several(all []kindapi.Object, err error) ([]Object[Spec, Status], error) {
+// objectsOf is no method, which every importer would compile again.
+func objectsOf[Spec, Status any](kind *Kind[Spec, Status], all []kindapi.Object) []Object[Spec, Status] {
 	var objects []Object[Spec, Status]
 	for i := range all {
-		o, _ := c.kind.object(&all[i])
+		o, _ := kind.object(&all[i])
 		objects = append(objects, o)
 	}
-	return objects, err
+	return objects
 }
 
 // Watch yields the object of a name, or all objects if it is empty: first as they are, and then after

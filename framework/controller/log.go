@@ -31,13 +31,19 @@ const maxMissedAttempts = 10
 // that of an earlier Start of the key, means the beginning of the present or last attempt. Write must
 // not keep data, and its error ends the call.
 //
-// Masters is from meros.NewClient. Of opts, Tail and Ended are not allowed; Warn also learns of earlier
+// Masters is the *client.Client from meros.NewClient. Of opts, Tail and Ended are not allowed; Warn also learns of earlier
 // attempts whose output cannot be read. The error is ErrNotFound if there is no such object or,
 // without Follow, no such key.
-func (c *Controller[Spec, Status]) Log(ctx context.Context, masters *masterclient.Client, name, key, from string,
+func (c *Controller[Spec, Status]) Log(ctx context.Context, masters logSource, name, key, from string,
 	opts masterclient.OutputOptions, write func(data []byte, position string) error) error {
 	r := &logReader{client: &c.client, copyLog: masters.Log, name: name, key: key, opts: opts, write: write}
 	return r.run(ctx, from)
+}
+
+// A logSource is a client of package master/client. Naming that type in a method would make every
+// importer compile the client's generic types.
+type logSource = interface {
+	Log(context.Context, offer.LogRef, io.Writer, masterclient.OutputOptions) error
 }
 
 // A logState is what the leader knows of a key's log. The zero value is a key without a record.
