@@ -3,6 +3,7 @@ package auditlog
 
 import (
 	"cmp"
+	"container/list"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -42,7 +43,7 @@ type File struct {
 	file lineFile // belongs to the goroutine that writes
 
 	mu           sync.Mutex
-	backlog      []entry
+	backlog      list.List // of entry; a slice would keep programs from comparing a File
 	backlogBytes int
 	idle         chan struct{} // closed when the goroutine that writes has ended; nil without one
 	hung         bool          // a write has timed out since the backlog was last empty
@@ -113,7 +114,7 @@ func (f *File) enqueue(line []byte, err error) (written chan struct{}) {
 	}
 
 	written = make(chan struct{})
-	f.backlog = append(f.backlog, entry{line, written})
+	f.backlog.PushBack(entry{line, written})
 	f.backlogBytes += len(line)
 	if f.idle == nil {
 		f.idle = make(chan struct{})
@@ -129,9 +130,8 @@ func (f *File) enqueue(line []byte, err error) (written chan struct{}) {
 func (f *File) writeBacklog() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for len(f.backlog) > 0 {
-		next := f.backlog[0]
-		f.backlog = f.backlog[1:]
+	for f.backlog.Len() > 0 {
+		next := f.backlog.Remove(f.backlog.Front()).(entry)
 		f.backlogBytes -= len(next.line)
 
 		f.mu.Unlock()
@@ -149,7 +149,6 @@ func (f *File) writeBacklog() {
 
 	close(f.idle)
 	f.idle = nil
-	f.backlog = nil
 	f.hung = false
 }
 
