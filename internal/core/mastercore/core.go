@@ -1,12 +1,10 @@
 package mastercore
 
 import (
-	"cmp"
 	"encoding/binary"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/ordered"
-	"github.com/meros-project/meros/internal/base/runclock"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -17,154 +15,24 @@ import (
 // other goroutines read its Views.
 type Core struct {
 	cfg  Config
-	base time.Time // moment 0
-	now  time.Time
-	tick moment
-	out  []Effect
-	done bool // resigned; Step does nothing
+	out  []Effect // the effects of the Step in progress
+	done bool     // resigned; Step does nothing
 
-	running runclock.Clock // of all leaders, as of the last Tick
+	// These groups of fields are defined in state.go, beside New.
+	clocks
+	connections
+	allSlaves
+	allFrameworks
+	allOffers
+	allTasks
+	pendingWrites
 
-	conns       map[ConnID]*conn // never ranged over
-	slaves      table[slave]     // by the number in their id
-	frameworks  table[framework] // by the number in their id
-	tasks       taskTable
-	killing     map[uint32]*offer.KillPolicy // live tasks that are to end, by slot; never ranged over
-	planInfos   map[uint32]*planInfo         // of live tasks that have any, by slot; never ranged over
-	sets        map[setKey]*taskSet          // gangs and budgets; never ranged over
-	evicted     []evictedTask
-	planner     planning
-	maintenance maintenanceState
-	services    services
-	slaveList   slaveList
-	prunedGone  goneSlaves
-	left        goneSlaves // that have unregistered with this leader; the registry has no trace of them
-	offers      ordered.Map[uint64, *outstanding]
-	timers      timers
-	jobs        []job
-	postponing  postponingConns
-
-	openReconciles []ConnID // whose implicit reconciliation waits for slaves
-
-	maxSlave, maxFramework uint32 // the highest numbers handed out
-	roles                  ordered.Map[string, *registry.RoleRecord]
-	completed              []uint32 // retired frameworks that are still shown, oldest first
-	expiries               []expiry // the oldest first; shared with views, so replaced as a whole
-
-	nextOffer, nextToken, nextUUID uint64
-	proposals                      map[uint64]*proposal        // never ranged over
-	admitting                      map[registry.Key]*admission // slaves waiting for an ID, by the key of their nonce
-	overtaken                      map[uint32]bool             // framework numbers below maxFramework whose admission is not confirmed yet
-	changing                       map[string]bool             // roles with a change in flight; see operateRole
-	allotments                     []allocator.Allotment       // scratch
-	recoveries                     recoveryBatch
-	standbyByName                  map[string][]uint32      // frameworks with offer.StandBy, by name; never ranged over
-	admittingByName                map[string]*subscription // by name, the first instance of such a framework during admission
-
-	counts    counts
-	brake     brake
-	hold      hold
-	restored  restoreHold
-	slaveIDs  slaveIDs
-	absences  absences
-	confirm   leaderChecks
-	countAt   moment // when failover timeouts are next recorded
-	quotaHeld bool   // roles with a quota get no offers yet
-}
-
-// counts are maintained incrementally, so that no decision has to scan.
-type counts struct {
-	admitted    int // slaves that are admitted and neither unreachable nor gone
-	recovering  int // of those, not re-registered in this reign
-	silent      int // of those, not connected or not answering
-	unreachable int // slaves that are marked so, and not pruned
-	permanent   int // slaves that are expected to stay, unreachable ones included
-	atStart     int // admitted when the reign began
-	away        int // frameworks that are not connected
-	queries     int // queries of all frameworks that wait for a slave
-	follows     int // times that a slave has begun to follow service names
-	counters
-}
-
-type connKind uint8
-
-const (
-	connNew connKind = iota
-	connSlave
-	connFramework
-)
-
-// conn is what is known of one connection.
-type conn struct {
-	kind       connKind
-	of         uint32   // number of the slave or framework
-	pending    bool     // its registration or subscription waits for the registry
-	wants      connKind // the kind that it is registering as
-	drains     bool     // the framework wants drain notices
-	ownLosses  bool     // the framework needs to hear only of the lost slaves that it has used
-	inverse    bool     // the framework understands inverse offers
-	windowed   bool     // the framework limits its launches in flight
-	answers    bool     // the framework answers heartbeats
-	backlogged bool     // the last Backlog was Full
-	heardAt    moment   // of its last message
-	principal  string
-	key        registry.Key    // of its subscription
-	instance   offer.UUID      // the subscribed instance of the framework
-	standbyFor uint32          // number of the framework for which it is a standby
-	rereg      *reregistration // parts so far
-	accept     *pendingAccept
-	calls      callSizes
-	flow       *reconcileFlow // nil until the framework reconciles
-}
-
-// New returns a core at the start of a reign, with the registry's records and no connections.
-func New(now time.Time, cfg Config) *Core {
-	cfg = cfg.withDefaults()
-	c := &Core{cfg: cfg, base: now, now: now, tick: 1, conns: map[ConnID]*conn{}, tasks: newTaskTable(cfg.Seed), killing: map[uint32]*offer.KillPolicy{},
-		proposals: map[uint64]*proposal{}, admitting: map[registry.Key]*admission{}, changing: map[string]bool{},
-		standbyByName: map[string][]uint32{}, admittingByName: map[string]*subscription{}, overtaken: map[uint32]bool{}}
-	c.base = now.Add(-1)
-	c.slaves, c.frameworks = newTable[slave](), newTable[framework]()
-	c.planInfos, c.sets = map[uint32]*planInfo{}, map[setKey]*taskSet{}
-	c.offers = ordered.NewMap[uint64, *outstanding]()
-	c.roles = ordered.NewMap[string, *registry.RoleRecord]()
-	c.services = newServices()
-	c.initPlanning()
-	if it, ok := cfg.Registry.Items().Get(RunningTimeKind, ""); ok {
-		c.running = runclock.Load(it.Value)
-	}
-	c.running.Observe(now)
-	head := cfg.Registry.Header()
-	c.maxSlave, c.maxFramework = uint32(head.NextSlave), uint32(head.NextFramework)
-	c.loadHold(cfg.Registry.Items())
-	c.loadSlaveIDs(cfg.Registry.Items())
-	for r := range cfg.Registry.Roles() {
-		c.roles.Set(r.Role, r)
-		if r.Preempt != offer.PreemptNone {
-			c.planner.preemptingRoles++
-		}
-		c.apply(allocator.RoleSet{Role: r.Role, Weight: r.Weight, Guarantee: r.Guarantee, Limit: r.Limit, Force: true})
-	}
-	for r := range cfg.Registry.Slaves() {
-		c.loadSlave(r)
-	}
-	c.awaitSlaves(cfg.Registry.Items())
-	c.cfg.ReturnGrace = cmp.Or(cfg.ReturnGrace, scaleForFleet(time.Second, c.counts.admitted))
-	c.setSchedule(loadSchedule(cfg.Registry.Items()))
-	c.loadPortHolders(cfg.Registry.Items())
-	c.expiries = loadExpiries(cfg.Registry.Items())
-	for n := range cfg.Registry.GoneNumbers() {
-		c.prunedGone.add(uint32(n))
-	}
-	c.counts.atStart = c.counts.recovering
-	c.quotaHeld = c.counts.recovering > 0
-	for r := range cfg.Registry.Frameworks() {
-		c.loadFramework(r)
-	}
-	c.timers.set(timerPrune, 0, c.tick+moment(cfg.PruneInterval))
-	c.restorePlanning(cfg.Registry.Items())
-	c.cfg.Registry = nil // it has been loaded, and must not stay in memory
-	return c
+	roles       ordered.Map[string, *registry.RoleRecord] // weights and quotas
+	planner     planning                                  // demands, planned starts and preemption
+	maintenance maintenanceState                          // when machines will be unavailable
+	services    services                                  // service discovery
+	restored    restoreHold                               // actions put off after a restore from a backup
+	counts      counts                                    // running totals and metrics
 }
 
 // Step advances the core by one event and appends its effects to out. It is the only way to change
@@ -174,44 +42,87 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	if c.done {
 		return out
 	}
-	if now != c.now { // events of a batch share their time, and Sub is slow for times without a monotonic reading
-		if t := moment(now.Sub(c.base)); t > c.tick {
-			c.tick, c.now = t, now
-			c.planner.setTime(t, now)
-		}
+	if now != c.now { // events of a batch share their time, and comparing is faster than subtracting
+		c.advanceTime(now)
 	}
+
 	c.out = out
 	switch ev := ev.(type) {
-	case Received:
+	case Received: // a message from a slave, a framework or an operator
 		c.received(ev)
+	case Tick: // the Deadline has come
+		c.doDueWork()
 	case Disconnected:
 		c.disconnected(ev.Conn)
-	case Backlog:
+	case Backlog: // a peer has fallen behind in reading, or has caught up
 		c.handleBacklog(ev)
-	case Committed:
+	case Committed: // a proposed registry write is in the replicated log
 		c.committed(ev)
 	case NotCommitted:
 		c.notCommitted(ev)
-	case Called:
+	case Called: // an operator's call that the shell passes on
 		c.operate(ev.Principal, &ev.Call, answerTo{token: ev.Token})
-	case Supplied:
+	case Supplied: // what pools of machines are doing for the waiting demands
 		c.supplied(ev)
-	case Flush:
+	case Flush: // the master is about to stop leading
 		c.flushUsage()
-	case Tick:
-		c.running.Observe(c.now)
-		c.runTimers()
-		c.expireOffers()
-		c.storePortHolders()
-		c.services.relay.publish(c)
-		c.publishServices()
-		c.closeReconciles()
-		c.runJobs()
-		c.allocate()
-		c.makeInverseOffers()
 	}
+
 	out, c.out = c.out, nil
 	return out
+}
+
+// received routes one message by its kind. A task's launch and acknowledgements come through
+// fromFramework, and its statuses through fromSlave.
+func (c *Core) received(ev Received) {
+	peer := c.conns[ev.Conn]
+	if peer == nil {
+		peer = &conn{}
+		c.conns[ev.Conn] = peer
+	}
+	peer.principal = ev.Principal
+	peer.heardAt = c.tick
+
+	if ev.Message == nil {
+		c.refuseConn(ev.Conn, offer.ReasonMalformed, "empty message")
+		return
+	}
+
+	kind := ev.Message.Kind()
+	sentBySlave := kind >= message.KindSlaveRegister && kind < message.KindSlaveRegistered
+	sentByFramework := kind >= message.KindSubscribe && kind < message.KindSubscribed || kind == message.KindToExecutor
+	switch {
+	case kind == message.KindOperate:
+		if call, ok := ev.Message.(*message.Operate); ok {
+			c.operate(ev.Principal, call, answerTo{conn: ev.Conn, seq: call.Seq})
+		}
+	case sentBySlave:
+		c.counts.messages[kind]++
+		c.fromSlave(ev.Conn, peer, ev.Message)
+	case sentByFramework:
+		c.counts.messages[kind]++
+		c.fromFramework(ev.Conn, peer, ev.Message)
+	default:
+		c.refuseConn(ev.Conn, offer.ReasonUnsupported, "message of kind "+utoa(uint64(kind))+" is not for a master")
+	}
+}
+
+// doDueWork handles a Tick. Long work is done a part at a time: Deadline asks for another Tick
+// while any is left.
+func (c *Core) doDueWork() {
+	c.running.Observe(c.now) // add to the cluster's running time
+	c.runTimers()            // pings, timeouts of slaves and frameworks, leases, retries
+	c.expireOffers()         // rescind the offers that were not answered in time
+
+	c.storePortHolders()        // commit which service holds each service port
+	c.services.relay.publish(c) // send slaves the ports of private services, for their filters
+	c.publishServices()         // send slaves the endpoints that have changed
+
+	c.closeReconciles() // finish the reconciliations that waited for slaves after a failover
+	c.runJobs()         // send the next part of one long answer
+
+	c.allocate()          // offer the free resources; see offer.go
+	c.makeInverseOffers() // ask frameworks to vacate the slaves that are due for maintenance
 }
 
 // Deadline reports when the core next needs a Tick; zero means never. While work is pending it is
@@ -220,35 +131,44 @@ func (c *Core) Deadline() time.Time {
 	if c.done {
 		return time.Time{}
 	}
-	if c.reconcilesMayClose() {
+	servicesBehind := c.services.pending() || c.portHoldersDue()
+	answersBehind := c.reconcilesMayClose() || len(c.jobs) > 0
+	tasksEnded := c.recoveries.times > 0
+	if servicesBehind || answersBehind || tasksEnded || c.planner.busy(c.tick) {
 		return c.now
 	}
-	directoryBehind := c.services.pending() || c.portHoldersDue()
-	if directoryBehind || len(c.jobs) > 0 || c.recoveries.times > 0 || c.planner.busy(c.tick) {
-		return c.now
-	}
-	var at moment
-	earliest := func(m moment) {
-		if m != 0 && (at == 0 || m < at) {
-			at = m
+
+	var earliest moment
+	consider := func(due moment) {
+		if due != 0 && (earliest == 0 || due < earliest) {
+			earliest = due
 		}
 	}
 	if len(c.timers.queue) > 0 {
-		earliest(c.timers.queue[0].Value.at)
+		consider(c.timers.queue[0].Value.at)
 	}
-	earliest(c.planner.deadline())
-	earliest(c.services.portsDue())
-	earliest(c.services.relay.passes.deadline())
-	if _, o, ok := c.offers.Min(); ok {
-		earliest(o.expires)
+	consider(c.planner.deadline())
+	consider(c.services.portsDue())
+	consider(c.services.relay.passes.deadline())
+	if _, oldest, ok := c.offers.Min(); ok {
+		consider(oldest.expires)
 	}
+
 	deadline := c.cfg.Allocator.Deadline()
-	if at != 0 {
-		if t := c.base.Add(time.Duration(at)); deadline.IsZero() || t.Before(deadline) {
+	if earliest != 0 {
+		if t := c.base.Add(time.Duration(earliest)); deadline.IsZero() || t.Before(deadline) {
 			deadline = t
 		}
 	}
 	return deadline
+}
+
+// advanceTime sets the core's clock, which never runs backwards.
+func (c *Core) advanceTime(now time.Time) {
+	if tick := moment(now.Sub(c.base)); tick > c.tick {
+		c.tick, c.now = tick, now
+		c.planner.setTime(tick, now)
+	}
 }
 
 func (c *Core) emit(e Effect) { c.out = append(c.out, e) }
@@ -257,8 +177,8 @@ func (c *Core) send(to ConnID, m message.Message) { c.out = append(c.out, Send{t
 
 func (c *Core) note(n Note) { c.out = append(c.out, n) }
 
-// apply sends an event to the allocator, after any batched recoveries. Events were validated
-// earlier, so a refusal is logged.
+// apply sends an event to the allocator, after the resources of ended tasks that wait in a batch.
+// Events were validated earlier, so a refusal is only logged.
 func (c *Core) apply(ev allocator.Event) {
 	c.flushRecoveries()
 	c.applyUnbatched(ev)
@@ -270,45 +190,13 @@ func (c *Core) applyUnbatched(ev allocator.Event) {
 	}
 }
 
-// in returns the moment d from now, capped at maxWait.
+// in returns the moment that lies d from now. A moment counts nanoseconds since the core was made.
 func (c *Core) in(d time.Duration) moment {
-	if d > maxWait {
-		d = maxWait
-	}
-	return c.tick + moment(d)
+	return c.tick + moment(min(d, maxWait))
 }
 
 // maxWait keeps sums of moments far from overflow: a hundred years.
 const maxWait = 100 * 365 * 24 * time.Hour
-
-// received routes one message. Slaves and frameworks are told apart by their first message.
-func (c *Core) received(ev Received) {
-	cn := c.conns[ev.Conn]
-	if cn == nil {
-		cn = &conn{}
-		c.conns[ev.Conn] = cn
-	}
-	cn.principal = ev.Principal
-	cn.heardAt = c.tick
-	if ev.Message == nil {
-		c.refuseConn(ev.Conn, offer.ReasonMalformed, "empty message")
-		return
-	}
-	switch k := ev.Message.Kind(); {
-	case k == message.KindOperate:
-		if m, ok := ev.Message.(*message.Operate); ok {
-			c.operate(ev.Principal, m, answerTo{conn: ev.Conn, seq: m.Seq})
-		}
-	case k >= message.KindSlaveRegister && k < message.KindSlaveRegistered:
-		c.counts.messages[k]++
-		c.fromSlave(ev.Conn, cn, ev.Message)
-	case k >= message.KindSubscribe && k < message.KindSubscribed || k == message.KindToExecutor:
-		c.counts.messages[k]++
-		c.fromFramework(ev.Conn, cn, ev.Message)
-	default:
-		c.refuseConn(ev.Conn, offer.ReasonUnsupported, "message of kind "+utoa(uint64(k))+" is not for a master")
-	}
-}
 
 // refuseConn tells a peer why it is turned away and closes the connection.
 func (c *Core) refuseConn(id ConnID, reason offer.Reason, text string) {
@@ -317,25 +205,25 @@ func (c *Core) refuseConn(id ConnID, reason offer.Reason, text string) {
 }
 
 func (c *Core) disconnected(id ConnID) {
-	cn := c.conns[id]
-	if cn == nil {
+	peer := c.conns[id]
+	if peer == nil {
 		return
 	}
 	delete(c.conns, id)
-	c.resumeJobs(cn) // so that they end
-	if cn.standbyFor != 0 {
-		c.frameworks.mut(cn.standbyFor).removeStandby(id)
+	c.resumeJobs(peer) // a paused job must run to notice that its connection is gone
+	if peer.standbyFor != 0 {
+		c.frameworks.mut(peer.standbyFor).removeStandby(id)
 	}
-	switch cn.kind {
+	switch peer.kind {
 	case connSlave:
 		c.dropFollower(id)
 		c.services.relay.disconnect(id)
-		if s := c.slaves.mut(cn.of); s.conn == id {
-			c.handleSlaveDisconnect(cn.of, s)
+		if slave := c.slaves.mut(peer.of); slave.conn == id {
+			c.handleSlaveDisconnect(peer.of, slave)
 		}
 	case connFramework:
-		if f := c.frameworks.mut(cn.of); f.conn == id {
-			c.handleFrameworkDisconnect(cn.of, f)
+		if framework := c.frameworks.mut(peer.of); framework.conn == id {
+			c.handleFrameworkDisconnect(peer.of, framework)
 		}
 	}
 }
@@ -348,7 +236,7 @@ func (c *Core) uuid() (u offer.UUID) {
 	return u
 }
 
-// job is work that one Step would take too long for.
+// A job is work that is too long for one Step, such as reconciling all tasks of a framework.
 type job interface {
 	// run does a bounded amount of the work, and reports whether any is left.
 	run(c *Core) bool
@@ -356,18 +244,20 @@ type job interface {
 	owner() uint32
 }
 
+// runJobs gives the first job in the queue one turn.
 func (c *Core) runJobs() {
 	if len(c.jobs) == 0 {
 		return
 	}
-	j := c.jobs[0]
+	next := c.jobs[0]
 	c.jobs = c.jobs[1:]
-	if c.pauseJob(j) {
+	if paused := c.pauseJob(next); paused { // its framework is behind in reading
 		return
 	}
-	if j.run(c) {
-		c.jobs = append(c.jobs, j) // to the end: jobs take turns
-	} else if n := j.owner(); n != 0 {
-		c.frameworks.mut(n).jobs--
+
+	if unfinished := next.run(c); unfinished {
+		c.jobs = append(c.jobs, next)
+	} else if owner := next.owner(); owner != 0 {
+		c.frameworks.mut(owner).jobs--
 	}
 }

@@ -24,6 +24,7 @@
 // The loop:
 //
 //   - core.go: Step, which routes each event and does a bounded amount of work.
+//   - state.go: the core's fields, and how New loads them from the registry.
 //   - propose.go: how often a failed registry write is retried, and when the leader then resigns.
 //   - leader_check.go: how this master proves that it still leads before it renews a lease or calls
 //     a task unknown, and how often.
@@ -84,8 +85,9 @@
 //   - offer.go: making offers; when an unanswered offer times out; rescinding; the shortest filter
 //     after a decline.
 //   - contention.go: when an offer is rescinded before its timeout, because others wait for it.
-//   - accept.go: what an accept launches and returns; the answer to an accept with an invalid
-//     offer.
+//   - accept.go: what an accept launches and returns.
+//   - accept_check.go: an accept that comes in parts; the answer to one with an invalid offer, or
+//     with tasks that do not fit.
 //   - validate.go: why a task that package taskcheck accepts is refused, such as for an ID in use.
 //   - reservation.go: when a reservation or a persistent volume may be made or destroyed, by a
 //     framework or an operator; the status of such an operation.
@@ -96,6 +98,8 @@
 //
 //   - status.go: forwarding status updates and acknowledgements; when a task's resources are freed;
 //     how many ended tasks are remembered.
+//   - status_exceptions.go: statuses of orphaned, unknown and duplicate tasks; statuses that the
+//     master makes itself.
 //   - kill.go: what a kill does, also for an unknown task or an absent slave; when a kill is sent
 //     again.
 //   - kill_budget.go: how long a framework's kill waits for its disruption budget.

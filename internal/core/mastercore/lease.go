@@ -250,9 +250,7 @@ func (c *Core) expiredTasksOn(n uint32, f *framework) (ids []offer.TaskID) {
 // absorbExpiredStatus acknowledges and applies a status of a task that was already reported gone,
 // without forwarding it.
 func (c *Core) absorbExpiredStatus(slot uint32, s *slave, m *message.StatusUpdate) {
-	if !m.Status.UUID.IsZero() {
-		c.send(s.conn, &message.StatusAck{Framework: m.Framework, Task: m.Status.TaskID, UUID: m.Status.UUID})
-	}
+	c.acknowledgeByMaster(s, m)
 	t := c.tasks.records.mut(slot)
 	if !t.latest.Terminal() {
 		t.latest = m.Latest

@@ -88,7 +88,7 @@ func refuseLoan(s *slave, t *offer.Task, inGroup bool) string {
 // keepCPUCap makes a task's request its limit if the slave would lift that cap, and admission rules bound
 // it. They have judged only the limits that the task names.
 func (r *acceptState) keepCPUCap(t *offer.Task) {
-	lifted := r.capped && r.s.program != nil && r.s.program.BurstsCPU
+	lifted := r.capped && r.slave.program != nil && r.slave.program.BurstsCPU
 	if lifted && !slices.ContainsFunc(t.Limits, func(l offer.Limit) bool { return l.Name == resource.CPUs }) {
 		t.Limits = append(slices.Clip(t.Limits), offer.Limit{Name: resource.CPUs, Amount: t.Resources.CPUs()})
 	}

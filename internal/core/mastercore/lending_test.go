@@ -34,8 +34,8 @@ func TestKeepCPUCap(t *testing.T) {
 		return task.Limits
 	}
 	own := offer.Limit{Name: "cpus", Amount: 3000}
-	require.Equal(t, []offer.Limit{{Name: "cpus", Amount: 2000}}, limitsOf(acceptState{capped: true, s: bursting}))
-	require.Equal(t, []offer.Limit{own}, limitsOf(acceptState{capped: true, s: bursting}, own))
-	require.Empty(t, limitsOf(acceptState{s: bursting}))
-	require.Empty(t, limitsOf(acceptState{capped: true, s: &slave{}}), "a slave without cgroups would refuse a limit")
+	require.Equal(t, []offer.Limit{{Name: "cpus", Amount: 2000}}, limitsOf(acceptState{capped: true, slave: bursting}))
+	require.Equal(t, []offer.Limit{own}, limitsOf(acceptState{capped: true, slave: bursting}, own))
+	require.Empty(t, limitsOf(acceptState{slave: bursting}))
+	require.Empty(t, limitsOf(acceptState{capped: true, slave: &slave{}}), "a slave without cgroups would refuse a limit")
 }

@@ -40,7 +40,7 @@ func (c *Core) checkReservable(r *acceptState, kind offer.OperationKind, from, t
 func (c *Core) dropUnreserved(r *acceptState, op *offer.Operation) *offer.Operation {
 	lacksReservation := func(t offer.Task) bool {
 		_, ok := subtractUsed(r.left, t.Resources.Reserved())
-		return !ok && c.tasks.find(r.n, t.ID) == 0
+		return !ok && c.tasks.find(r.frameworkNum, t.ID) == 0
 	}
 	if !slices.ContainsFunc(op.Tasks, lacksReservation) {
 		return op
@@ -52,8 +52,8 @@ func (c *Core) dropUnreserved(r *acceptState, op *offer.Operation) *offer.Operat
 		switch {
 		case !groupFails && !lacksReservation(t):
 			rest.Tasks = append(rest.Tasks, t)
-		case c.tasks.find(r.n, t.ID) == 0:
-			c.sendLaunchRefused(r.f, &op.Tasks[i], offer.Dropped, r.notReserved.Reason, r.notReserved.Message)
+		case c.tasks.find(r.frameworkNum, t.ID) == 0:
+			c.sendLaunchRefused(r.framework, &op.Tasks[i], offer.Dropped, r.notReserved.Reason, r.notReserved.Message)
 		}
 	}
 	if len(rest.Tasks) == 0 {

@@ -89,10 +89,10 @@ const maxConversionWork = 200_000
 // accounting changes at once, before the slave has applied it.
 func (c *Core) convert(r *acceptState, op *offer.Operation) {
 	from, to, bad := conversion(op)
-	r.conversionWork += len(r.s.info.Resources)
+	r.conversionWork += len(r.slave.info.Resources)
 	if r.conversionWork > maxConversionWork {
 		bad = offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("too many operations in one accept for a slave with %d kinds of resources (allowed: about %d)",
-			len(r.s.info.Resources), maxConversionWork/len(r.s.info.Resources)))
+			len(r.slave.info.Resources), maxConversionWork/len(r.slave.info.Resources)))
 	}
 	if bad == nil {
 		bad = c.validateConversion(r, op, to)
@@ -109,13 +109,13 @@ func (c *Core) convert(r *acceptState, op *offer.Operation) {
 		var ok bool
 		if left, ok = r.left.Sub(from); !ok {
 			bad = offer.Refuse(offer.ReasonInsufficient, fmt.Sprintf("%v is more than is left of the offer: %s", from, describeLeft(r.left)))
-		} else if total, ok = r.s.info.Resources.Sub(from); !ok {
-			bad = offer.Refuse(offer.ReasonInsufficient, fmt.Sprintf("slave %s does not have %v", r.s.info.ID, from))
+		} else if total, ok = r.slave.info.Resources.Sub(from); !ok {
+			bad = offer.Refuse(offer.ReasonInsufficient, fmt.Sprintf("slave %s does not have %v", r.slave.info.ID, from))
 		}
 	}
 	if bad == nil {
 		total = total.Add(to)
-		bad = r.s.validateTotal(total, to)
+		bad = r.slave.validateTotal(total, to)
 	}
 	if bad == nil {
 		bad = c.checkReservable(r, op.Kind, from, to)
@@ -127,33 +127,33 @@ func (c *Core) convert(r *acceptState, op *offer.Operation) {
 	if message.Destroys(op) {
 		again := left.Filter(func(e resource.Resource) bool { return e.Shared && from.ContainsAny(resource.Resources{e}) })
 		left, _ = left.Sub(again) // a copy from another offer of this accept
-		c.recover(r.s, r.n, r.role, again, 0)
-		c.rescindVolumes(r.s, from)
+		c.recover(r.slave, r.frameworkNum, r.role, again, 0)
+		c.rescindVolumes(r.slave, from)
 	}
 	r.left, r.changed = left.Add(to), true
-	r.s.info.Resources = total
-	c.trackVolumes(r.s)
-	c.apply(allocator.Converted{Framework: r.f.info.ID, Role: r.role, Slave: r.s.info.ID, From: from, To: to})
+	r.slave.info.Resources = total
+	c.trackVolumes(r.slave)
+	c.apply(allocator.Converted{Framework: r.framework.info.ID, Role: r.role, Slave: r.slave.info.ID, From: from, To: to})
 	uuid := c.uuid()
 	if op.ID != "" {
-		r.s.operations = append(r.s.operations, operation{r.n, op.ID, uuid, offer.OperationPending, op.Kind})
+		r.slave.operations = append(r.slave.operations, operation{r.frameworkNum, op.ID, uuid, offer.OperationPending, op.Kind})
 		r.operations++
 	}
 	sent := *op
 	sent.Tasks, sent.Executor = nil, nil
-	c.send(r.s.conn, &message.Apply{Framework: r.f.info.ID, UUID: uuid, Operation: sent})
+	c.send(r.slave.conn, &message.Apply{Framework: r.framework.info.ID, UUID: uuid, Operation: sent})
 }
 
 // checkOperationLimits refuses an operation if the slave has too many unacknowledged ones to store
 // its outcome.
 func (c *Core) checkOperationLimits(r *acceptState) *offer.Refusal {
 	if r.operations >= c.cfg.MaxOperations {
-		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d operations on slave %s are not acknowledged (allowed: at most %d)", r.operations, r.s.info.ID,
+		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d operations on slave %s are not acknowledged (allowed: at most %d)", r.operations, r.slave.info.ID,
 			c.cfg.MaxOperations))
 	}
-	if len(r.s.operations) >= c.cfg.MaxRemembered {
+	if len(r.slave.operations) >= c.cfg.MaxRemembered {
 		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d operations of all frameworks on slave %s are not acknowledged (allowed: at most %d)",
-			len(r.s.operations), r.s.info.ID, c.cfg.MaxRemembered))
+			len(r.slave.operations), r.slave.info.ID, c.cfg.MaxRemembered))
 	}
 	return nil
 }
@@ -192,17 +192,17 @@ func (s *slave) validateTotal(total, made resource.Resources) *offer.Refusal {
 // validateConversion refuses to destroy a volume in use, or to reserve for a role other than the
 // offer's or for another principal.
 func (c *Core) validateConversion(r *acceptState, op *offer.Operation, to resource.Resources) *offer.Refusal {
-	if message.Destroys(op) && c.volumeInUse(r.s, op.Resources) {
+	if message.Destroys(op) && c.volumeInUse(r.slave, op.Resources) {
 		return offer.Refuse(offer.ReasonInUse, "a task or an executor still uses the volume")
 	}
-	if (op.Kind == offer.OperationGrowVolume || op.Kind == offer.OperationShrinkVolume) && !r.s.supports(message.FeatureResizeVolume) {
-		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.s.info.ID)+" cannot resize volumes: upgrade it")
+	if (op.Kind == offer.OperationGrowVolume || op.Kind == offer.OperationShrinkVolume) && !r.slave.supports(message.FeatureResizeVolume) {
+		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.slave.info.ID)+" cannot resize volumes: upgrade it")
 	}
-	if op.Kind == offer.OperationDestroyEmpty && !r.s.supports(message.FeatureDestroyEmpty) {
-		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.s.info.ID)+" cannot check that a volume is empty: upgrade it")
+	if op.Kind == offer.OperationDestroyEmpty && !r.slave.supports(message.FeatureDestroyEmpty) {
+		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.slave.info.ID)+" cannot check that a volume is empty: upgrade it")
 	}
-	if op.Kind == offer.OperationRelabel && !r.s.supports(message.FeatureRelabel) {
-		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.s.info.ID)+" cannot relabel a reservation: upgrade it")
+	if op.Kind == offer.OperationRelabel && !r.slave.supports(message.FeatureRelabel) {
+		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.slave.info.ID)+" cannot relabel a reservation: upgrade it")
 	}
 	if op.Kind != offer.OperationReserve && op.Kind != offer.OperationRelabel {
 		return nil
@@ -212,8 +212,8 @@ func (c *Core) validateConversion(r *acceptState, op *offer.Operation, to resour
 		switch {
 		case res.Role != r.role:
 			return offer.Refuse(offer.ReasonForbidden, "reservation for role "+short(res.Role)+": the offer was made to role "+short(r.role))
-		case res.Principal != "" && res.Principal != r.f.info.Principal:
-			return offer.Refuse(offer.ReasonForbidden, "reservation by "+short(res.Principal)+": the framework's principal is "+short(r.f.info.Principal))
+		case res.Principal != "" && res.Principal != r.framework.info.Principal:
+			return offer.Refuse(offer.ReasonForbidden, "reservation by "+short(res.Principal)+": the framework's principal is "+short(r.framework.info.Principal))
 		}
 	}
 	return nil

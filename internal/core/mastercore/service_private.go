@@ -58,8 +58,8 @@ func refusePrivate(r *acceptState, t *offer.Task) string {
 		return ""
 	case t.Discovery.Access == offer.AccessTenant && r.role == resource.AnyRole:
 		return "discovery: access is tenant in the role *, which everybody shares (allowed: in another role)"
-	case !r.s.supports(message.FeatureFilter):
-		return fmt.Sprintf("discovery: access is %v, but slave %s does not filter connections (allowed: slaves with service discovery)", t.Discovery.Access, r.s.info.ID)
+	case !r.slave.supports(message.FeatureFilter):
+		return fmt.Sprintf("discovery: access is %v, but slave %s does not filter connections (allowed: slaves with service discovery)", t.Discovery.Access, r.slave.info.ID)
 	}
 	return ""
 }

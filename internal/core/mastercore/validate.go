@@ -17,10 +17,10 @@ func invalidTask(format string, args ...any) *offer.Refusal {
 // task, or nil.
 func (c *Core) validateTask(r *acceptState, t *offer.Task, size int, group *offer.Operation) *offer.Refusal {
 	switch {
-	case c.tasks.find(r.n, t.ID) != 0: // first, or the refusal would pass for the end of that task
+	case c.tasks.find(r.frameworkNum, t.ID) != 0: // first, or the refusal would pass for the end of that task
 		return offer.Refuse(offer.ReasonDuplicateID, "task id "+short(string(t.ID))+": is in use by a task that has not ended, or whose terminal status is not acknowledged yet")
-	case r.f.tasks.count >= c.cfg.MaxTasks:
-		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("the framework has %d tasks, the most that is allowed", r.f.tasks.count))
+	case r.framework.tasks.count >= c.cfg.MaxTasks:
+		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("the framework has %d tasks, the most that is allowed", r.framework.tasks.count))
 	}
 	var in taskcheck.Group
 	if group != nil {
@@ -36,7 +36,7 @@ func (c *Core) validateTask(r *acceptState, t *offer.Task, size int, group *offe
 		limits, setBy := c.timeLimits(r.role)
 		return invalidTask("max completion %v: is over the maximum time limit of role %s (allowed: at most %v)", t.MaxCompletion, short(setBy), limits.Max)
 	}
-	if why := refuseLoan(r.s, t, group != nil); why != "" {
+	if why := refuseLoan(r.slave, t, group != nil); why != "" {
 		return invalidTask("%s", why)
 	}
 	return validateOnSlave(r, t)
@@ -47,18 +47,18 @@ func validateOnSlave(r *acceptState, t *offer.Task) *offer.Refusal {
 	if why := refusePrivate(r, t); why != "" {
 		return invalidTask("%s", why)
 	}
-	switch id := r.s.info.ID; {
+	switch id := r.slave.info.ID; {
 	case t.SlaveID != "" && t.SlaveID != id:
 		return invalidTask("slave id %s: the offer is of slave %s", short(string(t.SlaveID)), id)
-	case r.tenant && r.s.program.Support().Lacks&offer.AbilityTenants != 0:
+	case r.tenant && r.slave.program.Support().Lacks&offer.AbilityTenants != 0:
 		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("slave %s runs no tasks of tenants (allowed: %v)", id, offer.AbilityTenants))
-	case t.Runner != "" && r.s.program.Support().Missing(offer.Needs{Runner: t.Runner}) != 0:
+	case t.Runner != "" && r.slave.program.Support().Missing(offer.Needs{Runner: t.Runner}) != 0:
 		return invalidTask("runner %s: slave %s has no such runner (allowed: one of its Config.Runners)", short(t.Runner), id)
-	case t.NeedsRecentSlave() && !r.s.supports(message.FeatureFiles):
+	case t.NeedsRecentSlave() && !r.slave.supports(message.FeatureFiles):
 		return invalidTask("files or warning: is set, but slave %s is too old for them (allowed: on upgraded slaves)", id)
-	case !r.s.supports(message.FeatureDeepOutputs) && t.Needs().Abilities&offer.AbilityDeepOutputs != 0:
+	case !r.slave.supports(message.FeatureDeepOutputs) && t.Needs().Abilities&offer.AbilityDeepOutputs != 0:
 		return invalidTask("outputs: have **, but slave %s is too old for that (allowed: on upgraded slaves)", id)
-	case t.Files != nil && t.Files.OutputsOnFailure && !r.s.supports(message.FeatureFailedOutputs):
+	case t.Files != nil && t.Files.OutputsOnFailure && !r.slave.supports(message.FeatureFailedOutputs):
 		return invalidTask("outputs on failure: is set, but slave %s is too old for that (allowed: on upgraded slaves)", id)
 	}
 	return matchRunningExecutor(r, t.Executor)
@@ -77,10 +77,10 @@ func matchRunningExecutor(r *acceptState, e *offer.Executor) *offer.Refusal {
 	if e == nil {
 		return nil
 	}
-	if r.s.isLoan(e.Resources) {
+	if r.slave.isLoan(e.Resources) {
 		return invalidTask("executor: has borrowed resources (allowed: for its tasks only)")
 	}
-	if have := r.s.executor(r.n, e.ID); have != nil && !have.resources.Equal(e.Resources) {
+	if have := r.slave.executor(r.frameworkNum, e.ID); have != nil && !have.resources.Equal(e.Resources) {
 		return invalidTask("executor: %s runs with %v, not %v", short(string(e.ID)), have.resources, e.Resources)
 	}
 	return nil

@@ -19,7 +19,7 @@ func TestEachFaultOfATaskIsNamed(t *testing.T) {
 	f.subscribe()
 	f.step(Received{Conn: 10, Message: f.home(0, 1)})
 	c := f.core
-	r := &acceptState{n: 1, f: c.frameworks.mut(1), sn: 1, s: c.slaves.mut(1), role: "*", left: resource.Must("cpus:4;mem:1024")}
+	r := &acceptState{frameworkNum: 1, framework: c.frameworks.mut(1), slaveNum: 1, slave: c.slaves.mut(1), role: "*", left: resource.Must("cpus:4;mem:1024")}
 	command := &offer.Command{Value: "true"}
 	group := offer.LaunchGroup()
 	custom := offer.Operation{Kind: offer.OperationLaunchGroup, Executor: &offer.Executor{ID: "x", Command: command}}
@@ -159,7 +159,7 @@ func TestTaskCases(t *testing.T) {
 	f.step(Received{Conn: 10, Message: f.home(0, 1)})
 	c := f.core
 	taskcases.Run(t, func(task offer.Task) string {
-		r := &acceptState{n: 1, f: c.frameworks.mut(1), sn: 1, s: c.slaves.mut(1), role: "*"}
+		r := &acceptState{frameworkNum: 1, framework: c.frameworks.mut(1), slaveNum: 1, slave: c.slaves.mut(1), role: "*"}
 		if bad := c.validateTask(r, &task, offer.SizeOfTask(&task), nil); bad != nil {
 			return bad.Message
 		}

@@ -18,7 +18,7 @@ var history = map[string]string{
 	"raft.logCache.entries":             "the cache's size",
 	"raft.journaledStore.recent":        "the entries since the last checkpoint",
 	"raft.inventory.entries":            "the log, up to Config.SnapshotThreshold",
-	"mastercore.Core.sets":              "offer.MaxDemands unused budgets for each framework",
+	"mastercore.allTasks.sets":          "offer.MaxDemands unused budgets for each framework",
 	"mastercore.framework.budgets":      "the same",
 	"master.eventLog.ring":              "a ring",
 	"mastercore.taskTable.records":      "Config.MaxCompletedTasks for each framework",
