@@ -27,7 +27,8 @@
 //
 // Tasks:
 //
-//   - launch.go: why a launch is refused; a task is journaled and then started.
+//   - launch.go: a task is journaled and then started.
+//   - launch_check.go: why a launch is refused, and how that is reported.
 //   - exit.go: which terminal state and reason a failed start or an exit gives.
 //   - kill.go: how long the grace period is; when the stop signal (SIGTERM) becomes SIGKILL, and
 //     how often that is repeated; which state a killed task gets.

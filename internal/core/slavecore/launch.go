@@ -1,251 +1,148 @@
 package slavecore
 
 import (
-	"fmt"
-
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
-// launch accepts tasks. Their records share one checkpoint, and they start once it is on disk (T5).
+// launch handles a master's Launch. Each task goes through three steps: accept journals it, start
+// follows once the record is on disk (T5), and startContainer has the shell run it. The tasks of one
+// message share one flush. The checks and refusals are in launch_check.go.
 func (c *Core) launch(m *message.Launch) {
-	if err := offer.ValidateID("framework id", string(m.Framework.ID)); err != nil {
-		c.note("launch refused", "", "", offer.ReasonInvalidField, err.Error())
+	if refused := c.refuseWholeLaunch(m); refused {
 		return
 	}
-	if err := resource.ValidateRole(m.Role); err != nil { // it would keep the slave from ever registering again
-		c.note("launch refused", m.Framework.ID, "", offer.ReasonInvalidField, err.Error())
-		return
-	}
-	if reason, text := c.refusesLaunches(m.Framework.ID); reason != offer.ReasonNone {
-		for i := range m.Tasks {
-			c.reportAbsentTask(m.Framework, m.Role, m.Tasks[i].ID, offer.Dropped, reason, text)
-		}
-		return
-	}
-	f := c.framework(&m.Framework, true)
-	leased := c.leases.tasks.len()
+
+	framework := c.framework(&m.Framework, true)
+	leasedBefore := c.leases.tasks.len()
 	checker := taskcheck.Checker{Scope: taskcheck.Admitted}
 	if m.Group {
-		c.launchGroup(f, m, &checker)
+		c.launchGroup(framework, m, &checker)
 	} else {
-		for i := range m.Tasks {
-			t := &m.Tasks[i]
-			if state, reason, text := c.checkTask(f, t, t.Executor, 0, &checker); reason != offer.ReasonNone {
-				c.refuseTask(m, t.ID, state, reason, text)
-				continue
-			}
-			c.accept(f, m.Role, t, t.Executor, 0, 0)
-		}
+		c.launchEach(framework, m, &checker)
 	}
-	if c.leases.tasks.len() > leased {
-		c.askRenewal()
+
+	if c.leases.tasks.len() > leasedBefore {
+		c.askRenewal() // a new task with a lease may have to wait for the answer
 	}
-	c.dropIfEmpty(f)
+	c.dropIfEmpty(framework) // every task may have been refused
 }
 
-func (c *Core) refusesLaunches(id offer.FrameworkID) (offer.Reason, string) {
-	switch f := c.frameworks.get(id); {
-	case c.stop != nil, c.nodeStop != nil:
-		return offer.ReasonShuttingDown, "the slave is about to stop"
-	case c.draining != nil:
-		return offer.ReasonSlaveDraining, c.drainText()
-	case f != nil && f.removed:
-		return offer.ReasonFrameworkRemoved, "the framework was shut down"
+// launchEach accepts or refuses each task of the message independently.
+func (c *Core) launchEach(framework *framework, m *message.Launch, checker *taskcheck.Checker) {
+	for i := range m.Tasks {
+		info := &m.Tasks[i]
+		state, reason, text := c.checkTask(framework, info, info.Executor, 0, checker)
+		if reason != offer.ReasonNone {
+			c.refuseTask(m, info.ID, state, reason, text)
+			continue
+		}
+		c.accept(framework, m.Role, info, info.Executor, 0, 0)
 	}
-	return offer.ReasonNone, ""
 }
 
 // launchGroup accepts all tasks of the message or none.
-func (c *Core) launchGroup(f *framework, m *message.Launch, checker *taskcheck.Checker) {
-	ids := make(map[offer.TaskID]bool, len(m.Tasks))
-	for i := range m.Tasks {
-		bad := &m.Tasks[i]
-		state, reason, text := c.checkTask(f, bad, m.Executor, len(m.Tasks), checker)
-		if reason == offer.ReasonNone && ids[bad.ID] {
-			state, reason, text = offer.Error, offer.ReasonDuplicateID, "the id is in the group twice"
-		}
-		ids[bad.ID] = true
-		if reason == offer.ReasonNone {
-			continue
-		}
-		for j := range m.Tasks {
-			if j == i {
-				c.refuseTask(m, bad.ID, state, reason, text)
-			} else {
-				c.refuseTask(m, m.Tasks[j].ID, offer.Dropped, offer.ReasonTaskGroupInvalid, fmt.Sprintf("task %q of the group: %s", bad.ID, text))
-			}
-		}
+func (c *Core) launchGroup(framework *framework, m *message.Launch, checker *taskcheck.Checker) {
+	if refused := c.refuseInvalidGroup(framework, m, checker); refused {
 		return
 	}
+
 	c.lastGroup++
 	for i := range m.Tasks {
-		c.accept(f, m.Role, &m.Tasks[i], m.Executor, c.lastGroup, len(m.Tasks))
+		c.accept(framework, m.Role, &m.Tasks[i], m.Executor, c.lastGroup, len(m.Tasks))
 	}
 }
 
-// refuseTask reports a refused launch. It stays silent if the ID is in use, because the update
-// would be taken for the existing task's end.
-func (c *Core) refuseTask(m *message.Launch, id offer.TaskID, state offer.State, reason offer.Reason, text string) {
-	if c.task(m.Framework.ID, id) != nil {
-		c.note("launch refused", m.Framework.ID, id, reason, text)
-		return
-	}
-	c.reportAbsentTask(m.Framework, m.Role, id, state, reason, text)
-}
+// accept records and journals a valid task. Outside a group, groupID and members are zero.
+func (c *Core) accept(framework *framework, role string, info *offer.Task, executor *offer.Executor, groupID uint64, members int) {
+	c.makeRoomFor(info) // evicts tasks that have borrowed the memory that it needs
 
-// checkTask returns why a task cannot be accepted, or ReasonNone. members is the size of its group,
-// or zero.
-func (c *Core) checkTask(f *framework, t *offer.Task, ex *offer.Executor, members int, checker *taskcheck.Checker) (offer.State, offer.Reason, string) {
-	if f.tasks.get(t.ID) != nil {
-		return offer.Error, offer.ReasonDuplicateID, "the id is in use"
+	storage := &struct { // three records in one allocation
+		task      task
+		info      offer.Task // a copy, so that the whole message is not retained
+		container container
+	}{info: *info}
+	t := &storage.task
+	t.fw = framework
+	t.info = &storage.info
+	t.role = role
+	t.state = offer.Staging
+	t.groupID = groupID
+	t.at = c.now
+	if executor != nil && executor.ID != "" {
+		t.exec = c.ensureExecutor(framework, role, executor)
 	}
-	var group taskcheck.Group
-	if members > 0 {
-		if err := taskcheck.Executor(ex); err != nil {
-			return offer.Error, offer.ReasonTaskInvalid, err.Error()
-		}
-		group = taskcheck.Under(ex)
-	}
-	if fault := checker.Task(t, group); fault != nil {
-		return offer.Error, fault.Reason, fault.Err.Error()
-	}
-	if text := c.missingVolume(t.Resources); text != "" {
-		return offer.Dropped, offer.ReasonInsufficient, text
-	}
-	if state, reason, text := c.checkLoan(t, ex); reason != offer.ReasonNone {
-		return state, reason, text
-	}
-	more := max(members, 1)
-	if c.live+more > c.cfg.MaxTasks {
-		return offer.Dropped, offer.ReasonLimitReached, fmt.Sprintf("the slave holds %d tasks (allowed: %d)", c.live, c.cfg.MaxTasks)
-	}
-	if c.tasks+more > 2*c.cfg.MaxTasks {
-		return offer.Dropped, offer.ReasonLimitReached, fmt.Sprintf("the slave holds %d tasks, %d of which have ended without an acknowledgement (allowed: %d)",
-			c.tasks, c.tasks-c.live, 2*c.cfg.MaxTasks)
-	}
-	if n := c.registrationBytes + sizeOfOutline(t, ex); n > c.cfg.MaxDescribed {
-		return offer.Dropped, offer.ReasonLimitReached, fmt.Sprintf("names, labels and resources of the slave's tasks would have %d bytes (allowed: %d)", n,
-			c.cfg.MaxDescribed)
-	}
-	if ex != nil {
-		if e := f.executors.get(ex.ID); e != nil {
-			if !sameExecutor(&e.info, ex) {
-				return offer.Error, offer.ReasonTaskInvalid, fmt.Sprintf("executor %q is already running with a different definition", ex.ID)
-			}
-			if e.phase == execStopping {
-				return offer.Dropped, offer.ReasonExecutorTerminated, fmt.Sprintf("executor %q is about to end", ex.ID)
-			}
-			if v := e.missingVolumes(t); e.submitted && !v.Empty() {
-				return offer.Error, offer.ReasonTaskInvalid, fmt.Sprintf("volume %.200s: executor %q runs already, without it (allowed: volumes of the tasks "+
-					"that it was started for, and its own)", v.String(), ex.ID)
-			}
-		} else if text := c.missingVolume(ex.Resources); text != "" {
-			return offer.Dropped, offer.ReasonInsufficient, "executor: " + text
-		}
-	}
-	return 0, offer.ReasonNone, ""
-}
-
-// missingVolume returns an error text if a volume is not on the slave, because its creation failed
-// or it was destroyed.
-func (c *Core) missingVolume(rs resource.Resources) string {
-	if volumes := rs.Volumes(); !c.slave.Resources.Contains(volumes) {
-		return fmt.Sprintf("volume %.200s is not on the slave", volumes.String())
-	}
-	return ""
-}
-
-// accept registers and journals a validated task. members is the size of its group, or zero.
-func (c *Core) accept(f *framework, role string, info *offer.Task, ex *offer.Executor, groupID uint64, members int) {
-	c.makeRoomFor(info)
-	made := &struct { // in one allocation
-		task
-		info offer.Task
-		ct   container
-	}{info: *info} // copied, so that the whole message is not retained
-	t := &made.task
-	t.fw, t.info, t.role, t.state, t.groupID, t.at = f, &made.info, role, offer.Staging, groupID, c.now
-	if ex != nil && ex.ID != "" {
-		t.exec = c.ensureExecutor(f, role, ex)
-	}
-	record := &Launched{Framework: f.info, Role: role, Task: t.info, Group: groupID, At: t.at, Members: uint32(members)}
 	t.checks = newChecks(t)
-	if t.hasOwnContainer() {
-		t.container = c.uuid().String()
-		if groupID != 0 {
-			t.group = c.ensureGroup(groupID)
-		}
-		made.ct.task = t
-		c.containers[t.container] = &made.ct
-		if c.borrows(info) {
-			c.lending.borrowers = append(c.lending.borrowers, &made.ct)
-		}
-	} else {
-		t.container = t.exec.container
-	}
+	c.assignContainer(t, &storage.container)
+	c.addTask(t)
+
+	record := &Launched{Framework: framework.info, Role: role, Task: t.info, Container: t.container,
+		Group: groupID, Members: uint32(members), At: t.at}
 	if t.exec != nil {
 		record.Executor = t.exec.info.ID
 	}
-	record.Container = t.container
-	c.addTask(t)
-	c.persistFor(f, record, continuation{kind: thenStart, task: t})
+	c.persistFor(framework, record, continuation{kind: thenStart, task: t})
+}
+
+// assignContainer gives a task the container own, unless it runs in a custom executor's.
+func (c *Core) assignContainer(t *task, own *container) {
+	if !t.hasOwnContainer() {
+		t.container = t.exec.container
+		return
+	}
+
+	t.container = c.uuid().String()
+	own.task = t
+	c.containers[t.container] = own
+	if t.groupID != 0 {
+		t.group = c.ensureGroup(t.groupID)
+	}
+	if c.borrows(t.info) {
+		c.lending.borrowers = append(c.lending.borrowers, own)
+	}
 }
 
 // start is called once the launch is on disk.
 func (c *Core) start(t *task) {
-	if t.phase != phaseLaunching || t.gone {
+	if t.phase != phaseLaunching || t.gone { // it ended while its record was written
 		return
 	}
-	if !t.hasOwnContainer() {
+	if !t.hasOwnContainer() { // its custom executor gets it at the end of the Step, or once it subscribes
 		t.phase = phaseQueued
 		t.exec.queue = append(t.exec.queue, t)
 		c.touch(t.exec)
 		return
 	}
-	if !c.holdForLease(t) {
-		c.startContainer(t, false)
+	if leased := c.holdForLease(t); leased { // grantLease starts it, as soon as its lease is valid
+		return
 	}
+
+	c.startContainer(t, false)
 }
 
+// startContainer has the shell run a task. recovered means that the slave journaled the launch
+// before it restarted.
 func (c *Core) startContainer(t *task, recovered bool) {
-	t.phase, t.submitted, t.firstStart = phaseStarting, true, !recovered
+	t.phase = phaseStarting
+	t.submitted = true
+	t.firstStart = !recovered
 	t.starts++
 	c.armTimeLimit(t)
-	start := Start{Container: t.container, Framework: t.fw.info, Role: t.role, Task: t.info, Resources: t.info.Resources, Recovered: recovered}
-	start.Borrowed = c.borrows(t.info)
+
+	start := Start{Container: t.container, Framework: t.fw.info, Role: t.role, Task: t.info,
+		Resources: t.info.Resources, Borrowed: c.borrows(t.info), Recovered: recovered}
+	start.Group, start.Beside = t.pod()
 	if t.lease != nil {
 		start.Renewal = c.leases.answeredSeq
 	}
 	if t.info.Function != "" && t.info.MaxCompletion > 0 {
 		start.Deadline = t.at.Add(t.info.MaxCompletion)
 	}
-	start.Group, start.Beside = t.pod()
-	c.freeIdleGPUs(t.info.Resources)
+
+	c.freeIdleGPUs(t.info.Resources) // idle executors may hold the GPUs that it needs
 	c.emit(start)
-	if t.kill != nil {
+	if t.kill != nil { // a kill arrived before the start
 		c.emit(Kill{Container: t.container})
 	}
-}
-
-// reportAbsentTask reports a task that the slave does not hold. The update is retried but not
-// journaled: if it is lost, the master asks again.
-func (c *Core) reportAbsentTask(info offer.Framework, role string, id offer.TaskID, state offer.State, reason offer.Reason, text string) {
-	if c.task(info.ID, id) != nil {
-		return
-	}
-	if c.tasks >= 2*c.cfg.MaxTasks {
-		c.note("answer dropped", info.ID, id, offer.ReasonLimitReached, text)
-		return
-	}
-	f := c.framework(&info, false)
-	t := &task{fw: f, info: &offer.Task{ID: id, SlaveID: c.slave.ID}, role: role, state: state, phase: phaseEnded, answerOnly: true}
-	c.addTask(t)
-	st := c.report(t, state, reason, text)
-	t.stream.push(st, st.UUID)
-	t.stream.markDurable(st.UUID)
-	c.note("task refused", info.ID, id, reason, text)
-	c.sendNext(t)
 }

@@ -11,10 +11,10 @@ import (
 // head is in flight. It is sent once it is on disk, and repeated until it is acknowledged.
 type stream[T any] struct {
 	entries []entry[T]
-	room    [2]entry[T] // for the first entries: most streams never have more at once
-	sentIn  uint64      // the registration.generation in which the head was last sent, or zero
-	tries   int         // how often the first one was sent
-	wait    time.Duration
+	room    [2]entry[T]   // backs entries, so that most streams need no allocation
+	sentIn  uint64        // the generation (count of registrations) in which the head was last sent, or zero
+	tries   int           // how often the head was sent
+	wait    time.Duration // before the head is sent again
 }
 
 type entry[T any] struct {
@@ -54,7 +54,7 @@ func (s *stream[T]) markDurable(uuid offer.UUID) {
 	}
 }
 
-// ready reports whether the first entry is to be sent now under this registration.
+// ready reports whether the head is on disk, and not yet sent since the slave last registered.
 func (s *stream[T]) ready(generation uint64) bool {
 	h := s.head()
 	return h != nil && h.durable && s.sentIn != generation
@@ -73,7 +73,7 @@ func (s *stream[T]) markSent(generation uint64, first, most time.Duration) time.
 	return s.wait
 }
 
-// ack takes the first entry off if it has this uuid and is on disk.
+// ack removes the head if it has this uuid and is on disk.
 func (s *stream[T]) ack(uuid offer.UUID) (v T, ok bool) {
 	h := s.head()
 	if h == nil || !h.durable || h.uuid != uuid || uuid.IsZero() {
@@ -93,11 +93,12 @@ func (c *Core) sendNext(t *task) {
 	}
 }
 
+// sendHead sends the head of a task's stream, and sets the timer that repeats it.
 func (c *Core) sendHead(t *task) {
 	st := t.stream.head().value
-	m := &st.first
+	m := &st.first // allocated together with the status
 	if t.stream.tries > 0 {
-		m = new(message.StatusUpdate) // the first one may be on its way still
+		m = new(message.StatusUpdate) // the shell may still be reading the first message
 	}
 	*m = message.StatusUpdate{Framework: t.fw.id, Status: &st.Status, Latest: t.latest(), Encoded: st.first.Encoded}
 	wait := t.stream.markSent(c.registration.generation, c.cfg.RetryMin, c.cfg.RetryMax)
@@ -144,6 +145,7 @@ func (c *Core) acknowledged(m *message.StatusAck) {
 		c.note("unexpected acknowledgement", m.Framework, m.Task, offer.ReasonUnknownID, m.UUID.String())
 		return
 	}
+
 	t.last = &st.Status
 	c.timers.pause(&t.retry)
 	c.leaveWindow(t)
@@ -151,7 +153,8 @@ func (c *Core) acknowledged(m *message.StatusAck) {
 		c.forget(t, m.UUID, nil)
 		return
 	}
+
 	c.persistFor(t.fw, &Acked{Framework: t.fw.id, Task: t.info.ID, UUID: m.UUID}, continuation{})
 	c.sendNext(t)
-	c.reportChecks(t)
+	c.reportChecks(t) // a health or check result may have waited for room in the stream
 }
