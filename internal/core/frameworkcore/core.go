@@ -10,6 +10,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
+var zeroTime time.Time
+
 // A Core makes every decision of a framework's session. It is not safe for concurrent use.
 type Core struct {
 	cfg    Config

@@ -1,21 +1,18 @@
 package frameworkcore
 
 import (
-	"time"
-
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
-var zeroTime time.Time
-
-// A delivery is one message for the user's handler.
+// A delivery is one message for the user's handler (the Scheduler). It passes through enqueue,
+// dispatch and handleResult. The handler may hold a status, to acknowledge it later; see held.go.
 type delivery struct {
 	message     message.Message
 	uuid        offer.UUID   // of an update that needs an acknowledgement
 	task        *trackedTask // of an update; nil if the task is not tracked
 	mustDeliver bool         // queued even when the queue is full
-	ackedEarly  bool         // acknowledged before the handler returned with Held
+	ackedEarly  bool         // the handler held it, and acknowledged it before it had returned
 }
 
 // deliveries is the ordered queue of messages for the handler. The shell has at most
@@ -68,8 +65,8 @@ func (c *Core) queueNearlyFull() bool {
 }
 
 // enqueue queues a message for the handler, and reports whether there was room. Rescinds and
-// changes of the connection are always queued: they never outnumber the messages that they
-// invalidate.
+// changes of the connection are always queued. They cannot grow the queue without bound, because
+// each only cancels earlier messages.
 func (c *Core) enqueue(d delivery) bool {
 	if c.queueFull() && !d.mustDeliver {
 		switch d.message.(type) {
@@ -99,42 +96,45 @@ func (c *Core) dispatch() {
 }
 
 // complete removes and returns an outstanding delivery, or the zero delivery if seq names none.
-// Answers usually come in order.
-func (d *deliveries) complete(seq uint64) (out delivery) {
-	last := uint64(d.outstanding.len())
-	if seq > d.seq || d.seq-seq >= last {
+// An answer out of order leaves a blank entry, until all earlier deliveries are answered too.
+func (d *deliveries) complete(seq uint64) delivery {
+	oldest := d.seq + 1 - uint64(d.outstanding.len())
+	if seq < oldest || seq > d.seq {
 		return delivery{}
 	}
-	at := d.outstanding.at(int(last - 1 - (d.seq - seq)))
-	if at.message == nil {
+	entry := d.outstanding.at(int(seq - oldest))
+	if entry.message == nil { // answered already
 		return delivery{}
 	}
-	out, *at = *at, delivery{}
+
+	answered := *entry
+	*entry = delivery{}
 	d.open--
 	for d.outstanding.len() > 0 && d.outstanding.at(0).message == nil {
 		d.outstanding.pop()
 	}
-	return out
+	return answered
 }
 
 // handleResult applies the handler's result. An accepted update is acknowledged. A refused one is
 // forgotten, so that its slave's resend is delivered again.
 func (c *Core) handleResult(ev Handled) {
 	d := c.deliveries.complete(ev.Seq)
-	if ev.Held && !ev.Ok {
-		ev.Ok = d.ackedEarly
-		if !ev.Ok && c.hold(d) {
+	accepted := ev.Ok || ev.Held && d.ackedEarly
+	if ev.Held && !accepted {
+		if kept := c.hold(d); kept { // without room to keep it, it counts as refused
 			return
 		}
 	}
-	if !ev.Ok && !d.uuid.IsZero() {
+
+	if !accepted && !d.uuid.IsZero() {
 		delete(c.deliveries.updates, d.uuid)
 	}
 	switch m := d.message.(type) {
 	case *message.Update:
-		c.finishUpdate(m.Status, d.task, ev.Ok)
+		c.finishUpdate(m.Status, d.task, accepted)
 	case *message.OperationUpdate:
-		if ev.Ok && !d.uuid.IsZero() {
+		if accepted && !d.uuid.IsZero() {
 			c.deliveries.markAcknowledged(d.uuid, c.cfg.Window)
 			c.acknowledgeOperation(&m.Status)
 		}
