@@ -7,73 +7,58 @@ import (
 	"time"
 )
 
-// A Core is a pure state machine: see the core contract in the repository's doc.go.
+// A Core is a deterministic state machine. Step takes one event, and appends to out the effects
+// that its shell must perform. Deadline is when the core next needs a tick; zero means never.
 type Core[E, F any] interface {
 	Step(now time.Time, ev E, out []F) []F
 	Deadline() time.Time
 }
 
-// Config of a Loop. Core, Tick and Perform are required.
+// Config configures a Loop for events E and effects F. Core, Tick and Perform are required. All
+// callbacks run on the loop's goroutine, so they may read the core.
 type Config[E, F any] struct {
 	Core Core[E, F]
 	// Tick is the event that is stepped when Core.Deadline has come.
 	Tick E
-	// Perform carries out effects, in order, on the loop's goroutine. It gets those of several steps at once, so that a shell can
-	// write once for each connection. It must not keep the slice and must not block; what takes time is started here and ends as an
-	// event, by Complete. An error ends the loop.
+	// Perform carries out the effects of a batch of steps, in order. It must not keep the slice or
+	// block: it starts slow work, which reports its result with Complete. An error ends the loop.
 	Perform func(effects []F) error
-	// Settled, if not nil, is called after each batch of steps and what it had to perform, on the loop's goroutine: for what a shell
-	// reads from the core, which may have changed without an effect.
-	Settled func()
-	// Between, if not nil, is called on the loop's goroutine after all that was in the inbox was stepped, and before the loop waits: for what a
-	// shell holds back so that more of it goes out together. See Waiting.
-	Between func()
+
 	// Inbox bounds the events that wait; Post blocks at the bound. Defaults to 16,384.
 	Inbox int
 	// Batch bounds the events that are stepped before their effects are performed. Defaults to 1,024.
 	Batch int
 	// Now reads the clock. Defaults to time.Now.
 	Now func() time.Time
+
 	// Record, if not nil, sees every event with its time before it is stepped.
 	Record func(now time.Time, ev E)
-	// Busy, if not nil, is told on the loop's goroutine how long some steps have taken, together with what else the loop did between two looks at
-	// the clock: of one event, or of up to 16 of a batch. It must be quick.
+	// Settled, if not nil, is called after each batch or tick, also if it had no effects to perform.
+	Settled func()
+	// Between, if not nil, is called after all events taken from the inbox, before the loop ticks or
+	// waits. A shell uses it to send the writes that it has held back for batching. See Waiting.
+	Between func()
+	// Busy, if not nil, receives the number of steps and the time that passed between two readings
+	// of the clock. That time includes the other callbacks, but no waiting. It must be quick.
 	Busy func(steps int, took time.Duration)
 }
 
-// clockEvery is how many events of a batch share a look at the clock, which costs as much as a small step.
-const clockEvery = 16
-
-// ErrStopped is returned by Post when the loop has ended.
-var ErrStopped = errors.New("runloop: stopped")
-
-// A Loop feeds events to a core, one at a time, and performs its effects. Post, TryPost and Complete are safe for concurrent use.
+// A Loop feeds events to a core, one at a time, and performs its effects. Post, TryPost and Complete
+// are safe for concurrent use.
 type Loop[E, F any] struct {
-	cfg Config[E, F]
-
-	mu      sync.Mutex
-	queue   []E
-	space   *sync.Cond // signalled when the queue has shrunk or the loop has ended
-	stopped bool
-
-	wake chan struct{} // capacity 1: the queue is not empty
+	cfg  Config[E, F]
+	wake chan struct{} // capacity 1: the inbox is not empty
 	done chan struct{}
 
-	// Of Run: the last look at the clock, and the steps since.
-	looked time.Time
-	steps  int
-}
+	mu      sync.Mutex
+	inbox   []E
+	space   *sync.Cond // signalled when the inbox has shrunk or the loop has ended
+	stopped bool
 
-// Runner is a *Loop. Public types hold it as this interface, or their importers would compile the
-// loop again.
-type Runner[E any] interface {
-	Run(ctx context.Context) error
-	Post(ctx context.Context, ev E) error
-	PostAll(ctx context.Context, evs []E) error
-	TryPost(ev E) bool
-	Complete(evs ...E)
-	Waiting() int
-	Done() <-chan struct{}
+	// Only Run's goroutine uses these.
+	effects   []F       // not performed yet
+	clockRead time.Time // the last reading of the clock
+	steps     int       // since clockRead
 }
 
 // New returns a Loop that does nothing until Run.
@@ -92,47 +77,189 @@ func New[E, F any](cfg Config[E, F]) *Loop[E, F] {
 	return l
 }
 
-// Post queues an event from outside. It waits while the inbox is full, which is what holds a fast peer back, and returns ctx's error or
-// ErrStopped if the event was not queued.
+// Run steps events until ctx ends, when it drops the queued events and returns nil, or until Perform
+// returns an error. It may be called once. Only the calling goroutine touches the core.
+func (l *Loop[E, F]) Run(ctx context.Context) error {
+	defer l.stop()
+	timer := time.NewTimer(idleWait)
+	defer timer.Stop()
+
+	var events []E
+	for ctx.Err() == nil {
+		events = l.swapInbox(events[:0])
+		if err := l.stepInBatches(ctx, events); err != nil {
+			return err
+		}
+		clear(events)
+		if l.cfg.Between != nil {
+			l.cfg.Between()
+		}
+
+		// The deadline is checked in every round, so a full inbox cannot delay it. Once ctx has ended
+		// there is no tick: it could come between events that were posted together.
+		now, wait := l.untilDeadline()
+		if wait <= 0 && ctx.Err() == nil {
+			l.step(now, l.cfg.Tick)
+			if err := l.perform(); err != nil {
+				return err
+			}
+			continue
+		}
+
+		timer.Reset(wait)
+		select {
+		case <-ctx.Done():
+		case <-l.wake:
+		case <-timer.C:
+		}
+	}
+	return nil
+}
+
+// idleWait is how long the loop sleeps if the core has no deadline.
+const idleWait = time.Hour
+
+// clockEvery is how many events share one reading of the clock, which costs as much as a small step.
+const clockEvery = 16
+
+// stepInBatches steps events, and performs their effects after every Config.Batch of them.
+func (l *Loop[E, F]) stepInBatches(ctx context.Context, events []E) error {
+	for len(events) > 0 && ctx.Err() == nil {
+		batch := events[:min(len(events), l.cfg.Batch)]
+		events = events[len(batch):]
+
+		var now time.Time
+		for i, ev := range batch {
+			if i%clockEvery == 0 {
+				now = l.readClock()
+			}
+			l.step(now, ev)
+		}
+		if err := l.perform(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step gives the core one event, and collects its effects.
+func (l *Loop[E, F]) step(now time.Time, ev E) {
+	if l.cfg.Record != nil {
+		l.cfg.Record(now, ev)
+	}
+	l.steps++
+	l.effects = l.cfg.Core.Step(now, ev, l.effects)
+}
+
+// perform passes the collected effects to the shell.
+func (l *Loop[E, F]) perform() (err error) {
+	if len(l.effects) > 0 {
+		err = l.cfg.Perform(l.effects)
+		clear(l.effects)
+		l.effects = l.effects[:0]
+	}
+	if err == nil && l.cfg.Settled != nil {
+		l.cfg.Settled()
+	}
+	return err
+}
+
+// untilDeadline returns the present time, and how far the core's deadline is from it.
+func (l *Loop[E, F]) untilDeadline() (now time.Time, wait time.Duration) {
+	deadline := l.cfg.Core.Deadline()
+	now = l.readClock()
+	if deadline.IsZero() {
+		return now, idleWait
+	}
+	return now, deadline.Sub(now)
+}
+
+// readClock returns the time, and reports the steps since the last reading to Config.Busy.
+func (l *Loop[E, F]) readClock() time.Time {
+	now := l.cfg.Now()
+	if l.steps > 0 && l.cfg.Busy != nil {
+		l.cfg.Busy(l.steps, now.Sub(l.clockRead))
+	}
+	l.clockRead, l.steps = now, 0
+	return now
+}
+
+// swapInbox returns the queued events, and makes empty the new inbox.
+func (l *Loop[E, F]) swapInbox(empty []E) []E {
+	select {
+	case <-l.wake: // it was for the events that are taken now
+	default:
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	events := l.inbox
+	l.inbox = empty
+	if len(events) > 0 {
+		l.space.Broadcast()
+	}
+	return events
+}
+
+func (l *Loop[E, F]) stop() {
+	l.mu.Lock()
+	l.stopped = true
+	l.inbox = nil
+	l.space.Broadcast()
+	close(l.done) // under the lock, so that a caller who gets ErrStopped finds it closed
+	l.mu.Unlock()
+}
+
+// ErrStopped is returned by Post when the loop has ended.
+var ErrStopped = errors.New("runloop: stopped")
+
+// Post queues an event. It waits while the inbox is full, which slows a fast peer down. It returns
+// ctx's error or ErrStopped if the event was not queued.
 func (l *Loop[E, F]) Post(ctx context.Context, ev E) error {
 	return l.PostAll(ctx, []E{ev})
 }
 
-// PostAll queues events in order, as Post does, with one wake-up. It waits until the inbox is below its bound and may then pass the
-// bound by len(evs).
+// PostAll queues events in order, as Post does, with one wake-up. It waits until the inbox is below
+// its bound, and may then exceed the bound by len(evs).
 func (l *Loop[E, F]) PostAll(ctx context.Context, evs []E) error {
 	l.mu.Lock()
-	if len(l.queue) >= l.cfg.Inbox && !l.stopped {
-		stop := context.AfterFunc(ctx, func() {
-			l.mu.Lock()
-			l.space.Broadcast()
-			l.mu.Unlock()
-		})
-		for len(l.queue) >= l.cfg.Inbox && !l.stopped && ctx.Err() == nil {
-			l.space.Wait()
-		}
-		stop()
+	if len(l.inbox) >= l.cfg.Inbox && !l.stopped {
+		l.waitForSpace(ctx)
 	}
-	switch {
-	case l.stopped:
-		l.mu.Unlock()
-		return ErrStopped
-	case ctx.Err() != nil:
-		l.mu.Unlock()
-		return ctx.Err()
+	err := ctx.Err()
+	if l.stopped {
+		err = ErrStopped
 	}
-	l.queue = append(l.queue, evs...)
+	if err != nil {
+		l.mu.Unlock()
+		return err
+	}
+
+	l.inbox = append(l.inbox, evs...)
 	l.mu.Unlock()
 	l.notify()
 	return nil
 }
 
+// waitForSpace waits until the inbox has room, or ctx or the loop has ended. The caller holds l.mu.
+func (l *Loop[E, F]) waitForSpace(ctx context.Context) {
+	stopWatching := context.AfterFunc(ctx, func() {
+		l.mu.Lock()
+		l.space.Broadcast()
+		l.mu.Unlock()
+	})
+	for len(l.inbox) >= l.cfg.Inbox && !l.stopped && ctx.Err() == nil {
+		l.space.Wait()
+	}
+	stopWatching()
+}
+
 // TryPost queues an event unless the inbox is full or the loop has ended, and reports whether it did.
 func (l *Loop[E, F]) TryPost(ev E) bool {
 	l.mu.Lock()
-	ok := !l.stopped && len(l.queue) < l.cfg.Inbox
+	ok := !l.stopped && len(l.inbox) < l.cfg.Inbox
 	if ok {
-		l.queue = append(l.queue, ev)
+		l.inbox = append(l.inbox, ev)
 	}
 	l.mu.Unlock()
 	if ok {
@@ -141,13 +268,13 @@ func (l *Loop[E, F]) TryPost(ev E) bool {
 	return ok
 }
 
-// Complete queues answers to effects, with one wake-up. It never waits, so that Perform may call it: what it adds is bounded by the effects that
-// are outstanding. After the loop has ended it does nothing.
+// Complete queues the results of effects. It ignores the inbox's bound and never waits, so Perform
+// may call it; the effects in flight bound their results. After the loop has ended it does nothing.
 func (l *Loop[E, F]) Complete(evs ...E) {
 	l.mu.Lock()
 	ok := !l.stopped
 	if ok {
-		l.queue = append(l.queue, evs...)
+		l.inbox = append(l.inbox, evs...)
 	}
 	l.mu.Unlock()
 	if ok {
@@ -162,137 +289,24 @@ func (l *Loop[E, F]) notify() {
 	}
 }
 
-// Waiting tells how many events are in the inbox.
+// Waiting returns the number of events in the inbox.
 func (l *Loop[E, F]) Waiting() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.queue)
+	return len(l.inbox)
 }
 
 // Done is closed when Run has returned.
 func (l *Loop[E, F]) Done() <-chan struct{} { return l.done }
 
-// Run steps events until ctx ends (then it returns nil; events still queued are dropped) or Perform fails (then its error). It may be
-// called once. The core is touched by the calling goroutine only.
-func (l *Loop[E, F]) Run(ctx context.Context) error {
-	defer l.stop()
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	var batch []E
-	var effects []F
-	var err error
-	for ctx.Err() == nil {
-		batch = l.take(batch[:0])
-		if effects, err = l.feed(ctx, batch, effects); err != nil {
-			return err
-		}
-		clear(batch)
-		if l.cfg.Between != nil {
-			l.cfg.Between()
-		}
-		now, wait, due := l.untilDeadline()
-		if due && ctx.Err() == nil { // the end may have cut the batch short, and nothing comes between events that were posted together
-			l.record(now, l.cfg.Tick)
-			l.steps++
-			if effects, err = l.perform(l.cfg.Core.Step(now, l.cfg.Tick, effects[:0])); err != nil {
-				return err
-			}
-			continue
-		}
-		timer.Reset(wait)
-		select {
-		case <-ctx.Done():
-		case <-l.wake:
-		case <-timer.C:
-		}
-	}
-	return nil
-}
-
-// look reads the clock, and tells Busy of what was done since the last time.
-func (l *Loop[E, F]) look() time.Time {
-	now := l.cfg.Now()
-	if l.steps > 0 && l.cfg.Busy != nil {
-		l.cfg.Busy(l.steps, now.Sub(l.looked))
-	}
-	l.looked, l.steps = now, 0
-	return now
-}
-
-// feed steps a batch, performing the effects every Batch events.
-func (l *Loop[E, F]) feed(ctx context.Context, batch []E, effects []F) ([]F, error) {
-	for len(batch) > 0 && ctx.Err() == nil {
-		n := min(len(batch), l.cfg.Batch)
-		effects = effects[:0]
-		var now time.Time
-		for i, ev := range batch[:n] {
-			if i%clockEvery == 0 {
-				now = l.look()
-			}
-			l.steps++
-			l.record(now, ev)
-			effects = l.cfg.Core.Step(now, ev, effects)
-		}
-		batch = batch[n:]
-		var err error
-		if effects, err = l.perform(effects); err != nil {
-			return effects, err
-		}
-	}
-	return effects, nil
-}
-
-func (l *Loop[E, F]) perform(effects []F) ([]F, error) {
-	var err error
-	if len(effects) > 0 {
-		err = l.cfg.Perform(effects)
-		clear(effects)
-	}
-	if err == nil && l.cfg.Settled != nil {
-		l.cfg.Settled()
-	}
-	return effects[:0], err
-}
-
-func (l *Loop[E, F]) record(now time.Time, ev E) {
-	if l.cfg.Record != nil {
-		l.cfg.Record(now, ev)
-	}
-}
-
-// take swaps the queue for an empty one.
-func (l *Loop[E, F]) take(empty []E) []E {
-	select {
-	case <-l.wake:
-	default:
-	}
-	l.mu.Lock()
-	batch := l.queue
-	l.queue = empty
-	if len(batch) > 0 {
-		l.space.Broadcast()
-	}
-	l.mu.Unlock()
-	return batch
-}
-
-// untilDeadline says how long to wait for the core's deadline from now on, and whether it has come. It is asked after every batch, so that a
-// full inbox cannot starve the timer. An idle core is looked at every hour.
-func (l *Loop[E, F]) untilDeadline() (now time.Time, wait time.Duration, due bool) {
-	at := l.cfg.Core.Deadline()
-	now = l.look()
-	if at.IsZero() {
-		return now, time.Hour, false
-	}
-	wait = at.Sub(now)
-	return now, max(wait, 0), wait <= 0
-}
-
-func (l *Loop[E, F]) stop() {
-	l.mu.Lock()
-	l.stopped = true
-	l.queue = nil
-	l.space.Broadcast()
-	close(l.done) // under the lock, so that a caller who gets ErrStopped finds it closed
-	l.mu.Unlock()
+// Runner is a *Loop. Public types hold it as this interface, or their importers would compile the
+// loop again.
+type Runner[E any] interface {
+	Run(ctx context.Context) error
+	Post(ctx context.Context, ev E) error
+	PostAll(ctx context.Context, evs []E) error
+	TryPost(ev E) bool
+	Complete(evs ...E)
+	Waiting() int
+	Done() <-chan struct{}
 }
