@@ -5,8 +5,15 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A delivery is one message for the user's handler (the Scheduler). It passes through enqueue,
-// dispatch and handleResult. The handler may hold a status, to acknowledge it later; see held.go.
+// A status from the master takes this path, as do offers and other messages for the Scheduler:
+//
+//  1. enqueueUpdate (task.go) passes it to enqueue, unless deliveries.updates shows a repeat.
+//  2. dispatch emits Deliver, and the shell calls the user's handler, Scheduler.Status.
+//  3. The handler's result comes back as Handled. If it was nil, handleResult has finishUpdate
+//     (task.go) send the acknowledgement. Otherwise the slave will send the status again.
+
+// A delivery is one message for the handler. The handler may hold a status, to acknowledge it
+// later; see held.go.
 type delivery struct {
 	message     message.Message
 	uuid        offer.UUID   // of an update that needs an acknowledgement
@@ -120,7 +127,8 @@ func (d *deliveries) complete(seq uint64) delivery {
 // forgotten, so that its slave's resend is delivered again.
 func (c *Core) handleResult(ev Handled) {
 	d := c.deliveries.complete(ev.Seq)
-	accepted := ev.Ok || ev.Held && d.ackedEarly
+	heldAndAcknowledged := ev.Held && d.ackedEarly
+	accepted := ev.Ok || heldAndAcknowledged
 	if ev.Held && !accepted {
 		if kept := c.hold(d); kept { // without room to keep it, it counts as refused
 			return

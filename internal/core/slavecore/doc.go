@@ -57,6 +57,7 @@
 //
 //   - status_stream.go: when an unacknowledged update is sent again, and the backoff; updates go
 //     one at a time, in order; an acknowledged end makes the slave forget the task.
+//   - stream.go: the queue of unacknowledged updates, for a task or an operation.
 //   - status_window.go: how many bytes of large updates a framework may have unacknowledged.
 //   - status.go: creating an update and journaling it; what a task's end releases; the last update
 //     of a removed framework's task.

@@ -1,90 +1,17 @@
 package slavecore
 
 import (
-	"time"
-
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
-// A stream holds the unacknowledged updates of one task or operation, in order (T3, T4). Only the
-// head is in flight. It is sent once it is on disk, and repeated until it is acknowledged.
-type stream[T any] struct {
-	entries []entry[T]
-	room    [2]entry[T]   // backs entries, so that most streams need no allocation
-	sentIn  uint64        // the generation (count of registrations) in which the head was last sent, or zero
-	tries   int           // how often the head was sent
-	wait    time.Duration // before the head is sent again
-}
-
-type entry[T any] struct {
-	value   T
-	uuid    offer.UUID
-	durable bool
-}
-
-func (s *stream[T]) push(v T, uuid offer.UUID) {
-	if len(s.entries) == 0 {
-		s.entries = s.room[:0]
-	}
-	s.entries = append(s.entries, entry[T]{value: v, uuid: uuid})
-}
-
-func (s *stream[T]) head() *entry[T] {
-	if len(s.entries) == 0 {
-		return nil
-	}
-	return &s.entries[0]
-}
-
-// find looks from the end, where new entries are.
-func (s *stream[T]) find(uuid offer.UUID) *entry[T] {
-	for i := len(s.entries) - 1; i >= 0; i-- {
-		if s.entries[i].uuid == uuid {
-			return &s.entries[i]
-		}
-	}
-	return nil
-}
-
-// markDurable marks an entry as being on disk.
-func (s *stream[T]) markDurable(uuid offer.UUID) {
-	if e := s.find(uuid); e != nil {
-		e.durable = true
-	}
-}
-
-// ready reports whether the head is on disk, and not yet sent since the slave last registered.
-func (s *stream[T]) ready(generation uint64) bool {
-	h := s.head()
-	return h != nil && h.durable && s.sentIn != generation
-}
-
-// markSent records that the head was sent, and returns the delay until it is sent again. The delay
-// doubles from first up to most, and starts again with each registration.
-func (s *stream[T]) markSent(generation uint64, first, most time.Duration) time.Duration {
-	if s.sentIn != generation || s.wait == 0 {
-		s.wait = first
-	} else {
-		s.wait = min(s.wait*2, most)
-	}
-	s.sentIn = generation
-	s.tries++
-	return s.wait
-}
-
-// ack removes the head if it has this uuid and is on disk.
-func (s *stream[T]) ack(uuid offer.UUID) (v T, ok bool) {
-	h := s.head()
-	if h == nil || !h.durable || h.uuid != uuid || uuid.IsZero() {
-		return v, false
-	}
-	v = h.value
-	s.entries[0] = entry[T]{}
-	s.entries = s.entries[1:]
-	s.sentIn, s.tries, s.wait = 0, 0, 0
-	return v, true
-}
+// A task's statuses wait in its stream, in order (T3, T4). A status takes this path:
+//
+//  1. update (status.go) appends it to the stream, and journals it.
+//  2. Once it is on disk and first in the stream, sendNext sends it. A burst of large statuses
+//     may wait for room first: sendWithinWindow (status_window.go) calls sendHead when there is.
+//  3. Each time the task's retry timer fires, retryUpdate sends it again.
+//  4. acknowledged takes it off the stream, and sends the next.
 
 // sendNext sends the head of a task's stream if it is on disk and not in flight.
 func (c *Core) sendNext(t *task) {
@@ -126,6 +53,8 @@ func (c *Core) retryUpdate(t *task) {
 	if !c.registration.registered || t.gone || h == nil || !h.durable {
 		return
 	}
+
+	// A status about a launch that was refused before it was journaled is not repeated for ever.
 	if t.answerOnly && t.stream.tries >= c.cfg.MaxAnswers {
 		c.note("answer given up", t.fw.id, t.info.ID, h.value.Reason, "it was never acknowledged")
 		c.forget(t, h.uuid, nil)
