@@ -18,10 +18,12 @@ type graph struct {
 	ids    []string       // of the draft
 	depths map[string]int // by app
 	behind map[string]int // by app or group: the depth of an outsider that depends on it
+
+	known map[string][]string // the results of members
 }
 
 func (c *Core) graph(f *draft) *graph {
-	g := &graph{c: c, draft: f, depths: map[string]int{}, behind: map[string]int{}}
+	g := &graph{c: c, draft: f, depths: map[string]int{}, behind: map[string]int{}, known: map[string][]string{}}
 	if f != nil {
 		g.ids = f.ids()
 	}
@@ -29,8 +31,13 @@ func (c *Core) graph(f *draft) *graph {
 }
 
 // members returns the apps that a dependency stands for: the one with that id, or those in that
-// group.
-func (g *graph) members(dep string) (ids []string) {
+// group. The caller must not change the result.
+func (g *graph) members(dep string) []string {
+	ids, known := g.known[dep]
+	if known {
+		return ids
+	}
+
 	within(g.c.apps, dep, func(id string, a *app) {
 		if a.latest().def != nil && (g.draft == nil || g.draft.apps[id] == nil) {
 			ids = append(ids, id)
@@ -41,6 +48,7 @@ func (g *graph) members(dep string) (ids []string) {
 			ids = append(ids, id)
 		}
 	}
+	g.known[dep] = ids
 	return ids
 }
 

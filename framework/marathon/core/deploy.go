@@ -34,6 +34,7 @@ type deployment struct {
 	committing bool // its next step, or its end
 	cancelling bool // a request that cancels it is being committed
 	over       bool
+	blocker    int // the index of the action that last held up the step
 }
 
 // ids returns the affected apps, sorted.
@@ -94,16 +95,17 @@ func (c *Core) finishStep(d *deployment) (steps [][]action, finished bool) {
 	if d.Step > len(d.Steps) {
 		return d.Steps, true
 	}
-	var waiting []action
-	for _, k := range d.Steps[d.Step-1] {
-		if c.actionDone(k) {
-			continue
-		}
-		if !c.waitsForData(c.appOf(k.App)) {
+	// Every change of an app leads here, so the search does not begin with those that were done.
+	actions := d.Steps[d.Step-1]
+	for range actions {
+		d.blocker %= len(actions)
+		if k := actions[d.blocker]; !c.actionDone(k) && !c.waitsForData(c.appOf(k.App)) {
 			return nil, false
 		}
-		waiting = append(waiting, k)
+		d.blocker++
 	}
+
+	waiting := slices.DeleteFunc(slices.Clone(actions), c.actionDone)
 	if len(waiting) == 0 {
 		return d.Steps, true
 	}

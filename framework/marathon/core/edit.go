@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // buildDraft translates a request into its draft. If done is true, there is nothing to commit.
@@ -134,31 +135,63 @@ func (c *Core) putApps(h *change) *spec.Error {
 	if len(all) > c.cfg.MaxApps {
 		return spec.Invalid("/", "has %d apps, must have at most %d", len(all), c.cfg.MaxApps)
 	}
-	do := Put
-	if h.ask.Request.Do == PatchAll {
-		do = Patch
+	ids, err := idsOf(all)
+	if err != nil {
+		return err
+	}
+
+	do := Patch
+	if h.ask.Request.Do == PutAll {
+		do = Put
+		if err := c.checkNewApps(h, ids); err != nil {
+			return err
+		}
 	}
 	for n, one := range all {
-		var name struct {
-			ID string `json:"id"`
-		}
-		id := ""
-		err := json.Unmarshal(one, &name)
-		if err == nil && name.ID != "" {
-			id, err = spec.Canonical(name.ID, "/")
-		}
-		if err != nil || id == "" || id == "/" {
-			return spec.Invalid(fmt.Sprintf("/%d/id", n), "must be the id of an app")
-		}
-		var refused *spec.Error
 		path := fmt.Sprintf("/%d", n)
-		h.reader.Within(path, func() { refused = c.putApp(h, id, one, do) })
-		if refused != nil {
-			return refused.In(path)
+		h.reader.Within(path, func() { err = c.putApp(h, ids[n], one, do) })
+		if err != nil {
+			return err.In(path)
 		}
 	}
 	h.result.App, h.result.Created = nil, false
 	return nil
+}
+
+// idsOf returns the IDs in a list of definitions.
+func idsOf(apps []json.RawMessage) ([]string, *spec.Error) {
+	ids := make([]string, len(apps))
+	for n, one := range apps {
+		var name struct {
+			ID string `json:"id"`
+		}
+		err := json.Unmarshal(one, &name)
+		if err == nil {
+			ids[n], err = spec.Canonical(name.ID, "/")
+		}
+		if err != nil || ids[n] == "/" {
+			return nil, spec.Invalid(fmt.Sprintf("/%d/id", n), "must be the id of an app")
+		}
+	}
+	return ids, nil
+}
+
+// checkNewApps refuses more new apps than one commit holds, before the time is spent to read them.
+func (c *Core) checkNewApps(h *change, ids []string) *spec.Error {
+	added := 0
+	for _, id := range ids {
+		if c.latest(id).def == nil {
+			added++
+		}
+	}
+	if added <= keyvalue.MaxChanges {
+		return nil
+	}
+
+	if err := h.claim(ids...); err != nil { // the count says what exists
+		return err
+	}
+	return spec.Errorf(422, "The request creates %d apps at once, must be at most %d: split it into smaller requests.", added, keyvalue.MaxChanges)
 }
 
 // killInstances ends instances by their ids, or those of an app on a host.
@@ -178,6 +211,7 @@ func (c *Core) killInstances(h *change) *spec.Error {
 			return true
 		})
 	}
+	listed := map[*instance]bool{}
 	for _, id := range r.Instances {
 		i := c.instances[id]
 		if i == nil && acrossApps && !r.Wipe { // it may have ended
@@ -186,9 +220,10 @@ func (c *Core) killInstances(h *change) *spec.Error {
 		if i == nil || r.ID != "" && i.app.id != r.ID {
 			return spec.Errorf(404, "Task '%s' does not exist", id)
 		}
-		if !i.terminating && !slices.Contains(f.kill, i) {
+		if !i.terminating && !listed[i] {
 			f.kill = append(f.kill, i)
 		}
+		listed[i] = true
 	}
 	f.wipe = r.Wipe
 	less := map[string]int{}

@@ -135,27 +135,22 @@ func (c *Core) putGroup(f *draft, g *spec.Group) *spec.Error {
 		}
 		f.set(a.ID, a)
 	}
+	listed := map[string]bool{}
 	for _, sub := range g.Groups {
 		if err := c.putGroup(f, sub); err != nil {
 			return err
 		}
+		listed[sub.ID] = true
 	}
+	prefix := strings.TrimSuffix(g.ID, "/") + "/"
 	c.clearGroup(f, g.ID, func(id string) bool {
-		rest, inside := strings.CutPrefix(id, strings.TrimSuffix(g.ID, "/")+"/")
+		rest, inside := strings.CutPrefix(id, prefix)
 		name, deeper, isDeeper := strings.Cut(rest, "/")
 		switch {
 		case !inside:
 			return true // the group itself
 		case isDeeper && deeper != "", c.latest(id).def == nil:
-			if !g.HasGroups {
-				return true
-			}
-			for _, sub := range g.Groups {
-				if sub.ID == strings.TrimSuffix(g.ID, "/")+"/"+name {
-					return true // the recursive call handled it
-				}
-			}
-			return false
+			return !g.HasGroups || listed[prefix+name] // the recursive call has handled a listed group
 		case c.latest(id).def.Pod != nil:
 			return !g.HasPods
 		}

@@ -11,11 +11,11 @@ import (
 
 // normalizeDraft fills in roles, users, service ports and versions, and drops unchanged apps.
 func (c *Core) normalizeDraft(f *draft, tenant *Tenant) *spec.Error {
-	used := map[int]bool{}
+	ports := draftPorts{used: map[int]bool{}, next: c.cfg.PortMin}
 	for _, v := range f.apps { // map order does not affect the result
 		if v.def != nil {
 			for _, port := range v.def.ServicePorts() {
-				used[port] = true
+				ports.used[port] = true
 			}
 		}
 	}
@@ -55,7 +55,7 @@ func (c *Core) normalizeDraft(f *draft, tenant *Tenant) *spec.Error {
 		if err := c.checkResidentChange(from.def, &def); err != nil && back == 0 {
 			return err
 		}
-		if err := c.assignServicePorts(&def, from.def, used); err != nil {
+		if err := c.assignServicePorts(&def, from.def, &ports); err != nil {
 			return err
 		}
 		if back == 0 {
@@ -95,9 +95,15 @@ func (cfg *Config) allowsAccess(a *spec.App) *spec.Error {
 	return a.ValidatePrivate()
 }
 
+// draftPorts are the service ports of a draft's apps.
+type draftPorts struct {
+	used map[int]bool // those that the apps name
+	next int          // all lower ones are taken
+}
+
 // assignServicePorts replaces each service port of 0 with the app's previous port if possible, or
-// else with one that is neither taken nor in used.
-func (c *Core) assignServicePorts(def, from *spec.App, used map[int]bool) *spec.Error {
+// else with one that neither an existing app nor the draft has.
+func (c *Core) assignServicePorts(def, from *spec.App, draft *draftPorts) *spec.Error {
 	if def.RequirePorts || def.Pod != nil {
 		return nil
 	}
@@ -110,7 +116,6 @@ func (c *Core) assignServicePorts(def, from *spec.App, used map[int]bool) *spec.
 			had = append(had, p.Port)
 		}
 	}
-	next := c.cfg.PortMin
 	for i, p := range ports {
 		if p != 0 {
 			continue
@@ -120,13 +125,15 @@ func (c *Core) assignServicePorts(def, from *spec.App, used map[int]bool) *spec.
 			ports[i] = had[i]
 			continue
 		}
-		for next = c.totals.freePort(next); used[next]; {
+		next := c.totals.freePort(draft.next)
+		for draft.used[next] {
 			next = c.totals.freePort(next + 1)
 		}
 		if next > c.cfg.PortMax {
 			return spec.Invalid(fmt.Sprintf("/portDefinitions/%d/port", i), "is 0, and no port from %d to %d is left", c.cfg.PortMin, c.cfg.PortMax)
 		}
-		ports[i], used[next] = next, true
+		ports[i] = next
+		draft.next = next + 1
 	}
 	def.Serve(ports)
 	return nil
@@ -165,7 +172,8 @@ func (c *Core) checkDraft(f *draft) *spec.Error {
 	return c.checkCycles(f)
 }
 
-// isGroup reports whether id was created as a group or contains an app or a group.
+// isGroup reports whether id was created as a group or contains an app or a group. It does not see
+// the members that the draft adds: checkDraft checks the parents of those.
 func (c *Core) isGroup(f *draft, id string) bool {
 	if id == "/" || c.group(f, id) != nil {
 		return true
@@ -180,13 +188,5 @@ func (c *Core) isGroup(f *draft, id string) bool {
 		inside(other, c.group(f, other) != nil)
 		return !found && spec.Under(other, id)
 	})
-	if f != nil {
-		for other, v := range f.apps { // map order does not affect the result
-			inside(other, v.def != nil)
-		}
-		for other, g := range f.groups {
-			inside(other, g != nil)
-		}
-	}
 	return found
 }
