@@ -2,11 +2,9 @@ package envelope
 
 import (
 	"bytes"
-	"compress/flate"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 )
@@ -160,7 +158,10 @@ func (r Report) Encode() []byte {
 
 // SetChildren puts as many children in the Report as fit beside its other fields, and sets More if
 // some are left. It fails if not even the first one fits.
-func (r *Report) SetChildren(children []Child) error {
+func (r *Report) SetChildren(children []Child) error { return new(Compressor).SetChildren(r, children) }
+
+// SetChildren is Report.SetChildren.
+func (c *Compressor) SetChildren(r *Report, children []Child) error {
 	r.Batch, r.More = nil, false
 	for n := min(len(children), MaxBatch); n > 0; n = n * 2 / 3 {
 		plain, err := json.Marshal(children[:n])
@@ -170,11 +171,7 @@ func (r *Report) SetChildren(children []Child) error {
 		if len(plain) > maxBatchBytes {
 			continue
 		}
-		var packed bytes.Buffer
-		w, _ := flate.NewWriter(&packed, flate.DefaultCompression) // the level is valid
-		_, _ = w.Write(plain)                                      // a Buffer never fails
-		_ = w.Close()
-		r.Batch, r.More = packed.Bytes(), n < len(children)
+		r.Batch, r.More = c.deflate(plain), n < len(children)
 		if len(r.Encode()) <= MaxReport {
 			return nil
 		}
@@ -192,7 +189,7 @@ func (r *Report) Children() ([]Child, error) {
 	if len(r.Batch) == 0 {
 		return nil, nil
 	}
-	plain, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(r.Batch)), maxBatchBytes))
+	plain, err := inflate(r.Batch)
 	var children []Child
 	if err == nil {
 		err = json.Unmarshal(plain, &children)
