@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/internal/recovery"
+	"github.com/meros-project/meros/framework/internal/workflowmark"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/batchhost"
@@ -171,7 +172,9 @@ func (l *Launcher) Call(ctx context.Context, r Request) (Result, error) {
 	if !nocopy.Allowed(ctx) {
 		r = plain.Clone(r)
 	}
-	a, err := l.await(ctx, r.action(), r.specs())
+	action := r.action()
+	action.Workflow = workflowmark.IsSet(ctx)
+	a, err := l.await(ctx, action, r.specs())
 	return resultOf(&a.Result), err
 }
 

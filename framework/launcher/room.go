@@ -28,7 +28,9 @@ func (shortage) Unwrap() error   { return store.ErrFull }
 // commit writes to the store. The queue keeps its own account of memory; the heap's reading is the
 // last guard, for what else the process holds.
 func (ld *leader) commit(e queue.Commit) {
-	done := ld.storeEvent("store tasks", func(r queue.StoreResult) queue.Event { return queue.Committed{Result: r} })
+	done := ld.storeEvent("store tasks", func(r queue.StoreResult) queue.Event {
+		return queue.Committed{Result: r, Drawn: ld.reserve.Drawn()}
+	})
 	switch {
 	case e.Submits && ld.l.budget.Exceeded(e.Memory):
 		ld.after(0, func() { ld.step(queue.Committed{Result: queue.LowMemory}) })

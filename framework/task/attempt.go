@@ -97,13 +97,18 @@ func ID(ctx context.Context) string {
 }
 
 // Logger returns slog.Default with the attributes "function", "job" (the call's ID) and "task" (the
-// attempt's). "meros logs --call" finds a warm call's lines by the last one. For a context that is
-// not a function's, Logger returns slog.Default.
+// attempt's). "meros logs --call" finds a warm call's lines by the last one, which for a local step
+// is its workflow's. For a context that is not a function's, Logger returns slog.Default.
 func Logger(ctx context.Context) *slog.Logger {
-	if a := attemptOf(ctx); a != nil {
-		return slog.With("function", a.def.name, "job", a.jobID(), "task", string(a.id))
+	a := attemptOf(ctx)
+	if a == nil {
+		return slog.Default()
 	}
-	return slog.Default()
+	id := a.id
+	if step, local := a.host.(*localStep); local {
+		id = step.call.attempt.id
+	}
+	return slog.With("function", a.def.name, "job", a.jobID(), "task", string(id))
 }
 
 // run calls the function, and tells the host of its end however that comes. It needs a goroutine of
@@ -120,7 +125,10 @@ func (a *attempt) run(given, input []byte) {
 		a.finish(result, r)
 	}()
 	var err error
-	if a.given, err = envelope.ParseAttempt(given); err != nil {
+	if len(given) > 0 { // a local step has its envelope already
+		a.given, err = envelope.ParseAttempt(given)
+	}
+	if err != nil {
 		r = failf(envelope.BadInput, "%v", err)
 		return
 	}
@@ -141,6 +149,7 @@ func (a *attempt) run(given, input []byte) {
 
 // finish ends the attempt, and reports whether it had not ended before.
 func (a *attempt) finish(result []byte, r *envelope.Report) bool {
+	a.closeLocal()
 	a.mu.Lock()
 	if a.ended {
 		a.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -37,6 +38,7 @@ type family struct {
 	unfinished int
 	suspended  bool
 	refused    error // of the first Start that failed
+	local      localSteps
 }
 
 // A pause is why an attempt is suspended. With the zero value it waits for all children.
@@ -118,6 +120,9 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 		}
 		return err
 	})
+	if err == nil && f.options.Local && !f.def.workflow {
+		a.offerLocal(&localStep{task: t, input: input, outcome: outcome})
+	}
 	return outcome, err
 }
 
@@ -166,6 +171,7 @@ func (a *attempt) adopt(c envelope.Child, digest uint32) (*envelope.Outcome, err
 func (a *attempt) ensureFamily() *family {
 	if a.family == nil {
 		a.family = &family{children: make(map[string]*envelope.Outcome, len(a.given.Children)), started: map[string]uint32{}}
+		a.family.local.permit = a.given.Permit
 		for i := range a.given.Children {
 			o := &a.given.Children[i]
 			a.family.children[o.Key] = o
@@ -186,6 +192,8 @@ func (a *attempt) refuse(err error) {
 	}
 }
 
+var compressors = sync.Pool{New: func() any { return new(envelope.Compressor) }}
+
 // suspension returns the report of an attempt that waits for its children.
 func (a *attempt) suspension() *envelope.Report {
 	if a.def.version > 0 && !a.given.HasHistory() {
@@ -195,7 +203,9 @@ func (a *attempt) suspension() *envelope.Report {
 	r := &envelope.Report{Kind: envelope.Suspended, Text: fmt.Sprintf("suspended until its children have ended (%d left)", f.unfinished),
 		Progress: a.reporter.latest, Failures: a.failuresRead(),
 		Cancel: f.cancel[:min(len(f.cancel), envelope.MaxCancel)], Cleanup: f.cleanup, Program: a.program()}
-	if err := r.SetChildren(f.fresh); err != nil {
+	compressor := compressors.Get().(*envelope.Compressor)
+	defer compressors.Put(compressor)
+	if err := compressor.SetChildren(r, f.fresh); err != nil {
 		f.refused = Permanent(err)
 		return reportOf(f.refused)
 	}
@@ -226,13 +236,14 @@ func (c *Child[Out]) ID() string { return c.id }
 //		return err
 //	}
 //	result, err := step.Wait() // returns at once
+//
+// A child with Options.Local may run inside Wait instead.
 func (c *Child[Out]) Wait() (Out, error) {
 	var none Out
 	switch {
 	case c.err != nil:
 		return none, c.err
-	case c.outcome.Pending:
-		c.parent.suspend(pause{})
+	case !c.parent.awaitChild(c.outcome):
 		return none, ErrSuspended
 	}
 	o, err := c.parent.complete(c.outcome, false)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/nocopy"
+	"github.com/meros-project/meros/framework/internal/workflowmark"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -155,7 +156,7 @@ func (f *Function[In, Out]) Call(ctx context.Context, l *launcher.Launcher, id s
 	}
 	tasks := []launcher.Task{t}
 	err = submit(ctx, &tasks[0], func(ctx context.Context) error {
-		r, err := l.Call(nocopy.Allow(ctx), launcher.Request{Tasks: tasks, Wait: id, CancelIfAbandoned: !f.def.workflow})
+		r, err := l.Call(f.def.requestContext(ctx), launcher.Request{Tasks: tasks, Wait: id, CancelIfAbandoned: !f.def.workflow})
 		if err == nil {
 			err = loadResult(ctx, l, &r)
 		}
@@ -178,7 +179,15 @@ func (f *Function[In, Out]) Submit(ctx context.Context, l *launcher.Launcher, id
 	if err != nil {
 		return err
 	}
-	return f.wrap(id, submit(ctx, &t, func(ctx context.Context) error { return l.Enqueue(nocopy.Allow(ctx), t) }))
+	return f.wrap(id, submit(ctx, &t, func(ctx context.Context) error { return l.Enqueue(f.def.requestContext(ctx), t) }))
+}
+
+// requestContext returns the context under which a launcher gets a call. The mark saves a workflow an attempt.
+func (d *definition) requestContext(ctx context.Context) context.Context {
+	if d.workflow {
+		ctx = workflowmark.Set(ctx)
+	}
+	return nocopy.Allow(ctx)
 }
 
 // A Schedule says when a periodic function is called. Exactly one of Every and Cron is set.
@@ -239,8 +248,8 @@ func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
 }
 
 func (f *Function[In, Out]) task(id string, data []byte, in In) (launcher.Task, error) {
-	if f.optionsErr != nil {
-		return launcher.Task{}, f.optionsErr
+	if err := cmp.Or(f.optionsErr, f.validateLocal()); err != nil {
+		return launcher.Task{}, err
 	}
 	o := &f.options
 	t := launcher.Task{

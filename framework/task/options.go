@@ -75,11 +75,24 @@ type Options struct {
 	// IdleTimeout ends a worker that has had no call for this long. Calls with different timeouts
 	// never share a process. Defaults to DefaultIdleTimeout.
 	IdleTimeout time.Duration
+
+	// Local lets a step of a warm [Workflow] run inside Child.Wait, in the workflow's worker and within its
+	// resources. Wait returns when the result is stored, which saves two scheduled attempts. Use it for
+	// short steps that follow each other. It needs Warm, and rules out LimitBy, At and Retry.Losses Never.
+	//
+	// It is a permission: the step is scheduled as usual if other children are unfinished, if it needs
+	// another worker or more than its workflow has, or if it has a Deadline or a Heartbeat. Retries are
+	// always scheduled. A local step runs again if its worker dies before it has reported, whatever its
+	// Retry. It shows no progress, and launcher.Config.Prepare does not see it. Defaults to false.
+	Local bool
 }
 
 // Validate reports the first field with a value that is not allowed. The launcher checks Resources,
 // Retry and Priority when a call is submitted.
 func (o Options) Validate() error {
+	if err := o.validateLocal(); err != nil {
+		return err
+	}
 	switch {
 	case o.Timeout < 0:
 		return fmt.Errorf("task: Options.Timeout is %v (allowed: more than zero, or 0 for none)", o.Timeout)

@@ -86,17 +86,20 @@ func WaitAny[Out any](ctx context.Context, id string, children ...*Child[Out]) (
 // Cancel ends the child and its descendants, unless it has ended by then. Like Start, it takes effect
 // when the parent next waits or returns without an error. Wait then reports ErrKilled.
 func (c *Child[Out]) Cancel() {
-	if c.err != nil || !c.outcome.Pending {
+	if c.err != nil {
 		return
 	}
 	a := c.parent
-	if err := a.checkLevel(envelope.WaitLevel); err != nil {
-		a.refuse(err)
-		return
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if f := a.family; !f.suspended && !c.outcome.Cancelled {
+	f := a.family
+	if !c.outcome.Pending || f.suspended {
+		return
+	}
+
+	if err := a.checkLevel(envelope.WaitLevel); err != nil {
+		f.refused = cmp.Or(f.refused, err)
+	} else if !c.outcome.Cancelled {
 		c.outcome.Cancelled, f.cancel = true, append(f.cancel, c.outcome.Key)
 	}
 }

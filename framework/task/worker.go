@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/base/timelimit"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 const (
@@ -34,7 +35,7 @@ type worker struct {
 	calls map[offer.TaskID]*warmCall
 }
 
-var errHung = errors.New("the worker ends because a function that missed its heartbeat has not returned")
+var errHung = errors.New("the worker ends because a function that missed its heartbeat or its timeout has not returned")
 
 func runWorker(ctx context.Context, functions map[string]*definition) error {
 	cfg, err := executor.FromEnvironment()
@@ -61,6 +62,22 @@ type warmCall struct {
 	running bool // TASK_RUNNING was sent; the worker's lock guards it
 	// pages is nil until the call asks for one; the worker's lock guards it.
 	pages chan []byte
+
+	// These fields are for local steps. The worker's lock guards the last two.
+	began     time.Time
+	resources resource.Resources
+	limits    []offer.Limit
+	kill      offer.KillPolicy
+	step      *localStep // the latest, or nil
+	killing   bool       // TASK_KILLING was sent
+}
+
+// cancel ends the contexts of a call and of its local step. The worker's lock is held.
+func (c *warmCall) cancel(cause error) {
+	c.attempt.cancel(cause)
+	if c.step != nil {
+		c.step.attempt.cancel(cause)
+	}
 }
 
 func deadlineOf(t *offer.Task) time.Time {
@@ -78,10 +95,10 @@ func (w *worker) Launch(_ context.Context, s *executor.Session, t offer.Task) er
 	if d == nil {
 		return s.Update(statusOf(t.ID, nil, unknownFunction()))
 	}
-	c := &warmCall{worker: w, session: s}
+	c := &warmCall{worker: w, session: s, began: time.Now(), resources: t.Resources, limits: t.Limits, kill: t.Kill}
 	a := &c.attempt
 	a.def, a.id, a.host, a.pace = d, t.ID, c, paceWorker
-	a.reporter.sent = time.Now().Add(reportRunningAfter - paceWorker.progress)
+	a.reporter.sent = c.began.Add(reportRunningAfter - paceWorker.progress)
 	// The context has no parent to register with: Shutdown cancels each call, and so does the exit.
 	a.Context, a.cancel = timelimit.Context(context.Background(), deadlineOf(&t))
 	w.mu.Lock()
@@ -132,13 +149,20 @@ func (c *warmCall) receive(ctx context.Context) []byte {
 
 // Message implements executor.Messenger. A call asks again for a page that is dropped.
 func (w *worker) Message(_ context.Context, _ *executor.Session, data []byte) error {
-	var page struct{ Task offer.TaskID }
+	var page struct {
+		Task  offer.TaskID
+		Local bool
+	}
 	_ = json.Unmarshal(data, &page) // anything else names no call
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if c := w.calls[page.Task]; c != nil {
+		inbox := c.pages
+		if page.Local && c.step != nil {
+			inbox = c.step.answers
+		}
 		select {
-		case c.pages <- data:
+		case inbox <- data:
 		default:
 		}
 	}
@@ -193,8 +217,9 @@ func (w *worker) Kill(_ context.Context, s *executor.Session, id offer.TaskID, _
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if c := w.calls[id]; c != nil {
-		c.attempt.cancel(errStopKilled)
+		c.cancel(errStopKilled)
 		if s.Framework().Capabilities.Has(offer.KillingState) { // or the launcher takes the slave for silent
+			c.killing = true
 			return s.Update(offer.Status{TaskID: id, State: offer.Killing})
 		}
 	}
@@ -205,7 +230,7 @@ func (w *worker) Kill(_ context.Context, s *executor.Session, id offer.TaskID, _
 func (w *worker) Shutdown(context.Context, *executor.Session) error {
 	w.mu.Lock()
 	for _, c := range w.calls {
-		c.attempt.cancel(errStopWorker)
+		c.cancel(errStopWorker)
 	}
 	w.mu.Unlock()
 	w.running.Wait()

@@ -24,8 +24,9 @@ import (
 // A parked call is tried again by any build, and goes on once the cause is gone. After a crash or a
 // timeout the delay grows to five minutes.
 //
-// The rules hold once an attempt has marked the call. That attempt runs none of f, and fails like any
-// other if it cannot start. The call keeps the rules if a later build defines its function with Func.
+// The rules hold once the call is marked. Call, Submit and Start do that. Any other call is marked by its
+// first attempt, which runs none of f, and fails like any other if it cannot start. A call whose function
+// no slave has ever run fails as unknown. A call keeps the rules if a later build defines f with Func.
 // It goes on when the context of [Function.Call] ends. A workflow needs a launcher with a store, and
 // cannot be a member of a group.
 func Workflow[In, Out any](name string, f func(ctx context.Context, in In) (Out, error)) *Function[In, Out] {
@@ -39,9 +40,9 @@ func (a *attempt) isWorkflow() bool {
 	return (a.def.workflow || a.given.Workflow) && !a.given.NoParking
 }
 
-// beginWorkflow precedes the code of a workflow, and returns a report if that must not run. An attempt
-// of its own has the launcher mark the call, so that even a crash at once parks it. It also brings the
-// launcher's level, since a first attempt may have no envelope.
+// beginWorkflow precedes the code of a workflow, and returns a report if that must not run. Unless its
+// submission has marked the call, an attempt of its own does, so that even a crash at once parks it. That
+// also brings the launcher's level, since a first attempt may have no envelope.
 func (a *attempt) beginWorkflow() *envelope.Report {
 	if err := a.checkLevel(envelope.WorkflowLevel); err != nil {
 		return reportOf(err)

@@ -69,6 +69,8 @@ type Attempt struct {
 	// Workflow says that the queue has stored Report.Workflow.
 	Workflow bool   `json:"workflow,omitempty"`
 	Waived   Waiver `json:"waived,omitzero"`
+	// Permit is nil unless the workflow may run its next step itself.
+	Permit *Permit `json:"permit,omitempty"`
 }
 
 // An Outcome is the state of a child or a dependency.

@@ -27,6 +27,9 @@ type Page struct {
 	After    bool      `json:"after,omitempty"`
 	Inputs   bool      `json:"inputs,omitempty"`
 	Outcomes []Outcome `json:"outcomes"`
+	// Local marks the answer to a LocalStep, which may bring the Permit for the next one.
+	Local  bool    `json:"local,omitempty"`
+	Permit *Permit `json:"permit,omitempty"`
 }
 
 // InlineResult returns Attempt.InlineResult for the nth child of a job. The sum for MaxChildren

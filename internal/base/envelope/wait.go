@@ -15,8 +15,10 @@ const (
 	ParkLevel = 3
 	// WorkflowLevel adds Report.Workflow and Report.Difference.
 	WorkflowLevel = 4
+	// LocalLevel adds LocalStep. Only an Attempt.Permit allows one.
+	LocalLevel = 5
 	// Level is this release's.
-	Level = WorkflowLevel
+	Level = LocalLevel
 )
 
 // Limits of waits.

@@ -240,6 +240,7 @@ var rooms = []room{
 	{path: "framework/controller/...", ours: []string{"master/client", "internal/base/jsonvalue", "internal/core/taskdefaults", "framework/...", "offer", "offer/resource", "offer/access", "internal/api/httpguard",
 		"internal/api/kindapi", "internal/base/syntax", "internal/base/jsonlimit", "internal/base/envelope", "internal/proto/files", "isolation/supervisor"}},
 	{path: "framework/internal/inlinecall", ours: []string{"offer"}},
+	{path: "framework/internal/workflowmark"},
 	{path: "framework/internal/unserved", pure: true},
 	{path: "framework/internal/fair", pure: true},
 	{path: "framework/internal/lenient", ours: []string{"internal/base/dockerparam", "internal/base/syntax", "offer", "offer/resource"}, pure: true},

@@ -187,6 +187,9 @@ func (s *size) addRun(r *run) {
 	if p := r.progress; p != nil {
 		s.add(partBytes, len(p.Note), len(p.Checkpoint))
 	}
+	if r.local != nil && r.local.first != nil {
+		s.add(partBytes + len(r.local.first.Task) + len(r.local.first.Data))
+	}
 }
 
 // footprintOf estimates what a job takes besides its template.

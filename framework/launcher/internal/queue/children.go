@@ -166,12 +166,17 @@ func (j *record) checkParent() error {
 	return nil
 }
 
-func (q *Queue) addChild(parent *record, it *item, workflow, provisional bool) {
+func (q *Queue) newChild(parent *record, it *item) *record {
 	child := q.newRecord(it)
 	child.options = child.opts()
 	child.options.parent = parent.id
 	child.options.depth = parent.opts().depth + 1
 	child.options.digest = digestOf(it.Task)
+	return child
+}
+
+func (q *Queue) addChild(parent *record, it *item, workflow, provisional bool) {
+	child := q.newChild(parent, it)
 	child.provisional = provisional
 	if workflow {
 		child.editExtra().Workflow = true
@@ -254,6 +259,7 @@ func (q *Queue) childSettled(child *record) {
 		return
 	}
 	q.touch(parent)
+	q.localSettled(parent, child)
 	switch r := parent.history(); {
 	case parent.isArray():
 		r.noteFailure(child)
@@ -279,11 +285,12 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 		return nil
 	}
 	o := j.opts()
-	if j.run == nil && o.depth == 0 && len(o.headers) == 0 && len(o.after) == 0 && s.Task.Heartbeat == 0 && q.index.childrenOf(j.id) == nil {
+	plain := !j.isWorkflow() && o.depth == 0 && len(o.headers) == 0 && len(o.after) == 0 && s.Task.Heartbeat == 0
+	if plain && j.run == nil && q.index.childrenOf(j.id) == nil {
 		return nil
 	}
 	a := &envelope.Attempt{Job: j.id, Depth: o.depth, Headers: labelMap(o.headers), Heartbeat: s.Task.Heartbeat,
-		Level: envelope.Level, Answers: j.flow().answers(), Cleanups: j.cleanupIDs()}
+		Level: envelope.Level, Answers: j.flow().answers(), Cleanups: j.cleanupIDs(), Permit: q.permitFor(j)}
 	q.describePrograms(j, a)
 	if o.depth > 0 {
 		a.InlineResult = envelope.InlineResult(q.index.childrenOf(o.parent).count(allStates))

@@ -184,6 +184,9 @@ func (q *Queue) setPaused(name string, pause bool, share *Share) error {
 		q.dispatch.paused.Set(name, new(heap))
 		q.journal.writeSetting(pausePrefix+name, []byte("{}"))
 		q.recall(name)
+		if q.dispatch.paused.Len() == 1 {
+			q.revokePermits()
+		}
 	}
 	return nil
 }

@@ -57,6 +57,7 @@
 //	files.go               inputs that are the outputs of other jobs
 //	child_input.go         a child that is started again with another input
 //	child_results.go       results that are read on demand, and the room that they take
+//	local.go               steps that run inside their workflow's attempt: permits, storing, answers
 //	flow.go, signal.go     sleeps, waits for signals or the first child; named signals
 //	cleanup.go             the children that run when a job fails or is cancelled
 //	program.go, version.go which programs have written a call's history; counts by version

@@ -26,8 +26,11 @@ type (
 	Observed struct{ Outcomes []core.Outcome }
 	// Rejected says that the placement core has refused the job of a Place effect.
 	Rejected struct{ ID, Why string }
-	// Committed answers Commit.
-	Committed struct{ Result StoreResult }
+	// Committed answers Commit. Drawn says that the store is so full that accepted work uses its headroom.
+	Committed struct {
+		Result StoreResult
+		Drawn  bool
+	}
 	// Confirmed answers Confirm.
 	Confirmed struct{ Result StoreResult }
 	// Reported answers CollectReports with the statuses that slaves have sent.

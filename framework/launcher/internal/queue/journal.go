@@ -47,6 +47,7 @@ type journal struct {
 	singly   bool      // and so a commit takes one entry
 	bare     bool      // and deletions do not fit with expiredKey, which follows with the next entry
 	warned   bool      // that nothing can give way
+	drawn    bool      // see Committed
 	reserved int       // tasks; it only grows, so that the padding is not rewritten all the time
 
 	evicted    bool        // records have given way to the submissions that wait

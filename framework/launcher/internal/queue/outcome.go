@@ -57,6 +57,9 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 	}
 	r := j.history()
 	r.attempts = max(r.attempts, o.Placed.Attempt)
+	if o.Kind != core.Changed {
+		r.local = nil
+	}
 	if o.MemoryRetries > 0 {
 		j.editExtra().MemoryRetries = o.MemoryRetries
 	}
@@ -75,6 +78,7 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 	switch o.Kind {
 	case core.Launching, core.Returned:
 		q.attemptBegan(j, i, o)
+		q.storeLocal(j, o)
 	case core.Changed:
 		r.ran, r.unreachable = r.ran || o.Status.State == offer.Running, o.Status.State == offer.Unreachable
 		if report != nil && report.Read != nil && o.Status.State == offer.Running {
@@ -83,7 +87,7 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 		if o.Status.State.Terminal() {
 			j.setEnd(i, endOf(o))
 		} else if !checkpointed {
-			return false
+			return q.storeLocal(j, o)
 		}
 	case core.Retrying, core.Replacing:
 		j.setEnd(i, endOf(o))

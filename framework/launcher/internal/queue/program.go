@@ -44,16 +44,25 @@ func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Repor
 	}
 
 	mayRestartSteps := err == nil && len(report.Batch) > 0
-	switch {
-	case q.index.historySize(j) == before && !mayRestartSteps:
-	case foreign:
-		j.editExtra().Program = envelope.MixedPrograms
-	case report.Program != "" && (before == 0 || j.extras().Build == ""):
-		x := j.editExtra()
-		x.Program, x.Build = report.Program, o.Build
+	if q.index.historySize(j) != before || mayRestartSteps {
+		j.noteAuthor(before, report.Program, o.Build)
 	}
 	q.countVersion(j)
 	return err
+}
+
+// noteAuthor records that a program adds to a history of this size, and reports whether that changes the job.
+func (j *record) noteAuthor(historySize int, program, build string) bool {
+	old := j.extras()
+	switch {
+	case historySize > 0 && envelope.IsForeign(old.Program, program):
+		program, build = envelope.MixedPrograms, old.Build
+	case program == "" || historySize > 0 && old.Build != "":
+		return false
+	}
+	x := j.editExtra()
+	x.Program, x.Build = program, build
+	return program != old.Program || build != old.Build
 }
 
 // noteStepBuild follows the launch of a job. The result of a step is part of its parent's history, and

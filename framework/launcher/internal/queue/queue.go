@@ -158,6 +158,9 @@ func (q *Queue) Step(now time.Time, ev Event, out []Effect) []Effect {
 	case Rejected:
 		q.rejected(ev.ID, ev.Why)
 	case Committed:
+		if ev.Result == OK {
+			q.journal.drawn = ev.Drawn
+		}
 		q.committed(ev.Result)
 	case Fetched:
 		q.fetched(ev.Values)

@@ -161,6 +161,7 @@ type run struct {
 	countedAs   int32          // the version there
 	stall       *stall         // nil unless it is parked
 	missed      *stall         // the last one in which a slave has lacked its function
+	local       *localSteps    // nil until the present attempt reports one
 	failure     string         // why the job fails as soon as the placement core has let go of it
 }
 

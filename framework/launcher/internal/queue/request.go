@@ -44,6 +44,8 @@ type Action struct {
 	Admin *Admin `sparse:"json"`
 	// Share limits the submission of a tenant.
 	Share *Share `sparse:"json"`
+	// Workflow marks the new function calls as workflows. An earlier release leaves that to their first attempts.
+	Workflow bool
 }
 
 // An Op is the kind of an Admin.

@@ -260,6 +260,9 @@ func (q *Queue) admit(r *Request) error {
 		j := q.newRecord(it)
 		q.addMissedPredecessors(j, r.Share)
 		j.tied, j.provisional = tied, true
+		if r.Workflow && j.template.function {
+			_ = j.markWorkflow() // if the input is too large, the first attempt parks the call
+		}
 		// It need not be stored to be placed: no attempt is launched before it is stored, too.
 		q.addJob(j, i < lastNew)
 	}
@@ -315,8 +318,14 @@ func (q *Queue) newRecord(it *item) *record {
 	return j
 }
 
-// addJob enters a new job. Joined means that the next entry of the journal must be in the same commit.
+// addJob enters and starts a new job. Joined means that the next entry of the journal must be in the
+// same commit.
 func (q *Queue) addJob(j *record, joined bool) {
+	q.enterJob(j, joined)
+	q.start(j)
+}
+
+func (q *Queue) enterJob(j *record, joined bool) {
 	q.seq++
 	j.seq, j.submitted = q.seq, q.now
 	q.insert(j)
@@ -324,7 +333,6 @@ func (q *Queue) addJob(j *record, joined bool) {
 	q.register(j)
 	q.recount(j)
 	q.stats.of(j).Submitted++
-	q.start(j)
 }
 
 func (q *Queue) insert(j *record) {

@@ -11,7 +11,8 @@ import (
 )
 
 // A call of a task.Workflow ends only by a cancellation, its deadline, or what its own code returns.
-// Whatever would fail another call parks it. A report marks it, so its submission is that of any call.
+// Whatever would fail another call parks it. Its request or a report marks it, so its task is that
+// of any call.
 
 const (
 	// faultCrashed is the fault of an attempt that has crashed or run out of time, or could not start.
@@ -47,7 +48,8 @@ func (q *Queue) workflowFault(j *record, o *core.Outcome, report *envelope.Repor
 	failed := st.State != offer.Finished && counted || crashedAgain
 	ownError := report != nil && report.Kind == envelope.Error
 	refusedStep := st.State == offer.Error && q.jobs.parentOf(j).isWorkflow() // no Retry covers an invalid task
-	if !failed || ownError || !j.isWorkflow() && !refusedStep {
+	neverRan := st.Reason == offer.ReasonFunctionUnknown && !j.hasParent() && q.index.historySize(j) == 0
+	if !failed || ownError || neverRan || !j.isWorkflow() && !refusedStep {
 		return nil
 	}
 

@@ -37,6 +37,7 @@ type world struct {
 	limit     int  // if not zero, commits that leave more bytes than this are refused; submissions get 15/16
 	storeFull bool // commits that write are refused
 	wasFull   bool // and one was
+	drawn     bool // commits that succeed use the headroom
 	oldStore  bool // commits that keep a prefix are refused
 	written   int  // bytes of the values in all commits
 
@@ -48,6 +49,7 @@ type world struct {
 	pauses    Pauses
 	failures  Failures
 	hints     []string
+	messages  []Message
 	shortage  StoreResult // if not OK, the answer to commits with submissions
 
 	disallowed string     // the ID of a job that the placement core rejects
@@ -174,6 +176,7 @@ func (w *world) perform(effects []Effect) {
 				w.later(func() { w.step(Reported{}) })
 			}
 		case Message:
+			w.messages = append(w.messages, e)
 			w.sayPage(e)
 		case Signal:
 			w.say("signal %s %d", e.At.Task, e.Signal.Number)
@@ -303,15 +306,15 @@ func (w *world) finishCommit() {
 	w.inFlight = nil
 	if w.storeFull && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return !c.Delete }) {
 		w.wasFull = true
-		w.step(Committed{Full})
+		w.step(Committed{Result: Full})
 		return
 	}
 	if w.shortage != OK && c.Submits {
-		w.step(Committed{w.shortage})
+		w.step(Committed{Result: w.shortage})
 		return
 	}
 	if w.oldStore && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return c.If != keyvalue.Any }) {
-		w.step(Committed{Conflict})
+		w.step(Committed{Result: Conflict})
 		return
 	}
 	var before map[string][]byte
@@ -324,10 +327,10 @@ func (w *world) finishCommit() {
 	}
 	if w.apply(c); limit > 0 && w.storedBytes() > limit {
 		w.store = before
-		w.step(Committed{Full})
+		w.step(Committed{Result: Full})
 		return
 	}
-	w.step(Committed{OK})
+	w.step(Committed{Result: OK, Drawn: w.drawn})
 }
 
 func (w *world) storedBytes() (n int) {
