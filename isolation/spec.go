@@ -109,7 +109,7 @@ type Group struct {
 }
 
 // A Plan says how to start a container's first process. Isolators add to it in chain order. It
-// holds only plain values, because it is written to disk for the process that carries it out.
+// holds only plain values, because it is sent as JSON to the process that carries it out.
 type Plan struct {
 	// Argv is the program with its arguments. A name without '/' is looked up in the PATH of Environment. Unused for a function.
 	Argv        []string

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A plan is stored in the run file of its container, which a later version may read.
+// Earlier releases stored a container's plan in its run file, and a program's own Runner may store it.
 func TestStoredPlanOfASlaveWithoutRoot(t *testing.T) {
 	want := Plan{IDMap: &IDMap{RootUID: 1000, RootGID: 1001, Single: true}, Namespaces: &Namespaces{
 		Hidden: []string{"/home/alice"}, Shown: []string{"/home/alice/project"}, ShownReadOnly: []string{"/home/alice/bin/node"},

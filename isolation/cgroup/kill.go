@@ -204,7 +204,9 @@ func (i *Isolator) remove(ctx context.Context, g group) error {
 		}
 	}
 	for _, h := range i.hierarchies {
-		_ = i.kernel.rmdir(filepath.Join(h.mount, root)) // refused while others are in it
+		if err := i.kernel.rmdir(filepath.Join(h.mount, root)); errors.Is(err, syscall.EBUSY) {
+			break // the last container in it removes it
+		}
 	}
 	return errors.Join(errs...)
 }

@@ -17,6 +17,10 @@ import (
 // container.
 const lookEvery = 5 * time.Second
 
+// watchAfter spares short tasks the cost of a watch. The kernel counts its kills, so an earlier one
+// is seen then, or when the container ends.
+const watchAfter = 100 * time.Millisecond
+
 // Watch implements isolation.Watcher: it finds out that a process of the container was killed because memory ran out.
 func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limitation, error) {
 	g := i.group(container)
@@ -32,6 +36,8 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 	}
 	if i.survivesOOM(g) {
 		<-ctx.Done()
+	} else if m.counts() {
+		retry.Sleep(ctx, watchAfter)
 	}
 	for ctx.Err() == nil {
 		if l, broken := m.ranOut(false); broken {
@@ -71,17 +77,10 @@ func (m *memoryOf) bounded() string {
 	return m.dir
 }
 
-// notifyAfter is when the kernel is first asked to tell. Most containers that do not live longer have no reason to be told of: what happened to those
-// that do is seen then, or when they end.
-const notifyAfter = 20 * time.Millisecond
-
 // await returns when ctx has ended or the memory of a container, or of those that it shares with, has run out.
 func (m *memoryOf) await(ctx context.Context) {
 	var told <-chan struct{}
 	if m.version == 1 {
-		if m.counts() && !retry.Sleep(ctx, notifyAfter) {
-			return
-		}
 		var stop func()
 		told, stop = notify(m.dir) // nil where the kernel does not tell
 		defer stop()

@@ -83,7 +83,9 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 	shortest := max(i.cfg.Every/15, time.Millisecond)
 	var before []found
 	for wait := shortest; ctx.Err() == nil; {
-		retry.Sleep(ctx, wait)
+		if !retry.Sleep(ctx, wait) {
+			break
+		}
 		h := i.get(container)
 		if h == nil {
 			<-ctx.Done()

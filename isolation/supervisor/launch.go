@@ -111,7 +111,7 @@ func (c *container) prepare() (*isolation.Plan, error) {
 	}
 	c.markPrepared()
 	plan.Setenv(markName, c.dir)
-	o := launchRecord{Spec: c.spec, Plan: plan, Boot: process.BootID(), LeaseUntil: c.leaseDeadline()}
+	o := launchRecord{Spec: c.spec, Boot: process.BootID(), LeaseUntil: c.leaseDeadline()}
 	o.OutputBytes, o.OutputFiles = c.r.cfg.outputLimits(c.spec)
 	return plan, writeLaunchRecord(c.dir, o.withoutSecrets())
 }

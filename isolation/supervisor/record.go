@@ -35,10 +35,9 @@ const (
 )
 
 // A launchRecord holds what a container was started with. A restarted slave reads its Spec and
-// Boot.
+// Boot. Records of earlier releases have the plan too.
 type launchRecord struct {
 	Spec *isolation.Spec
-	Plan *isolation.Plan
 	Boot string
 
 	OutputBytes int64

@@ -23,7 +23,7 @@ import (
 func TestNoDamageToARunsFileChangesWhatItSays(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	o := launchRecord{Spec: &isolation.Spec{Container: "a", Sandbox: "/s"}, Plan: &isolation.Plan{Argv: []string{"true"}}, Boot: "b"}
+	o := launchRecord{Spec: &isolation.Spec{Container: "a", Sandbox: "/s"}, Boot: "b"}
 	first, rep := process.ID{PID: 7, Start: 8, Boot: "b"}, exitReport{Exit: offer.Exit{Code: 1}}
 	require.NoError(t, writeLaunchRecord(dir, &o))
 	require.NoError(t, appendRecord(dir, processKind, first))
@@ -183,4 +183,20 @@ func TestExitRecord_MatchesItsFixtures(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, string(stored), string(written))
 	}
+}
+
+// Earlier releases stored the plan too, and a slave that replaces them reads their records.
+func TestLaunchRecord_WithAPlanIsRead(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	want := launchRecord{Spec: &isolation.Spec{Container: "a"}, Boot: "b"}
+	old := struct {
+		launchRecord
+		Plan *isolation.Plan
+	}{want, &isolation.Plan{Argv: []string{"true"}}}
+	require.NoError(t, writeRecord(dir, launchKind, old, os.O_CREATE))
+
+	var got launchRecord
+	require.NoError(t, readRecord(dir, launchKind, &got))
+	require.Equal(t, want, got)
 }

@@ -137,7 +137,7 @@ func TestADiskThatIsFullDoesNotChangeHowATaskHasEnded(t *testing.T) {
 			spec.Tied = tied
 			pad := 0
 			if id == "b" { // so that how it ends would be written across the end of what the file takes of the disk
-				pad = (2*page - len(exitLine)/2 - end%page) / 2 // the order says it twice
+				pad = 2*page - len(exitLine)/2 - end%page
 			}
 			spec.Environment = append(spec.Environment, offer.Variable{Name: "PAD", Value: string(bytes.Repeat([]byte{'x'}, pad))})
 			b.r.Start(spec, false)
