@@ -80,6 +80,12 @@ func (s *script) dropPrivileges(p *isolation.Plan, users uintptr, protect bool) 
 	return nil
 }
 
+// isUnprivileged reports whether file modes alone keep a plan's process from the supervisor's files.
+func isUnprivileged(p *isolation.Plan) bool {
+	otherUser := os.Geteuid() == 0 && p.User != nil && p.User.UID != 0
+	return otherUser && len(p.Capabilities) == 0 && p.ContainerUser == nil
+}
+
 // switchUser gives the child a user and exactly that user's groups, and checks the result.
 func (s *script) switchUser(u *isolation.User) {
 	gid, uid, name := uintptr(u.GID), uintptr(u.UID), "user "+u.Name
