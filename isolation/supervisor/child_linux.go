@@ -168,6 +168,9 @@ func (c *child) writeScript(s *script) error {
 	}
 	s.add(required, unix.SYS_RT_SIGPROCMASK, "unblock signals", unix.SIG_SETMASK, pin(s, &unix.Sigset_t{}), 0, sigsetSize)
 	s.add(required, unix.SYS_WRITE, "report", reportFD, pin(s, &[1]byte{aboutToExec[0]}), 1)
+	if c.canSetUpJob() {
+		s.setUpJob(c.plan)
+	}
 	return c.addExec(s)
 }
 
@@ -223,13 +226,7 @@ func (c *child) addExec(s *script) error {
 	if err != nil {
 		return fmt.Errorf("environment: %w", err)
 	}
-	paths, searched := []string{program}, !strings.Contains(program, "/")
-	if searched {
-		paths = nil
-		for _, dir := range filepath.SplitList(p.Getenv("PATH")) {
-			paths = append(paths, cmp.Or(dir, ".")+"/"+program)
-		}
-	}
+	paths, searched := programPaths(p, program), !strings.Contains(program, "/")
 	notFound := func(why error) string {
 		return fmt.Sprintf("%.200s: %v in PATH %.1000s", program, why, p.Getenv("PATH"))
 	}
@@ -262,6 +259,17 @@ func (c *child) addExec(s *script) error {
 		return fmt.Sprintf("%.200s: %v", argv[0], f.errno)
 	}
 	return nil
+}
+
+// programPaths returns the places where a program may be, in the order of the plan's PATH.
+func programPaths(p *isolation.Plan, program string) (paths []string) {
+	if strings.Contains(program, "/") {
+		return []string{program}
+	}
+	for _, dir := range filepath.SplitList(p.Getenv("PATH")) {
+		paths = append(paths, cmp.Or(dir, ".")+"/"+program)
+	}
+	return paths
 }
 
 // argumentLimits says how much execve takes: a quarter of the stack's limit but at most 6 MiB, and

@@ -17,10 +17,20 @@ import (
 	"github.com/meros-project/meros/internal/host/mpi"
 )
 
+// heldOutputFD is the file for standard output, if setUpJob has opened it before it failed. It stays
+// open until the starter has its own, so that the reader of a FIFO sees no end in between.
+const heldOutputFD = 3
+
+// redirectNotice tells the reader of a job's standard output (0) or error (1) where the rest of it is.
+func redirectNotice(stream int, path, host string) string {
+	return fmt.Sprintf("meros: standard %s goes to %s on %s\n", [...]string{"output", "error"}[stream], path, host)
+}
+
 // runJobStarter is jobvars.Starter. It runs in the container and as the task's user, so it can open
 // nothing that the task could not. It returns only if it has not become the command.
 func runJobStarter(args []string) (status int) {
 	_ = os.Unsetenv(roleVariable)
+	syscall.CloseOnExec(heldOutputFD)
 	host, _ := os.Hostname()
 	fail := func(status int, format string, args ...any) int {
 		fmt.Fprintf(os.Stderr, "meros: "+format+"\n", args...)
@@ -54,7 +64,7 @@ func runJobStarter(args []string) (status int) {
 		if files[i], err = os.OpenFile(name, flags, 0o666); err != nil {
 			return fail(jobvars.ExitOutput, "user %d cannot write the output file %s on %s: %v", os.Getuid(), path, host, errors.Unwrap(err))
 		}
-		fmt.Fprintf([...]*os.File{os.Stdout, os.Stderr}[i], "meros: standard %s goes to %s on %s\n", [...]string{"output", "error"}[i], path, host)
+		fmt.Fprint([...]*os.File{os.Stdout, os.Stderr}[i], redirectNotice(i, path, host))
 	}
 	for i, file := range files {
 		if file == nil {

@@ -42,12 +42,14 @@ const (
 // has one thread of a Go program and locks that will never be released, so it can do nothing else.
 //
 // If a call fails, or the list ends, the child writes failureMark and the results of all calls to
-// reportFD, and exits.
+// reportFD, and exits. Only fallBack lets it go on after a failure.
 type script struct {
 	calls    []call
 	names    []string // of the calls, for error messages
 	reportFD int
 	cgroupFD int // the cgroup v2 directory in which the child starts; zero for none
+
+	fallbacks []fallback
 
 	cloneFlags uintptr        // in addition to those of fork
 	exitSignal syscall.Signal // zero hides the child from the reaper
@@ -58,6 +60,9 @@ type script struct {
 	pinner runtime.Pinner // holds all memory that the child reads
 	owned  []int          // descriptors that were opened only for the child
 }
+
+// A fallback continues a script at calls[target] if one of calls[first:end] fails.
+type fallback struct{ first, end, target int }
 
 const (
 	failureMark = "!!!!"
@@ -96,6 +101,11 @@ func (s *script) add(accept uint64, number uintptr, name string, args ...uintptr
 func (s *script) expect(want, number uintptr, name string, args ...uintptr) {
 	s.add(exactly, number, name, args...)
 	s.calls[len(s.calls)-1].want = want
+}
+
+// fallBack continues the script at the call that is added next, if one of calls[first:end] fails.
+func (s *script) fallBack(first, end int) {
+	s.fallbacks = append(s.fallbacks, fallback{first, end, len(s.calls)})
 }
 
 // cString returns the address of a copy of text that ends with NUL.
@@ -198,6 +208,11 @@ func (s *script) link() {
 		c.result, c.next, c.onFailure = &results[1+min(i, n)], &s.calls[min(i+1, n+1)], report
 		*c.result = notRun
 	}
+	for _, f := range s.fallbacks {
+		for i := f.first; i < f.end; i++ {
+			s.calls[i].onFailure = &s.calls[f.target]
+		}
+	}
 	s.calls[0].onFailure = exit // reportFD is still one of the supervisor's own
 	s.pinner.Pin(report)
 }
@@ -278,7 +293,7 @@ func (s *script) failure(report []byte) failure {
 	for i := range len(results) / 4 {
 		result := int32(binary.NativeEndian.Uint32(results[4*i:]))
 		if result == notRun {
-			break
+			continue
 		}
 		f.name, f.errno = s.names[i], syscall.Errno(max(-result, 0))
 		f.exec = s.calls[i].number == unix.SYS_EXECVE
