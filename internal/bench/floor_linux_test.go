@@ -20,3 +20,11 @@ func TestFloors_ReportTheirRatios(t *testing.T) {
 		}
 	}
 }
+
+func TestStartCost_ReportsItsRatios(t *testing.T) {
+	testenv.Root(t)
+	f := figures(t, "slave/start-cost", "-tasks", "16", "-mounts", "100", "-rounds", "1")
+	for _, key := range []string{"cpu_ms", "stdout_ratio", "mounts_ratio"} {
+		require.Positive(t, f[key], key)
+	}
+}

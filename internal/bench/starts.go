@@ -35,7 +35,7 @@ func startsBenchmark() benchmark {
 			fs.IntVar(&o.singles, "singles", 300, "tasks that are launched one at a time")
 			fs.IntVar(&o.parallel, "parallel", 8, "tasks at once where they are not launched one at a time")
 			fs.IntVar(&o.rounds, "rounds", 3, "pairs of runs for the ratio, which is the median")
-			fs.IntVar(&o.running, "running", 100, "tasks that run while memory is measured")
+			fs.IntVar(&o.running, "running", 128, "tasks that run when memory is first measured; it is measured again with twice as many")
 			return o.run
 		},
 	}

@@ -2,26 +2,31 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
-// memory measures running tasks of each kind on a slave of their own. mib_per_task is that of the
-// most expensive kind.
+// memory measures what one more running task of each kind takes, as the slope between two numbers of
+// tasks on a slave of their own. mib_per_task is that of the most expensive kind.
 func (o *startsOptions) memory(ctx context.Context, r *report) error {
 	sleep, err := exec.LookPath("sleep")
 	if err != nil {
 		return err
 	}
 	var worstTask, worstSupervisor float64
+	var kernelSlopes []float64
 	for _, kind := range []string{"plain", "without checkpointing", "with a lease", "with an image"} {
 		if kind == "with an image" && !imagesWork() {
 			continue
 		}
-		err := withRig(ctx, r, o.running, kind == "without checkpointing", func(rig *startsRig) (err error) {
+		err := withRig(ctx, r, 2*o.running, kind == "without checkpointing", func(rig *startsRig) (err error) {
 			rig.set(func() {
 				rig.program, rig.arguments, rig.stays = sleep, []string{"sleep", "1000"}, true
 				switch kind {
@@ -34,14 +39,23 @@ func (o *startsOptions) memory(ctx context.Context, r *report) error {
 			if err != nil {
 				return err
 			}
-			if _, err := rig.batch(ctx, rig.done, o.running, o.parallel); err != nil {
-				return err
+			var all, supervisors, kernel [2]float64
+			for i := range 2 {
+				if _, err := rig.batch(ctx, rig.done, o.running, o.parallel); err != nil {
+					return err
+				}
+				if all[i], supervisors[i], err = rig.memory(); err != nil {
+					return err
+				}
+				kernel[i] = kernelMemory()
 			}
-			all, supervisors, err := rig.memory()
-			tasks := float64(o.running << 20)
-			r.say("%d tasks %s: %.2f MiB each, of which %.2f are supervisors", o.running, kind, all/tasks, supervisors/tasks)
-			worstTask, worstSupervisor = max(worstTask, all/tasks), max(worstSupervisor, supervisors/tasks)
-			return err
+
+			slope := func(bytes [2]float64) float64 { return (bytes[1] - bytes[0]) / float64(o.running<<20) }
+			r.say("from %d to %d tasks %s: %.2f MiB each, of which %.2f are supervisors, and %.2f more in the kernel",
+				o.running, 2*o.running, kind, slope(all), slope(supervisors), slope(kernel))
+			worstTask, worstSupervisor = max(worstTask, slope(all)), max(worstSupervisor, slope(supervisors))
+			kernelSlopes = append(kernelSlopes, slope(kernel))
+			return nil
 		})
 		if err != nil {
 			return err
@@ -49,7 +63,23 @@ func (o *startsOptions) memory(ctx context.Context, r *report) error {
 	}
 	r.set("mib_per_task", worstTask)
 	r.set("supervisor_mib", worstSupervisor)
+	r.set("kernel_mib_per_task", median(kernelSlopes))
 	return nil
+}
+
+// kernelMemory returns the bytes of the kernel's own objects. They are the whole machine's, so it must
+// be otherwise idle.
+func kernelMemory() (bytes float64) {
+	text, _ := os.ReadFile("/proc/meminfo")
+	for line := range strings.Lines(string(text)) {
+		var name string
+		var kilobytes float64
+		_, _ = fmt.Sscan(line, &name, &kilobytes)
+		if slices.Contains([]string{"Slab:", "KernelStack:", "PageTables:", "Percpu:"}, name) {
+			bytes += kilobytes * 1024
+		}
+	}
+	return bytes
 }
 
 // memory returns the proportional set size, in bytes, of the supervisors with everything below
