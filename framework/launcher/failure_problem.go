@@ -27,9 +27,13 @@ func (ld *leader) reportFailures(e queue.Failures) {
 			Advice:  "Repair it, and retry or forget the calls. To list them, run: meros batch --failed --name " + shellword.Quote(f.Name) + flag})
 	}
 	for _, f := range e.Retrying {
+		advice := "Deploy a fix, and they go on. To see one step, run: meros batch show " + shellword.Quote(f.ID) + flag
+		if f.Workflow != "" {
+			advice += ". If the fix is a setting or a new field of the input, retry each workflow: meros batch retry " + shellword.Quote(f.Workflow) + flag
+		}
 		list = append(list, offer.Problem{Code: "steps-failing", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name, Since: f.Since,
 			Message: fmt.Sprintf("keeps failing as a step, and its workflows wait: %s; retrying: %d", f.Error, f.Count),
-			Advice:  "Deploy a fix, and they go on. To see one step, run: meros batch show " + shellword.Quote(f.ID) + flag})
+			Advice:  advice})
 	}
 	ld.l.note("report problems", ld.session.SetProblems("failures", list))
 }

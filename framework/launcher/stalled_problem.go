@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/offer"
 )
@@ -18,9 +19,7 @@ func (ld *leader) reportStalled(e queue.Stalled) {
 // stalledProblems has one problem for each function and cause. Flag names the launcher in commands.
 func stalledProblems(e queue.Stalled, flag string) (list []offer.Problem) {
 	for _, f := range e.Parked[:min(len(e.Parked), maxStalledProblems)] {
-		list = append(list, offer.Problem{Code: "calls-parked", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name,
-			Message: fmt.Sprintf("has calls that the deployed code cannot continue: %s; parked: %d", f.Why, f.Calls),
-			Advice:  "Roll back or remove the cause, and they go on. To list them, run: meros batch --state backing_off --name " + shellword.Quote(f.Name) + flag})
+		list = append(list, parkedProblem(f, flag))
 	}
 	for _, f := range e.NoWorker[:min(len(e.NoWorker), maxStalledProblems)] {
 		p := offer.Problem{Code: "calls-without-worker", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name,
@@ -34,4 +33,26 @@ func stalledProblems(e queue.Stalled, flag string) (list []offer.Problem) {
 		list = append(list, p)
 	}
 	return list
+}
+
+func parkedProblem(f queue.StalledFunction, flag string) offer.Problem {
+	name := shellword.Quote(f.Name) + flag
+	listing := "To list them, run: meros batch --state backing_off --name " + name
+	retry := "meros batch retry --state backing_off --name " + name
+	if f.ID != "" {
+		retry = "meros batch retry " + shellword.Quote(f.ID) + flag
+	}
+
+	what, advice := "has calls that the deployed code cannot continue", "Roll back or remove the cause, and they go on. "+listing
+	switch f.Cause {
+	case envelope.ParkedForInput:
+		advice = "Roll back, or give the failing steps their new input: " + retry
+	case envelope.ParkedForResult:
+		what = "has steps that have already run, but whose results cannot be stored"
+		advice = listing + ". Remove the cause, and retry each step that may run a second time: " + retry
+	case envelope.ParkedUnstable:
+		advice = "No deploy has caused this; " + envelope.UnstableAdvice + ". " + listing
+	}
+	return offer.Problem{Code: "calls-parked", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name,
+		Message: fmt.Sprintf("%s: %s; parked: %d", what, f.Why, f.Calls), Advice: advice}
 }

@@ -143,7 +143,7 @@ func (a *attempt) run(given, input []byte) {
 	a.startWatchdog()
 	if result, err = a.invoke(input); err != nil {
 		r = reportOf(err)
-		r.Permanent = r.Permanent || a.onlyPassesOn(err)
+		a.notePassedOn(r, err)
 	}
 }
 

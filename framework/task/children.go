@@ -227,6 +227,7 @@ func (c *Child[Out]) ID() string { return c.id }
 
 // Wait returns the child's result. If the child has failed, the error is an *Error, and the parent
 // may go on without it. A parent that returns it is not retried, since it would get the same error.
+// The exception is a [Workflow]'s step, whose endless retries restart a child whose error is not permanent.
 //
 // If the child has not ended, Wait ends the parent's context and returns ErrSuspended. What the
 // parent returns after that is ignored. It runs again only when ALL of its children have ended, not
@@ -318,13 +319,23 @@ func (a *attempt) failuresRead() envelope.ChildSet {
 	return read
 }
 
-// onlyPassesOn reports whether the function has returned such an error without a mark of its own.
-func (a *attempt) onlyPassesOn(err error) bool {
+// notePassedOn completes the report of a function that has returned such an error without a mark of its
+// own. A retry helps only if the launcher restarts the child.
+func (a *attempt) notePassedOn(r *envelope.Report, err error) {
 	e, failed := errors.AsType[*Error](err)
 	_, marked := errors.AsType[*steered](err)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return failed && !marked && a.final[e.ID]
+	if !failed || marked || !a.final[e.ID] {
+		return
+	}
+
+	restarts := func(o envelope.Outcome) bool { return o.Retriable && envelope.ChildID(a.jobID(), o.Key) == e.ID }
+	if slices.ContainsFunc(a.given.Children, restarts) {
+		r.Failures = a.failuresRead()
+	} else {
+		r.Permanent = true
+	}
 }
 
 func decodeOutcome[Out any](ctx context.Context, function, id string, o *envelope.Outcome) (Out, error) {

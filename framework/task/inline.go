@@ -38,8 +38,9 @@ type Inline struct {
 	// then continues that call, and ignores its own id and input. See [ErrHistoryMismatch].
 	History []byte
 	// Now is a virtual clock, unless it is zero. The run moves it forward whenever all calls wait. Sleeps,
-	// timeouts and RetryAfter then take their time, and a signal arrives at its Time. Functions take no
-	// time, so a stand-in for a slow step calls Sleep. The clock does not affect time.Now.
+	// timeouts, retries and RetryAfter then take their time, deadlines hold, a signal arrives at its Time, and
+	// equal signals count once. Functions take no time, so a stand-in for a slow step calls Sleep. The clock
+	// does not affect time.Now.
 	Now time.Time
 
 	mu        sync.Mutex
@@ -48,6 +49,7 @@ type Inline struct {
 	files     inlineFiles
 	abort     context.CancelCauseFunc // ends the present run
 	stopped   error                   // see stop
+	stalled   []*Error                // see stall
 }
 
 // An InlineCall is the record of a call in an Inline.
@@ -69,10 +71,10 @@ type InlineCall struct {
 // RunInline runs a call in this process, without a cluster, so that a test can measure its coverage
 // and debug it. Input and result are encoded, middleware runs, and a parent runs again after its
 // children, as on a cluster. Children run one at a time. Retries, RetryAfter and Sleep do not wait,
-// and start times, deadlines, resources, secrets and limits by key are ignored.
+// and start times, resources, secrets and limits by key are ignored. Deadlines need [Inline.Now].
 //
-// If a [Workflow] would be parked, or its step retried for ever, the run ends at once with an error that
-// says why. No clean-up runs then.
+// If a [Workflow] would be parked, the run ends at once with an error that says why. So it does if a step
+// has failed 100 times or would be parked, unless a timer or a deadline is pending. No clean-up runs then.
 //
 // The call is recorded in run, which may be nil. After may name earlier calls of the same run.
 func (f *Function[In, Out]) RunInline(ctx context.Context, run *Inline, id string, in In) (Out, error) {
@@ -167,6 +169,9 @@ type inlineJob struct {
 	open   []openChild
 	ends   map[string]time.Time // when children have ended, by their keys
 
+	endless   bool // it is a workflow's step or clean-up that is retried without end
+	lastError string
+
 	signals  []job.Signal // that no wait has taken
 	cleanups []launcher.Task
 	asked    *envelope.Read
@@ -179,7 +184,7 @@ func (run *Inline) call(ctx context.Context, id string, t launcher.Task, parent 
 	c := &InlineCall{Function: t.Task.Name, Headers: t.Headers}
 	j := &inlineJob{inline: run, record: c, ended: make(chan offer.Status, 1), parent: parent, yield: yield,
 		given:   envelope.Attempt{Job: id, Headers: t.Headers, Heartbeat: t.Heartbeat, Level: envelope.Level},
-		signals: slices.Clone(run.Signals[id])}
+		signals: run.signalsOf(id)}
 	j.saved = saved
 	j.given.Workflow = run.defined(t.Task.Name).workflow
 	j.given.NoParking = !j.given.Workflow
@@ -187,7 +192,7 @@ func (run *Inline) call(ctx context.Context, id string, t launcher.Task, parent 
 		j.given.Depth = parent.given.Depth + 1
 	}
 
-	st := j.run(ctx, t)
+	st := j.runUntilDeadline(ctx, t)
 	for _, child := range j.open {
 		child.cancel()
 	}
@@ -224,13 +229,12 @@ func (j *inlineJob) run(ctx context.Context, t launcher.Task) offer.Status {
 		o.Function = before.Function
 		j.given.After = append(j.given.After, o)
 	}
-	var retry launcher.Retry
-	if t.Retry != nil {
-		retry = *t.Retry
-	}
+	retry := *cmp.Or(t.Retry, new(launcher.Retry))
+	delays := launcher.Retry{First: retry.First, Factor: retry.Factor, Max: retry.Max}
+	setsOnlyDelays := retry == delays && retry != launcher.Retry{}
 	ofWorkflow := j.parent != nil && j.parent.given.Workflow && !j.given.Workflow
-	endless := ofWorkflow && (t.Retry == nil || retry.Failures == launcher.Forever)
-	if endless {
+	j.endless = ofWorkflow && (t.Retry == nil || setsOnlyDelays || retry.Failures == launcher.Forever)
+	if j.endless {
 		retry.Failures = maxInlineRetries
 	}
 
@@ -253,13 +257,16 @@ func (j *inlineJob) run(ctx context.Context, t launcher.Task) offer.Status {
 			j.delay(ctx, r.After)
 		case j.given.Workflow && r.Kind != envelope.Error:
 			return j.fail(r)
-		case r.Permanent:
+		case r.Permanent, j.endless && r.LostResult() && j.isCleanup():
 			return st
+		case j.endless && r.LostResult():
+			return j.stall(ctx, "has already run, and would be parked because its result cannot be stored", st)
 		case retry.Failures == launcher.Forever || failures < retry.Failures:
+			j.prepareRetry(r)
+			j.pass(ctx, retryDelay(retry, failures))
 			failures++
-		case endless && !strings.HasSuffix(j.given.Job, envelope.CleanupSuffix): // a clean-up has a deadline
-			j.standStill("would be retried without end, because its error is not permanent", r)
-			return st
+		case j.endless && (!j.isCleanup() || !j.inline.Now.IsZero()): // a clean-up has a deadline
+			return j.stall(ctx, "would be retried without end, because its error is not permanent", st)
 		default:
 			return st
 		}
@@ -267,17 +274,29 @@ func (j *inlineJob) run(ctx context.Context, t launcher.Task) offer.Status {
 	return j.fail(failf(envelope.Error, "it has not ended after %d inline attempts", maxInlineAttempts))
 }
 
+func (j *inlineJob) isCleanup() bool { return strings.HasSuffix(j.given.Job, envelope.CleanupSuffix) }
+
+// prepareRetry follows a failure. If that was a child's, the next attempt restarts the child.
+func (j *inlineJob) prepareRetry(r *envelope.Report) {
+	j.lastError = r.Text
+	for i, o := range j.given.Children {
+		if o.Retriable && len(r.Failures) > 0 {
+			j.given.Children[i] = envelope.Outcome{Key: o.Key, Digest: o.Digest, Pending: true, Restart: true}
+		}
+	}
+}
+
 // fail returns the status of a call that cannot go on. A workflow would be parked instead.
 func (j *inlineJob) fail(r *envelope.Report) offer.Status {
 	if j.given.Workflow {
-		j.standStill("would be parked", r)
+		j.inline.stop(j.standstill("would be parked", r))
 	}
 	return statusOf("", nil, r)
 }
 
-// standStill ends the whole run, where a cluster would keep the call open.
-func (j *inlineJob) standStill(how string, r *envelope.Report) {
-	j.inline.stop(&Error{Function: j.record.Function, ID: j.given.Job, Text: how + ": " + r.Text, Stack: r.Stack, cause: causes[r.Kind]})
+// standstill returns the error that ends the whole run, where a cluster would keep the call open.
+func (j *inlineJob) standstill(how string, r *envelope.Report) *Error {
+	return &Error{Function: j.record.Function, ID: j.given.Job, Text: how + ": " + r.Text, Stack: r.Stack, cause: causes[r.Kind]}
 }
 
 // stop ends the run without clean-ups, so that no fallback of a parent hides the error. The first holds.
@@ -311,13 +330,21 @@ func (j *inlineJob) runChildren(ctx context.Context, r *envelope.Report) error {
 	if err != nil {
 		return err
 	}
+	for i := range j.given.Children {
+		if r.GoesOn() && r.Failures.Has(i) { // it has handled the failure
+			j.given.Children[i].Retriable = false
+		}
+	}
 	for _, child := range children {
 		var t launcher.Task
 		if err := json.Unmarshal(child.Task, &t); err != nil {
 			return err
 		}
 		if i := slices.IndexFunc(j.given.Children, func(o envelope.Outcome) bool { return o.Key == child.Key }); i >= 0 {
-			if err := j.compareStep(ctx, i, &t); err != nil {
+			if o := &j.given.Children[i]; o.Restart {
+				o.Restart, o.Digest = false, envelope.Digest(t.Task.Name, inputOf(&t))
+				j.startChild(ctx, i, t, nil)
+			} else if err := j.compareStep(ctx, i, &t); err != nil {
 				return err
 			}
 			continue

@@ -1,15 +1,20 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/savedcall"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
 )
 
 // Each inline child is a coroutine, so that only one call runs at a time. A call that waits yields the
@@ -27,12 +32,75 @@ type openChild struct {
 
 // advanceClock is the yielder of the outermost call.
 func (run *Inline) advanceClock(wake time.Time) bool {
-	if wake.IsZero() {
-		run.stop(errors.New("a wait would never end; add its signal to Inline.Signals"))
-	} else {
+	switch {
+	case !wake.IsZero():
 		run.Now = wake
+	case len(run.stalled) > 0:
+		run.stop(run.stalled[0])
+	default:
+		run.stop(errors.New("a wait would never end; add its signal to Inline.Signals"))
 	}
 	return true
+}
+
+// runUntilDeadline is run, but cancels the call when the clock reaches its deadline.
+func (j *inlineJob) runUntilDeadline(ctx context.Context, t launcher.Task) offer.Status {
+	if j.isCleanup() {
+		t.Deadline = cmp.Or(t.Deadline, envelope.CleanupDeadline)
+	}
+	if t.Deadline == 0 || j.inline.Now.IsZero() {
+		return j.run(ctx, t)
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	due, yield := j.inline.Now.Add(t.Deadline), j.yield
+	j.yield = func(wake time.Time) bool {
+		goesOn := yield(earlier(wake, due))
+		if !j.inline.Now.Before(due) {
+			cancel()
+		}
+		return goesOn
+	}
+	st := j.run(ctx, t)
+	j.yield = yield
+	if j.inline.Now.Before(due) {
+		return st
+	}
+
+	why := fmt.Sprintf("the job did not end within its deadline of %v", t.Deadline)
+	if j.lastError != "" {
+		why += "; last error: " + j.lastError
+	}
+	return offer.Status{State: offer.Killed, Reason: offer.ReasonMaxCompletionTimeReached, Message: why}
+}
+
+// stall keeps a step open that cannot go on, until its workflow or a deadline cancels it. If nothing is
+// pending that could, the run ends. Last is the status of its last attempt.
+func (j *inlineJob) stall(ctx context.Context, how string, last offer.Status) offer.Status {
+	run, r := j.inline, envelope.ParseReport(last.Data)
+	err := j.standstill(how, r)
+	if run.Now.IsZero() {
+		run.stop(err)
+		return last
+	}
+
+	j.lastError = r.Text
+	run.stalled = append(run.stalled, err)
+	j.await(ctx, time.Time{}, func() bool { return false })
+	run.stalled = slices.DeleteFunc(run.stalled, func(other *Error) bool { return other == err })
+	if run.stopped != nil {
+		return last
+	}
+	return statusOf("", nil, failf(envelope.Killed, "killed"))
+}
+
+// retryDelay returns the delay that follows a failure, given the number of earlier ones.
+func retryDelay(r launcher.Retry, earlier int) time.Duration {
+	first := cmp.Or(r.First, core.DefaultRetryFirst)
+	longest := cmp.Or(r.Max, max(core.DefaultRetryMax, first))
+	delay := float64(first) * math.Pow(cmp.Or(r.Factor, core.DefaultRetryFactor), float64(earlier))
+	return time.Duration(min(delay, float64(longest)))
 }
 
 // startChild runs the child at a position until it waits or ends.
@@ -41,7 +109,10 @@ func (j *inlineJob) startChild(ctx context.Context, position int, t launcher.Tas
 	key := j.given.Children[position].Key
 	resume, _ := iter.Pull(func(yield func(time.Time) bool) { // it needs no stop: each is resumed until it ends
 		defer cancel()
-		j.endChild(position, j.inline.call(ctx, envelope.ChildID(j.given.Job, key), t, j, yield, saved).outcome(key))
+		o := j.inline.call(ctx, envelope.ChildID(j.given.Job, key), t, j, yield, saved).outcome(key)
+		hasOwnRules := j.inline.defined(t.Task.Name).workflow || t.Retry != nil && t.Retry.Losses == launcher.Never
+		o.Retriable = j.endless && o.State == int(offer.Failed) && !hasOwnRules && envelope.ParseReport(o.Data).Curable()
+		j.endChild(position, o)
 	})
 	if _, open := resume(); open {
 		j.open = append(j.open, openChild{position, resume, cancel})
@@ -87,6 +158,11 @@ func (j *inlineJob) hasNoOpenChild() bool { return len(j.open) == 0 }
 // delay records a delay, and lets it pass.
 func (j *inlineJob) delay(ctx context.Context, d time.Duration) {
 	j.record.Delays = append(j.record.Delays, d)
+	j.pass(ctx, d)
+}
+
+// pass lets some time pass, if there is a clock.
+func (j *inlineJob) pass(ctx context.Context, d time.Duration) {
 	if now := j.inline.Now; !now.IsZero() {
 		j.await(ctx, now.Add(d), func() bool { return false })
 	}

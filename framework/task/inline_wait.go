@@ -5,9 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
 )
 
@@ -48,6 +51,30 @@ func (j *inlineJob) answer(ctx context.Context, w *envelope.Wait) error {
 	}
 	j.given.Answers = append(j.given.Answers, a)
 	return nil
+}
+
+// signalsOf returns the signals of a call. With a clock, one that repeats another counts once, as on a cluster.
+func (run *Inline) signalsOf(id string) (kept []job.Signal) {
+	if run.Now.IsZero() {
+		return slices.Clone(run.Signals[id])
+	}
+	byTime := func(a, b job.Signal) int { return a.Time.Compare(b.Time) }
+	for _, s := range slices.SortedStableFunc(slices.Values(run.Signals[id]), byTime) {
+		s.ID = cmp.Or(s.ID, s.Name)
+		i := slices.IndexFunc(kept, func(old job.Signal) bool { return old.ID == s.ID })
+		if i < 0 {
+			kept = append(kept, s)
+		} else if !isSameSignal(kept[i], s) {
+			run.stop(fmt.Errorf("Inline.Signals[%q]: signal %q: %w, or by another sender: give a further signal an ID of its own", id, s.ID, launcher.ErrIDReused))
+		}
+	}
+	return kept
+}
+
+func isSameSignal(a, b job.Signal) bool {
+	var x, y any
+	_, _ = json.Unmarshal(a.Payload, &x), json.Unmarshal(b.Payload, &y) // an empty payload is null
+	return a.Name == b.Name && a.Sender == b.Sender && reflect.DeepEqual(x, y)
 }
 
 // nextSignal returns the index of the earliest signal of a name and when it can be received, or -1.

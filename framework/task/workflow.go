@@ -19,7 +19,9 @@ import (
 //     stored ones. Otherwise it parks the call. A call with a checkpoint is exempt. So is what a call
 //     had stored when a retry reopened a failure or a timeout that it had handled, except earlier steps.
 //   - A new step or clean-up is retried without end, unless its error is [Permanent]. That does not
-//     apply if its options or the launcher set Retry, or if it is itself a workflow.
+//     apply if its options or the launcher set more of Retry than its delays, or if it is itself a workflow.
+//     After a deploy, such a step gets the options that the new code gives it. If its result cannot be
+//     stored, it is parked until it is retried.
 //
 // A parked call is tried again by any build, and goes on once the cause is gone. After a crash or a
 // timeout the delay grows to five minutes.

@@ -86,8 +86,8 @@ var stay = task.Workflow("stay", func(ctx context.Context, guest string) (string
 }).WithVersion(1).With(task.Options{Warm: true})
 
 var party = task.Workflow("party", func(ctx context.Context, rooms map[string]string) (int, error) {
-	for _, guest := range slices.Sorted(maps.Keys(rooms)) {
-		if _, err := reserveRoom.Start(ctx, guest, rooms[guest]).Wait(); err != nil {
+	for i, guest := range slices.Sorted(maps.Keys(rooms)) {
+		if _, err := reserveRoom.Start(ctx, fmt.Sprint("room-", i), rooms[guest]).Wait(); err != nil {
 			return 0, err
 		}
 	}

@@ -4,6 +4,7 @@ package warmcall
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/meros-project/meros/offer"
 )
@@ -15,6 +16,23 @@ const Worker = "meros.worker"
 // ordinary executor: another copy of it would need more of them.
 func Is(t *offer.Task) bool {
 	return t.Executor != nil && t.Executor.Function == Worker && t.Executor.Resources.Empty()
+}
+
+// suspectSuffix ends the ID of a suspect's executor.
+const suspectSuffix = "~crashed"
+
+// MarkSuspect tells the launcher's core that a call has crashed a worker before, so that it runs apart
+// from others. It leaves any other task as it is.
+func MarkSuspect(t *offer.Task) {
+	if Is(t) && len(t.Executor.ID)+len(suspectSuffix) <= offer.MaxID {
+		t.Executor = new(*t.Executor)
+		t.Executor.ID += suspectSuffix
+	}
+}
+
+// IsSuspect reports whether a task has that mark.
+func IsSuspect(t *offer.Task) bool {
+	return Is(t) && strings.HasSuffix(string(t.Executor.ID), suspectSuffix)
 }
 
 // Join makes the Data of a call: the function's name, a line break and the input.

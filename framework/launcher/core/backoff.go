@@ -1,6 +1,8 @@
 package core
 
 import (
+	"fmt"
+	"hash/fnv"
 	"math"
 	"strings"
 	"time"
@@ -47,11 +49,38 @@ func (c *Core) extendBackoff(u *unit) time.Time {
 	} else if next := float64(b.delay) * r.Factor; next < math.MaxInt64/2 {
 		b.delay = time.Duration(next)
 	}
-	b.delay = min(b.delay, r.Max)
-	b.until = c.now.Add(b.delay)
+	b.delay = min(max(b.delay, u.stepDelay()), r.Max)
+	b.until = c.now.Add(u.spread(b.delay))
 	b.expires = b.until.Add(r.Max)
 	c.backoffExpiry.Set(b)
 	return b.until
+}
+
+// stepDelay returns the delay that follows from the failures of a part of a workflow, or 0 for any other
+// unit. Its queue stores the failures, so a takeover does not begin at Retry.First again.
+func (u *unit) stepDelay() time.Duration {
+	if u.workflow == 0 || u.backoff != "" || u.failures == 0 {
+		return 0
+	}
+	delay := float64(u.retry.First) * math.Pow(u.retry.Factor, float64(u.failures-1))
+	return time.Duration(min(delay, float64(u.retry.Max)))
+}
+
+// spread adds a jitter of up to a tenth to the delay of a queue's job, so that jobs that have failed together
+// do not return together. Near Retry.Max it subtracts the jitter.
+func (u *unit) spread(delay time.Duration) time.Duration {
+	const steps = 1000
+	if !u.gated || u.backoff != "" {
+		return delay
+	}
+	h := fnv.New32a()
+	fmt.Fprint(h, u.attempt, " ", u.id)
+	tenth := delay / 10
+	jitter := tenth / steps * time.Duration(h.Sum32()%steps)
+	if delay+tenth > u.retry.Max {
+		return delay - jitter
+	}
+	return delay + jitter
 }
 
 // backoffUntil returns the end of the unit's delay, or zero if it has none.

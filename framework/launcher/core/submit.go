@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
 )
@@ -99,6 +100,9 @@ func (c *Core) restore(ev Restored, scope taskcheck.Scope) *unit {
 	c.restoreMemory(u, ev.MemoryRetries)
 	u.gated, u.wrap = ev.Gated, ev.Wrap
 	c.setSeniority(u, ev.Seniority)
+	if warmcall.IsSuspect(&u.first.task.Task) {
+		c.markCrashSuspect(u)
+	}
 	if len(ev.At) > 0 {
 		u.unsure = ev.Unsure
 		c.resume(u, ev.At, offer.Staging)

@@ -87,8 +87,11 @@ type Outcome struct {
 	// Pending is true for a child that has not ended, and Cancelled if it is being cancelled.
 	Pending   bool `json:"p,omitempty"`
 	Cancelled bool `json:"c,omitempty"`
-	// Restart marks a Pending child that has failed, and runs again once the function reports it again.
+	// Restart marks a Pending child that has failed. The function reports it again, as it does a new one.
 	Restart bool `json:"t,omitempty"`
+	// Retriable marks a failed child that is restarted if the function passes its error on. The function's
+	// report then has Failures, and is not Permanent.
+	Retriable bool `json:"e,omitempty"`
 	// State and Reason are the offer.State and offer.Reason of a job that has ended without success,
 	// and Message is its message. All are zero after a success.
 	State   int    `json:"s,omitempty"`

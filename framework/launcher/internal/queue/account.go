@@ -164,7 +164,10 @@ func (s *size) addOptions(j *record) {
 		s.add(labelBytes/2, len(id))
 	}
 	if o.extra != nil {
-		s.add(extraBytes, len(o.extra.Indices), o.extra.Waived.Size())
+		s.add(extraBytes, len(o.extra.Indices), len(o.extra.RefreshedBy), o.extra.Waived.Size())
+		if r := o.extra.Replay; r != nil {
+			s.add(partBytes, len(r.Steps), len(r.Accepted))
+		}
 		if p := o.extra.Parked; p != nil {
 			s.add(partBytes, len(p.Why), len(p.Stack), p.Difference.Size())
 		}
@@ -183,6 +186,9 @@ func (s *size) addRun(r *run) {
 	for i := range r.ends {
 		e := &r.ends[i]
 		s.add(partBytes, len(e.State), len(e.Hostname), len(e.Message), len(e.Data))
+	}
+	if r.refresh != nil {
+		s.add(taskBytes + r.refresh.bytes())
 	}
 	if p := r.progress; p != nil {
 		s.add(partBytes, len(p.Note), len(p.Checkpoint))

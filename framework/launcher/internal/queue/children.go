@@ -298,11 +298,14 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 	if j.run != nil && j.run.progress != nil {
 		a.Checkpoint = j.run.progress.Checkpoint
 	}
-	marked := q.markedSteps(j)
-	for _, child := range q.index.childrenIn(j, allStates) {
+	marked, replay := q.markedSteps(j), j.replay()
+	for i, child := range q.index.childrenIn(j, allStates) {
 		outcome := child.outcome(child.key())
+		outcome.Retriable = q.isRetriable(j, i, child)
 		if _, restarts := marked[child]; restarts {
 			outcome = envelope.Outcome{Key: child.key(), Pending: true, Restart: true}
+		} else if len(replay.Steps) > 0 {
+			q.showInReplay(&replay, i, child, &outcome)
 		}
 		outcome.Digest, outcome.Alike = child.options.digest, child.options.alike
 		outcome.StoredInput = child.data.cold == nil && bytes.HasPrefix(child.input(), []byte("meros-file:")) // an offer.FileRef

@@ -91,7 +91,7 @@ func (q *Queue) control(j *record, r *Request) {
 }
 
 func (j *record) isHeld() bool {
-	return j.options != nil && j.options.extra != nil && j.options.extra.Held
+	return j.options != nil && j.options.extra != nil && j.options.extra.Held && !j.awaitsRetry()
 }
 
 // setHeld holds or releases a job. The time on hold does not count as waiting.

@@ -98,5 +98,20 @@ func (j *record) failIfExpired() {
 	if mayStillRun(e.State, e.Message) {
 		why += "; " + e.Message
 	}
+	if last := j.run.lastError(); last != "" {
+		why += "; last error: " + last
+	}
 	e.Reason, e.Message, j.run.cancelled = offer.ReasonMaxCompletionTimeReached.String(), why, false
+}
+
+// lastError says why the attempts that have ended did not get the job further, or is empty.
+func (r *run) lastError() string {
+	for i, a := range slices.Backward(r.past) {
+		failed := r.failures > 0 && a.state == offer.Failed.String()
+		stillPostponed := i == len(r.past)-1 && a.state == envelope.Postponed
+		if failed || stillPostponed {
+			return a.message
+		}
+	}
+	return ""
 }

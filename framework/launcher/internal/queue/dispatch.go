@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
@@ -127,6 +128,9 @@ func (q *Queue) handOver(j *record) {
 	if err := q.completeFiles(j, spec); err != nil && !j.launched() {
 		q.finishUnlaunched(j, offer.Error, validText(err.Error()))
 		return
+	}
+	if p := j.extras().Parked; p != nil && p.Crashed {
+		warmcall.MarkSuspect(&spec.member(0).Task)
 	}
 	ev := core.Restored{Task: spec.Task, Group: spec.Group, Gated: true, Unsure: q.cfg.Foreign || q.hold.restored}
 	ev.Seniority = q.seniority(j)

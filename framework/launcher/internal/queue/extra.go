@@ -34,6 +34,10 @@ type extra struct {
 	// Workflow is envelope.Report.Workflow of any attempt. Waived is nil unless a Skip or a retry has set it.
 	Workflow bool
 	Waived   *envelope.Waiver
+	// Replay is nil until a workflow is replayed for its failing steps. RefreshedBy is the build of the last
+	// replay that has reported this step.
+	Replay      *replayState
+	RefreshedBy string
 
 	// Newer makes release 3 refuse the record of a job whose template has fields that it would ignore.
 	Newer bool

@@ -30,6 +30,8 @@ type FailedCalls struct {
 	Name, ID, Error string
 	Count           int
 	Since           time.Time
+	// Workflow is the ID of that call's parent, if the call is a step that is being retried.
+	Workflow string
 }
 
 // countStreak counts a settled job towards the failures in a row of its function. The failure of a
@@ -104,7 +106,11 @@ func (s *stuckCalls) retryingSteps() (list []FailedCalls) {
 			list[i].Count++
 		} else if past := j.run.past; len(list) < maxFailures && len(past) > 0 {
 			text := envelope.Truncate(past[len(past)-1].message, MaxListedText)
-			list = append(list, FailedCalls{Name: j.name(), ID: j.id, Error: text, Count: 1, Since: timeOf(j.submitted)})
+			f := FailedCalls{Name: j.name(), ID: j.id, Error: text, Count: 1, Since: timeOf(j.submitted)}
+			if j.isStep() {
+				f.Workflow = j.options.parent
+			}
+			list = append(list, f)
 		}
 		visited++
 		return visited < maxCleanupScan

@@ -248,14 +248,15 @@ func (q *Queue) childRetried(child *record) {
 	}
 }
 
-// endFlow follows the end of a job. One that waits can fail while children run, whose results nobody
-// would read.
+// endFlow follows the end of a job. A workflow, or another that waits, can fail while children run, whose
+// results nobody would read.
 func (q *Queue) endFlow(j *record) {
-	if j.flow() == nil {
+	if f := j.flow(); f != nil {
+		j.dropWait()
+		f.Cancel = nil
+	} else if !j.isWorkflow() {
 		return
 	}
-	j.dropWait()
-	j.flow().Cancel = nil
 	for _, child := range slices.Backward(q.index.childrenIn(j, openStates)) {
 		q.cancel(child, nil)
 	}

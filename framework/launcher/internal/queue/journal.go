@@ -392,7 +392,10 @@ func (q *Queue) advanceJournal(b *batch) {
 	}
 	for i, j := range b.jobs {
 		wasProvisional := j.provisional
-		j.provisional, j.template.stored, j.bytes = false, true, b.final[i]
+		j.provisional, j.bytes = false, b.final[i]
+		if t := j.template; t.commit == w.commits { // a step may have been given another one since
+			t.stored = true
+		}
 		if wasProvisional && j.isMember() {
 			q.jobs.memberStored(j)
 			q.unpin(q.jobs.previousMember(j)) // it was kept as the last one stored

@@ -56,7 +56,7 @@ func (q *Queue) permitFor(j *record) *envelope.Permit {
 
 // runsSmoothly is false after an attempt that did not end in a suspension. A local step may have crashed it.
 func (j *record) runsSmoothly() bool {
-	if j.ending() || j.isParked() {
+	if j.ending() || j.isParked() || j.isReplay() {
 		return false
 	}
 	return j.run == nil || len(j.run.past) == 0 || j.run.past[len(j.run.past)-1].state == envelope.Suspended

@@ -35,6 +35,11 @@ func (q *Queue) isStuck(j *record) bool {
 	case j.run.failures == 0 || !j.template.function:
 		return false
 	}
+	return q.retriesWithoutEnd(j)
+}
+
+// retriesWithoutEnd is for a function call.
+func (q *Queue) retriesWithoutEnd(j *record) bool {
 	s, err := j.template.shared()
 	return err == nil && cmp.Or(s.Task.Retry, &q.cfg.Core.Retry).Failures == core.Forever
 }

@@ -193,6 +193,11 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	if r.cancelled { // the placement core has the kill, and its Ended follows
 		return
 	}
+	if report.LostResult() && q.isEndlessStep(j) { // a clean-up, which would hold up the others if it were parked
+		r.failure = validText(report.Text)
+		q.place(core.Killed{ID: j.id})
+		return
+	}
 	r.needs = 0
 	if report != nil && report.Kind == envelope.Suspended {
 		q.moveTo(j, noWait) // a child may need the parent's place under a limit
@@ -211,6 +216,10 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 		j.interruptForRestart()
 	} else {
 		q.stalls.endParking(j, o, report)
+		if report != nil && len(report.Failures) > 0 {
+			q.markRetriableSteps(j)
+		}
+		q.refreshAfterFailure(j, o.Build)
 	}
 	q.advance(j)
 	q.unloadIfIdle(j)

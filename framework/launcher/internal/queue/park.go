@@ -38,17 +38,39 @@ type parking struct {
 	Panicked     bool
 	// Difference is nil unless a Skip can let the call go on.
 	Difference *envelope.Waiver
+	Cause      envelope.ParkCause
+	// Crashed says that an attempt has crashed or run out of time, so the next ones share no worker.
+	Crashed bool
 }
 
-// key is the same for the calls that the same programs have parked.
+// key is the same for the calls that the same programs have parked for the same cause. The zero cause
+// sorts last.
 func (p *parking) key(name string) string {
-	return name + "\x00" + strings.Join(slices.Sorted(slices.Values(p.Unable)), " ")
+	return name + "\x00" + string(cmp.Or(p.Cause, "~")) + "\x00" + strings.Join(slices.Sorted(slices.Values(p.Unable)), " ")
 }
 
 func (j *record) isParked() bool { return j.run != nil && j.run.stall != nil }
 
 // parking is for a job that is parked.
 func (j *record) parking() *parking { return j.options.extra.Parked }
+
+// awaitsRetry reports whether a job is parked, and must not run again unless an operator asks for that.
+func (j *record) awaitsRetry() bool {
+	p := j.extras().Parked
+	return p != nil && p.Cause == envelope.ParkedForResult
+}
+
+func (j *record) causeOf(fault *envelope.Report) envelope.ParkCause {
+	switch {
+	case fault.Fault == faultNewInput:
+		return envelope.ParkedForInput
+	case fault.Fault == faultLostResult:
+		return envelope.ParkedForResult
+	case fault.Difference != nil && j.hasOneAuthor() && fault.Program == j.extras().Program:
+		return envelope.ParkedUnstable
+	}
+	return ""
+}
 
 // faultOf returns the report that parks a job, or nil.
 func (j *record) faultOf(report *envelope.Report) *envelope.Report {
@@ -89,10 +111,11 @@ type changedStep struct {
 	error
 	difference string
 	step       *record
+	task       *core.Task
 }
 
 func (j *record) changedTo(key string, t *core.Task) changedStep {
-	return changedStep{reusedChild(key), envelope.StepChange(key, j.name(), NameOf(t), j.input(), inputOf(&t.Task, t.Task.Data)), j}
+	return changedStep{reusedChild(key), envelope.StepChange(key, j.name(), NameOf(t), j.input(), inputOf(&t.Task, t.Task.Data)), j, t}
 }
 
 // park follows the end of an attempt. The caller advances the job.
@@ -109,7 +132,7 @@ func (q *Queue) park(j *record, slave offer.SlaveID, fault *envelope.Report) {
 	}
 	if fault.Fault != envelope.FaultKnown || p.Why == "" {
 		p.Why = envelope.Truncate(fault.Text, maxParkText)
-		p.Difference = fault.Difference
+		p.Difference, p.Cause = fault.Difference, j.causeOf(fault)
 		p.Stack = envelope.Truncate(fault.Stack, maxParkStack)
 		if q.mustNotGrow(j) { // one deploy can park every call
 			p.Stack = ""
@@ -119,6 +142,10 @@ func (q *Queue) park(j *record, slave offer.SlaveID, fault *envelope.Report) {
 	}
 	if fault.Fault == faultCrashed { // another try is costly, and may take a shared worker down
 		j.run.notBefore = p.TryAt
+		p.Crashed = true
+	}
+	if j.awaitsRetry() { // a leader of an earlier release would probe it
+		x.Held = true
 	}
 	q.stalls.join(j)
 	j.run.stall.avoid(slave)
@@ -133,7 +160,7 @@ func (ss *stalls) join(j *record) {
 	}
 	s := ss.ensure(ss.parked, p.key(j.name()), j.name())
 	s.parked++
-	s.why = p.Why
+	s.why, s.cause, s.latest = p.Why, p.Cause, j
 	ss.leave(j)
 	j.run.stall = s
 }
@@ -153,6 +180,7 @@ func (ss *stalls) leave(j *record) {
 func (ss *stalls) unpark(j *record) {
 	ss.leave(j)
 	if x := j.opts().extra; x != nil {
+		x.Held = x.Held && !j.awaitsRetry()
 		x.Parked = nil
 	}
 }
@@ -163,7 +191,10 @@ func (ss *stalls) wakeParked(j *record) {
 }
 
 // retryParked has any program run the job's next attempt, even one that has panicked.
-func (j *record) retryParked() {
+func (ss *stalls) retryParked(j *record) {
+	if j.awaitsRetry() {
+		ss.unpark(j)
+	}
 	if j.isParked() {
 		j.run.woken = true
 		j.parking().TryAt, j.parking().Panicked = 0, false

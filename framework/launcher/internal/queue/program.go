@@ -27,12 +27,16 @@ func (x *index) historySize(j *record) int {
 func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Report) error {
 	before := q.index.historySize(j)
 	foreign := before > 0 && envelope.IsForeign(j.extras().Program, report.Program)
+	q.refreshSteps(j, report, o.Build)
 	err := q.enterSuspension(j, report)
 	step, changed := errors.AsType[changedStep](err)
 	switch fault := (&envelope.Report{Fault: envelope.FaultChanged, Program: report.Program}); {
 	case errors.Is(err, errNoRoom): // its steps may not have been compared yet
 	case changed && (foreign || j.isWorkflow()):
 		fault.Text, fault.Difference = step.difference, envelope.InputWaiver(q.positionOf(step.step))
+		if q.takesNewInput(step.step, step.task) {
+			fault.Fault = faultNewInput
+		}
 		q.park(j, o.Placed.Slave, fault)
 		return nil
 	case err != nil && j.isWorkflow():
@@ -41,6 +45,7 @@ func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Repor
 		err = nil
 	default:
 		q.stalls.endParking(j, o, report)
+		j.endReplay(report)
 	}
 
 	mayRestartSteps := err == nil && len(report.Batch) > 0

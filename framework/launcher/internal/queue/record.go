@@ -162,6 +162,7 @@ type run struct {
 	stall       *stall         // nil unless it is parked
 	missed      *stall         // the last one in which a slave has lacked its function
 	local       *localSteps    // nil until the present attempt reports one
+	refresh     *refresh       // nil unless a replay has reported it during an attempt
 	failure     string         // why the job fails as soon as the placement core has let go of it
 }
 

@@ -92,7 +92,7 @@ func (q *Queue) retry(j *record, allSteps bool) (changed bool, err error) {
 	if err := q.checkRetry(j); err != nil || q.mustEndBeforeRetry(j) != nil {
 		return false, err
 	}
-	j.retryParked()
+	q.stalls.retryParked(j)
 	settled := j.settled()
 	if settled {
 		q.reopen(j, allSteps)
@@ -101,6 +101,7 @@ func (q *Queue) retry(j *record, allSteps bool) (changed bool, err error) {
 		changed = q.retryMembers(j, allSteps)
 	} else {
 		changed = q.markFailedSteps(j, allSteps)
+		changed = q.acceptNewInputs(j) || changed
 	}
 	switch {
 	case settled:
@@ -235,7 +236,7 @@ func (q *Queue) repairAll(a *Admin) *Details {
 func (q *Queue) forgive(backoff string) {
 	for _, j := range slices.Collect(q.index.all.in(1 << backingOff)) {
 		s, err := j.template.shared()
-		if err == nil && (s.Task != nil && s.Task.Backoff == backoff || s.Group != nil && s.Group.Backoff == backoff) {
+		if err == nil && !j.awaitsRetry() && (s.Task != nil && s.Task.Backoff == backoff || s.Group != nil && s.Group.Backoff == backoff) {
 			_, _ = q.retry(j, false) // it cannot fail for an open job
 		}
 	}

@@ -66,7 +66,9 @@ func (p *player) task(id string) core.Task {
 	t := function(id, cmp.Or(p.args["name"], "f"), strings.Repeat(p.args["input"], max(p.number("times"), 1)))
 	t.After, t.Priority = p.list("after"), p.number("priority")
 	t.Task.Resources = resource.Must("cpus:" + cmp.Or(p.args["cpus"], "1"))
-	if p.args["retries"] != "" {
+	if p.args["retries"] == "none" {
+		t.Retry = &core.Retry{}
+	} else if p.args["retries"] != "" {
 		t.Retry = &core.Retry{Failures: p.number("retries"), First: 10 * time.Second}
 	}
 	if p.args["start"] != "" {

@@ -316,6 +316,8 @@ type template struct {
 	stored  bool
 	commit  uint64 // the last commit that it was put in
 	listed  bool   // in templates.unused
+	// neededUntil is the position in the journal up to which a stored record may still name it.
+	neededUntil uint64
 
 	users     [usages]int32 // records
 	footprint int           // what it has added to the account
@@ -387,9 +389,12 @@ func (q *Queue) noteUnused(t *template) {
 }
 
 func (q *Queue) deleteUnusedTemplates() {
-	for _, t := range q.templates.unused {
+	unused := q.templates.unused
+	q.templates.unused = nil
+	for _, t := range unused {
 		t.listed = false
-		if t.refs > 0 {
+		if t.refs > 0 || t.neededUntil > q.journal.written {
+			q.noteUnused(t)
 			continue
 		}
 		if q.templates.byText[t.text] == t {
@@ -401,7 +406,6 @@ func (q *Queue) deleteUnusedTemplates() {
 			q.journal.deletions = append(q.journal.deletions, deletion{key: t.key()})
 		}
 	}
-	q.templates.unused = nil
 }
 
 // shared returns the template's spec, which the caller must not change.

@@ -11,12 +11,15 @@ import (
 )
 
 // A call is stalled while no deployed program can run it: it is parked (park.go), or its function has no
-// worker (no_worker.go). Nothing tells a launcher of a deploy, so it sends one stalled call at a time as
-// a probe, and wakes the others when that gets through. The cost does not depend on their number.
+// worker (no_worker.go). Nothing tells a launcher of a deploy, so it sends a few stalled calls at a time
+// as probes, and wakes the others when one gets through.
 
 const (
 	firstProbe = time.Second
 	probeEvery = 5 * time.Second
+	// Each parked call is probed within probeRounds, as long as that takes at most maxProbes at a time.
+	probeRounds = 12
+	maxProbes   = 16
 	// maxAvoided bounds the slaves that a stall remembers.
 	maxAvoided = 64
 )
@@ -30,8 +33,10 @@ type stall struct {
 	probeAt int64
 	probe   *record // the last one; may be nil
 
-	parked int    // calls, including those that are woken and have not got through
-	why    string // of the latest that was parked
+	parked int     // calls, including those that are woken and have not got through
+	latest *record // that was parked
+	why    string  // of that one
+	cause  envelope.ParkCause
 
 	closed map[uint64]bool // without a worker: the shapes whose calls are held without an attempt
 }
@@ -110,7 +115,18 @@ func (ss *stalls) sendProbes() {
 		ss.due.Set(s)
 		if s.parked == 0 {
 			ss.probeForWorker(s)
-		} else if s.held.len() > 0 && s.held.first().run.notBefore <= ss.now {
+		} else if s.cause != envelope.ParkedForResult {
+			ss.probeParked(s)
+		}
+	}
+}
+
+// probeParked sends at least one call that is due, since the earlier probes may wait for a long time.
+func (ss *stalls) probeParked(s *stall) {
+	share := (s.parked + probeRounds - 1) / probeRounds
+	inFlight := s.parked - s.held.len()
+	for range max(min(share, maxProbes-inFlight), 1) {
+		if s.held.len() > 0 && s.held.first().run.notBefore <= ss.now {
 			ss.wakeParked(s.held.pop())
 		}
 	}
@@ -143,6 +159,7 @@ func (q *Queue) stallAttempt(j *record, o *core.Outcome, report *envelope.Report
 		q.missWorker(j, o.Placed.Slave)
 	} else {
 		q.park(j, o.Placed.Slave, fault)
+		q.refreshAfterFailure(j, o.Build)
 	}
 	q.advance(j)
 	q.unloadIfIdle(j)
@@ -171,14 +188,30 @@ type StalledFunction struct {
 	Name, Why string
 	Calls     int
 	Schedule  string // without a worker: a periodic that keeps adding calls, or ""
+	// Cause is that of the parked call whose fault is Why. ID is empty unless a retry must name that call.
+	Cause envelope.ParkCause
+	ID    string
 }
 
 func (Stalled) effect() {}
 
+// retryID returns the StalledFunction.ID of parked calls. Filters select no steps.
+func (s *stall) retryID() string {
+	j := s.latest
+	if s.held.len() > 0 {
+		j = s.held.first()
+	}
+	if s.cause == envelope.ParkedForResult || s.cause == envelope.ParkedForInput && j.hasParent() {
+		return j.id
+	}
+	return ""
+}
+
 func (ss *stalls) list(schedules *schedules) (now Stalled) {
 	for _, s := range ss.parked.Values() {
 		if n := len(now.Parked); n == 0 || now.Parked[n-1].Name != s.name {
-			now.Parked = append(now.Parked, StalledFunction{Name: s.name, Why: s.why, Calls: ss.parkedCalls(s.name)})
+			now.Parked = append(now.Parked, StalledFunction{Name: s.name, Why: s.why, Calls: ss.parkedCalls(s.name),
+				Cause: s.cause, ID: s.retryID()})
 		}
 	}
 	for _, s := range ss.noWorker.Values() {

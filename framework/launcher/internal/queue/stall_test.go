@@ -70,7 +70,7 @@ func TestPark_ChangedStep(t *testing.T) {
 	p := newPlayer(t)
 	p.run(oldHistory + changeInput + "new\ntakeover")
 	require.Equal(t, "a: backing_off parked\na:pay: succeeded\n", p.run("reasons"))
-	require.Equal(t, []StalledFunction{{"f", `step "pay" was stored with another input, which differs at ".N"`, 1, ""}}, p.q.stalls.list(&p.q.schedules).Parked)
+	require.Equal(t, []StalledFunction{{Name: "f", Why: `step "pay" was stored with another input, which differs at ".N"`, Calls: 1}}, p.q.stalls.list(&p.q.schedules).Parked)
 	p.run("pass for=5s")
 	require.Equal(t, "old", p.given("a.4").Program, "an attempt that parks writes nothing")
 	require.Contains(t, p.run("finish a.4\nlookup a"), "succeeded")
@@ -121,9 +121,9 @@ func TestPark_OneProbeWakesAll(t *testing.T) {
 	p.run("start")
 	p.submitMany(100)
 	p.answerAll(1, "park program=new")
-	require.Equal(t, 12, p.answerAll(60, "park program=new"))
+	require.Equal(t, 12*9, p.answerAll(60, "park program=new"))
 	require.Equal(t, 100, p.q.Stats(p.now).Names[0].Parked)
-	require.Less(t, p.answerAll(10, "park program=newer"), 105, "a build that is no better gets each call once")
+	require.Less(t, p.answerAll(10, "park program=newer"), 100+3*9, "a build that is no better gets each call once")
 	require.Equal(t, 100, p.answerAll(5, "finish"))
 }
 

@@ -26,7 +26,7 @@ func TestStats_FollowJobs(t *testing.T) {
 	require.Equal(t, []StateCount{{job.Scheduled, 0}, {job.Blocked, 0}, {job.Waiting, 1}, {job.Running, 1}, {job.BackingOff, 0}, {job.Suspended, 1}}, s.Open)
 	require.Equal(t, []uint64{4, 1, 0, 1}, []uint64{s.Submitted, s.Succeeded, s.Failed, s.Retries}, "a sleep is no retry")
 	require.Equal(t, 30.0, s.Run.Seconds)
-	require.Equal(t, 20.0, s.Wait.Seconds, "a delay and a backoff are no wait")
+	require.InDelta(t, 19.5, s.Wait.Seconds, 0.5, "a delay and a backoff with its jitter are no wait")
 	ages := []time.Duration{40 * time.Second, 40 * time.Second}
 	require.Equal(t, ages, []time.Duration{s.OldestWaiting, s.OldestRunning})
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
 )
 
 // A retry of a workflow runs no step by itself. It marks the failed steps that the workflow has not
@@ -78,6 +79,12 @@ func (x *index) failedStepsOf(j *record, past []attempt) *failedSteps {
 	return s
 }
 
+func (q *Queue) editFailedSteps(j *record) *failedSteps {
+	s := q.index.failedStepsOf(j, j.history().past)
+	j.editExtra().FailedSteps = s
+	return s
+}
+
 // keptSteps returns the IDs of the failed steps that a retry would leave as they are.
 func (q *Queue) keptSteps(j *record) (ids []string) {
 	if !q.index.hasFailedSteps(j) || j.run == nil || j.state == succeeded || j.unwinding() {
@@ -128,8 +135,7 @@ func (q *Queue) markFailedSteps(j *record, all bool) bool {
 	if !q.index.hasFailedSteps(j) {
 		return false
 	}
-	s := q.index.failedStepsOf(j, j.history().past)
-	j.editExtra().FailedSteps = s
+	s := q.editFailedSteps(j)
 	q.index.eachFailedStep(j, func(i int, step *record) {
 		if (all || !s.Handled.Has(i)) && q.checkRetry(step) == nil {
 			q.reopenHandled(j, i)
@@ -147,6 +153,30 @@ func (q *Queue) markFailedSteps(j *record, all bool) bool {
 	j.interruptForRestart()
 	q.write(j)
 	return true
+}
+
+// isRetriable reports whether a function's failed child restarts if the function passes its error on.
+// Otherwise a workflow's step that leaves its work to a child would fail at the child's first failure.
+func (q *Queue) isRetriable(parent *record, position int, child *record) bool {
+	if child.state != failed || !q.isEndlessStep(parent) {
+		return false
+	}
+	s, e := parent.extras().FailedSteps, child.run.decisive()
+	handled := s != nil && s.Handled.Has(position)
+	hasOwnRules := child.isWorkflow() || child.unwinding() || q.index.hasFailedSteps(child) || q.atMostOnce(child)
+	final := child.extras().Expired || e.State == offer.Error.String() || !envelope.ParseReport(e.Data).Curable()
+	return !handled && !hasOwnRules && !final
+}
+
+// markRetriableSteps follows an attempt that has passed on the error of such a child.
+func (q *Queue) markRetriableSteps(j *record) {
+	q.index.eachFailedStep(j, func(i int, child *record) {
+		if q.isRetriable(j, i, child) {
+			s := q.editFailedSteps(j)
+			s.Restart.Add(i)
+			s.All, s.StaleAttempt = false, j.run.attempts
+		}
+	})
 }
 
 // reopenHandled precedes a retry of a step. If the workflow has handled its failure, it may now go
@@ -223,8 +253,19 @@ func (q *Queue) restartStep(parent *record, position int, it *item) {
 // redefine gives a settled step a new input and new options. It keeps its labels, by which it is
 // indexed, and what an operator's Update has set.
 func (q *Queue) redefine(step *record, it *item) {
+	next := q.replaceTask(step, it).opts()
+	o := step.options
+	o.limit = next.limit
+	o.headers = next.headers
+	o.start = next.start
+	step.editExtra().Deadline = it.Task.Deadline
+}
+
+// replaceTask gives a step that is not charged another template and input, and returns the record that
+// has them from the item. The caller counts the step again.
+func (q *Queue) replaceTask(step *record, it *item) *record {
 	next := q.newRecord(it)
-	q.setFootprint(step, uncounted, amounts{}) // the retry counts it again
+	q.setFootprint(step, uncounted, amounts{})
 	next.template.refs++
 	step.template.refs--
 	q.noteUnused(step.template)
@@ -233,14 +274,11 @@ func (q *Queue) redefine(step *record, it *item) {
 	step.data, step.storedHead = next.data, 0
 	q.setWeight(step, step.hotBytes())
 
-	o := step.options
-	o.limit = next.opts().limit
-	o.headers = next.opts().headers
-	o.start = next.opts().start
-	o.digest, o.alike = digestOf(it.Task), nil
-
+	if o, digest := step.options, digestOf(it.Task); o.digest != digest {
+		o.digest, o.alike = digest, nil
+	}
 	x := step.editExtra()
-	x.Deadline = next.extras().Deadline
 	x.Files = next.extras().Files
 	x.Newer = next.extras().Newer
+	return next
 }

@@ -84,7 +84,7 @@ func whyNoMemory(q *Queue, j *record) string {
 }
 
 func whyParked(_ *Queue, j *record) string {
-	return "is parked until another build can continue it: " + j.parking().Why
+	return j.parking().Cause.Why() + ": " + j.parking().Why
 }
 
 func whySuspended(q *Queue, j *record) string {

@@ -75,9 +75,7 @@ func (q *Queue) skip(j *record, age time.Duration) error {
 		j.editWaiver().Merge(p.Difference)
 		q.stalls.unpark(j)
 	} else {
-		s := q.index.failedStepsOf(j, j.run.past)
-		j.editExtra().FailedSteps = s
-		j.interruptWait(s)
+		j.interruptWait(q.editFailedSteps(j))
 	}
 	j.run.suspended, j.run.notBefore = false, 0
 	q.write(j)

@@ -17,6 +17,9 @@ import (
 const (
 	// faultCrashed is the fault of an attempt that has crashed or run out of time, or could not start.
 	faultCrashed = "crashed"
+	// faultNewInput and faultLostResult stand for envelope.ParkedForInput and ParkedForResult.
+	faultNewInput   = "new_input"
+	faultLostResult = "lost_result"
 	// maxHinted bounds the functions that one leader advises to become workflows.
 	maxHinted = 100
 )
@@ -43,6 +46,13 @@ func (j *record) markWorkflow() error {
 // workflowFault returns the report that parks a workflow or its step after an attempt, or nil.
 func (q *Queue) workflowFault(j *record, o *core.Outcome, report *envelope.Report) *envelope.Report {
 	st := &o.Status
+	if report.LostResult() && j.isStep() && q.isEndlessStep(j) {
+		return &envelope.Report{Fault: faultLostResult, Text: report.Text, Program: report.Program}
+	}
+	if st.State == offer.Finished && j.isReplay() && q.index.openChildren(j) > 0 {
+		return &envelope.Report{Fault: envelope.FaultChanged, Text: "the code no longer reaches a step that keeps failing; cancel that step"}
+	}
+
 	crashedAgain := j.isParked() && taskend.Of(st) == taskend.Failed && (report == nil || report.Kind == envelope.Running)
 	counted := o.Kind == core.Ended || o.Failures > j.run.failures // the crash of a shared worker is not
 	failed := st.State != offer.Finished && counted || crashedAgain
@@ -66,12 +76,33 @@ func (q *Queue) workflowFault(j *record, o *core.Outcome, report *envelope.Repor
 	return fault
 }
 
-// retryWithoutEnd gives a new step or clean-up of a workflow its default policy.
+// isEndlessStep reports whether a job is a workflow's step or clean-up that is retried without end.
+func (q *Queue) isEndlessStep(j *record) bool {
+	return q.jobs.parentOf(j).isWorkflow() && !j.isWorkflow() && q.retriesWithoutEnd(j)
+}
+
+// retryWithoutEnd gives a new step or clean-up of a workflow its default policy. A Retry that sets only
+// delays leaves the number of retries as it would be.
 func (q *Queue) retryWithoutEnd(parent *record, c envelope.Child, t *core.Task) {
-	hasPolicy := t.Retry != nil || q.cfg.Core.Retry != core.Retry{}
-	if parent.isWorkflow() && !c.Workflow && !hasPolicy {
-		t.Retry = &core.Retry{Failures: core.Forever}
+	if !parent.isWorkflow() || c.Workflow {
+		return
 	}
+	policy := q.cfg.Core.Retry
+	endless := hasOnlyDelays(policy)
+	if endless {
+		policy.Failures = core.Forever
+	}
+
+	switch {
+	case t.Retry == nil && endless:
+		t.Retry = &policy
+	case t.Retry != nil && *t.Retry != (core.Retry{}) && hasOnlyDelays(*t.Retry):
+		t.Retry.Failures = policy.Failures
+	}
+}
+
+func hasOnlyDelays(r core.Retry) bool {
+	return r == core.Retry{First: r.First, Factor: r.Factor, Max: r.Max}
 }
 
 // hintAtWorkflow follows the storing of a clean-up.

@@ -168,18 +168,18 @@ func TestWorkflow_StepsAreRetriedWithoutEnd(t *testing.T) {
 	p.run(begin)
 	require.Greater(t, p.answerAll(60, "fail error=bug"), 10)
 	p.run("takeover")
-	require.Equal(t, []FailedCalls{{Name: "step", ID: "a:x", Error: "bug", Count: 1, Since: p.start}}, p.q.stuck.retryingSteps())
+	require.Equal(t, []FailedCalls{{Name: "step", ID: "a:x", Workflow: "a", Error: "bug", Count: 1, Since: p.start}}, p.q.stuck.retryingSteps())
 	require.True(t, p.q.jobs["a:x"].stuck)
 
 	p.run("retry a:x")
 	require.Contains(t, p.run(fmt.Sprint("fail permanent=1 ", p.runningIDs()[0])), "x:TASK_FAILED")
 	require.Empty(t, p.q.stuck.retryingSteps())
 
-	for _, other := range []string{strings.TrimSuffix(begin, "workflow=1"), begin + " retries=0"} {
+	for _, other := range []string{strings.TrimSuffix(begin, "workflow=1"), begin + " retries=none"} {
 		require.Contains(t, newPlayer(t).run(other+"\nfail a:x"), "x:TASK_FAILED", other)
 	}
 	p = newPlayer(t)
-	p.cfg.Core.Retry = core.Retry{First: time.Minute}
+	p.cfg.Core.Retry = core.Retry{Losses: 3}
 	require.Contains(t, p.run(begin+"\nfail a:x"), "x:TASK_FAILED", "the launcher has a policy")
 }
 
