@@ -39,10 +39,13 @@ type deployment struct {
 	world              *sim.World
 	oldBuild, newBuild *sim.Build
 	client             *workflows.Program
-	workers            []int // the slaves' numbers; empty while they are scaled to zero
+	env                workflows.Environment // compile fills in what is missing
+	workers            []int                 // the slaves' numbers; empty while they are scaled to zero
 
 	calls   []string
 	ledger  workflows.Ledger
+	applied map[string]int   // how often each effect was entered
+	crashed bool             // the function that is running has ended its process
 	down    map[string]bool  // the IDs of the statements whose steps fail
 	attempt envelope.Attempt // of the function that is running
 	// diverged has the calls that met a breaking edit beyond their history. They have run the new code,
@@ -64,11 +67,14 @@ func newSite(t *testing.T, s story) *deployment {
 	taker := &worldTaker{T: t}
 	cluster := frameworktest.New(taker, frameworktest.Config{Seed: s.seed, Slaves: 1, Faults: frameworktest.Calm, Keep: -1,
 		Resources: resource.Must("cpus:2;mem:1024"),
-		Runs: func(random *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
+		Runs: func(random *rand.Rand, t *offer.Task) (time.Duration, offer.Exit) {
+			if strings.HasPrefix(t.Name, workflows.SlowPrefix) {
+				return workflows.SlowTime, offer.Exit{}
+			}
 			return time.Duration(10+random.IntN(300)) * time.Millisecond, offer.Exit{}
 		}})
 	d := &deployment{fleet: &fleet{Cluster: cluster, t: t}, story: s, world: taker.world,
-		ledger: workflows.Ledger{}, down: map[string]bool{}, diverged: map[string]workflows.Edit{}}
+		ledger: workflows.Ledger{}, applied: map[string]int{}, down: map[string]bool{}, diverged: map[string]workflows.Edit{}}
 	d.world.Install(0, &sim.Build{})
 	return d
 }
@@ -94,8 +100,12 @@ func newDeployment(t *testing.T, s story) *deployment {
 }
 
 func (d *deployment) compile(code workflows.Code, digest string) (*workflows.Program, *sim.Build) {
-	p := workflows.Compile(code, workflows.Environment{Apply: d.apply, Nap: 20 * time.Second,
-		Reach: func(call string, i int) { d.noteDivergence(call, code.Statements[i:]) }})
+	env := d.env
+	if env.Apply == nil {
+		env.Apply, env.Nap = d.apply, 20*time.Second
+	}
+	env.Reach = func(call string, i int) { d.noteDivergence(call, code.Statements[i:]) }
+	p := workflows.Compile(code, env)
 	runners := map[string]inlinecall.Runner{code.Name: runnerOf(d.t, p.Workflow), warmcall.Worker: nil}
 	for name, f := range p.Steps {
 		runners[name] = runnerOf(d.t, f)
@@ -109,13 +119,21 @@ func (d *deployment) compile(code workflows.Code, digest string) (*workflows.Pro
 func (d *deployment) build(digest string, runners map[string]inlinecall.Runner) *sim.Build {
 	run := func(t *offer.Task) ([]byte, bool) {
 		given, input := envelope.Split(t.Data)
+		function := []byte(t.Function)
+		if t.Function == "" {
+			function, input = warmcall.Split(input)
+		}
 		var err error
 		d.attempt, err = envelope.ParseAttempt(given)
 		require.NoError(d.t, err)
-		st := runners[t.Function](inlinecall.WithProgram(d.t.Context(), digest), t.ID, given, input)
+		st := runners[string(function)](inlinecall.WithProgram(d.t.Context(), digest), t.ID, given, input)
 		return st.Data, st.State == offer.Finished
 	}
-	return &sim.Build{Digest: digest + envelope.BuildSuffix, Functions: slices.Sorted(maps.Keys(runners)), Results: run}
+	crashed := func() bool {
+		defer func() { d.crashed = false }()
+		return d.crashed
+	}
+	return &sim.Build{Digest: digest + envelope.BuildSuffix, Functions: slices.Sorted(maps.Keys(runners)), Results: run, Crashed: crashed}
 }
 
 func runnerOf[In, Out any](t *testing.T, f *task.Function[In, Out]) inlinecall.Runner {
@@ -132,6 +150,7 @@ func (d *deployment) apply(id string) error {
 		return errOutage
 	}
 	d.ledger[id] = true
+	d.applied[id]++
 	return nil
 }
 

@@ -144,6 +144,10 @@ func (x *executor) launch(task *offer.Task) {
 	w.after(runs, func() {
 		if !t.ended && x.c.running {
 			t.data, exit = w.result(x.c, task, exit)
+			if b := x.c.build; b != nil && b.Crashed != nil && b.Crashed() {
+				x.s.runtime.exit(x.s, x.c, offer.Exit{Code: 2})
+				return
+			}
 		}
 		state := offer.Finished
 		if !exit.Success() {

@@ -14,6 +14,8 @@ type Build struct {
 	Functions []string // sorted
 	// Results takes the place of Config.Results.
 	Results func(task *offer.Task) (data []byte, succeeds bool)
+	// Crashed follows Results for a task of an executor, and reports whether the task has crashed that. It may be nil.
+	Crashed func() bool
 }
 
 // Install gives the i-th slave another build. Call it while the slave's process is down.

@@ -46,6 +46,9 @@ type Statement struct {
 	ID   string
 	Kind Kind
 	Edit Edit
+	// Cured says that the code has the correction of the Defect.
+	Defect Defect
+	Cured  bool
 }
 
 // HasStep reports whether the statement starts a child, which has the statement's ID.
@@ -99,7 +102,7 @@ func (c Code) Without(i int) Code {
 func (c Code) String() string {
 	var parts []string
 	for _, s := range c.Statements {
-		parts = append(parts, strings.TrimSpace(fmt.Sprint(s.ID, " ", s.Kind, " ", s.Edit)))
+		parts = append(parts, strings.TrimSpace(fmt.Sprint(s.ID, " ", s.Kind, " ", s.Edit, s.Defect)))
 	}
 	return c.Name + "{" + strings.Join(parts, "; ") + "}"
 }

@@ -19,6 +19,14 @@ type Environment struct {
 	// Nap is the length of sleeps and timers.
 	Nap  time.Duration
 	Warm bool
+	// Deadline is that of the workflow. Defaults to none.
+	Deadline time.Duration
+	// Define makes the workflow's function. Defaults to task.Func.
+	Define func(name string, f func(context.Context, int) (Result, error)) *task.Function[int, Result]
+	// Options changes those of a statement's step. It may be nil.
+	Options func(Statement, *task.Options)
+	// Crash ends the process. Only the defect CrashesWorker needs it.
+	Crash func()
 }
 
 // Input is that of a step or a clean-up.
@@ -46,8 +54,18 @@ type Program struct {
 // Compile makes a program of code.
 func Compile(code Code, env Environment) *Program {
 	p := &Program{code: code, env: env, Steps: map[string]*task.Function[Input, string]{}}
-	p.Workflow = task.Func(code.Name, p.run).With(p.options(Statement{}))
+	if env.Define == nil {
+		env.Define = task.Func[int, Result]
+	}
+	options := p.options(Statement{})
+	options.Deadline = env.Deadline
+	p.Workflow = env.Define(code.Name, p.run).With(options)
+
 	for _, s := range code.Statements {
+		if s.Defect != "" {
+			p.compileDefective(s)
+			continue
+		}
 		if s.Edit == ChangeInput {
 			apply := func(ctx context.Context, amount int) (string, error) { return p.apply(ctx, Input{Amount: amount}) }
 			p.Retyped = task.Func(s.function(), apply).With(p.options(s))
@@ -63,6 +81,12 @@ func (p *Program) options(s Statement) task.Options {
 	if s.Edit == ChangeOptions {
 		o.Timeout = time.Hour
 	}
+	if s.suffers(ShortTimeout) {
+		o.Timeout = SlowTime / 10
+	}
+	if p.env.Options != nil && s.ID != "" {
+		p.env.Options(s, &o)
+	}
 	return o
 }
 
@@ -70,15 +94,20 @@ func (s Statement) function() string {
 	if s.Edit == RenameFunction {
 		return "renamed-" + s.ID
 	}
+	if s.Defect == ShortTimeout {
+		return SlowPrefix + s.ID
+	}
 	return "do-" + s.ID
 }
 
 func (s Statement) input() Input {
 	in := Input{Amount: originalAmount}
-	switch s.Edit {
-	case ChangeConstant:
+	switch {
+	case s.Edit == ChangeConstant:
 		in.Amount++
-	case AddField:
+	case s.suffers(WrongInput):
+		in.Amount = -1
+	case s.Edit == AddField, s.Defect == MissingField && s.Cured:
 		in.Note = "new"
 	}
 	return in
@@ -135,6 +164,9 @@ func (p *Program) run(ctx context.Context, _ int) (_ Result, err error) {
 }
 
 func (p *Program) execute(ctx context.Context, s Statement, result Result) (err error) {
+	if s.suffers(CrashesWorker) {
+		p.env.Crash()
+	}
 	switch s.Edit {
 	case Panic:
 		panic("a bug of the new build")
