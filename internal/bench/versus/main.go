@@ -4,6 +4,9 @@
 //
 //	go -C internal/bench/versus run .
 //
+// With -workflows it compares the steps of workflows on that node, scheduled and local, with those of
+// DBOS on PostgreSQL: their rates, and their processor time over all processes.
+//
 // It starts Debian's PostgreSQL and Redis on Unix sockets, which are faster than loopback, with their data
 // beside that of Meros. Every system flushes a job to the disk before it confirms the submission. A round
 // lasts from the first submission until the system reports that the last job has ended.
@@ -68,23 +71,27 @@ var systems = []struct {
 
 type options struct {
 	jobs, callers, rounds, probes int
-	backlogMB                     int
+	backlogMB, steps              int
 	only, load, profile           string
-	keep                          bool
+	keep, workflows               bool
 }
 
+var functions = task.Funcs(work, clock, increment, scheduledChain, localChain)
+
 func main() {
-	slave.Supervise(task.Funcs(work, clock))
+	slave.Supervise(functions)
 	var o options
 	flag.IntVar(&o.jobs, "jobs", 30_000, "jobs without input in a round; the other loads have a part of that")
 	flag.IntVar(&o.probes, "probes", 100, "jobs that run one at a time, for the latency")
 	flag.IntVar(&o.callers, "callers", 500, "goroutines that submit single jobs")
 	flag.IntVar(&o.rounds, "rounds", 3, "rounds; the figures are medians")
 	flag.IntVar(&o.backlogMB, "backlog", 1000, "MB of jobs of 10 kB that wait in a paused queue and are then drained; 0 skips that")
-	flag.StringVar(&o.only, "only", "", "run only this system: meros, river or asynq")
-	flag.StringVar(&o.load, "load", "", "run only this load, such as 10kb or backlog")
+	flag.StringVar(&o.only, "only", "", "run only this system: meros, river or asynq; with -workflows, dbos, scheduled or local")
+	flag.StringVar(&o.load, "load", "", "run only this load, such as 10kb or backlog; with -workflows, such as 20x16")
 	flag.StringVar(&o.profile, "cpuprofile", "", "write a profile of this process to this file")
 	flag.BoolVar(&o.keep, "keep", false, "have every system keep all ended jobs for the whole run, to compare their memory")
+	flag.BoolVar(&o.workflows, "workflows", false, "compare workflows with those of DBOS, instead of jobs")
+	flag.IntVar(&o.steps, "steps", 6400, "steps of workflows in a round; a lone workflow has a quarter of that")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -116,7 +123,27 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		}
 		defer pprof.StopCPUProfile()
 	}
+
+	compare, allowed := o.compareJobs, "meros, river or asynq"
+	if o.workflows {
+		compare, allowed = o.compareWorkflows, "dbos, scheduled or local, and a -load of 3x64, 20x16, 200x16 or 200x1"
+	}
 	var figures []string
+	err = compare(ctx, dir, func(figure string) {
+		figures = append(figures, figure)
+		fmt.Fprintln(progress, "jobs/versus:", figure)
+	})
+	if err != nil {
+		return err
+	}
+	if len(figures) == 0 {
+		return fmt.Errorf("-only is %q and -load is %q (allowed: %s)", o.only, o.load, allowed)
+	}
+	fmt.Fprintln(out, "jobs/versus", strings.Join(figures, " "))
+	return nil
+}
+
+func (o options) compareJobs(ctx context.Context, dir string, report func(figure string)) error {
 	for _, s := range systems {
 		if o.only != "" && o.only != s.name {
 			continue
@@ -125,20 +152,12 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("start %s: %w", s.name, err)
 		}
-		err = o.measure(ctx, &driver{system: running}, s.batches, func(figure string) {
-			figure = s.name + "_" + figure
-			figures = append(figures, figure)
-			fmt.Fprintln(progress, "jobs/versus:", figure)
-		})
+		err = o.measure(ctx, &driver{system: running}, s.batches, func(figure string) { report(s.name + "_" + figure) })
 		running.close()
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
-	if len(figures) == 0 {
-		return fmt.Errorf("-only is %q (allowed: meros, river or asynq)", o.only)
-	}
-	fmt.Fprintln(out, "jobs/versus", strings.Join(figures, " "))
 	return nil
 }
 

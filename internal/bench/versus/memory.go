@@ -40,13 +40,18 @@ func (w *memoryWatch) stop() float64 {
 	return w.peak
 }
 
-func memoryInUse() float64 {
+// ownProcesses returns this process and its descendants.
+func ownProcesses() []process.ID {
 	self, err := process.Identify(os.Getpid())
 	if err != nil {
-		return 0
+		return nil
 	}
+	return append(process.Processes().Descendants(self), self)
+}
+
+func memoryInUse() float64 {
 	var private, shared float64
-	for _, id := range append(process.Processes().Descendants(self), self) {
+	for _, id := range ownProcesses() {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", id.PID)) // it may have ended
 		private += statusBytes(status, "RssAnon:")
 		shared = max(shared, statusBytes(status, "RssShmem:")) // PostgreSQL's processes map the same

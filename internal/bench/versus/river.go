@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -29,22 +26,10 @@ type riverSystem struct {
 	failed     atomic.Int64
 }
 
-// startRiver leaves fsync and synchronous_commit on, and gives PostgreSQL enough memory and WAL for a
-// whole run. The client has the workers and the short delays of River's own benchmark.
+// startRiver gives the client the workers and the short delays of River's own benchmark.
 func startRiver(ctx context.Context, dir string, keep bool) (_ system, err error) {
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin") // the pattern is valid
-	if len(found) == 0 {
-		return nil, errors.New("found no PostgreSQL; install Debian's package postgresql")
-	}
-	bin, data := found[len(found)-1], filepath.Join(dir, "postgresql")
-	if err := makeDataDir(data); err != nil {
-		return nil, err
-	}
-	if output, err := command(data, bin+"/initdb", "-D", data, "-U", "bench", "-A", "trust", "--no-sync", "--no-locale").CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("initdb: %w: %s", err, output)
-	}
-	s := &riverSystem{keep: keep, stopServer: func() {}}
-	if s.pool, err = pgxpool.New(ctx, "postgres://bench@/postgres?port=5432&pool_max_conns=50&host="+url.QueryEscape(data)); err != nil {
+	s := &riverSystem{keep: keep}
+	if s.pool, s.stopServer, err = startPostgres(ctx, dir); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -52,12 +37,6 @@ func startRiver(ctx context.Context, dir string, keep bool) (_ system, err error
 			s.close()
 		}
 	}()
-	stop, err := serve(ctx, command(data, bin+"/postgres", "-D", data, "-h", "", "-p", "5432", "-k", data,
-		"-c", "shared_buffers=512MB", "-c", "max_wal_size=4GB", "-c", "random_page_cost=1.1"), func() error { return s.pool.Ping(ctx) })
-	if err != nil {
-		return nil, err
-	}
-	s.stopServer = stop
 	driver, quiet := riverpgxv5.New(s.pool), slog.New(slog.DiscardHandler)
 	migrator, err := rivermigrate.New(driver, &rivermigrate.Config{Logger: quiet})
 	if err != nil {
@@ -140,6 +119,5 @@ func (s *riverSystem) close() {
 	if s.client != nil {
 		_ = s.client.Stop(context.Background()) // it fails only with its context
 	}
-	s.pool.Close()
 	s.stopServer()
 }
