@@ -129,7 +129,18 @@ func (s *store) Size(ctx context.Context, key string) (int64, error) {
 		return 0, err
 	}
 	info, err := client.StatObject(ctx, s.bucket, s.prefix+key, minio.StatObjectOptions{})
+	if minio.ToErrorResponse(err).StatusCode == http.StatusForbidden && s.isUnlisted(ctx, key) {
+		return 0, fmt.Errorf("%w: %v", fs.ErrNotExist, err)
+	}
 	return info.Size, translate(err)
+}
+
+// isUnlisted reports whether a listing works and lacks the key. Amazon answers 403 for a missing
+// object to keys that may list only a prefix of the bucket.
+func (s *store) isUnlisted(ctx context.Context, key string) bool {
+	listed := false
+	err := s.List(ctx, key, func(found string, _ int64) { listed = listed || found == key })
+	return err == nil && !listed
 }
 
 func (s *store) Delete(ctx context.Context, key string) error {

@@ -2,8 +2,10 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"strings"
 	"testing"
@@ -176,5 +178,25 @@ func TestDelete_MissingKey(t *testing.T) {
 		}}
 		err := m.open(t, Config{}).Delete(t.Context(), "k")
 		assert.Equal(t, succeeds, err == nil, "%s: %v", code, err)
+	}
+}
+
+func TestSize_ForbiddenIsMissingOnlyIfAListingSaysSo(t *testing.T) {
+	for listing, missing := range map[string]bool{
+		"<ListBucketResult/>": true,
+		"<ListBucketResult><Contents><Key>k2</Key></Contents></ListBucketResult>": true,
+		"<ListBucketResult><Contents><Key>k</Key></Contents></ListBucketResult>":  false,
+		"": false, // it is forbidden too
+	} {
+		m := mock{intercept: func(w http.ResponseWriter, r *http.Request) bool {
+			if r.Method == http.MethodHead || listing == "" {
+				return refuse(w, http.StatusForbidden, "AccessDenied")
+			}
+			fmt.Fprint(w, listing)
+			return true
+		}}
+		_, err := m.open(t, Config{Region: "r"}).Size(t.Context(), "k")
+		require.Error(t, err)
+		require.Equal(t, missing, errors.Is(err, fs.ErrNotExist), listing)
 	}
 }
