@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/shareddir"
 )
 
 // Config is the configuration of the fetcher. The zero value fetches over http and https, without a cache.
@@ -78,7 +80,9 @@ func (c Config) Validate() error {
 		return bad("Cache", "is %q (allowed: the absolute path of a directory)", c.Cache)
 	}
 	for i, f := range c.Files {
-		if st, err := os.Stat(f); !filepath.IsAbs(f) || err != nil || !st.IsDir() {
+		st, err := shareddir.Glance(f)
+		mayBeDir := shareddir.IsSilent(err) || err == nil && st.IsDir()
+		if !filepath.IsAbs(f) || !mayBeDir {
 			return bad(fmt.Sprintf("Files[%d]", i), "is %q (allowed: the absolute path of an existing directory)", f)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -54,7 +55,7 @@ func (s *Store) get(ctx context.Context, container string, image offer.Image) (*
 		return nil, err
 	}
 	r := &request{container: container, text: image.Reference, ref: ref, policy: cmp.Or(image.Pull, s.cfg.Pull)}
-	if s.consultCache(r) {
+	if s.consultCache(ctx, r) {
 		return r.cached, nil
 	}
 	if r.policy == offer.PullNever {
@@ -81,8 +82,13 @@ func (s *Store) get(ctx context.Context, container string, image offer.Image) (*
 }
 
 // consultCache fills in what the store has for a request, and reports whether that needs no lookup.
-func (s *Store) consultCache(r *request) bool {
-	r.name = resolution{Reference: r.ref.canonical() + " " + s.cfg.platform(), Source: r.ref.fingerprint()}
+func (s *Store) consultCache(ctx context.Context, r *request) bool {
+	var source string // empty leaves a directory that does not answer to the puller, which can be killed
+	if ref := r.ref; ref.folder != "" {
+		source, _ = shareddir.Do(ctx, ref.folder, func(context.Context) (string, error) { return ref.fingerprint(), nil })
+	}
+
+	r.name = resolution{Reference: r.ref.canonical() + " " + s.cfg.platform(), Source: source}
 	r.last = resolution{}
 	if s.read(s.resolutionPath(r.name.Reference), &r.last) != nil && r.ref.pinned() {
 		r.last.Digest = r.ref.tag
@@ -97,7 +103,7 @@ func (s *Store) consultCache(r *request) bool {
 
 // lookUp asks an image's mirrors and its registry in turn. Only the registry's refusal is final.
 func (s *Store) lookUp(ctx context.Context, r *request) (*Unpacked, error) {
-	if s.consultCache(r) { // the previous lookup has pulled it
+	if s.consultCache(ctx, r) { // the previous lookup has pulled it
 		return r.cached, nil
 	}
 	var mirrorErrors strings.Builder
@@ -195,9 +201,6 @@ const timestampGranularity = 2 * time.Second
 // fingerprint returns a value that changes whenever a local image does, or "" if there is none. It
 // saves starting a puller, and parses nothing of the image.
 func (r *reference) fingerprint() string {
-	if r.folder == "" {
-		return ""
-	}
 	file := *r
 	if !r.archive {
 		file.path += "/" + indexFile

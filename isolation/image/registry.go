@@ -56,6 +56,9 @@ func (d *outageDetector) RoundTrip(req *http.Request) (*http.Response, error) {
 	if d.hasFallback && errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, errors.New(err.Error())
 	}
+	if err == nil { // also a manifest or a token may stall
+		resp.Body = watchedBody{resp.Body, registryStall}
+	}
 	return resp, err
 }
 

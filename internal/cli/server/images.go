@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/image"
@@ -53,7 +54,7 @@ func (f *imageFlags) config() (image.Config, error) {
 		if err != nil {
 			return cfg, err
 		}
-		if st, err := os.Stat(abs); err != nil || !st.IsDir() {
+		if st, err := shareddir.Glance(abs); !shareddir.IsSilent(err) && (err != nil || !st.IsDir()) {
 			return cfg, cmdutil.BadFlag("image-folder", folder, "must be a directory that exists")
 		}
 		cfg.Store.Folders = append(cfg.Store.Folders, abs)

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/isolation/fetch"
 	processes "github.com/meros-project/meros/isolation/process"
@@ -155,7 +156,7 @@ func (f *slaveFlags) fetch() (fetch.Config, error) {
 		if err != nil {
 			return cfg, err
 		}
-		if st, err := os.Stat(abs); err != nil || !st.IsDir() {
+		if st, err := shareddir.Glance(abs); !shareddir.IsSilent(err) && (err != nil || !st.IsDir()) {
 			return cfg, cmdutil.BadFlag("fetch-files", folder, "must be an existing directory")
 		}
 		cfg.Files = append(cfg.Files, abs)

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
+	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/credentials"
 )
 
@@ -16,7 +18,8 @@ const tokenUser = "<token>"
 // DockerCredentials returns a function for image.StoreConfig.Credentials that reads a config.json
 // as docker login writes it: auths with passwords or identity tokens, credHelpers and credsStore.
 // The file is read again for every pull, so it can be replaced while the slave runs. A helper,
-// docker-credential-NAME, is found on the slave's PATH and runs with the slave's rights.
+// docker-credential-NAME, is found on the slave's PATH and runs with the slave's rights, for
+// at most a minute.
 func DockerCredentials(path string) (func(ctx context.Context, host string) (user, password string, err error), error) {
 	if _, err := openCredentials(path); err != nil {
 		return nil, err
@@ -29,7 +32,7 @@ func DockerCredentials(path string) (func(ctx context.Context, host string) (use
 		if host == "index.docker.io" {
 			host = "docker.io"
 		}
-		c, err := store.Get(ctx, credentials.ServerAddressFromRegistry(host))
+		c, err := askStore(ctx, store, credentials.ServerAddressFromRegistry(host))
 		switch {
 		case err != nil && strings.Contains(err.Error(), "auth field"): // the error quotes the secret
 			return "", "", errors.New(`the "auth" entry is not the base64 of USER:PASSWORD`)
@@ -40,6 +43,29 @@ func DockerCredentials(path string) (func(ctx context.Context, host string) (use
 		}
 		return c.Username, c.Password, nil
 	}, nil
+}
+
+const helperTimeout = time.Minute
+
+// askStore returns when ctx ends. The library kills a helper then, but goes on waiting for any child
+// of it that holds its output open.
+func askStore(ctx context.Context, store credentials.Store, server string) (auth.Credential, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, helperTimeout, fmt.Errorf("no answer in %v", helperTimeout))
+	defer cancel()
+	var c auth.Credential
+	answered := make(chan error, 1)
+	go func() {
+		var err error
+		c, err = store.Get(ctx, server)
+		answered <- err
+	}()
+
+	select {
+	case err := <-answered:
+		return c, err
+	case <-ctx.Done():
+		return auth.Credential{}, context.Cause(ctx)
+	}
 }
 
 func openCredentials(path string) (credentials.Store, error) {
