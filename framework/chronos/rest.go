@@ -18,8 +18,12 @@ import (
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/base/jsonlimit"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/offer/access"
 )
+
+// relaySilence is how long a standby waits for the leading instance to begin its answer.
+const relaySilence = 45 * time.Second
 
 // Handler serves the REST interface of Chronos 2 (below /scheduler) and 3 (below /v1/scheduler),
 // and /ping and /leader. An instance that does not lead forwards requests to the one that does.
@@ -48,7 +52,9 @@ func (c *Chronos) Handler() http.Handler {
 			return
 		}
 		if !c.Leading() {
-			c.relay.ServeHTTP(w, r)
+			ctx, cancel := silence.Limit(r.Context(), relaySilence)
+			defer cancel()
+			c.relay.ServeHTTP(w, r.WithContext(ctx))
 			return
 		}
 		if reads := r.Method == http.MethodGet || r.Method == http.MethodHead; reads && c.cfg.Framework.StandBy {

@@ -20,8 +20,12 @@ import (
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/base/jsonlimit"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/offer/access"
 )
+
+// relaySilence is how long a standby waits for the leading instance to begin its answer.
+const relaySilence = 45 * time.Second
 
 // Handler serves Marathon's REST interface at the paths that clients send (/v2/..., /ping,
 // /metrics). An instance that does not lead forwards requests to the one that does. Config.Access,
@@ -117,7 +121,9 @@ func (m *Marathon) serve(w http.ResponseWriter, r *http.Request) {
 		l = m.leading() // it may have ended meanwhile
 	}
 	if l == nil {
-		m.relay.ServeHTTP(w, r)
+		ctx, cancel := silence.Limit(r.Context(), relaySilence)
+		defer cancel()
+		m.relay.ServeHTTP(w, r.WithContext(ctx))
 		return
 	}
 	if url := m.cfg.Framework.WebURL; url != "" {

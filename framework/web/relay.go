@@ -255,7 +255,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		return
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // event streams; the leader drops slow clients
-	p := &httputil.ReverseProxy{FlushInterval: -1, Transport: r.transport(), ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug),
+	p := &httputil.ReverseProxy{FlushInterval: -1, Transport: httpclient.Reporting(r.transport()), ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(to)
 			p.SetXForwarded()
@@ -267,7 +267,8 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 			p.Out.Header.Set(r.via, "1.1 "+r.cfg.WebURL)
 		},
 		ModifyResponse: func(a *http.Response) error {
-			for name := range w.Header() { // they are said already
+			silence.PauseInnermost(q.Context()) // for good, since an event stream may be idle
+			for name := range w.Header() {      // they are said already
 				a.Header.Del(name)
 			}
 			return nil
