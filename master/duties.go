@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/auditstate"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/restore"
@@ -35,7 +36,7 @@ func adding(more func() []mastercore.Problem) problemEditor {
 func (m *Master) listDuties() []dutyHooks {
 	headcount := restore.Headcount{Items: m.items, Masters: func() int { return len(m.peerReports()) + 1 }}
 	return []dutyHooks{
-		{run: m.runAccess},
+		{run: m.runAccess, problems: m.auditProblems},
 		{run: m.console.run},
 		{run: m.watchPauses},
 		{run: m.watchReach, problems: m.reach.Problems},
@@ -81,4 +82,13 @@ func (m *Master) listDuties() []dutyHooks {
 		{run: m.replicas.Run, problems: m.replicas.Problems},
 		{run: m.credentials.Run, problems: m.credentials.OwnProblems, leaderProblems: m.credentials.WithHolders},
 	}
+}
+
+func (m *Master) auditProblems() []offer.Problem {
+	p := auditstate.Problem(m.cfg.Auditor)
+	if p.Message == "" {
+		return nil
+	}
+	p.Kind = "master"
+	return []offer.Problem{p}
 }

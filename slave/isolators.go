@@ -93,7 +93,7 @@ var isolatorFactories = []isolatorFactory{
 			return nil, err
 		}
 		s.images = i
-		return watchedImages{i, &s.repeats.pulls}, nil
+		return watchedImages{i, &s.repeats}, nil
 	}},
 	{"disk", func(s *Slave) (isolation.Isolator, error) {
 		cfg := s.cfg.Disk

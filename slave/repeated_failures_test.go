@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/jobfiles"
 )
@@ -66,5 +67,20 @@ func TestRepeatedFailures_Pull(t *testing.T) {
 		require.Equal(t, []string{"slave-pull-failing has failed to pull an image 3 times in a row: timed out"}, published(&r, true))
 		_ = recordProvided(t.Context(), &r.pulls, "large", nil)
 		require.Equal(t, []string{"slave-pull-failing "}, published(&r, true))
+	})
+}
+
+func TestRepeatedFailures_SlowDownload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r repeatedFailures
+		end := r.downloads.begin(&isolation.Spec{Container: "old"}, "the URIs")
+		time.Sleep(slowDownload - time.Second)
+		defer r.downloads.begin(&isolation.Spec{Container: "new"}, "the URIs")()
+		require.Empty(t, published(&r, true))
+
+		time.Sleep(time.Second)
+		require.Equal(t, []string{"slave-download-slow has waited over 45s for the URIs of container old"}, published(&r, true))
+		end()
+		require.Equal(t, []string{"slave-download-slow "}, published(&r, true))
 	})
 }

@@ -51,7 +51,7 @@ func (c Config) validateRunners() error {
 // build creates the runners, and returns which tasks they can run.
 func (r *runners) build(ctx context.Context, s *Slave) (support offer.Support, err error) {
 	r.gate = s.volumes.NewGate()
-	r.fetcher.failures = &s.repeats.fetches
+	r.fetcher.repeats = &s.repeats
 	if s.cfg.Runner == nil {
 		support, err = r.buildSupervisor(ctx, s)
 	} else {

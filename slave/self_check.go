@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/auditstate"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -61,6 +62,7 @@ func (s *Slave) watchWrites(ctx context.Context) {
 	for retry.Sleep(ctx, selfCheckEvery); ctx.Err() == nil; retry.Sleep(ctx, selfCheckEvery) {
 		s.measured(func(m *slavecore.Checked) { m.Writing = max(s.self.journal.tick(), s.self.probe.tick()) })
 		s.repeats.publish(s.masterAddress() != "", s.report.SetProblem)
+		s.repeats.reportChange(auditstate.Problem(s.cfg.Auditor), s.report.SetProblem)
 	}
 }
 

@@ -66,6 +66,7 @@ func New(cfg Config) (*Chronos, error) {
 	cfg = cfg.withDefaults()
 	c := &Chronos{cfg: cfg, log: cfg.Logger, answers: map[uint64]func(error){}}
 	c.tell = newNotifier(cfg.Notify, cfg.Logger)
+	c.tell.report = c.reportOverdue
 	c.relay = web.NewRelay(cfg.Framework, "X-Chronos-Via", func(w http.ResponseWriter, r *http.Request, status int, why string) {
 		refuse(w, r, &Error{Status: status, Message: why})
 	})

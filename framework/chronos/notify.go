@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/framework/chronos/core"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/offer"
 )
 
 // A Notice notifies a job's owners that it failed after all retries, was disabled or was deleted.
@@ -34,6 +35,9 @@ const (
 	firstRetry   = 5 * time.Second
 	longestRetry = 15 * time.Minute
 	retryFor     = 24 * time.Hour
+
+	// overdueAfter is how long a notice may wait before that is a problem.
+	overdueAfter = 30 * time.Second
 )
 
 // A temporaryError is a failure to deliver a notice that may pass by itself.
@@ -58,10 +62,12 @@ type notifier struct {
 	queue   chan Notice
 	log     *slog.Logger
 	retries []delivery // by due time; used only by run
+	// report gets, after each attempt, the time of the oldest overdue notice, or zero.
+	report func(since time.Time)
 }
 
 func newNotifier(to []Notifier, log *slog.Logger) *notifier {
-	return &notifier{to: to, queue: make(chan Notice, maxNotices), log: log}
+	return &notifier{to: to, queue: make(chan Notice, maxNotices), log: log, report: func(time.Time) {}}
 }
 
 func (n *notifier) add(notice Notice) {
@@ -98,6 +104,7 @@ func (n *notifier) run(ctx context.Context) {
 
 // send makes one attempt, and schedules another after a temporary failure.
 func (n *notifier) send(ctx context.Context, d delivery) {
+	defer func() { n.report(n.overdueSince()) }()
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	err := d.to.Notify(ctx, plain.Clone(d.notice))
@@ -115,6 +122,34 @@ func (n *notifier) send(ctx context.Context, d delivery) {
 	n.log.Warn("failed to send a notification; will retry", "subject", d.notice.Subject, "in", d.delay, "err", err)
 	at, _ := slices.BinarySearchFunc(n.retries, d.due, func(d delivery, t time.Time) int { return d.due.Compare(t) })
 	n.retries = slices.Insert(n.retries, at, d)
+}
+
+func (n *notifier) overdueSince() (since time.Time) {
+	for _, d := range n.retries {
+		isOldest := since.IsZero() || d.first.Before(since)
+		if isOldest && time.Since(d.first) >= overdueAfter {
+			since = d.first
+		}
+	}
+	return since
+}
+
+// reportOverdue leaves the error to the log, because a webhook's URL may be a secret.
+func (c *Chronos) reportOverdue(since time.Time) {
+	c.mu.Lock()
+	s := c.session
+	c.mu.Unlock()
+	if s == nil {
+		return
+	}
+
+	var list []offer.Problem
+	if !since.IsZero() {
+		list = append(list, offer.Problem{Code: "notification-failing", Severity: offer.SeverityWarning, Kind: "framework", Subject: string(s.ID()),
+			Since: since, Message: "cannot deliver its notifications, and retries them for a day",
+			Advice: "Its log has the error. Check the mail server or the webhook."})
+	}
+	_ = s.SetProblems("notifications", list) // it fails only once the session has ended
 }
 
 func (c *Chronos) notify(e core.Notify) {

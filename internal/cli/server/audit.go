@@ -1,13 +1,17 @@
 package server
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/base/shareddir"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/auditlog"
@@ -36,7 +40,11 @@ func (f *auditFlags) open(log *slog.Logger) (access.Auditor, func(), error) {
 		return nil, nil, cmdutil.BadFlag("audit-log-keep", strconv.Itoa(f.keep), "must be from 1 to 1000")
 	}
 	// The log may be in a work directory that does not exist yet. Tasks must pass through a slave's.
-	if err := os.MkdirAll(filepath.Dir(f.path), 0o711); err != nil {
+	dir := filepath.Dir(f.path)
+	ctx, cancel := silence.Limit(context.Background(), 2*time.Second)
+	defer cancel()
+	_, err := shareddir.Do(ctx, dir, func(context.Context) (any, error) { return nil, os.MkdirAll(dir, 0o711) })
+	if err != nil && !shareddir.IsSilent(err) {
 		return nil, nil, cmdutil.BadFlag("audit-log", f.path, err.Error())
 	}
 	file, err := auditlog.Open(auditlog.Config{Path: f.path, MaxSize: int64(f.size) << 20, Keep: f.keep, Logger: log})

@@ -57,6 +57,8 @@ type calls struct {
 	inFlight int
 	failures int
 	retryAt  time.Time
+	// unanswered is since when calls have been made without a success. It is zero while none waits.
+	unanswered time.Time
 	failure
 }
 
@@ -65,6 +67,7 @@ func (k *calls) begin(now time.Time) bool {
 		return false
 	}
 	k.inFlight++
+	k.unanswered = cmp.Or(k.unanswered, now)
 	return true
 }
 
@@ -77,6 +80,13 @@ func (k *calls) end(now time.Time, err error) {
 		k.retryAt = now.Add(min(minBackoff<<min(k.failures, 10), maxBackoff))
 		k.failures++
 		k.set(now, err)
+	}
+
+	switch {
+	case err == nil && k.inFlight > 0:
+		k.unanswered = now
+	case err == nil, now.Sub(k.unanswered) < silentAfter && k.inFlight == 0: // a prompt error is an answer
+		k.unanswered = time.Time{}
 	}
 }
 

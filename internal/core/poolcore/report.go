@@ -15,6 +15,9 @@ import (
 // problemAfter is how many calls in a row must fail before that is a problem.
 const problemAfter = 3
 
+// silentAfter is how long calls may go unanswered before that is a problem.
+const silentAfter = 50 * time.Second
+
 // Statuses describes the pools, by name.
 func (c *Core) Statuses(now time.Time) []pool.Status {
 	c.now = now
@@ -87,6 +90,16 @@ func (p *group) failure(times int) failure {
 	return p.rejected
 }
 
+// silentSince returns when the provider stopped answering, or zero.
+func (p *group) silentSince(now time.Time) time.Time {
+	for _, k := range []*calls{&p.deletions, &p.creations, &p.listings} {
+		if k.inFlight > 0 && now.Sub(k.unanswered) >= silentAfter {
+			return k.unanswered
+		}
+	}
+	return time.Time{}
+}
+
 // ScaledToZero reports whether a pool has no slave by design, and would add one for waiting work.
 func (c *Core) ScaledToZero() bool {
 	return slices.ContainsFunc(c.pools, func(p *group) bool {
@@ -135,6 +148,9 @@ func (c *Core) Problems() (list []offer.Problem) {
 		if f := p.failure(problemAfter); f.text != "" {
 			add(name, offer.Problem{Code: "pool-provider", Since: f.since, Message: "gets an error from its provider: " + f.text,
 				Advice: "Check the provider's credentials and limits, and the pool's settings."})
+		} else if since := p.silentSince(c.now); !since.IsZero() {
+			add(name, offer.Problem{Code: "pool-provider", Since: since, Message: "gets no answer from its provider",
+				Advice: "Check the leader's link to the provider."})
 		}
 		lost := slices.DeleteFunc(slices.Clone(p.machines), func(m *machine) bool { return m.Phase == deleting || !m.slave().Lost })
 		if vanished := c.vanished(p); len(vanished) > 0 {

@@ -4,6 +4,7 @@ package auditlog
 import (
 	"cmp"
 	"container/list"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +12,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/auditstate"
 	"github.com/meros-project/meros/internal/base/logfile"
+	"github.com/meros-project/meros/internal/base/shareddir"
+	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -31,6 +35,7 @@ type Config struct {
 const (
 	// writeTimeout is how long Audit waits for a disk that hangs, and closeTimeout how long Close does.
 	writeTimeout, closeTimeout = time.Second, 5 * time.Second
+	openTimeout                = 5 * time.Second
 	maxBacklog                 = 16 << 20 // bytes
 )
 
@@ -39,6 +44,7 @@ const (
 // Audit no longer waits for them. Records that cannot be written or kept are counted and dropped, so
 // that a full or hung disk does not stop the cluster.
 type File struct {
+	state
 	cfg  Config
 	file lineFile // belongs to the goroutine that writes
 
@@ -51,9 +57,36 @@ type File struct {
 	closed       bool
 }
 
+type state = auditstate.State
+
+const hungCause = "its disk does not answer"
+
 type lineFile interface {
 	WriteLine([]byte) error
 	Close() error
+}
+
+// A lateFile is opened by its first write that succeeds. A nil line only opens it.
+type lateFile struct {
+	cfg  Config
+	file *logfile.File
+}
+
+func (f *lateFile) WriteLine(line []byte) (err error) {
+	if f.file == nil {
+		f.file, err = logfile.Open(f.cfg.Path, f.cfg.MaxSize, f.cfg.Keep)
+	}
+	if err != nil || line == nil {
+		return err
+	}
+	return f.file.WriteLine(line)
+}
+
+func (f *lateFile) Close() error {
+	if f.file == nil {
+		return nil
+	}
+	return f.file.Close()
 }
 
 type entry struct {
@@ -61,7 +94,8 @@ type entry struct {
 	written chan struct{}
 }
 
-// Open opens a log for appending, and creates it with mode 0600 if necessary.
+// Open opens a log for appending, and creates it with mode 0600 if necessary. If the disk does not
+// answer within 5 s, Open succeeds, and records wait as they do for a write that hangs.
 func Open(cfg Config) (*File, error) {
 	switch {
 	case cfg.Path == "":
@@ -75,11 +109,22 @@ func Open(cfg Config) (*File, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	file, err := logfile.Open(cfg.Path, cfg.MaxSize, cfg.Keep)
-	if err != nil {
+
+	ctx, cancel := silence.Limit(context.Background(), openTimeout)
+	defer cancel()
+	file, err := shareddir.Do(ctx, cfg.Path, func(context.Context) (*logfile.File, error) {
+		return logfile.Open(cfg.Path, cfg.MaxSize, cfg.Keep)
+	})
+	if err != nil && !shareddir.IsSilent(err) {
 		return nil, fmt.Errorf("auditlog: %w", err)
 	}
-	return &File{cfg: cfg, file: file}, nil
+
+	f := &File{cfg: cfg, file: &lateFile{cfg, file}}
+	if file == nil {
+		f.enqueue(nil, nil)
+		f.noteHung()
+	}
+	return f, nil
 }
 
 // Audit appends one line.
@@ -106,7 +151,7 @@ func (f *File) enqueue(line []byte, err error) (written chan struct{}) {
 		return nil
 	}
 	if err == nil && f.backlogBytes >= maxBacklog {
-		err = errors.New("its disk does not answer")
+		err = errors.New(hungCause)
 	}
 	if err != nil {
 		f.noteLost(err)
@@ -150,11 +195,15 @@ func (f *File) writeBacklog() {
 	close(f.idle)
 	f.idle = nil
 	f.hung = false
+	if f.lost == 0 {
+		auditstate.Set(&f.state, "")
+	}
 }
 
 // noteLost counts a dropped record. The caller holds mu.
 func (f *File) noteLost(err error) {
 	f.lost++
+	auditstate.Set(&f.state, "records are being dropped")
 	if f.lost == 1 {
 		f.cfg.Logger.Error("failed to write the audit log; records are being dropped", "path", f.cfg.Path, "err", err)
 	}
@@ -165,6 +214,7 @@ func (f *File) noteHung() {
 	defer f.mu.Unlock()
 	if !f.hung && f.idle != nil {
 		f.hung = true
+		auditstate.Set(&f.state, hungCause)
 		f.cfg.Logger.Error("the audit log's disk does not answer; records wait in memory", "path", f.cfg.Path)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/auth/auditstate"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -39,10 +40,14 @@ func TestAudit_HungDisk(t *testing.T) {
 		}
 		require.Equal(t, writeTimeout, time.Since(began), "only the first caller waits")
 		require.ErrorContains(t, f.Close(), "no answer in 5s")
+		require.Empty(t, auditstate.Problem(f).Message, "a brief stall")
+		time.Sleep(5 * time.Second)
+		require.Equal(t, "cannot write its audit log: records are being dropped", auditstate.Problem(f).Message)
 
 		close(disk.back)
 		synctest.Wait()
 		require.Equal(t, fits, disk.lines)
 		require.Contains(t, log.String(), "dropped=3")
+		require.Empty(t, auditstate.Problem(f).Message)
 	})
 }
