@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && linux
 
 package silence
 
@@ -6,64 +6,96 @@ import "time"
 
 // A dependency is something outside a process that can stop answering.
 type dependency struct {
-	name     string   // as in the manual's table
-	uses     []string // the files that dial or run it, and the settings that name it, as PACKAGE.FIELD
-	problems []string // one of them must name its silence
+	name string   // as in the manual's table
+	uses []string // the files that dial or run it, and the settings that name it, as PACKAGE.FIELD
+	// One of the problems must name its silence. Without any, each call must fail within a minute.
+	problems []string
 	// backoff is the documented time that work may take to resume, beyond 20 s.
 	backoff time.Duration
 
-	// A row has a story that is played here, or names the tests that silence it elsewhere.
-	network   networkStory
-	directory string // a key of directoryStories
-	tests     []string
+	// A row has a story in virtual time, or else in real time: a system call or a process that hangs
+	// stops virtual time.
+	virtual, real story
+	// sample has the moments that are played in real time without -soak.
+	sample []moment
 }
+
+// A story sets a dependency up, and returns how to start its user.
+type story func(*world) (start func() user)
+
+var (
+	slowDownload = []string{"slave-download-slow"}
+	backupFails  = []string{"backup-unreachable", "backup-failed"}
+	noticeWaits  = []string{"notification-failing"}
+)
 
 var dependencies = []dependency{
 	{
-		name: "a master", network: silentMasters,
+		name: "a master", virtual: silentMasters,
 		problems: []string{"slave-unreachable", "framework-silent", "framework-disconnected"},
 		uses:     []string{"framework/link.go", "slave/slave.go", "internal/proto/transport/network.go"},
 	},
 	{
-		name: "a master that is asked over HTTP",
+		name: "a master that is asked over HTTP", virtual: silentAskedMaster, backoff: 30 * time.Second,
 		uses: []string{"master/client/client.go", "master/client/errors.go", "master/client/forwarded.go", "master/client/operate.go",
 			"master/forward.go", "master/master.go", "master/problem_peers.go", "master/reach.go", "internal/auth/ca/client.go",
 			"internal/proto/files/client.go", "framework/environment.go", "framework/launcher/files.go", "framework/service/task.go",
 			"framework/web/access.go", "internal/cli/server/quorum.go"},
-		tests: []string{"TestFailoverSkipsHungMasters", "TestALeaderThatHangsIsLeft", "TestLevelReports_SilentMasterHoldsTheLevel"},
 	},
 	{
-		name:  "a slave or framework that a client asks",
-		uses:  []string{"internal/api/tunnel/framework.go", "internal/api/tunnel/listener.go", "internal/api/tunnel/router.go", "internal/api/console/remote.go", "framework/web/relay.go"},
-		tests: []string{"TestLog_UnreachableTask", "TestExecCanceledWhileSlaveHangs", "TestBroker_SilentSlave", "TestRestAPI_NamesAFrameworkThatHangs"},
+		name: "a slave that a client asks", virtual: silentAskedSlave, problems: []string{"slave-unreachable"}, backoff: 30 * time.Second,
+		uses: []string{"internal/api/tunnel/listener.go", "internal/api/tunnel/router.go", "internal/api/console/remote.go"},
 	},
 	{
-		name:  "a ZooKeeper server",
-		uses:  []string{"election/zookeeper/dialer.go"},
-		tests: []string{"TestALeaderThatIsCutOffStopsBeforeItsSessionExpires", "TestServersThatArePartedFromEachOther"},
+		name: "a framework that its standby asks", virtual: silentAskedFramework, backoff: 45 * time.Second,
+		uses: []string{"internal/api/tunnel/framework.go", "framework/web/relay.go"},
 	},
-	{name: "the `--files` directory", directory: "--files", problems: []string{"files-unavailable"}, uses: []string{"master.Files"}},
-	{name: "the `--backup` directory", directory: "--backup", problems: []string{"backup-unreachable", "backup-failed"}, uses: []string{"master.Place"}},
 	{
-		name: "the bucket of files", network: silentFileBucket, problems: []string{"files-unavailable"}, backoff: time.Minute,
-		uses: []string{"master/filestore/s3/client.go", "master/filestore/s3/command.go"},
+		name: "ZooKeeper", real: silentZooKeeper, sample: []moment{midExchange}, problems: []string{"no-leader"}, backoff: 10 * time.Second,
+		uses: []string{"election/zookeeper/dialer.go"},
 	},
-	{name: "the bucket of backups", network: silentBackupBucket, problems: []string{"backup-unreachable", "backup-failed"}, backoff: time.Minute},
+	{name: "the `--files` directory", real: silentFiles, sample: moments, problems: []string{"files-unavailable"}, uses: []string{"master.Files"}},
+	{name: "the `--backup` directory", real: silentBackups, sample: moments, problems: backupFails, uses: []string{"master.Place"}},
+	{name: "the bucket of files", virtual: silentFileBucket, problems: []string{"files-unavailable"}, uses: []string{"master/filestore/s3/client.go"}},
+	{name: "the bucket of backups", virtual: silentBackupBucket, problems: backupFails},
 	{
-		name:  "a registry or fetched URI",
-		uses:  []string{"isolation/image/registry.go", "isolation/fetch/download.go", "internal/base/egress/transport.go"},
-		tests: []string{"TestStoreUsesCachedImageWhileRegistryFails", "TestResumingReader_ResumesAStalledDownload", "TestWhatCannotBeFetchedIsSaidInWords"},
+		name: "a bucket's program for credentials", real: silentBucketCredentials, sample: []moment{beforeStart},
+		problems: []string{"files-unavailable"}, uses: []string{"master/filestore/s3/command.go"},
 	},
-	{name: "the identity provider", network: silentIdentityProvider, uses: []string{"internal/auth/oidc/oidc.go"}},
-	{name: "a webhook", network: silentWebhook, backoff: 30 * time.Second, uses: []string{"framework/web/webhook.go"}},
-	{name: "the mail server", uses: []string{"framework/chronos/mail.go"}, tests: []string{"TestMail_SilentServer"}},
-	{name: "a pool's provider", uses: []string{"master/pool/command/command.go"}, tests: []string{"TestProvider_KillsAProgramAndItsChildren"}},
 	{
-		name:  "the name server",
-		uses:  []string{"internal/base/dial/dial.go", "internal/base/dial/names.go", "internal/base/httpclient/httpclient.go"},
-		tests: []string{"TestDial_LookupOutlivesADeadline", "TestSlaveReconnectsWithASlowNameServer"},
+		name: "a registry", real: silentRegistry, sample: []moment{midExchange}, problems: slowDownload, backoff: time.Minute,
+		uses: []string{"isolation/image/registry.go", "internal/base/egress/transport.go"},
 	},
-	{name: "the audit log's disk", uses: []string{"offer/access/auditlog.Path"}, tests: []string{"TestAudit_HungDisk"}},
+	{
+		name: "a registry's credential helper", real: silentCredentialHelper, sample: []moment{whileIdle}, problems: slowDownload,
+		backoff: time.Minute, uses: []string{"isolation/image/registry/credentials.go"},
+	},
+	{
+		name: "a fetched URI", real: silentURI, sample: []moment{whileIdle}, problems: slowDownload, backoff: 2 * time.Minute,
+		uses: []string{"isolation/fetch/download.go"},
+	},
+	{name: "a `--fetch-files` directory", real: silentFetchDirectory, sample: []moment{beforeStart}, problems: slowDownload, uses: []string{"isolation/fetch.Files"}},
+	{name: "an `--image-folder`", real: silentImageDirectory, sample: []moment{beforeStart}, problems: slowDownload, uses: []string{"isolation/image.Folders"}},
+	{name: "the identity provider", virtual: silentIdentityProvider, uses: []string{"internal/auth/oidc/oidc.go"}},
+	{name: "Chronos' webhook", virtual: silentWebhook, problems: noticeWaits, backoff: time.Minute, uses: []string{"framework/web/webhook.go"}},
+	{
+		name: "Chronos' mail server", real: silentMail, sample: []moment{midExchange}, problems: noticeWaits, backoff: time.Minute,
+		uses: []string{"framework/chronos/mail.go"},
+	},
+	{name: "a subscriber of Marathon", virtual: silentSubscriber},
+	{name: "a pool's provider in Go", virtual: silentProvider, problems: []string{"pool-provider"}, backoff: 2 * time.Minute},
+	{
+		name: "a pool's program", real: silentProviderProgram, problems: []string{"pool-provider"}, backoff: time.Minute,
+		uses: []string{"master/pool/command/command.go"},
+	},
+	{
+		name: "the name server", real: silentNameServer, sample: []moment{whileIdle}, problems: noticeWaits, backoff: time.Minute,
+		uses: []string{"internal/base/dial/dial.go", "internal/base/dial/names.go", "internal/base/httpclient/httpclient.go"},
+	},
+	{
+		name: "the audit log's directory", real: silentAuditLog, sample: []moment{beforeStart, midExchange},
+		problems: []string{"audit-log-failing"}, uses: []string{"offer/access/auditlog.Path"},
+	},
 }
 
 // withoutRow has the other uses, by the reason why they have no row.
@@ -86,9 +118,11 @@ var withoutRow = map[string][]string{
 		"isolation/process.Path"},
 	"nothing waits for its answer": {"master/pool/local/local.go", "slave/internal/reclaim/reclaim.go"},
 	"it serves tests":              {"framework/clustertest/network.go", "isolation/isolationtest/image.go"},
-	"known gap: no test silences it": {
-		"election/zookeeper/info.go", "internal/host/firewall/firewall.go", "internal/host/services/host_linux.go",
-		"isolation/bridge/bridge_linux.go", "isolation/cgroup/delegation_linux.go", "isolation/fetch.Files", "isolation/image.Folders",
+	"it is a program that asks only the node's own kernel or service manager": {
+		"internal/host/firewall/firewall.go", "internal/host/services/host_linux.go", "isolation/bridge/bridge_linux.go",
+		"isolation/cgroup/delegation_linux.go"},
+	"it is a look-up of at most a second, whose failure is ignored": {"election/zookeeper/info.go"},
+	"known gap, which the manual states: a task must not start before these paths are hidden or shown": {
 		"isolation/namespace.HostPaths", "isolation/namespace.Hidden", "isolation/namespace.Shown", "isolation/namespace.ShownReadOnly",
 		"isolation/namespace.DataDirs"},
 }

@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && linux
 
 package silence
 
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,6 +47,11 @@ func (f *firewall) silenceAtNextUse() {
 	f.armed = true
 }
 
+func (f *firewall) isSilent() bool {
+	_, silent, _ := f.state()
+	return silent
+}
+
 func (f *firewall) comeBack() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -60,7 +66,7 @@ func (f *firewall) state() (epoch int, silent, armed bool) {
 
 // Dial tries once a second until its timeout, as the real dialer does.
 func (f *firewall) Dial(ctx context.Context, address string) (net.Conn, error) {
-	if address != peerAddress {
+	if !strings.HasPrefix(address, peerHost+":") {
 		return f.Network.Dial(ctx, address)
 	}
 

@@ -1,13 +1,16 @@
-//go:build integration
+//go:build integration && linux
 
 package silence
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/base/retry"
@@ -34,19 +37,24 @@ const (
 	forgotten moment = "Forgotten"
 )
 
+var moments = []moment{beforeStart, whileIdle, midExchange}
+
 // A peer is a dependency that a test can silence.
 type peer interface {
 	silence()
 	silenceAtNextUse()
+	isSilent() bool
 	// comeBack lets new calls pass. Those that have met the silence never get an answer.
 	comeBack()
 }
 
 // A user is what depends on a peer, such as a node.
 type user struct {
-	work   func(context.Context) error // it needs the peer each time
+	work   func(context.Context) error // it needs the peer each time; calls may overlap
 	stop   func()
-	leader *client.Client // lists the problems; nil for a user without a cluster
+	leader *client.Client // lists the problems
+	// cached is how long the work gets by with the peer's last answer.
+	cached time.Duration
 }
 
 // play asserts the four rules of silence for one dependency at one moment.
@@ -74,22 +82,36 @@ func play(t *testing.T, d dependency, at moment, p peer, start func() user) {
 		return
 	}
 
-	silenced := time.Now()
+	time.Sleep(u.cached)
+	began := time.Now()
+	waiting := synccluster.Start(t.Context(), u.keepTrying)
+	require.Eventually(t, p.isSilent, undelayed, 100*time.Millisecond, "the work does not use the dependency")
+
 	const impatient = 3 * time.Second
 	requireWithin(t, impatient+slack, "a call whose context ends", func() {
 		ctx, cancel := context.WithTimeout(t.Context(), impatient)
 		defer cancel()
-		require.Error(t, u.work(ctx), "the work does not need the dependency")
+		assert.Error(t, u.work(ctx), "the work does not need the dependency")
 	})
 
-	waiting := synccluster.Start(t.Context(), u.keepTrying)
-	requireProblem(t, u, d.problems, silenced.Add(namedWithin+slack))
+	if len(d.problems) == 0 {
+		requireWithin(t, namedWithin, "a wait that no problem names", func() { assert.Error(t, u.work(t.Context())) })
+	} else {
+		requireListed(t, u, d.problems, true, began.Add(namedWithin+slack))
+	}
 	require.Empty(t, waiting.Done, "the work does not need the dependency")
+	t.Logf("named or failed after %v", time.Since(began).Round(time.Second))
 
 	p.comeBack()
+	began = time.Now()
 	requireWithin(t, resumesWithin+d.backoff, "the work that has waited", func() { <-waiting.Done })
+	t.Logf("resumed after %v", time.Since(began).Round(time.Second))
+	if len(d.problems) > 0 {
+		requireListed(t, u, d.problems, false, time.Now().Add(namedWithin+resumesWithin))
+	}
 
 	p.silence()
+	time.Sleep(u.cached)
 	waiting = synccluster.Start(t.Context(), u.keepTrying)
 	time.Sleep(impatient)
 	requireWithin(t, undelayed, "the stop", func() {
@@ -133,20 +155,28 @@ func requireWithin(t *testing.T, limit time.Duration, what string, step func()) 
 	}
 }
 
-// requireProblem waits for one of the codes. Without any, it lets the silence last until the deadline.
-func requireProblem(t *testing.T, u user, codes []string, deadline time.Time) {
+// requireListed waits until one of the codes is listed, or until none is.
+func requireListed(t *testing.T, u user, codes []string, want bool, deadline time.Time) {
 	t.Helper()
-	if len(codes) == 0 {
-		time.Sleep(time.Until(deadline))
-		return
-	}
-
 	isWanted := func(p client.ClusterProblem) bool { return slices.Contains(codes, p.Code) }
 	for ; ; time.Sleep(time.Second) {
 		listed, err := u.leader.Problems(t.Context())
-		if slices.ContainsFunc(listed, isWanted) {
+		if err == nil && slices.ContainsFunc(listed, isWanted) == want {
 			return
 		}
-		require.True(t, time.Now().Before(deadline), "none of %v is listed: %v, %v", codes, listed, err)
+		require.True(t, time.Now().Before(deadline), "one of %v should be listed: %v; the list is %v, %v", codes, want, listed, err)
 	}
 }
+
+// until waits for a condition that the work has set in motion.
+func until(ctx context.Context, isDone func() bool) error {
+	for !isDone() {
+		if !retry.Sleep(ctx, 500*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// newName returns a name that suits a job, a role, a pool and a host.
+func newName() string { return "n" + strings.ToLower(rand.Text()[:12]) }

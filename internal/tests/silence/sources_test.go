@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && linux
 
 package silence
 
@@ -19,7 +19,7 @@ var (
 	repository = os.DirFS("../../..")
 
 	notProduct   = regexp.MustCompile(`^(examples|deploy|internal/(tests|testutil|bench|sim))/|testdata/`)
-	dialsOrRuns  = regexp.MustCompile(`\b(dial\.(Context|Dialer|TLS)|httpclient\.(New|Transport)\(|(transport\.Dialer|egress\.Transport)\{|(net|tls)\.Dial|net\.DefaultResolver|mail\.NewClient|exec\.Command)`)
+	dialsOrRuns  = regexp.MustCompile(`\b(dial\.(Context|Dialer|TLS)|httpclient\.(New|Transport)\(|(transport\.Dialer|egress\.Transport)\{|(net|tls)\.Dial|net\.DefaultResolver|mail\.NewClient|exec\.Command|credentials\.NewStore)`)
 	configStruct = regexp.MustCompile(`(?ms)^type (\w*Config|Backups) struct \{\n.*?^\}`)
 	pathField    = regexp.MustCompile(`(?m)^\t((?:[A-Z]\w*)?(?:Dirs?|Files?|Paths?|Folders|Hidden|Shown\w*|Place)) +(?:\[\])?(?:string|filestore\.Store)`)
 )
@@ -29,7 +29,7 @@ func usesIn(name, source string) (uses []string) {
 	for line := range strings.Lines(source) {
 		code, _, _ := strings.Cut(line, "// ")
 		mayMatch := strings.Contains(code, "ial") || strings.Contains(code, "lient") || strings.Contains(code, "Transport") ||
-			strings.Contains(code, "Resolver") || strings.Contains(code, "exec.")
+			strings.Contains(code, "Resolver") || strings.Contains(code, "exec.") || strings.Contains(code, "NewStore")
 		if mayMatch && dialsOrRuns.MatchString(code) {
 			uses = append(uses, name)
 			break
@@ -51,36 +51,28 @@ func usesIn(name, source string) (uses []string) {
 	return uses
 }
 
-func scanSources(t *testing.T) (uses, tests []string) {
+func scanSources(t *testing.T) (uses []string) {
 	err := fs.WalkDir(repository, ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasPrefix(name, ".") {
+		isSource := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && !strings.HasPrefix(name, ".")
+		if err != nil || !isSource || notProduct.MatchString(name) {
 			return err
 		}
 
 		source, err := fs.ReadFile(repository, name)
-		if strings.HasSuffix(name, "_test.go") {
-			for _, rest := range strings.Split(string(source), "\nfunc Test")[1:] {
-				test, _, _ := strings.Cut(rest, "(")
-				tests = append(tests, "Test"+test)
-			}
-		} else if !notProduct.MatchString(name) {
-			uses = append(uses, usesIn(name, string(source))...)
-		}
+		uses = append(uses, usesIn(name, string(source))...)
 		return err
 	})
 	require.NoError(t, err)
-	return uses, tests
+	return uses
 }
 
 func TestSources_EachDependencyHasARow(t *testing.T) {
-	uses, tests := scanSources(t)
+	t.Parallel()
+	uses := scanSources(t)
 	var listed []string
 	for _, d := range dependencies {
 		listed = append(listed, d.uses...)
-		assert.True(t, d.network != nil || d.directory != "" || len(d.tests) > 0, "nothing silences %s", d.name)
-		for _, test := range d.tests {
-			assert.True(t, slices.Contains(tests, test), "%s: there is no %s", d.name, test)
-		}
+		assert.True(t, d.virtual != nil || d.real != nil, "nothing silences %s", d.name)
 	}
 	for _, others := range withoutRow {
 		listed = append(listed, others...)
