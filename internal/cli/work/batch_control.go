@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -25,9 +26,12 @@ func newBatchControls() []*cobra.Command {
 		batchControl("hold JOB...", "Keep jobs from starting until they are released; an attempt that runs goes on", "held", (*jobclient.Client).Hold),
 		batchChangeCommand("release JOB...", "Let held jobs start", releaseBatchJobs),
 		batchControl("requeue JOB...", "Kill running jobs and queue them again, without using up a retry", "requeued", (*jobclient.Client).Requeue),
-		batchControl("skip JOB...", "Let workflows go on past a changed input, or past history or a wait that their code no longer has", "queued again",
-			(*jobclient.Client).Skip),
-		batchControl("abandon JOB...", "Cancel workflows without running their clean-ups", "cancelled without its clean-ups", (*jobclient.Client).Abandon),
+		selectingControl("skip [JOB...]", "Let workflows go on past a changed input, or past history or a wait that their code no longer has", "queued again",
+			"This skips a mismatch in every parked workflow that the flags select; a renamed step then runs again", (*jobclient.Client).Skip,
+			func(j jobapi.Job) bool { return j.Reason == jobapi.ReasonParked || j.Reason == jobapi.ReasonWait }),
+		selectingControl("abandon [JOB...]", "Cancel workflows without running their clean-ups", "cancelled without its clean-ups",
+			"This cancels every job that the flags select, and its clean-ups never run", (*jobclient.Client).Abandon,
+			func(j jobapi.Job) bool { return j.Reason != jobapi.ReasonCancelled }),
 		newBatchPause(), newBatchResume(), newBatchChange(), newBatchSignal()}
 }
 
@@ -58,6 +62,61 @@ func batchControl(use, short, done string, do func(*jobclient.Client, context.Co
 			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
 		})
 	})
+}
+
+// selectingControl is batchControl for a command that also takes filters. Those select the open jobs
+// that fit, and no steps: a step that is cancelled can start the clean-ups of its workflow.
+func selectingControl(use, short, done, warning string, do func(*jobclient.Client, context.Context, string) error, fits func(jobapi.Job) bool) *cobra.Command {
+	var f batchFilter
+	cmd := batchChangeCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+		change := func(j jobapi.Job) error {
+			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
+		}
+		if f.empty() == (len(args) == 0) {
+			return cmdutil.Usagef("%s: name the jobs, or else select them with --state, --name, --label or --since", cmd.Name())
+		}
+		if len(args) > 0 {
+			return changeBatchJobs(cmd, jobs, args, change)
+		}
+
+		if len(f.states) == 0 {
+			f.states = []string{"active"}
+		}
+		filter, err := f.filter("")
+		if err != nil {
+			return err
+		}
+		if err := cmdutil.Confirm(cmd, warning); err != nil {
+			return err
+		}
+		found, _, err := jobs.Collect(cmd.Context(), jobapi.Query{Filter: filter, OldestFirst: true}, 0)
+		if err != nil {
+			return err
+		}
+		return changeSelected(cmd, slices.DeleteFunc(found, func(j jobapi.Job) bool { return j.State.Ended() || !fits(j) }), change)
+	})
+	f.add(cmd)
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+// changeSelected passes over the jobs that refuse the change, since they may have gone on meanwhile.
+func changeSelected(cmd *cobra.Command, selected []jobapi.Job, change func(jobapi.Job) error) (err error) {
+	ids := []string{}
+	for _, j := range selected {
+		err = change(j)
+		if refusal, refused := errors.AsType[*client.Error](err); refused && refusal.Status == http.StatusBadRequest {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "%v", err)
+			err = nil
+			continue
+		}
+		if err != nil {
+			break
+		}
+		ids = append(ids, j.ID)
+	}
+	cmdutil.PrintLine(cmdutil.TextOut(cmd), "changed jobs: %d", len(ids))
+	return cmp.Or(err, cmdutil.PrintIfJSON(cmd, map[string][]string{"ids": ids}))
 }
 
 // releaseBatchJobs passes over jobs that have ended, as those of an interrupted release soon have.

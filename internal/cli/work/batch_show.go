@@ -13,6 +13,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
@@ -109,7 +110,17 @@ func wayOn(cmd *cobra.Command, j *jobapi.Job) (rows [][]string) {
 		target += " --launcher " + cmdutil.ShellWord(name)
 	}
 
+	parkedFor := func(cause envelope.ParkCause) bool {
+		return j.Reason == jobapi.ReasonParked && strings.HasPrefix(j.Why, cause.Why())
+	}
 	switch {
+	case parkedFor(envelope.ParkedForResult):
+		rows = [][]string{{"Way on:", "remove the cause, and if the step may run a second time, run: meros batch retry " + target}}
+	case parkedFor(envelope.ParkedForInput):
+		rows = [][]string{
+			{"Way on:", "to give the step its new input, run: meros batch retry " + target},
+			{"Or:", "to keep its stored input, run: meros batch skip " + target},
+		}
 	case j.Reason == jobapi.ReasonWait:
 		rows = [][]string{{"Way on:", "if the deployed code no longer has this wait, run: meros batch skip " + target}}
 	case j.Reason == jobapi.ReasonChildren && j.Children[jobapi.BackingOff] > 0:
@@ -119,6 +130,9 @@ func wayOn(cmd *cobra.Command, j *jobapi.Job) (rows [][]string) {
 			{"Way on:", "roll back or remove the cause, and the call goes on by itself"},
 			{"Or:", "if the cause is a changed input or unreached history, run: meros batch skip " + target},
 			{"Caution:", "after a skip, a renamed step runs again, and an error that the code returns starts the clean-ups"},
+		}
+		if parkedFor(envelope.ParkedUnstable) {
+			rows[0][1] = envelope.UnstableAdvice
 		}
 		if j.Parent == "" { // a cancelled step could fail its workflow, whose clean-ups would run
 			rows = append(rows, []string{"Or:", "to cancel the call without its clean-ups, run: meros batch abandon " + target})

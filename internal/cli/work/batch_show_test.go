@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -33,6 +34,14 @@ func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
 	t.Run("ParkedStep", func(t *testing.T) {
 		out := show(jobapi.Job{ID: "o-1:ship", Parent: "o-1", State: jobapi.BackingOff, Reason: jobapi.ReasonParked})
 		require.NotContains(t, out, "abandon", "the workflow would get an error, and run its clean-ups")
+	})
+	t.Run("Causes", func(t *testing.T) {
+		for cause, want := range map[envelope.ParkCause]string{envelope.ParkedForInput: "run: meros batch retry o-1 --launcher orders\n",
+			envelope.ParkedForResult: "run: meros batch retry o-1 --launcher orders\n", envelope.ParkedUnstable: "look for goroutines"} {
+			out := show(jobapi.Job{ID: "o-1", State: jobapi.BackingOff, Reason: jobapi.ReasonParked, Why: cause.Why() + ": details"})
+			require.Contains(t, out, want)
+			require.NotContains(t, out, "roll back")
+		}
 	})
 	t.Run("WorkflowOfAStuckStep", func(t *testing.T) {
 		j := jobapi.Job{ID: "o-1", State: jobapi.Suspended, Reason: jobapi.ReasonChildren, Children: map[jobapi.State]int{jobapi.Running: 1}}

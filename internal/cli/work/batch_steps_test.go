@@ -64,3 +64,54 @@ func TestBatch_StepsOfWorkflows(t *testing.T) {
 	require.Contains(t, run("retry --failed --name charge"), "retried with their workflows, such as order")
 	require.Contains(t, run("retry --failed --name render"), "members of the array frames")
 }
+
+func TestBatch_RepairsParkedAndFailingWorkflows(t *testing.T) {
+	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "none"))
+	posts := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var answer any = struct{}{}
+		path := r.URL.Path[strings.Index(r.URL.Path, "/jobs")+len("/jobs"):]
+		switch query := r.URL.Query(); {
+		case path == "/crashed/skip":
+			w.WriteHeader(http.StatusBadRequest)
+			answer = map[string]string{"error": "only a changed input can be skipped"}
+		case r.Method == http.MethodPost:
+			posts <- path
+		case path != "":
+			answer = jobapi.Job{ID: path[1:], State: jobapi.Suspended, Children: map[jobapi.State]int{jobapi.Running: 1}}
+		case query.Get("parent") == "failing":
+			answer = jobapi.Page{Jobs: []jobapi.Job{{ID: "failing:x", State: jobapi.Running, Error: "503"}}}
+		case query.Has("top") && !query.Has("steps") && query.Get("name") == "order":
+			answer = jobapi.Page{Jobs: []jobapi.Job{{ID: "crashed", State: jobapi.BackingOff, Reason: jobapi.ReasonParked},
+				{ID: "changed", State: jobapi.BackingOff, Reason: jobapi.ReasonParked}, {ID: "running", State: jobapi.Running}}}
+		}
+		_ = json.NewEncoder(w).Encode(answer)
+	}))
+	defer server.Close()
+	run := func(line string) (posted []string, err error) {
+		cmd := newBatch()
+		cmd.SetArgs(append(strings.Fields(line), "--master", server.URL, "--launcher", server.URL))
+		cmd.SetOut(new(strings.Builder))
+		cmd.SetErr(new(strings.Builder))
+		err = cmd.ExecuteContext(t.Context())
+		for len(posts) > 0 {
+			posted = append(posted, <-posts)
+		}
+		return posted, err
+	}
+
+	for line, want := range map[string][]string{
+		"skip --name order --yes":    {"/changed/skip"},
+		"abandon --name order --yes": {"/crashed/abandon", "/changed/abandon", "/running/abandon"},
+		"retry failing":              {"/failing/retry"},
+	} {
+		posted, err := run(line)
+		require.NoError(t, err, line)
+		require.Equal(t, want, posted, line)
+	}
+	for line, want := range map[string]string{"abandon": "name the jobs", "skip a --name order": "name the jobs", "retry healthy": "nothing to retry"} {
+		posted, err := run(line)
+		require.ErrorContains(t, err, want, line)
+		require.Empty(t, posted, line)
+	}
+}
