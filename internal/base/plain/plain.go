@@ -3,6 +3,7 @@ package plain
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -47,10 +48,8 @@ func unshare(v reflect.Value) {
 		}
 	case reflect.Slice:
 		if v.Cap() > 0 {
-			c := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
-			reflect.Copy(c, v)
-			unshareElements(c)
-			v.Set(c)
+			reallocate(v)
+			unshareElements(v)
 		}
 	case reflect.Array:
 		unshareElements(v)
@@ -62,6 +61,31 @@ func unshare(v reflect.Value) {
 			}
 			v.Set(c)
 		}
+	}
+}
+
+// reallocate moves a slice's elements to a new array without spare capacity. Most slices are bytes or
+// short. They avoid reflect.MakeSlice, which allocates the slice's header too.
+func reallocate(v reflect.Value) {
+	var old [4]reflect.Value
+	switch n := v.Len(); {
+	case v.Type().Elem().Kind() == reflect.Uint8:
+		v.SetBytes(slices.Clip(append([]byte{}, v.Bytes()...)))
+	case n > 0 && n <= len(old):
+		for i := range n {
+			old[i] = v.Index(i)
+		}
+		v.SetZero()
+		v.Grow(n)
+		v.SetLen(n)
+		v.SetCap(n)
+		for i := range n {
+			v.Index(i).Set(old[i])
+		}
+	default:
+		c := reflect.MakeSlice(v.Type(), n, n)
+		reflect.Copy(c, v)
+		v.Set(c)
 	}
 }
 
