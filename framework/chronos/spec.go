@@ -53,8 +53,9 @@ func (c *Chronos) check(j Job, now time.Time) (*core.Job, *Error) {
 		j.URIs = nil
 	}
 	j.Parents = distinct(j.Parents)
+	j.Fetch = slices.Clip(j.Fetch) // it is the caller's
 	for _, u := range j.URIs {
-		j.Fetch = append(slices.Clone(j.Fetch), Fetch{URI: u, Extract: true})
+		j.Fetch = append(j.Fetch, Fetch{URI: u, Extract: true})
 	}
 	j.URIs = nil
 	c.complete(&j)

@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/chronos/core"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -87,6 +89,17 @@ func TestLoadedKeepsJobsThatWouldBeRefused(t *testing.T) {
 }
 
 // An accepted job is stored so that it loads again.
+func TestCheck_ManyURIsAreCheap(t *testing.T) {
+	c, err := New(Config{Store: store.Memory()})
+	require.NoError(t, err)
+	j := Job{Name: "a", Command: "true", URIs: slices.Repeat([]string{"/a"}, 5000)}
+	allocated := testenv.AllocatedMiB(func() {
+		_, refusal := c.check(j, time.Unix(1e9, 0))
+		require.NotNil(t, refusal)
+	})
+	require.Less(t, allocated, 20)
+}
+
 func FuzzDecoder(f *testing.F) {
 	f.Add([]byte(`{"name":"a","command":"x","retries":"1","schedule":"R2/2031-03-09T02:30/P1D","scheduleTimeZone":"GMT+8","container":{"image":"x","parameters":[{"key":"env","value":"A=1"}]}}`))
 	c, err := New(Config{Store: store.Memory()})
