@@ -97,7 +97,12 @@ func (s *Session) Kill(task offer.TaskID, slave offer.SlaveID, opts ...Option) e
 // Acknowledge acknowledges a status for which Scheduler.Status has returned ErrHeld, or is about to.
 // St is the value that the handler received. For any other status it does nothing.
 func (s *Session) Acknowledge(st offer.Status) error {
-	return s.call(&message.Update{Status: &st})
+	m := &struct { // in one allocation
+		update message.Update
+		status offer.Status
+	}{status: st}
+	m.update.Status = &m.status
+	return s.call(&m.update)
 }
 
 // A TaskRef names a task for Reconcile. Slave may be empty, but with it the master can say more

@@ -84,7 +84,10 @@ func (s *Session) handle(ctx context.Context, ex Executor, m message.Message) (e
 	defer catchPanic(&err)
 	switch m := m.(type) {
 	case *message.ExecutorLaunch:
-		tasks := plain.Clone(s.remember(m.Tasks)) // decoded tasks share what is equal
+		tasks := s.remember(m.Tasks)
+		if !s.trusted {
+			tasks = plain.Clone(tasks) // decoded tasks share what is equal
+		}
 		if g, ok := ex.(GroupLauncher); ok && m.Group && len(tasks) > 0 {
 			if s.dropExpired(m.Sent, tasks) {
 				return nil

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/executorhost"
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/retry"
@@ -54,6 +55,7 @@ func Run(ctx context.Context, cfg Config, ex Executor) error {
 	}
 
 	s := &Session{cfg: cfg, tasks: map[offer.TaskID]*task{}, updated: make(chan struct{}, 1), due: make(chan func(context.Context) error)}
+	s.trusted = executorhost.IsTrusted(ex)
 	outer := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	s.ended = ctx.Done()

@@ -24,6 +24,8 @@ type Session struct {
 	due   chan func(context.Context) error // the functions of After
 	ended <-chan struct{}                  // closed when Run takes no more of them
 
+	trusted bool // see executorhost.Trusted
+
 	mu      sync.Mutex
 	conn    *transport.Conn // nil while there is none, or before the subscription is sent
 	slave   offer.Slave
@@ -91,7 +93,9 @@ func (s *Session) Update(st offer.Status) error {
 			message.MaxUpdateBytes)
 	}
 
-	st = plain.Clone(st)
+	if !s.trusted {
+		st = plain.Clone(st)
+	}
 	if host := executorhost.Of(&s.hostSlot); host != nil {
 		host.Update(st)
 		return nil

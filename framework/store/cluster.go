@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/meros-project/meros/framework"
@@ -51,7 +52,15 @@ func (c *cluster) call(f func(*framework.Session)) {
 
 // Commit implements Store.
 func (c *cluster) Commit(changes []Change, done func(uint64, error)) {
-	changes = plain.Clone(changes)
+	c.commit(plain.Clone(changes), done)
+}
+
+// CommitOwn is Commit for our own frameworks, which never change a value that they have encoded.
+func (c *cluster) CommitOwn(changes []Change, done func(uint64, error)) {
+	c.commit(slices.Clone(changes), done)
+}
+
+func (c *cluster) commit(changes []Change, done func(uint64, error)) {
 	c.call(func(s *framework.Session) { nocopy.Of(s).CommitStore(changes, false, c.committed(changes, done)) })
 }
 

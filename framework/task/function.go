@@ -243,8 +243,14 @@ func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
 	if err != nil {
 		return launcher.Task{}, f.wrap(id, err)
 	}
-	t, err := f.task(id, data.bytes, in)
-	return plain.Clone(t), err
+
+	t, err := f.task(id, nil, in)
+	if err != nil {
+		return launcher.Task{}, err
+	}
+	t = plain.Clone(t)
+	t.Task.Data = data.bytes // nothing else refers to it
+	return t, nil
 }
 
 func (f *Function[In, Out]) task(id string, data []byte, in In) (launcher.Task, error) {

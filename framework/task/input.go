@@ -16,10 +16,18 @@ import (
 type callData struct {
 	bytes   []byte
 	inputAt int
+	// warmName is the function of a warm call. A task cannot have both a Function and an Executor, so
+	// the name travels with the input.
+	warmName string
 }
 
 func (d *callData) Write(p []byte) (int, error) {
-	d.bytes = append(d.bytes, p...)
+	if d.bytes == nil && d.warmName != "" {
+		d.bytes = warmcall.Join(d.warmName, p)
+		d.inputAt = len(d.bytes) - len(p)
+	} else {
+		d.bytes = append(d.bytes, p...)
+	}
 	return len(p), nil
 }
 
@@ -27,9 +35,8 @@ func (d *callData) input() []byte { return d.bytes[d.inputAt:] }
 
 func (f *Function[In, Out]) encodeInput(in *In) (*callData, error) {
 	d := new(callData)
-	if f.options.Warm { // a task cannot have both a Function and an Executor, so the name travels with the input
-		d.bytes = warmcall.Join(f.def.name, nil)
-		d.inputAt = len(d.bytes)
+	if f.options.Warm {
+		d.warmName = f.def.name
 	}
 	err := json.NewEncoder(d).Encode(in)
 	if err == nil {

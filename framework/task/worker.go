@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/executor"
+	"github.com/meros-project/meros/framework/internal/executorhost"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/base/timelimit"
@@ -27,6 +28,8 @@ const (
 
 // A worker is the executor that runs each call on a goroutine.
 type worker struct {
+	executorhost.Trusted
+
 	functions map[string]*definition
 	running   sync.WaitGroup
 	stop      context.CancelCauseFunc

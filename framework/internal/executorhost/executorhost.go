@@ -1,4 +1,5 @@
-// Package executorhost lets frameworktest stand in for the slave and the clock of an executor.Session.
+// Package executorhost lets frameworktest stand in for the slave and the clock of an executor.Session,
+// and marks our own executors.
 package executorhost
 
 import (
@@ -26,6 +27,18 @@ type session interface{ slot() *Slot }
 
 // Bind gives a new session its host.
 func Bind(s session, host Host) { s.slot().host = host }
+
+// Trusted is embedded in an executor of this module that changes neither the tasks that it gets nor a
+// status that it has reported. Its session does not copy them.
+type Trusted struct{}
+
+func (Trusted) trusted() {}
+
+// IsTrusted reports whether an executor embeds Trusted.
+func IsTrusted(executor any) bool {
+	_, is := executor.(interface{ trusted() })
+	return is
+}
 
 // Of returns a session's host, or nil if it has a real slave.
 func Of(s session) Host { return s.slot().host }

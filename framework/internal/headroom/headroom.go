@@ -124,9 +124,18 @@ func (r *Reserve) Commit(changes []store.Change, done func(error)) {
 	r.attempt(changes, done)
 }
 
+// An ownCommitter is a store that can commit without copying the values.
+type ownCommitter interface {
+	CommitOwn(changes []store.Change, done func(uint64, error))
+}
+
 func (r *Reserve) attempt(changes []store.Change, done func(error)) {
 	this := r.commits + 1
-	r.issue(r.store.Commit, changes, nil, func(err error) {
+	commit := r.store.Commit
+	if s, ok := r.store.(ownCommitter); ok {
+		commit = s.CommitOwn
+	}
+	r.issue(commit, changes, nil, func(err error) {
 		if errors.Is(err, store.ErrFull) && r.retry(this, changes, done) {
 			return
 		}

@@ -1,6 +1,7 @@
 package slavecore
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/meros-project/meros/internal/core/message"
@@ -41,7 +42,7 @@ func (e *executor) addHeadroom(t *offer.Task, by int) {
 // in which any task is unlimited. Where a request is no cap, a limit that equals it must be passed on too.
 func (c *Core) limitsOf(e *executor) []offer.Limit {
 	bursts := c.cfg.Program != nil && c.cfg.Program.BurstsCPU
-	var limits []offer.Limit
+	limits := make([]offer.Limit, 0, len(limited))
 	for i, name := range limited {
 		switch h := e.headroom[i]; {
 		case h.unlimited > 0:
@@ -50,7 +51,10 @@ func (c *Core) limitsOf(e *executor) []offer.Limit {
 			limits = append(limits, offer.Limit{Name: name, Amount: e.shareLimit(e.total.Scalar(name), h.above)})
 		}
 	}
-	return limits
+	if slices.Equal(limits, e.grantedLimits) { // the usual case needs no allocation
+		return e.grantedLimits
+	}
+	return append([]offer.Limit(nil), limits...)
 }
 
 // shareLimit returns the limit of tasks that together request so much, and may exceed that by above.

@@ -141,7 +141,12 @@ func (c *Core) reregister() {
 				part.Tasks = make([]message.SlaveTask, 0, min(left, 128))
 			}
 			left--
-			part.Tasks = append(part.Tasks, message.SlaveTask{Framework: f.id, Role: t.role, Task: outline(t.info), Latest: t.latest(), Status: st,
+			var executor *offer.Executor
+			if t.info.Executor != nil {
+				executor = new(offer.Executor)
+			}
+			short := outline(t.info, executor)
+			part.Tasks = append(part.Tasks, message.SlaveTask{Framework: f.id, Role: t.role, Task: short, Latest: t.latest(), Status: st,
 				Service: c.describeService(t), Elapsed: c.elapsed(t)})
 		}
 	}
@@ -158,8 +163,8 @@ func (c *Core) elapsed(t *task) time.Duration {
 }
 
 // outline returns the fields of a task that a master keeps. The rest may be a thousand times
-// larger.
-func outline(t *offer.Task) offer.Task {
+// larger. The result points to executor if the task has one, so that measuring it allocates nothing.
+func outline(t *offer.Task, executor *offer.Executor) offer.Task {
 	out := offer.Task{ID: t.ID, Name: t.Name, SlaveID: t.SlaveID, Labels: t.Labels, Resources: t.Resources, Lease: t.Lease, Discovery: t.Discovery,
 		Priority: t.Priority, Gang: t.Gang, Budget: t.Budget, MaxCompletion: t.MaxCompletion, Kill: t.Kill, Endless: t.Endless}
 	if t.Health != nil && t.Budget.Name != "" { // it counts for its budget only once it is healthy
@@ -169,7 +174,8 @@ func outline(t *offer.Task) offer.Task {
 		out.Ports = t.Ports // they give virtual ports their defaults
 	}
 	if t.Executor != nil {
-		out.Executor = &offer.Executor{ID: t.Executor.ID}
+		executor.ID = t.Executor.ID
+		out.Executor = executor
 	}
 	return out
 }
@@ -180,7 +186,7 @@ func outlineOfExecutor(e *offer.Executor) offer.Executor {
 
 // sizeOfOutline returns a task's size in a registration, including its executor, which may be nil.
 func sizeOfOutline(t *offer.Task, e *offer.Executor) int {
-	short := outline(t)
+	short := outline(t, new(offer.Executor))
 	n := offer.SizeOfTask(&short)
 	if e != nil {
 		info := outlineOfExecutor(e)
