@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/httpaccess"
+	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
@@ -460,7 +461,7 @@ func (a *api) submit(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = a.l.await(r.Context(), queue.Action{Share: share}, request.specs())
+	_, err = a.l.await(nocopy.Allow(r.Context()), queue.Action{Share: share}, request.specs())
 	return map[string][]string{"ids": ids}, err
 }
 

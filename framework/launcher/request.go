@@ -169,9 +169,6 @@ func (l *Launcher) Resume(ctx context.Context) error {
 
 // Call sends any request and waits for its answer, as [Launcher.Enqueue] does.
 func (l *Launcher) Call(ctx context.Context, r Request) (Result, error) {
-	if !nocopy.Allowed(ctx) {
-		r = plain.Clone(r)
-	}
 	action := r.action()
 	action.Workflow = workflowmark.IsSet(ctx)
 	a, err := l.await(ctx, action, r.specs())
@@ -184,6 +181,9 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 	}
 	answered := make(chan struct{})
 	c, err := l.newCall(action, specs, func(queue.Answer, error) { close(answered) })
+	if err == nil && !nocopy.Allowed(ctx) {
+		detach(c.request)
+	}
 	if err == nil && needsLevel2(c.request) {
 		err = batchhost.CheckLevel(ctx, batchhost.ProcessLevel)
 	}
@@ -220,7 +220,6 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 // at once or later and on any goroutine; done must not block. Stop gives up waiting. The requests
 // of one Launcher are carried out in order.
 func (l *Launcher) Send(r Request, done func(Result, error)) (stop func()) {
-	r = plain.Clone(r)
 	c, err := l.send(r.action(), r.specs(), func(a queue.Answer, err error) { done(resultOf(&a.Result), err) })
 	if err != nil {
 		done(Result{}, err)
@@ -251,7 +250,21 @@ func (l *Launcher) send(action queue.Action, specs []queue.Spec, done func(queue
 	if err != nil {
 		return nil, err
 	}
+	detach(c.request)
 	return c, l.durable.add(c)
+}
+
+// detach copies all that a prepared request shares with its caller. The specs themselves are shallow
+// copies already.
+func detach(r *queue.Request) {
+	r.Policy = plain.Clone(r.Policy)
+	r.Detach(func(s queue.Spec) {
+		if s.Task != nil {
+			*s.Task = plain.Clone(*s.Task)
+		} else {
+			*s.Group = plain.Clone(*s.Group)
+		}
+	})
 }
 
 func (l *Launcher) newCall(action queue.Action, specs []queue.Spec, done func(queue.Answer, error)) (*call, error) {
@@ -265,7 +278,6 @@ func (l *Launcher) newCall(action queue.Action, specs []queue.Spec, done func(qu
 
 // post sends a request whose answer nobody waits for. Later errors are logged.
 func (l *Launcher) post(r Request) error {
-	r = plain.Clone(r)
 	_, err := l.send(r.action(), r.specs(), func(_ queue.Answer, err error) {
 		if err != nil && !errors.Is(err, ErrStopped) && (r.Cancel == "" || !errors.Is(err, ErrUnknownTask)) {
 			l.log.Error("a submission or a kill was refused", "err", err)

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -67,7 +68,7 @@ func (e *Encoder) appendResources(b []byte, r resource.Resources) ([]byte, error
 	}
 	text, err := r.MarshalJSON()
 	if err == nil {
-		e.last.Store(&encodedResources{r, text})
+		e.last.Store(&encodedResources{plain.Clone(r), text}) // r may be a user's
 	}
 	return append(b, text...), err
 }
@@ -75,7 +76,7 @@ func (e *Encoder) appendResources(b []byte, r resource.Resources) ([]byte, error
 // sameEncoding compares by value, since each submission is a copy. Equal alone ignores the order of
 // the entries, and where volumes are mounted.
 func sameEncoding(a, b resource.Resources) bool {
-	return a.Same(b) || slices.EqualFunc(a, b, func(x, y resource.Resource) bool {
+	return slices.EqualFunc(a, b, func(x, y resource.Resource) bool {
 		return x.Volume == nil && x.Type == resource.ScalarType && x.Scalar == y.Scalar && x.SameKind(y)
 	})
 }

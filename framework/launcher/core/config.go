@@ -109,9 +109,12 @@ func (cfg Config) Validate() error {
 	return nil
 }
 
+// defaultRoles is shared, because each task's validation needs the defaults. It is never changed.
+var defaultRoles = []string{resource.AnyRole}
+
 func (cfg Config) withDefaults() Config {
 	if len(cfg.Roles) == 0 {
-		cfg.Roles = []string{resource.AnyRole}
+		cfg.Roles = defaultRoles
 	}
 	cfg.Policy = cmp.Or(cfg.Policy, Spread)
 	cfg.Gather = cmp.Or(cfg.Gather, 10*time.Millisecond)

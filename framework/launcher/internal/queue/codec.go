@@ -34,7 +34,26 @@ type coder struct {
 	bad     bool
 }
 
-func newWriter(size int) *coder { return &coder{buf: append(make([]byte, 0, size), formatVersion)} }
+func newWriter(size int) *coder {
+	c := newCoder(size)
+	c.buf = append(c.buf, formatVersion)
+	return c
+}
+
+// newCoder returns a writer with room for size bytes. A job is encoded four times, and most are small
+// enough for one allocation each time.
+func newCoder(size int) *coder {
+	const room = 192
+	if size > room {
+		return &coder{buf: make([]byte, 0, size)}
+	}
+	c := new(struct {
+		coder
+		room [room]byte
+	})
+	c.buf = c.room[:0]
+	return &c.coder
+}
 
 func newReader(value []byte) (*coder, error) {
 	if len(value) == 0 || value[0] < formatVersion || value[0] > groupArrayVersion {

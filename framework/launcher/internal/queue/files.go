@@ -36,8 +36,15 @@ func (s Spec) inputJobs() (ids []string) {
 }
 
 func (s Spec) validateInputJobs() error {
-	for _, id := range s.inputJobs() {
-		if !slices.Contains(s.Dependencies(), id) {
+	inputs := s.inputJobs()
+	if len(inputs) == 0 {
+		return nil
+	}
+
+	dependencies := s.Dependencies()
+	slices.Sort(dependencies)
+	for _, id := range inputs {
+		if _, found := slices.BinarySearch(dependencies, id); !found {
 			return invalid("task %.60q: it takes the outputs of %.60q, which must be in After", s.ID(), id)
 		}
 	}
@@ -57,7 +64,7 @@ func (q *Queue) checkSameInputs(j *record, r *Request, i int) error {
 		if q.jobs.dependency(j, id) != nil {
 			continue
 		}
-		if q.jobs[id] != nil || slices.ContainsFunc(r.items, func(it item) bool { return it.ID() == id }) {
+		if q.jobs[id] != nil || r.submitsDependency(id) {
 			return fmt.Errorf("launcher: id %q: %w: it took the outputs of an earlier job %q; forget it, or choose a new ID", j.id, ErrIDReused, id)
 		}
 	}

@@ -99,36 +99,34 @@ func termKeys(j *record) (keys []termKey) {
 // add enters a job whose seq is higher than that of every other.
 func (x *index) add(j *record) {
 	keys := termKeys(j)
-	j.blocks = make([]*block, 0, 3+len(keys))
-	j.blocks = append(j.blocks, x.all.add(j))
+	blocks := append(make([]*block, 0, 8), x.all.add(j))
 	named, known := x.names.Get(j.name())
 	if !known {
 		named = new(term)
 		x.names.Set(j.name(), named)
 	}
-	j.blocks = append(j.blocks, named.add(j))
+	blocks = append(blocks, named.add(j))
 	if j.opts().parent == "" {
-		j.blocks = append(j.blocks, x.topLevel.add(j))
+		blocks = append(blocks, x.topLevel.add(j))
 	}
 	countNested(j, j.state, 1)
 	for _, key := range keys {
 		if x.terms[key] == nil {
 			x.terms[key] = new(term)
 		}
-		j.blocks = append(j.blocks, x.terms[key].add(j))
+		blocks = append(blocks, x.terms[key].add(j))
 	}
-	j.shareBlocks()
+	j.blocks = shareBlocks(blocks)
 }
 
-// shareBlocks lets a new job use the slice of the previous one of its name, which as a rule is equal.
-func (j *record) shareBlocks() {
-	named := j.blocks[1].jobs
-	if len(named) < 2 {
-		return
+// shareBlocks returns a copy of a new job's blocks, or the slice of the previous job of its name, which
+// as a rule is equal.
+func shareBlocks(blocks []*block) []*block {
+	named := blocks[1].jobs
+	if n := len(named); n >= 2 && slices.Equal(named[n-2].blocks, blocks) {
+		return named[n-2].blocks
 	}
-	if previous := named[len(named)-2]; slices.Equal(previous.blocks, j.blocks) {
-		j.blocks = previous.blocks
-	}
+	return append([]*block(nil), blocks...)
 }
 
 // add returns the block that has taken the job.

@@ -19,10 +19,11 @@ const (
 )
 
 func packRun(r *run) packedRun {
-	c := coder{buf: make([]byte, packedRunAt, 160+len(r.ends[0].Data))}
+	c := newCoder(160 + len(r.ends[0].Data))
+	c.buf = c.buf[:packedRunAt]
 	binary.LittleEndian.PutUint64(c.buf[packedEndedAt:], uint64(r.ended))
 	binary.LittleEndian.PutUint32(c.buf[packedResultLenAt:], uint32(len(r.ends[0].Data)))
-	r.code(&c)
+	r.code(c)
 	return bytes.Clone(c.buf) // without the spare capacity
 }
 

@@ -109,7 +109,8 @@ type Request struct {
 	// Caller is for the sender's own use.
 	Caller any
 
-	items    []item // dependencies first
+	items    []item         // dependencies first
+	indexes  map[string]int // has the ID of each item, if any of them has a dependency
 	waitsFor *record
 	again    bool // it is served again when waitsFor is settled
 	over     bool
@@ -119,7 +120,7 @@ type Request struct {
 
 // Fresh returns a copy of a prepared request that no Queue has seen.
 func (r *Request) Fresh() *Request {
-	return &Request{Action: r.Action, Age: r.Age, Caller: r.Caller, items: r.items}
+	return &Request{Action: r.Action, Age: r.Age, Caller: r.Caller, items: r.items, indexes: r.indexes}
 }
 
 // Specs returns what the request submits.
@@ -257,26 +258,51 @@ func (r *Request) validateAction(cfg *core.Config, enc *sparse.Encoder) error {
 	return nil
 }
 
-// sortItems puts each item behind its dependencies, by a depth-first search that also finds cycles.
-func (r *Request) sortItems() error {
-	if len(r.items) == 0 || len(r.items) == 1 && len(r.items[0].Dependencies()) == 0 && r.items[0].Group == nil {
-		return nil
-	}
-	index, seen := make(map[string]int, len(r.items)), make(map[string]bool, len(r.items))
-	for i, it := range r.items {
-		index[it.ID()] = i
-		for _, id := range append(it.memberIDs(), it.ID()) {
+func (r *Request) checkRepeatedIDs() error {
+	seen := make(map[string]bool, len(r.items))
+	for _, it := range r.items {
+		for _, id := range it.appendIDs(make([]string, 0, 1)) {
 			if seen[id] {
 				return invalid("id %q: must not repeat in a request", id)
 			}
 			seen[id] = true
 		}
 	}
+	return nil
+}
+
+// appendIDs appends the IDs of a group's members, and then the item's own.
+func (it *item) appendIDs(ids []string) []string {
+	return append(append(ids, it.memberIDs()...), it.ID())
+}
+
+// submitsDependency reports whether an item's dependency is in the same request, and so before it.
+func (r *Request) submitsDependency(id string) bool {
+	_, here := r.indexes[id]
+	return here
+}
+
+// sortItems puts each item behind its dependencies, by a depth-first search that also finds cycles.
+func (r *Request) sortItems() error {
+	if len(r.items) == 0 || len(r.items) == 1 && len(r.items[0].Dependencies()) == 0 && r.items[0].Group == nil {
+		return nil
+	}
+	if err := r.checkRepeatedIDs(); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(r.items, func(it item) bool { return len(it.Dependencies()) > 0 }) {
+		return nil
+	}
+
+	r.indexes = make(map[string]int, len(r.items))
+	for i, it := range r.items {
+		r.indexes[it.ID()] = i
+	}
 	sorted, visited := make([]item, 0, len(r.items)), make([]bool, len(r.items))
 	var path []string
 	var visit func(id string) error
 	visit = func(id string) error {
-		i, here := index[id]
+		i, here := r.indexes[id]
 		if !here || visited[i] {
 			return nil
 		}

@@ -286,7 +286,7 @@ func (q *Queue) checkNew(r *Request, i int) error {
 			return reused(id)
 		}
 	}
-	for _, id := range append(it.memberIDs(), it.ID()) {
+	for _, id := range it.appendIDs(make([]string, 0, 1)) {
 		if q.reservedByArray(id) {
 			return fmt.Errorf("launcher: id %q: %w: it is that of a member of an array, so choose another", id, ErrIDReused)
 		}
@@ -300,7 +300,7 @@ func (q *Queue) checkNew(r *Request, i int) error {
 		switch dep := q.jobs[id]; {
 		case dep != nil && dep.refused:
 			return q.refusal()
-		case dep == nil && !slices.ContainsFunc(r.items[:i], func(other item) bool { return other.ID() == id }):
+		case dep == nil && !r.submitsDependency(id):
 			return fmt.Errorf("%w; task %q names it in After", q.unknown(id), it.ID())
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
@@ -23,6 +25,47 @@ func setOwnFields(to, from *core.Task) {
 	to.Deadline, to.AfterAny, to.AfterFailure, to.Held = from.Deadline, from.AfterAny, from.AfterFailure, from.Held
 }
 
+// cloneOwnFields replaces the memory of those fields by copies.
+func cloneOwnFields(t *core.Task) {
+	t.Task.Data = bytes.Clone(t.Task.Data)
+	t.Task.Labels = slices.Clone(t.Task.Labels)
+	t.After = slices.Clone(t.After)
+	t.AfterAny = slices.Clone(t.AfterAny)
+	t.AfterFailure = slices.Clone(t.AfterFailure)
+	t.Headers = maps.Clone(t.Headers)
+	if t.Limit != nil {
+		t.Limit = new(*t.Limit)
+	}
+	if t.Array != nil {
+		t.Array = new(*t.Array)
+	}
+}
+
+// sharesTemplate reports whether the item's text has all of it but its own fields.
+func (it *item) sharesTemplate() bool { return it.Task != nil && !it.hasInlineSecrets() }
+
+// Detach changes the specs of a prepared request in place, so that they refer to none of the submitter's
+// memory. As in a message, a task with the same template as the one before it shares that. For any other
+// spec it calls clone, which must replace its contents by a deep copy.
+func (r *Request) Detach(clone func(Spec)) {
+	var last *item
+	for i := range r.items {
+		it := &r.items[i]
+		if last != nil && it.sharesTemplate() && bytes.Equal(it.text, last.text) {
+			submitted := *it.Task
+			*it.Task = *last.Task
+			setOwnFields(it.Task, &submitted)
+			cloneOwnFields(it.Task)
+			continue
+		}
+
+		clone(it.Spec)
+		if it.sharesTemplate() {
+			last = it
+		}
+	}
+}
+
 // A SpecWriter encodes the specs of one message, with their inline secrets.
 type SpecWriter struct {
 	Encoder *sparse.Encoder
@@ -36,7 +79,7 @@ type SpecWriter struct {
 func (w *SpecWriter) Write(r *Request) (specs []json.RawMessage) {
 	for i := range r.items {
 		it := &r.items[i]
-		out, shareable := transferred{Spec: it.Spec}, w.Short && it.Task != nil && !it.hasInlineSecrets()
+		out, shareable := transferred{Spec: it.Spec}, w.Short && it.sharesTemplate()
 		if shareable && bytes.Equal(it.text, w.last) {
 			out = transferred{Spec{Task: new(core.Task)}, true}
 			setOwnFields(out.Task, it.Task)
