@@ -4,6 +4,7 @@ package node_test
 
 import (
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -51,4 +53,50 @@ func TestWarmCall_Cost(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The budgets are 5 % above what a call in a batch costs its node, from Function.Task to its stored
+// result. Snapshots and growing tables add to some rounds, so the cheapest one counts.
+func TestWarmCall_CostInBatches(t *testing.T) {
+	const maxAllocations, maxBytes = 108, 27_000
+	const batches, calls = 4, 4 * launcher.MaxRequestTasks
+
+	testenv.Integration(t)
+	n := newNode(t, meros.Config{Dir: testenv.WorkDir(t), Slave: slave.Config{Resources: resource.Must("cpus:2;mem:2048"), Leave: true}})
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+	require.NoError(t, err)
+	require.NoError(t, n.Register("words", jobs.Serve))
+	run(t, n)
+	warm := countWords.With(task.Options{Warm: true, Concurrency: 1000})
+
+	submitted := 0
+	measure := func() (allocations, bytes uint64) {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range batches {
+			tasks := make([]launcher.Task, calls/batches)
+			for i := range tasks {
+				submitted++
+				tasks[i], err = warm.Task(strconv.Itoa(submitted), "x")
+				require.NoError(t, err)
+			}
+			require.NoError(t, jobs.Enqueue(bounded(t), tasks...))
+		}
+		_, err := warm.Wait(bounded(t), jobs, strconv.Itoa(submitted))
+		require.NoError(t, err)
+		testenv.Eventually(t, "all calls have succeeded", func() bool {
+			counts, err := jobs.Count(bounded(t), job.Filter{})
+			return err == nil && len(counts) == 1 && counts[0].States[job.Succeeded] == submitted
+		})
+		runtime.ReadMemStats(&after)
+		return (after.Mallocs - before.Mallocs) / calls, (after.TotalAlloc - before.TotalAlloc) / calls
+	}
+	for range 6 {
+		allocations, bytes := measure()
+		t.Logf("%d allocations of %d bytes", allocations, bytes)
+		if allocations <= maxAllocations && bytes <= maxBytes {
+			return
+		}
+	}
+	t.Errorf("each round costs more than %d allocations or %d bytes for a call", maxAllocations, maxBytes)
 }

@@ -40,11 +40,11 @@ func newWriter(size int) *coder {
 	return c
 }
 
-// newCoder returns a writer with room for size bytes. A job is encoded four times, and most are small
-// enough for one allocation each time.
+// newCoder returns a writer with room for size bytes. A typical record of a launched job takes one
+// allocation. A smaller one would waste too much, since a store may keep the buffer.
 func newCoder(size int) *coder {
 	const room = 192
-	if size > room {
+	if size > room || size < room/2 {
 		return &coder{buf: make([]byte, 0, size)}
 	}
 	c := new(struct {

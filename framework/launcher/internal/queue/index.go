@@ -109,7 +109,6 @@ func (x *index) add(j *record) {
 	if j.opts().parent == "" {
 		blocks = append(blocks, x.topLevel.add(j))
 	}
-	countNested(j, j.state, 1)
 	for _, key := range keys {
 		if x.terms[key] == nil {
 			x.terms[key] = new(term)
@@ -117,6 +116,7 @@ func (x *index) add(j *record) {
 		blocks = append(blocks, x.terms[key].add(j))
 	}
 	j.blocks = shareBlocks(blocks)
+	countNested(j, j.state, 1)
 }
 
 // shareBlocks returns a copy of a new job's blocks, or the slice of the previous job of its name, which

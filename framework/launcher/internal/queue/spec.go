@@ -136,19 +136,20 @@ type item struct {
 	text []byte // of its template
 }
 
-// newItem encodes the part of a spec that other jobs may share.
+// newItem encodes the part of a spec that other jobs may share. It changes the task meanwhile, which
+// saves a copy of a kilobyte, so no other goroutine may read that.
 func newItem(s Spec, enc *sparse.Encoder) (item, error) {
 	if err := s.validateInputJobs(); err != nil {
 		return item{}, err
 	}
 	shared := s.redacted()
-	if shared.Task != nil {
-		t := *shared.Task
-		setOwnFields(&t, &core.Task{})
+	if t := shared.Task; t != nil {
+		whole := *t
+		defer func() { *t = whole }()
 		if warmcall.Is(&t.Task) {
-			t.Task.Name = NameOf(s.Task)
+			t.Task.Name = NameOf(t)
 		}
-		shared.Task = &t
+		setOwnFields(t, &core.Task{})
 	} else {
 		g := *shared.Group
 		g.ID, g.After, g.AfterAny, g.AfterFailure, g.Held, g.Start = "", nil, nil, nil, false, time.Time{}
