@@ -51,6 +51,8 @@ type phaseCost struct {
 	longest           time.Duration // step since the election, by the clock: it includes waiting for a core
 	messages, entries int64         // from and to slaves; endpoints, ports, guards and the like to them
 	handshakes        float64       // at the leader, for each slave
+	dials             float64       // that reached any master, for each slave
+	slavesShare       float64       // of the processor time of the masters and the light slaves
 	unreachable       float64       // slaves that any master has marked so
 	followerKB        float64       // for each slave, before any event
 }
@@ -89,7 +91,10 @@ func (o *everythingOptions) run(ctx context.Context, r *report) error {
 		r.goals = r.goals[2:]
 	}
 	if o.restart {
-		r.set("restart_s", last[o.events].took.Seconds())
+		restart := last[o.events]
+		r.set("restart_s", restart.took.Seconds())
+		r.set("restart_dials_per_slave", restart.dials)
+		r.set("restart_slaves_cpu_percent", 100*restart.slavesShare)
 	}
 	var unreachable float64
 	for _, p := range last {
@@ -128,8 +133,9 @@ func (o *everythingOptions) play(ctx context.Context, r *report, n int) (costs [
 			return nil, fmt.Errorf("%s: %w", event.name, err)
 		}
 		r.print("%6d slaves, %-8s %6.1f s, %8d messages, %9d entries; leader: %6.2f s of CPU, longest step %4.0f ms, "+
-			"%.2f handshakes a slave, %.0f unreachable",
-			n, event.name, p.took.Seconds(), p.messages, p.entries, p.cpu.Seconds(), milliseconds(p.longest), p.handshakes, p.unreachable)
+			"%.2f handshakes a slave, %.0f unreachable; all masters: %.2f dials a slave; slaves: %.0f %% of the CPU",
+			n, event.name, p.took.Seconds(), p.messages, p.entries, p.cpu.Seconds(), milliseconds(p.longest), p.handshakes, p.unreachable,
+			p.dials, 100*p.slavesShare)
 		costs = append(costs, p)
 	}
 	r.print("%6d slaves, jobs submitted: %d; elections that nobody caused: %d", n, w.jobs.Load(), w.masters.elections-w.elections)
@@ -139,6 +145,10 @@ func (o *everythingOptions) play(ctx context.Context, r *report, n int) (costs [
 // measure causes an event, and waits until the cluster has got over it.
 func (w *everything) measure(ctx context.Context, cause func(context.Context) error) (p phaseCost, err error) {
 	before, err := w.readMasters(ctx)
+	if err != nil {
+		return p, err
+	}
+	slavesBefore, err := w.slavesCPU()
 	if err != nil {
 		return p, err
 	}
@@ -152,16 +162,23 @@ func (w *everything) measure(ctx context.Context, cause func(context.Context) er
 	}
 
 	took, now := time.Since(began), w.fleet()
+	slavesAfter, errSlaves := w.slavesCPU()
 	after, err := w.readMasters(ctx)
 	leader, address := w.masters.procs[w.masters.last.child], w.masters.specs[w.masters.last.child].Listen
 	p = phaseCost{election: w.elections != elections, took: took, cpu: after[leader].cpu - before[leader].cpu, longest: after[leader].longest,
 		messages: now.messages - earlier.messages, entries: now.entries - earlier.entries,
 		handshakes: float64(now.handshakes[address]-earlier.handshakes[address]) / float64(w.slaves),
 		followerKB: float64(w.followerBytes) / 1000 / float64(w.slaves)}
+	p.dials = float64(now.dials()-earlier.dials()) / float64(w.slaves)
+
+	var mastersCPU time.Duration
 	for master, reading := range after {
 		p.unreachable += reading.unreachable - before[master].unreachable
+		mastersCPU += reading.cpu - before[master].cpu
 	}
-	return p, err
+	slavesCPU := slavesAfter - slavesBefore
+	p.slavesShare = float64(slavesCPU) / float64(slavesCPU+mastersCPU)
+	return p, errors.Join(err, errSlaves)
 }
 
 // readMasters has a reading for each process, so a master that restarts begins at zero.
@@ -206,14 +223,15 @@ func (w *everything) restartMasters(ctx context.Context) error {
 // awaitNewLeader waits until every slave has the next leader's view of the services.
 func (w *everything) awaitNewLeader(ctx context.Context) error {
 	w.elections = w.masters.elections + 1
+	earlier := w.fleet().dials()
 	return w.await(ctx, func() string {
 		if w.masters.elections < w.elections {
 			return "no master leads"
 		}
 
-		reign := w.masters.last.reign
+		reign, fleet := w.masters.last.reign, w.fleet()
 		var away, behind int
-		for n, s := range w.fleet().slaves {
+		for n, s := range fleet.slaves {
 			switch {
 			case w.lost[n]:
 			case s.Registered < reign:
@@ -225,7 +243,8 @@ func (w *everything) awaitNewLeader(ctx context.Context) error {
 		if away+behind == 0 {
 			return ""
 		}
-		return fmt.Sprintf("%d slaves have not registered with the leader of reign %d, and %d more have no summary", away, reign, behind)
+		return fmt.Sprintf("%d slaves have not registered with the leader of reign %d, and %d more have no summary, after %d dials",
+			away, reign, behind, fleet.dials()-earlier)
 	})
 }
 

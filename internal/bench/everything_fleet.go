@@ -21,6 +21,26 @@ type fleetState struct {
 	messages, entries int64
 }
 
+// dials returns how many connections the slaves have made to all masters.
+func (f fleetState) dials() (sum int64) {
+	for _, count := range f.handshakes {
+		sum += count
+	}
+	return sum
+}
+
+// slavesCPU returns the processor time that the light slaves have used.
+func (w *everything) slavesCPU() (sum time.Duration, err error) {
+	for _, shard := range w.shards {
+		cpu, err := processCPU(shard.Pid())
+		if err != nil {
+			return 0, err
+		}
+		sum += cpu
+	}
+	return sum, nil
+}
+
 func (w *everything) fleet() fleetState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
