@@ -353,7 +353,7 @@ func (a *AddressDetector) watch(w *watch, found func()) (answered bool, err erro
 				}
 			}
 		case <-leave:
-			if len(a.masters()) > 1 {
+			if len(a.masters()) > 1 && !a.pool.DefersStandbys() {
 				a.vain++
 				return answered, errLeads
 			}

@@ -51,6 +51,11 @@ type Mux struct {
 	queued     atomic.Int64              // handshakes that wait for a turn
 	missedTurn atomic.Pointer[time.Time] // when one last waited in vain
 
+	patientTurns chan struct{} // has an element for each patient hello that has or awaits a turn
+	patient      atomic.Int64  // hellos in queuePatiently
+	patientLimit int64
+	lastPatient  atomic.Pointer[time.Time] // when the last one came
+
 	mu      sync.Mutex
 	pending *list.List // of *newcomer, oldest first
 	freed   chan struct{}
@@ -82,6 +87,8 @@ func NewMux(ln net.Listener, cfg MuxConfig) *Mux {
 	m := &Mux{ln: ln, cfg: cfg, done: make(chan struct{}), pending: list.New(), freed: make(chan struct{}, 1)}
 	if cfg.TLS != nil {
 		m.turns = make(chan struct{}, maxTurns)
+		m.patientTurns = make(chan struct{}, maxPatientTurns)
+		m.patientLimit = int64(min(maxPatient, fileLimit()/4))
 		m.tls = cfg.TLS.Clone()
 		takeTurns(m.tls)
 		m.tls.NextProtos = []string{alpns[Node], alpns[Raft], alpnHTTP2, alpns[HTTP]}
@@ -223,19 +230,28 @@ func (m *Mux) cutOldest() time.Duration {
 	return m.cfg.Patience
 }
 
-func (m *Mux) deadline(n *newcomer) time.Time { return n.since.Add(m.cfg.PeekTimeout) }
+// deadline is later while patient clients come: a network or a host that is as busy as the master
+// delays their bytes, and a client that is cut only dials again. MaxPending still holds.
+func (m *Mux) deadline(n *newcomer) time.Time {
+	if last := m.lastPatient.Load(); last != nil && time.Since(*last) < longWait {
+		return n.since.Add(max(m.cfg.PeekTimeout, longWait))
+	}
+	return n.since.Add(m.cfg.PeekTimeout)
+}
+
+func (m *Mux) removePending(n *newcomer) {
+	m.mu.Lock()
+	m.pending.Remove(n.place)
+	m.mu.Unlock()
+	select {
+	case m.freed <- struct{}{}:
+	default:
+	}
+}
 
 // serve finds out what a newcomer wants and hands it over.
 func (m *Mux) serve(n *newcomer) {
-	defer func() {
-		m.mu.Lock()
-		m.pending.Remove(n.place)
-		m.mu.Unlock()
-		select {
-		case m.freed <- struct{}{}:
-		default:
-		}
-	}()
+	defer m.removePending(n)
 	p, conn, err := m.identify(n)
 	if err == nil {
 		if err = m.hand(p, conn, m.deadline(n)); err != nil {

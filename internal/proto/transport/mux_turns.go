@@ -22,11 +22,12 @@ const (
 
 var errBusy = errors.New("too many TLS handshakes are waiting")
 
-// A turnTaker is the connection below a Mux's TLS layer. Only the handshake changes its fields.
+// A turnTaker is the connection below a Mux's TLS layer. Only the handshake and reads change its fields.
 type turnTaker struct {
 	*newcomer
-	mux     *Mux
-	endTurn func() // nil without a turn; may be called twice
+	mux      *Mux
+	endTurn  func() // nil without a turn; may be called twice
+	received int    // bytes, counted only until they exceed maxPatientHello
 }
 
 type turnTakerKey struct{}
@@ -49,13 +50,27 @@ func awaitTurn(hello *tls.ClientHelloInfo) error {
 		return nil
 	}
 	if !slices.Contains(hello.SupportedProtos, alpns[Raft]) {
-		if err := c.mux.queueForTurn(c.cut); err != nil {
+		endTurn, err := c.queue(slices.Contains(hello.SupportedProtos, alpnPatient))
+		if err != nil {
 			return err
 		}
-		c.endTurn = sync.OnceFunc(func() { <-c.mux.turns })
+		c.endTurn = sync.OnceFunc(endTurn)
 	}
 	c.computing.Store(true)
 	return nil
+}
+
+// queue waits for a turn in the queue that the hello belongs to.
+func (c *turnTaker) queue(patient bool) (endTurn func(), err error) {
+	m := c.mux
+	if patient && c.received <= maxPatientHello {
+		if m.patient.Add(1) <= m.patientLimit {
+			defer m.patient.Add(-1)
+			return m.queuePatiently(c.newcomer)
+		}
+		m.patient.Add(-1)
+	}
+	return func() { <-m.turns }, m.queueForTurn(c.cut)
 }
 
 // queueForTurn takes a turn while the client still has time to use it.
@@ -89,6 +104,14 @@ func (c *turnTaker) handshake(t *tls.Conn) error {
 		c.endTurn = nil
 	}
 	return err
+}
+
+func (c *turnTaker) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.received <= maxPatientHello {
+		c.received += n
+	}
+	return n, err
 }
 
 // Write restarts the client's time at the answer to its hello: the delay until then was the server's.

@@ -17,6 +17,8 @@ import (
 // A slowMaster leads at "master:1". Its handshakes share one simulated processor.
 type slowMaster struct {
 	dialer     Dialer
+	mux        *Mux
+	leader     *fakeMaster
 	handshakes atomic.Int64 // that it has spent processor time on
 }
 
@@ -44,8 +46,10 @@ func startSlowMaster(t *testing.T, cost time.Duration, cfg MuxConfig) *slowMaste
 	require.NoError(t, err)
 	mux, stop := serveMux(t, ln, cfg)
 	t.Cleanup(stop)
+	m.mux = mux
 	leader := &fakeMaster{addr: "master:1"}
 	leader.tell(leader.addr)
+	m.leader = leader
 	go greetings(mux.Listener(Raft), Raft)
 	go func() {
 		nodes := mux.Listener(Node)

@@ -81,6 +81,8 @@ type Dialer struct {
 	Insecure bool
 	// Timeout bounds connecting, and then the handshake, but not the look-up of a name. Defaults to 5 s.
 	Timeout time.Duration
+
+	patient bool // a busy Mux may keep the TLS handshake waiting for longWait
 }
 
 // Dial opens a connection to addr that speaks p. The caller closes it.
@@ -107,14 +109,19 @@ func (d Dialer) Dial(ctx context.Context, addr string, p Protocol) (net.Conn, er
 }
 
 func (d Dialer) open(ctx context.Context, addr string, p Protocol) (net.Conn, error) {
-	ctx, cancel := silence.Limit(ctx, d.Timeout)
+	limited, cancel := silence.Limit(ctx, d.Timeout)
 	defer cancel()
-	nc, err := d.Network.Dial(ctx, addr)
+	nc, err := d.Network.Dial(limited, addr)
 	if err != nil {
 		return nil, err
 	}
-	silence.Progress(ctx)
-	c, err := d.greet(ctx, nc, addr, p)
+	silence.Progress(limited)
+
+	if d.patient { // the handshake itself needs time too
+		limited, cancel = silence.Limit(ctx, max(d.Timeout, longWait+dial.Timeout/2))
+		defer cancel()
+	}
+	c, err := d.greet(limited, nc, addr, p)
 	if err != nil {
 		_ = nc.Close()
 		return nil, handshakeError{err}
@@ -150,6 +157,9 @@ func (d Dialer) greet(ctx context.Context, nc net.Conn, addr string, p Protocol)
 		}
 	}()
 	cfg.NextProtos = []string{alpns[p]}
+	if d.patient {
+		cfg.NextProtos = append(cfg.NextProtos, alpnPatient)
+	}
 	if p != HTTP {
 		cfg.MinVersion = tls.VersionTLS13
 	}

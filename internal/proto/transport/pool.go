@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -41,6 +42,10 @@ type Pool struct {
 	// nextSearch delays further dials of a slave without a leader, other than the leader's. If each
 	// slave dialled every master after a restart, most handshakes would be for nothing.
 	nextSearch time.Time
+	// recovering is true from the loss of a large cluster's last answered watch until the next Uplink.
+	// Standbys then wait until standbyTurn, so that the masters first serve the slaves without a leader.
+	recovering  bool
+	standbyTurn time.Time
 }
 
 type failedDial struct {
@@ -49,11 +54,14 @@ type failedDial struct {
 	// overloads counts the handshakes in a row that the master refused or was too slow for. Each doubles
 	// the next wait: even a refusal costs the master something.
 	overloads int
+	hung      bool // the handshake timed out, so the next one is not patient
 }
 
 const (
 	maxDoublings  = 1 // a longer wait would outlast the leader's
 	maxRedialWait = 2 * time.Minute
+
+	minStandbyWait = 10 * time.Second
 )
 
 // NewPool returns an empty Pool. Close it when done.
@@ -152,6 +160,8 @@ func (p *Pool) open(addr string) (*watch, error) {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &watch{pool: p, addr: addr, opened: now, cancel: cancel, mayDetour: addr == p.leader && p.detector != nil}
+	mayQueue := p.recovering || now.Before(p.standbyTurn) || p.spread > 0 && p.hasUplink()
+	w.patient = mayQueue && !p.failures[addr].hung
 	w.latest.changed = make(chan struct{})
 	p.watches[addr] = w
 	p.nextSearch = now.Add(p.spread + rand.N(p.spread+1))
@@ -203,6 +213,9 @@ func (p *Pool) pace(w *watch, err error) {
 		if now.After(p.turn) { // one turn for losses that come together
 			p.turn = now.Add(rand.N(p.spread + 1))
 		}
+		if p.spread > 0 && !p.hasAnswerBesides(w) {
+			p.recovering = true
+		}
 		return
 	}
 
@@ -214,8 +227,9 @@ func (p *Pool) pace(w *watch, err error) {
 	tooSlow := w.conn != nil && now.Sub(w.opened) >= askTimeout
 	overloaded := inHandshake || tooSlow // a full Mux refuses a handshake at once
 	isStandby := p.hasUplink()           // such dials have a backoff of their own
+	hung := inHandshake && errors.Is(err, context.DeadlineExceeded)
 
-	failure, window := failedDial{err: err}, p.spread
+	failure, window := failedDial{err: err, hung: hung}, p.spread
 	if overloaded && !isStandby {
 		earlier := p.failures[w.addr].overloads
 		failure.overloads = earlier + 1
@@ -228,14 +242,68 @@ func (p *Pool) pace(w *watch, err error) {
 // turnFor returns when an address may be dialled. A slave that has lost only its own connection to the
 // leader does not wait. The caller holds p.mu.
 func (p *Pool) turnFor(addr string) time.Time {
-	isSearch := addr != p.leader && !p.hasUplink()
 	switch {
 	case addr == p.followed && addr == p.leader:
 		return time.Time{}
-	case isSearch && p.nextSearch.After(p.turn):
-		return p.nextSearch
+	case addr == p.leader:
+		return p.turn
+	case p.hasUplink():
+		return maxTime(p.turn, p.standbyTurn)
 	}
-	return p.turn
+
+	turn := maxTime(p.turn, p.nextSearch)
+	for _, w := range p.watches {
+		turn = maxTime(turn, p.blocksSearchUntil(w))
+	}
+	return turn
+}
+
+// blocksSearchUntil keeps a recovering slave from queueing at every master at once. The master of w
+// may hang instead of being busy, so the wait is bounded. The caller holds p.mu.
+func (p *Pool) blocksSearchUntil(w *watch) time.Time {
+	isQueued := w.connected.Load() && w.latest.leader == nil
+	switch {
+	case !p.recovering || !isQueued:
+		return time.Time{}
+	case w.addr != p.leader:
+		return w.opened.Add(dial.Timeout)
+	case p.hasAnswerBesides(w): // that master would name a successor
+		return w.opened.Add(longWait)
+	}
+	return time.Time{}
+}
+
+func maxTime(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// endRecovery puts off the standbys of a slave that had lost every master. The caller holds p.mu.
+func (p *Pool) endRecovery() {
+	if p.recovering {
+		wait := max(minStandbyWait, p.spread)
+		p.standbyTurn = time.Now().Add(wait + rand.N(wait))
+	}
+	p.recovering = false
+}
+
+// DefersStandbys reports whether dials to followers must still wait, after the loss of every master.
+func (p *Pool) DefersStandbys() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hasUplink() && time.Now().Before(p.standbyTurn)
+}
+
+// hasAnswerBesides reports whether a master has answered any watch but w. The caller holds p.mu.
+func (p *Pool) hasAnswerBesides(w *watch) bool {
+	for _, other := range p.watches {
+		if other != w && other.latest.leader != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // hasUplink reports whether the slave has a connection to its leader. The caller holds p.mu.

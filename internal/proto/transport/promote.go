@@ -90,6 +90,7 @@ func (w *watch) promote() (*Uplink, watchStatus) {
 		w.disown()
 		w.uplink = &Uplink{Conn: w.conn, watch: w, reign: w.latest.reign, first: make(chan []message.Envelope, 1)}
 		w.pool.followed = w.addr
+		w.pool.endRecovery()
 		for _, standby := range w.pool.watches {
 			standby.refused = false
 		}

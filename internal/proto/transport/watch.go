@@ -21,11 +21,13 @@ type watch struct {
 	addr      string
 	opened    time.Time
 	mayDetour bool
+	patient   bool               // see Dialer
 	cancel    context.CancelFunc // ends the dial, or closes conn
 	connected atomic.Bool        // the dial has reached a port
 
 	// pool.mu guards the rest.
-	conn      *Conn             // nil while it dials
+	conn      *Conn // nil while it dials
+	dialTook  time.Duration
 	leaf      *x509.Certificate // that it presented; nil if unknown
 	disown    func() bool       // keeps cancel from closing conn
 	latest    watchStatus
@@ -57,6 +59,7 @@ func (w *watch) run(ctx context.Context) {
 	}
 	dialer.Network = notingNetwork{cmp.Or(dialer.Network, TCP()), &w.connected}
 	dialer.Timeout = cmp.Or(dialer.Timeout, dial.Timeout) + p.Spread()/2 // as in ask
+	dialer.patient = w.patient
 	nc, err := dialer.Dial(ctx, w.addr, Node)
 	if err != nil {
 		w.fail(err)
@@ -66,6 +69,7 @@ func (w *watch) run(ctx context.Context) {
 	conn := NewConn(nc, ConnConfig{MaxQueueBytes: UplinkQueueBytes, Shed: ShedBestEffort})
 	p.mu.Lock()
 	w.conn = conn
+	w.dialTook = time.Since(w.opened)
 	w.leaf = leaf
 	w.disown = context.AfterFunc(ctx, func() { _ = conn.Close() })
 	w.ask(message.Watch{})
@@ -171,6 +175,9 @@ func (w *watch) ask(question message.Watch) {
 		timeout = dial.Timeout
 	}
 	timeout += w.pool.spread / 2 // a redial would only add to a busy master's work
+	if w.patient && time.Since(w.opened) < maxRedialWait {
+		timeout += min(3*w.dialTook, longWait) // what delayed the handshake may still delay answers
+	}
 	w.asked = time.Now()
 	w.overdue = time.AfterFunc(timeout, func() { w.fail(fmt.Errorf("no answer in %s", timeout.Round(time.Millisecond))) })
 }

@@ -72,7 +72,8 @@ func (l *Link) WatchMasters(ctx context.Context, id func() offer.SlaveID) {
 		missing := l.pool.Missing(masters.Addresses)
 		if !missed && !masters.Survey || id() == "" {
 			l.pool.Keep(masters.Addresses)
-			if standby.due(len(missing) > 0, max(masters.PingInterval, 2*l.Spread(), time.Second)) {
+			needed := len(missing) > 0 && !l.pool.DefersStandbys()
+			if standby.due(needed, max(masters.PingInterval, 2*l.Spread(), time.Second)) {
 				l.pool.Open(missing)
 			}
 			continue
