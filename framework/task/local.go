@@ -90,6 +90,9 @@ func (a *attempt) awaitChild(o *envelope.Outcome) (ended bool) {
 	ended = !o.Pending
 	var step *localStep
 	if !ended && a.mayRunLocal(o) {
+		if r := &a.reporter; r.timer != nil && len(r.latest.Checkpoint) > 0 { // the store must not get the step sooner
+			a.sendProgress()
+		}
 		step = a.beginLocal()
 	}
 	done := a.family.local.done

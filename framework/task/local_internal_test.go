@@ -48,7 +48,7 @@ func withRig(t *testing.T, step func(context.Context, int) (int, error), test fu
 			return step(ctx, in)
 		}).With(localOptions)
 		r.worker = &worker{functions: map[string]*definition{"step": r.step.def}, calls: map[offer.TaskID]*warmCall{},
-			stop: func(error) { r.stopped.Store(true) }}
+			values: context.Background(), stop: func(error) { r.stopped.Store(true) }}
 		executorhost.Bind(r.session, r)
 		test(t, r)
 	})
@@ -262,6 +262,21 @@ func TestLocal_FailureIsReportedAsTheSteps(t *testing.T) {
 		require.Equal(t, envelope.Panic, report.Kind)
 		require.Equal(t, "5", string(report.Progress.Checkpoint))
 		require.Nil(t, envelope.ParseReport((<-r.statuses).Data).Progress, "the checkpoint is not the workflow's")
+	})
+}
+
+// The step's input may come from the checkpoint.
+func TestLocal_WorkflowsCheckpointComesFirst(t *testing.T) {
+	withRig(t, identity[int], func(t *testing.T, r *localRig) {
+		r.launch(func(ctx context.Context) (int, error) {
+			_ = SaveCheckpoint(ctx, 5)
+			return r.oneStep(ctx)
+		})
+		report := envelope.ParseReport((<-r.statuses).Data)
+		require.NotNil(t, report)
+		require.Equal(t, "5", string(report.Progress.Checkpoint))
+		r.nextStep()
+		r.worker.running.Wait()
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/executor"
 	"github.com/meros-project/meros/framework/internal/executorhost"
+	"github.com/meros-project/meros/framework/internal/inlinecall"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/base/timelimit"
@@ -31,6 +32,7 @@ type worker struct {
 	executorhost.Trusted
 
 	functions map[string]*definition
+	values    context.Context // never ends
 	running   sync.WaitGroup
 	stop      context.CancelCauseFunc
 
@@ -41,14 +43,21 @@ type worker struct {
 var errHung = errors.New("the worker ends because a function that missed its heartbeat or its timeout has not returned")
 
 func runWorker(ctx context.Context, functions map[string]*definition) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	w := &worker{functions: functions, values: context.Background(), stop: stop, calls: map[offer.TaskID]*warmCall{}}
+	if simulate := inlinecall.WorkerHost(ctx); simulate != nil {
+		w.values = context.WithoutCancel(ctx)
+		simulate(w)
+		return nil
+	}
+
 	cfg, err := executor.FromEnvironment()
 	if err != nil {
 		return err
 	}
 	cfg.LaunchExpiry = launchExpiry
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	err = executor.Run(ctx, cfg, &worker{functions: functions, stop: stop, calls: map[offer.TaskID]*warmCall{}})
+	err = executor.Run(ctx, cfg, w)
 	if errors.Is(context.Cause(ctx), errHung) {
 		return errHung
 	}
@@ -103,7 +112,7 @@ func (w *worker) Launch(_ context.Context, s *executor.Session, t offer.Task) er
 	a.def, a.id, a.host, a.pace = d, t.ID, c, paceWorker
 	a.reporter.sent = c.began.Add(reportRunningAfter - paceWorker.progress)
 	// The context has no parent to register with: Shutdown cancels each call, and so does the exit.
-	a.Context, a.cancel = timelimit.Context(context.Background(), deadlineOf(&t))
+	a.Context, a.cancel = timelimit.Context(w.values, deadlineOf(&t))
 	w.mu.Lock()
 	w.calls[t.ID] = c
 	w.mu.Unlock()
