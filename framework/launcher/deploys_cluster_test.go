@@ -13,9 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/executor"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/internal/inlinecall"
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	jobs "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
@@ -41,6 +43,7 @@ type deployment struct {
 	client             *workflows.Program
 	env                workflows.Environment // compile fills in what is missing
 	workers            []int                 // the slaves' numbers; empty while they are scaled to zero
+	real               *realWorkers          // nil if the simulator's model runs the functions
 
 	calls   []string
 	ledger  workflows.Ledger
@@ -64,16 +67,18 @@ func (w *worldTaker) Inspect(world *sim.World) { w.world = world }
 
 // newSite returns a deployment without a launcher and without workers.
 func newSite(t *testing.T, s story) *deployment {
+	var d *deployment
 	taker := &worldTaker{T: t}
 	cluster := frameworktest.New(taker, frameworktest.Config{Seed: s.seed, Slaves: 1, Faults: frameworktest.Calm, Keep: -1,
-		Resources: resource.Must("cpus:2;mem:1024"),
+		Resources:   resource.Must("cpus:2;mem:1024"),
+		NewExecutor: func(info offer.Executor) executor.Executor { return d.newWorker(info) },
 		Runs: func(random *rand.Rand, t *offer.Task) (time.Duration, offer.Exit) {
 			if strings.HasPrefix(t.Name, workflows.SlowPrefix) {
 				return workflows.SlowTime, offer.Exit{}
 			}
 			return time.Duration(10+random.IntN(300)) * time.Millisecond, offer.Exit{}
 		}})
-	d := &deployment{fleet: &fleet{Cluster: cluster, t: t}, story: s, world: taker.world,
+	d = &deployment{fleet: &fleet{Cluster: cluster, t: t}, story: s, world: taker.world,
 		ledger: workflows.Ledger{}, applied: map[string]int{}, down: map[string]bool{}, diverged: map[string]workflows.Edit{}}
 	d.world.Install(0, &sim.Build{})
 	return d
@@ -87,6 +92,10 @@ func (d *deployment) start() {
 
 func newDeployment(t *testing.T, s story) *deployment {
 	d := newSite(t, s)
+	if s.hasLocalSteps() {
+		d.env.Options = func(_ workflows.Statement, o *task.Options) { o.Retry = new(launcher.Retry) } // an outage fails the step
+		d.useRealWorkers()
+	}
 	d.client, d.oldBuild = d.compile(s.original, "aaaaaaaaaaaa")
 	_, d.newBuild = d.compile(s.edited, "bbbbbbbbbbbb")
 	if s.plant == buildsLookAlike {
@@ -105,7 +114,10 @@ func (d *deployment) compile(code workflows.Code, digest string) (*workflows.Pro
 		env.Apply, env.Nap = d.apply, 20*time.Second
 	}
 	env.Reach = func(call string, i int) { d.noteDivergence(call, code.Statements[i:]) }
-	p := workflows.Compile(code, env)
+	p := workflows.Compile(code, d.guard(env))
+	if d.real != nil {
+		d.real.install(digest, p)
+	}
 	runners := map[string]inlinecall.Runner{code.Name: runnerOf(d.t, p.Workflow), warmcall.Worker: nil}
 	for name, f := range p.Steps {
 		runners[name] = runnerOf(d.t, f)

@@ -31,8 +31,11 @@ const (
 // A generated workflow has a defect. The team deploys the correction, and follows the problems' advice.
 func TestDeploys_Cures(t *testing.T) {
 	for seed := *deploysSeed; seed <= *deploysSeed+(*deploysSeeds-1)/2; seed++ { // its stories are long
-		c := newCure(t, seed)
-		c.play()
+		var c *cure
+		inBubble(t, func(t *testing.T) {
+			c = newCure(t, seed)
+			c.play()
+		})
 		if c.broken != nil {
 			t.Errorf("%s: %s\ncode: %v\nrun it again with -deploys.seed %d -deploys.seeds 1", c.broken.rule, c.broken.detail, c.original, seed)
 		}
@@ -54,6 +57,7 @@ func newCure(t *testing.T, seed uint64) *cure {
 	s := story{seed: seed}
 	s.original, c.step = workflows.Generate(c.random).WithDefect(c.random, c.defect)
 	s.edited = s.original.Cured()
+	s = s.withLocalSteps()
 
 	c.deployment = newSite(t, s)
 	c.env = workflows.Environment{Define: task.Workflow[int, workflows.Result], Crash: func() { c.crashed = true },
@@ -62,6 +66,9 @@ func newCure(t *testing.T, seed uint64) *cure {
 		if s.Defect == workflows.OnlyDelays {
 			o.Retry = &launcher.Retry{First: 2 * time.Second}
 		}
+	}
+	if s.hasLocalSteps() {
+		c.useRealWorkers()
 	}
 	c.client, c.oldBuild = c.compile(s.original, "aaaaaaaaaaaa")
 	_, c.newBuild = c.compile(s.edited, "bbbbbbbbbbbb")
@@ -157,10 +164,14 @@ func (c *cure) followAdvice() {
 			if slices.ContainsFunc(named, func(j jobs.Job) bool { return c.commanded[callOf(j.ID)] }) {
 				continue
 			}
+			if op.Op == queue.Retry {
+				c.request(op)
+			} else if c.admin(0, op).Changed < len(named) { // a probe has begun since, so the filter has missed its call
+				continue
+			}
 			for _, j := range named {
 				c.commanded[callOf(j.ID)] = true
 			}
-			c.request(op)
 		}
 	}
 }

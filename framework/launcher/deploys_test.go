@@ -24,7 +24,7 @@ var (
 func TestDeploys(t *testing.T) {
 	reported := map[string]bool{}
 	for seed := *deploysSeed; seed < *deploysSeed+*deploysSeeds; seed++ {
-		s := drawStory(seed)
+		s := drawStory(seed).withLocalSteps()
 		if broken := s.play(t); broken != nil && !reported[broken.rule] {
 			reported[broken.rule] = true
 			s, broken = s.shrink(t, broken)
@@ -115,7 +115,12 @@ func (s story) String() string {
 func (m move) String() string { return fmt.Sprintf("%s(%d)+%v", m.verb, m.choice, m.pause) }
 
 // play returns the first rule that the story breaks, or nil.
-func (s story) play(t *testing.T) *breach {
+func (s story) play(t *testing.T) (broken *breach) {
+	inBubble(t, func(t *testing.T) { broken = s.playMoves(t) })
+	return broken
+}
+
+func (s story) playMoves(t *testing.T) *breach {
 	d := newDeployment(t, s)
 	for _, m := range s.moves {
 		d.make(m)

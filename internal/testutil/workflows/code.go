@@ -49,6 +49,8 @@ type Statement struct {
 	// Cured says that the code has the correction of the Defect.
 	Defect Defect
 	Cured  bool
+	// Local is for Environment.Options, since release 6 lacks that option.
+	Local bool
 }
 
 // HasStep reports whether the statement starts a child, which has the statement's ID.
@@ -92,6 +94,16 @@ func (c Code) Edited(random *rand.Rand) Code {
 	return c
 }
 
+// WithLocalSteps returns a copy in which each step is local or not, at random.
+func (c Code) WithLocalSteps(random *rand.Rand) Code {
+	c.Statements = slices.Clone(c.Statements)
+	for i := range c.Statements {
+		s := &c.Statements[i]
+		s.Local = s.HasStep() && random.IntN(4) > 0
+	}
+	return c
+}
+
 // Without returns a copy that lacks the i-th statement.
 func (c Code) Without(i int) Code {
 	c.Statements = slices.Delete(slices.Clone(c.Statements), i, i+1)
@@ -102,7 +114,11 @@ func (c Code) Without(i int) Code {
 func (c Code) String() string {
 	var parts []string
 	for _, s := range c.Statements {
-		parts = append(parts, strings.TrimSpace(fmt.Sprint(s.ID, " ", s.Kind, " ", s.Edit, s.Defect)))
+		part := strings.TrimSpace(fmt.Sprint(s.ID, " ", s.Kind, " ", s.Edit, s.Defect))
+		if s.Local {
+			part += " (local)"
+		}
+		parts = append(parts, part)
 	}
 	return c.Name + "{" + strings.Join(parts, "; ") + "}"
 }

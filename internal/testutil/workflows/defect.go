@@ -59,7 +59,7 @@ func (s Statement) suffers(defect Defect) bool { return s.Defect == defect && !s
 // compileDefective defines the step of a statement with a defect.
 func (p *Program) compileDefective(s Statement) {
 	plain := p.options(Statement{})
-	p.Steps[Bystander] = task.Func(Bystander, p.apply).With(plain)
+	p.Steps[Bystander] = task.Func(Bystander, p.applySlowly).With(plain)
 	p.Steps[innerStep] = task.Func(innerStep, func(ctx context.Context, in Input) (string, error) {
 		id := strings.TrimSuffix(task.ID(ctx), ":"+innerStep)
 		return receipt(id, in.Amount), p.env.Apply(id)
@@ -69,6 +69,8 @@ func (p *Program) compileDefective(s Statement) {
 		switch {
 		case in.Amount < 0, s.Defect == MissingField && in.Note == "":
 			return "", errors.New("the other system refuses the input")
+		case s.Defect == ShortTimeout:
+			return p.applySlowly(ctx, in)
 		case s.Defect == BelowFunc:
 			return p.Steps[innerStep].Start(ctx, innerStep, in).Wait()
 		case s.suffers(LargeResult):
@@ -76,4 +78,13 @@ func (p *Program) compileDefective(s Statement) {
 		}
 		return p.apply(ctx, in)
 	}).With(p.options(s))
+}
+
+func (p *Program) applySlowly(ctx context.Context, in Input) (string, error) {
+	if p.env.Linger != nil {
+		if err := p.env.Linger(ctx); err != nil {
+			return "", err
+		}
+	}
+	return p.apply(ctx, in)
 }

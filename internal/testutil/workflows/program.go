@@ -27,6 +27,8 @@ type Environment struct {
 	Options func(Statement, *task.Options)
 	// Crash ends the process. Only the defect CrashesWorker needs it.
 	Crash func()
+	// Linger takes SlowTime. It is nil if the cluster runs functions for that long by their names.
+	Linger func(context.Context) error
 }
 
 // Input is that of a step or a clean-up.
