@@ -18,10 +18,15 @@ var echo = task.Func("echo", func(_ context.Context, text string) (string, error
 	return text, nil
 }).With(small)
 
-// relay is a workflow that returns its input after a child and a durable sleep.
-var relay = task.Func("relay", func(ctx context.Context, text string) (string, error) {
+var localEcho = echo.With(task.Options{Warm: true, Local: true, Resources: small.Resources})
+
+// relay is a workflow that returns its input after a scheduled step, a local one and a durable sleep.
+var relay = task.Workflow("relay", func(ctx context.Context, text string) (string, error) {
 	text, err := echo.Start(ctx, "child", text).Wait()
 	if err != nil {
+		return "", err
+	}
+	if text, err = localEcho.Start(ctx, "local", text).Wait(); err != nil {
 		return "", err
 	}
 	if err := task.Sleep(ctx, "pause", 20*time.Second); err != nil {
