@@ -49,9 +49,10 @@ func newClients(cfg Config, dial httpclient.DialFunc) (*clients, error) {
 		return nil, err
 	}
 	transport := httpclient.Transport(httpclient.Options{TLS: cfg.TLS, Proxy: proxy, Dial: dial, IdlePerHost: 16, HeaderTimeout: time.Minute})
+	reporting := httpclient.Reporting(&closingLost{next: transport})
 	inRegion := func(region string) (minio.Core, error) {
 		client, err := minio.New(endpoint.Host, &minio.Options{Secure: endpoint.Scheme == "https", MaxRetries: 2,
-			Region: region, CustomRegionViaURL: regionInName, Creds: credentials.New(keys), Transport: httpclient.Reporting(closingLost{transport})})
+			Region: region, CustomRegionViaURL: regionInName, Creds: credentials.New(keys), Transport: reporting})
 		if err == nil && cfg.Endpoint != "" {
 			client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.")) // or it changes Amazon's host name
 		}
