@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/isolation"
@@ -26,5 +27,17 @@ func Landlocked() bool { return landlocked() }
 
 // confinement is that of a fetcher.
 func (j *job) confinement() Confinement {
-	return Confinement{User: j.User, Read: j.Files, Write: j.Sandbox, FileBytes: max(j.MaxBytes, j.MaxUnpacked), CPU: j.Timeout}
+	return Confinement{User: j.User, Read: j.directoriesInUse(), Write: j.Sandbox, FileBytes: max(j.MaxBytes, j.MaxUnpacked), CPU: j.Timeout}
+}
+
+// directoriesInUse leaves out those that no URI names. Confine opens each, and one may not answer.
+func (j *job) directoriesInUse() (used []string) {
+	for _, it := range j.Items {
+		path, local := filePath(it.URI)
+		dir, _, err := allowedFile(j.Files, path)
+		if local && err == nil && !slices.Contains(used, dir) {
+			used = append(used, dir)
+		}
+	}
+	return used
 }

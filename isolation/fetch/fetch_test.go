@@ -556,3 +556,10 @@ func TestConfigurationsAreChecked(t *testing.T) {
 func pemOf(s *httptest.Server) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
 }
+
+// The fetcher opens each directory that it may read, so a silent one would hold up every fetch.
+func TestConfinement_OnlyTheDirectoriesInUse(t *testing.T) {
+	j := &job{Config: Config{Files: []string{"/a", "/b"}}}
+	j.Items = []item{{URI: "https://example.org/a/x"}, {URI: "file:///b/x"}, {URI: "file:///b/y"}, {URI: "file:///c/x"}}
+	require.Equal(t, []string{"/b"}, j.confinement().Read)
+}

@@ -298,3 +298,15 @@ func TestStoreNoticesWhenALocalImageChanges(t *testing.T) {
 		require.Equal(t, "a 1", content)
 	}
 }
+
+// The puller opens each directory that it may read, so a silent one would hold up every pull.
+func TestForPuller_OnlyTheDirectoryInUse(t *testing.T) {
+	all := StoreConfig{Folders: []string{"/a", "/b"}}
+	cfg, err := all.forPuller(t.Context(), &reference{folder: "/b"})
+	require.NoError(t, err)
+	require.Equal(t, []string{"/b"}, cfg.Folders)
+
+	cfg, err = all.forPuller(t.Context(), &reference{})
+	require.NoError(t, err)
+	require.Empty(t, cfg.Folders)
+}

@@ -21,11 +21,13 @@ type puller struct {
 // pullers counts those that were ever started by this process, so that each is held by itself.
 var pullers atomic.Int64
 
-// forPuller returns the configuration with the login for ref's registry and for no other.
+// forPuller returns the configuration with ref's own login or directory, and no other.
 func (c StoreConfig) forPuller(ctx context.Context, ref *reference) (StoreConfig, error) {
 	r := ref.registry
 	c.Registries = nil
+	c.Folders = nil
 	if ref.folder != "" {
+		c.Folders = []string{ref.folder}
 		return c, nil
 	}
 	if r.User == "" && r.Password == "" && c.Credentials != nil {
