@@ -22,8 +22,9 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-// relaySilence is how long a standby waits for the leading instance to begin its answer.
-const relaySilence = 45 * time.Second
+// relayMargin is how much longer than Config.Patience a standby waits for the leading instance to
+// begin its answer.
+const relayMargin = 10 * time.Second
 
 // Handler serves the REST interface of Chronos 2 (below /scheduler) and 3 (below /v1/scheduler),
 // and /ping and /leader. An instance that does not lead forwards requests to the one that does.
@@ -52,7 +53,7 @@ func (c *Chronos) Handler() http.Handler {
 			return
 		}
 		if !c.Leading() {
-			ctx, cancel := silence.Limit(r.Context(), relaySilence)
+			ctx, cancel := silence.Limit(r.Context(), c.cfg.Patience+relayMargin)
 			defer cancel()
 			c.relay.ServeHTTP(w, r.WithContext(ctx))
 			return

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -134,4 +136,31 @@ func silentAskedFramework(w *world) func() user {
 		standby, stop := w.startMarathon("127.0.0.1:2")
 		return user{stop: stop, work: func(ctx context.Context) error { return ask(ctx, standby, http.MethodGet, "/v2/apps", "") }}
 	}
+}
+
+// A leading Chronos may take its Patience, a minute, to store a change.
+func TestChronosStandby_WaitsForASlowLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newVirtualWorld(t)
+		w.startMaster(w.address, meros.Config{})
+		start := func(address string) http.Handler {
+			c, err := chronos.New(chronos.Config{Framework: framework.Config{Name: "chronos", Masters: []string{w.address}, StandBy: true},
+				Store: store.InCluster(), Address: address, Hosts: []string{"*"}, Logger: w.log})
+			require.NoError(t, err)
+			t.Cleanup(synccluster.Run(t, c.Run))
+			time.Sleep(2 * time.Second)
+			return c.Handler()
+		}
+		leading := start(peerAddress)
+		w.serve(http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
+			time.Sleep(time.Minute)
+			leading.ServeHTTP(answer, r)
+		}))
+		standby := start("127.0.0.1:2")
+		list := func() error { return ask(t.Context(), standby, http.MethodGet, "/v1/scheduler/jobs", "") }
+		require.NoError(t, list())
+
+		w.firewall.silence()
+		requireWithin(t, time.Minute+undelayed, "a request to a silent leader", func() { assert.ErrorContains(t, list(), "502") })
+	})
 }
