@@ -188,6 +188,9 @@ func (a *Hierarchical) checkRoles(held, consumed []vec) error {
 			if r.required.at(k) != want {
 				return fmt.Errorf("role %s: %d of %s are kept free for it, must be %d", r.name, r.required.at(k), a.kinds.names[k], want)
 			}
+			if want := r.wantLendable(k); r.lendable.at(k) != want {
+				return fmt.Errorf("role %s: %d of %s are lendable, must be %d", r.name, r.lendable.at(k), a.kinds.names[k], want)
+			}
 		}
 	}
 	return a.checkOrders(a.root)

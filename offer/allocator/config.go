@@ -174,7 +174,7 @@ type Hierarchical struct {
 	guarantees      int            // roles with a guarantee
 	past            map[string]vec // by role name; see SetPastUse
 	headroomBlocked []*role        // roles whose offers were reduced for lack of headroom
-	blockedSurplus  vec            // by kind, the lowest surplus at which that happened
+	blockedSurplus  []surpluses    // by kind, the lowest surplus at which that happened
 
 	interned    internTable
 	lists       slab // backs the filter, refusal and allocation lists of slaves

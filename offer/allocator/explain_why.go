@@ -302,13 +302,13 @@ func (x *explainer) explainQuota(u *subject, s *slave, v *preview) {
 			name := x.a.kinds.names[m.kind]
 			x.add(u, s, Finding{Cause: OverLimit, Of: n.name, Name: name, Limit: limit, Consumed: used, Want: resource.Scalar(need),
 				Have:   resource.Scalar(max(0, left)),
-				Change: Change{Kind: RaiseLimit, Role: n.name, Name: name, From: limit, To: resource.Scalar(u.c.role.limitFor(n, m.kind, need))}}, nil, need-left)
+				Change: Change{Kind: RaiseLimit, Role: n.name, Name: name, From: limit, To: used + resource.Scalar(u.c.role.freeFor(n, m.kind, need))}}, nil, need-left)
 		}
 		bound, need := u.ownHeadroom.at(m.kind)+x.a.surplus(m.kind), x.requiredRoom(u, v, m, len(u.path))
 		if x.a.guarantees == 0 || need <= bound {
 			continue
 		}
-		name, lack := x.a.kinds.names[m.kind], need-u.ownHeadroom.at(m.kind)-(x.a.available.at(m.kind)-x.a.root.childrenRequired.at(m.kind))
+		name, lack := x.a.kinds.names[m.kind], u.c.role.freeFor(x.a.root, m.kind, need)-x.a.available.at(m.kind)
 		x.add(u, s, Finding{Cause: KeptBack, Name: name, Want: resource.Scalar(need), Have: resource.Scalar(bound), Promises: x.unmetGuarantees(u, m.kind),
 			Change: Change{Kind: FreeAnywhere, Name: name, Amount: resource.Scalar(lack)}}, nil, lack)
 	}

@@ -14,7 +14,7 @@ func (r *role) roomUnder(top *role, k int) (room int64, limited bool) {
 		return left, limited
 	}
 
-	own := required - r.keptForOthers(top, k)
+	own := r.besideUnlent(top, k, required-r.keptForOthers(top, k), left)
 	return min(left, own+max(0, left-required)), true
 }
 
@@ -28,14 +28,15 @@ func (r *role) keptForOthers(top *role, k int) int64 {
 	return top.childrenRequired.at(k) - own
 }
 
-// limitFor returns the lowest limit of top that would leave a client of r room for need.
-func (r *role) limitFor(top *role, k int, need int64) int64 {
-	limit := top.consumed.at(k) + need
-	others := r.keptForOthers(top, k)
-	if own := top.childrenRequired.at(k) - others; need > own {
-		limit += others
+// freeFor returns how much top must have free for a client of r to get need.
+func (r *role) freeFor(top *role, k int, need int64) int64 {
+	if others := r.keptForOthers(top, k); need+others > top.childrenRequired.at(k) {
+		return need + others
 	}
-	return limit
+	if others := r.unlentForOthers(top, k); need+others > top.childrenUnlent(k) {
+		return need + others
+	}
+	return need
 }
 
 // Balance returns a role's quota account of one scalar. A master uses this method, if its allocator

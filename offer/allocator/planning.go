@@ -281,7 +281,8 @@ func (a *Hierarchical) Room(role, name string) Room {
 		a.ownHeadroom(r, &a.run.ownHeadroom)
 		if own := a.run.ownHeadroom.at(k); own < required {
 			room.Headroom, room.Guaranteed = resource.Scalar(own+a.surplus(k)), resource.Scalar(own)
-			room.Deficit = resource.Scalar(max(0, required-a.available.at(k)))
+			next := int64(room.Headroom) + 1
+			room.Deficit = resource.Scalar(max(0, r.freeFor(a.root, k, next)-a.available.at(k)-1))
 		}
 	}
 	return room

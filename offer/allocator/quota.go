@@ -24,6 +24,9 @@ func (a *Hierarchical) ownHeadroom(r *role, out *vec) {
 			out.add(k, was-left-out.at(k))
 		}
 	}
+	for k := range min(len(*out), len(a.root.childrenLendable)) {
+		(*out)[k] = r.besideUnlent(a.root, k, (*out)[k], a.available.at(k))
+	}
 }
 
 // applyQuota sets run.amounts[i] to the amount of res[i] that limits and guarantees allow a client
@@ -123,6 +126,9 @@ func (a *Hierarchical) allowEntry(r *role, e *resource.Resource, k int, want int
 	return got
 }
 
+// surpluses are the surplus of a kind beyond all guarantees that are kept free, and beyond the unlent ones.
+type surpluses struct{ all, unlent int64 }
+
 // markBlocked records that quotas reduced an offer to r, so that r becomes dirty when it has more
 // room. short says that the cause was headroom rather than a limit.
 func (a *Hierarchical) markBlocked(r *role, k int, short bool) {
@@ -137,9 +143,11 @@ func (a *Hierarchical) markBlocked(r *role, k int, short bool) {
 		a.headroomBlocked = append(a.headroomBlocked, r)
 	}
 	for len(a.blockedSurplus) <= k {
-		a.blockedSurplus = append(a.blockedSurplus, math.MaxInt64)
+		a.blockedSurplus = append(a.blockedSurplus, surpluses{math.MaxInt64, math.MaxInt64})
 	}
-	a.blockedSurplus[k] = min(a.blockedSurplus[k], a.surplus(k))
+	at := &a.blockedSurplus[k]
+	at.all = min(at.all, a.surplus(k))
+	at.unlent = min(at.unlent, a.unlentSurplus(k))
 }
 
 // markExhausted marks r exhausted if quotas leave none of its clients room for a minimum offer of
@@ -200,13 +208,13 @@ func (a *Hierarchical) retryHeadroomBlocked() {
 		return
 	}
 	for k, at := range a.blockedSurplus {
-		if a.surplus(k) > at {
+		if a.surplus(k) > at.all || a.unlentSurplus(k) > at.unlent {
 			for _, r := range a.headroomBlocked {
 				r.headroomBlocked = false
 				a.markRoleDirty(r)
 			}
 			a.headroomBlocked = a.headroomBlocked[:0]
-			a.blockedSurplus.clear()
+			a.blockedSurplus = a.blockedSurplus[:0]
 			return
 		}
 	}
@@ -216,7 +224,7 @@ func (a *Hierarchical) removeHeadroomBlocked(r *role) {
 	a.headroomBlocked = slices.DeleteFunc(a.headroomBlocked, func(o *role) bool { return o == r })
 	r.headroomBlocked = false
 	if len(a.headroomBlocked) == 0 {
-		a.blockedSurplus.clear() // a stale threshold would mark the next blocked role dirty
+		a.blockedSurplus = a.blockedSurplus[:0] // a stale threshold would mark the next blocked role dirty
 	}
 }
 

@@ -33,6 +33,8 @@ type role struct {
 	consumed         vec
 	required         vec   // headroom for the subtree: max(ownRequired, childrenRequired)
 	childrenRequired vec   // sum of the children's required
+	lendable         vec   // the part of required that only guarantees with Lend need
+	childrenLendable vec   // sum of the children's lendable
 	needsHeadroom    bool  // required is not zero
 	lend             bool  // see RoleSet.Lend
 	lent             bool  // it is below a guarantee that is not kept free
@@ -292,6 +294,9 @@ func (a *Hierarchical) updateHeadroom(r *role) {
 			if n.parent != a.root && n.parent.blocked {
 				a.markRoleDirty(n.parent)
 			}
+		}
+		if a.lendingRoles > 0 || n.lendable != nil {
+			a.updateLendable(n)
 		}
 	}
 }
