@@ -235,7 +235,7 @@ func (c *Core) waitingOf(m *member) Waiting {
 		case u.waitReason == "" && m.class.diagnosis.blocker == unableSlaves && w.Demand.State == offer.DemandInfeasible:
 			w.Why = w.Demand.Message // it names the abilities too
 		case sawOffers && compared && !strings.Contains(w.Demand.Message, "no slave has the resource"):
-			w.Why += "; " + w.Demand.Message
+			w.Why += d.asOf(c.now) + "; " + w.Demand.Message
 		default:
 			w.Why = w.Demand.Message
 		}
@@ -248,6 +248,14 @@ func (c *Core) waitingOf(m *member) Waiting {
 		w.Why += fmt.Sprintf("; it has failed on %s, and waits for another slave until %s", own[0], u.history.preferUntil.UTC().Format("15:04:05.000"))
 	}
 	return w
+}
+
+// asOf dates what plain offers have shown an infeasible demand, once that may be out of date.
+func (d *demand) asOf(now time.Time) string {
+	if d.plain || d.glanced.IsZero() || now.Sub(d.glanced) < glanceEvery {
+		return ""
+	}
+	return " (as of " + d.glanced.UTC().Format(time.RFC3339) + ")"
 }
 
 // lacksCPUs reports whether a task queues for cpus, according to the master or else to the offers.
