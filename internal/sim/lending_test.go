@@ -48,16 +48,20 @@ func TestLending_ASlaveThatDoesNotEvictIsFound(t *testing.T) {
 	require.Fail(t, "no seed has found the bug")
 }
 
-// R1 leaves out loans, and nothing else.
+// R1 leaves out loans, and nothing else. A machine's reserved cpus count once.
 func TestLending_FirmWorkBeyondASlaveIsFound(t *testing.T) {
 	t.Parallel()
-	cfg := sim.LendConfig(1)
-	cfg.Plant = &sim.Plant{Name: "boastful", Slave: func(c *slavecore.Config) {
-		c.Slave.Resources = c.Slave.Resources.Add(resource.Must("cpus:8"))
-	}}
-	v := sim.Run(cfg).Violation
-	require.NotNil(t, v)
-	require.ErrorContains(t, v, "runs more than it has")
+	reserving := sim.Machine{Resources: resource.Must("cpus:2;cpus(idle):1;mem:4096;disk:4096;ports:[31000-31099]")}
+	for _, machines := range [][]sim.Machine{nil, {reserving, reserving}} {
+		cfg := sim.LendConfig(1)
+		cfg.Machines = machines
+		cfg.Plant = &sim.Plant{Name: "boastful", Slave: func(c *slavecore.Config) {
+			c.Slave.Resources = c.Slave.Resources.Add(resource.Must("cpus:8"))
+		}}
+		v := sim.Run(cfg).Violation
+		require.NotNil(t, v)
+		require.ErrorContains(t, v, "runs more than it has")
+	}
 }
 
 // An overstater is an allocator that tells the planner of twice what each role has consumed.

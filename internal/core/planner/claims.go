@@ -136,9 +136,9 @@ func (h *search) isFree(amounts resource.Quantities) bool {
 	return !slices.ContainsFunc(amounts, missing) && len(l.shortages(asResources(amounts))) == 0
 }
 
-// reversible reports whether the role of a victim could preempt the demand's new tasks in order to run
-// the victim again. The two would then kill each other for ever. It must be the search's last step.
-func (h *search) reversible() bool {
+// strikesBack returns a victim whose role could preempt the demand's new tasks in order to run it again,
+// or nil. The two would then kill each other for ever. It must be the search's last step.
+func (h *search) strikesBack() *Task {
 	l, role := h.quota(), h.d.client.Role
 	placed := heldIn(h.fit.slots)
 	for _, name := range lineage(role) {
@@ -153,11 +153,11 @@ func (h *search) reversible() bool {
 		for _, t := range h.p.titles(other, false) {
 			w, ok := h.p.warrantFor(t, h.usageOf(t.role), scalarsOf(heldBy(v.tasks)), spare)
 			if ok && !within(role, t.role) && h.couldTake(&w, placed) {
-				return true
+				return v.tasks[0]
 			}
 		}
 	}
-	return false
+	return nil
 }
 
 // couldTake reports whether another role's warrant reaches one of the demand's new tasks, or its gang.

@@ -99,6 +99,7 @@
 //   - table.go: values by slave, at a cost that departed slaves do not raise.
 //   - slave_order.go: in which order slaves are tried for a unit.
 //   - ranking.go: how maintenance, a unit's preferences and the allocator's tiers change that order.
+//   - maintenance.go: nothing starts on a slave during its maintenance window.
 //   - no_room.go: the sizes for which no slave has room.
 //   - fit.go: which slaves suit a unit, and which resources it gets there.
 //   - quota.go: the room that limits and the guarantees of other roles leave.
@@ -117,7 +118,8 @@
 //
 // Plans:
 //
-//   - reserve.go: which demands get a plan, a hold or quota room, and whose place they may take.
+//   - reserve.go: which demands get a plan or a hold, and whose place they may take.
+//   - quota_hold.go: holds of room under a limit or beside guarantees, and the gaps between them.
 //   - search.go: the earliest start, and its slaves.
 //   - timeline.go: when each task counts as ended; the room on a slave over time.
 //   - drift.go: tasks that end a little later than a plan has assumed.

@@ -37,6 +37,7 @@ const (
 	causeLentRoom
 	causeReserved
 	causeHeadroomHeld // the guarantees would leave enough, but for the plans of other demands
+	causeMaintenance
 )
 
 // An Obstacle is what keeps a demand from starting.
@@ -59,7 +60,7 @@ func (q *Entry) Obstacle() Obstacle {
 	switch q.cause {
 	case causeResources, causeServices:
 		return ObstacleResources
-	case causeBooked, causeUnfit, causeBacklog:
+	case causeBooked, causeUnfit, causeBacklog, causeMaintenance:
 		return ObstacleBooked
 	case causeLimit, causeOverLimit:
 		return ObstacleLimit
@@ -101,6 +102,8 @@ func (p *Planner) whyWaiting(d *demand) cause {
 	}
 	blocked := d.retry.blocked && d.retry.blockedIn == p.epoch.openings
 	switch {
+	case p.maintenanceInTheWay(d) != 0:
+		return causeMaintenance
 	case blocked && d.memo.failed == p.epoch.tries, blocked && !anyFree:
 		return causeServices
 	case anyFree:
@@ -169,12 +172,15 @@ func (p *Planner) customLack(d *demand) (lack resource.Quantities) {
 	return lack
 }
 
-// limitText names the limit that a demand waits for, and says if guarantees have the rest of it.
+// limitText names the limit that a demand waits for, and says who has the rest of it.
 func (p *Planner) limitText(d *demand, name string) string {
 	l := p.newLedger(d)
 	role, room := l.tightestLimit(name)
 	text := "waits for room under the quota limit of role " + role
-	if room < l.account(role, name).left {
+	switch {
+	case room >= d.next().Get(name) && len(p.plans)+len(p.kept.rooms) > len(d.plans):
+		text += ", of which some is held for another demand"
+	case room < l.account(role, name).left:
 		text += ", of which some is kept for the guarantees of other roles"
 	}
 	return text
@@ -233,7 +239,9 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 	case causeHeadroom:
 		text = "waits because what is free is kept for the guarantees of other roles"
 	case causeHeadroomHeld:
-		text = "waits because what is not kept for the guarantees of other roles is held for another demand"
+		text = "waits because the room that it could use is held for another demand"
+	case causeMaintenance:
+		text = "waits for the maintenance of slave " + p.info(p.maintenanceInTheWay(d)).Hostname + " to end"
 	case causePaused:
 		text = "is paused because the framework has not used its grants"
 	case causeQuotaHeld:
@@ -244,6 +252,9 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 		text = "waits because what is free is reserved, offered, or on slaves that do not suit " + what
 	default:
 		text = "waits for resources"
+	}
+	if d.roomPlan() != nil {
+		text += "; what comes free is held for it"
 	}
 	if len(st.Lacks) > 0 {
 		text += "; it lacks " + st.Lacks.String()

@@ -30,7 +30,7 @@ type fit struct {
 	most     int   // units that may still be placed
 	maxSlots int
 	rooms    []room
-	declined bool                              // slaves that the framework has declined count too
+	declined bool                              // slaves that are declined or in maintenance count too
 	avail    func(n uint32) resource.Resources // what the demand may use of a slave
 	slots    []slot
 	index    map[uint32]int   // of slots; looked up
@@ -260,7 +260,10 @@ func (f *fit) allows(u *unit, n uint32) bool {
 	if s.VolumesOnly && len(u.resources.Volumes()) == 0 {
 		return false
 	}
-	return s.Presence == Open && f.p.suits(f.d, u, n, &s) && f.spreadRoom(u, s.Slave) > 0 && (f.declined || !f.p.waitsFor(f.d.declined[n]))
+	if s.Presence != Open || !f.p.suits(f.d, u, n, &s) || f.spreadRoom(u, s.Slave) <= 0 {
+		return false
+	}
+	return f.declined || !f.p.waitsFor(f.d.declined[n]) && !f.p.awaitsMaintenance(s.Maintenance)
 }
 
 // spreadRoom returns how many more of a unit its spread limits allow on a slave.

@@ -72,7 +72,7 @@ func (p *Planner) Forecast(d time.Duration) *Forecast {
 	var tasks []Task
 	for n := range p.cluster.Slaves {
 		s := p.cluster.Slave(n)
-		if s.Presence != Open || s.VolumesOnly {
+		if s.Presence != Open || s.VolumesOnly || p.inMaintenance(s.Maintenance, p.now) {
 			continue
 		}
 		room := p.freeWith(n, isPlain)

@@ -141,7 +141,7 @@ func (p *Planner) startAsPlanned(pl *plan) bool {
 	d := pl.demand
 	isFree := func(sl slot) bool {
 		s, need := p.slaves.at(sl.slave), amountsOf(sl.got)
-		return s.open() && s.free.covers(&need)
+		return s.open() && s.free.covers(&need) && !p.awaitsMaintenance(s.maintenance)
 	}
 	if d.gang && prefix(pl.slots, isFree) < len(pl.slots) {
 		return false
@@ -400,6 +400,9 @@ func (p *Planner) grant(d *demand, pl *plan, slots []slot) {
 	p.offer(d, pl, slots)
 	d.client.wentAhead = pl != nil && pl.goesAhead
 	if pl != nil {
+		if len(pl.slots) == 0 {
+			p.beginGap(pl, 0)
+		}
 		d.waiting, p.waitingUnits = 0, p.waitingUnits-d.waiting // so that it is not shown as waiting again
 		p.dropPlan(pl)
 		pl.slots, pl.start = slots, p.now // for Save, until the grants are answered

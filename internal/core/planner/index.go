@@ -21,9 +21,9 @@ type index struct {
 	free, unbooked amounts // sums over slaves
 	smallest       amounts // no slave has less in total
 	noRoom         noRoom
-	cursor         uint32 // where the next search for slaves to plan on begins
-	reserving      int    // open slaves with reservations, which quotas may not apply to
-	scheduled      int    // open slaves with a maintenance window
+	cursor         uint32   // where the next search for slaves to plan on begins
+	reserving      int      // open slaves with reservations, which quotas may not apply to
+	scheduled      []uint32 // open slaves with a maintenance window, ascending
 }
 
 // slave is what the planner knows of the slave with the same number.
@@ -217,7 +217,9 @@ func (p *Planner) refreshNext() {
 		s.serves = false
 		p.invalidate(serviceEnded)
 	}
-	p.scheduled += count(s.maintenance != nil) - count(was.maintenance != nil)
+	if s.maintenance != nil || was.maintenance != nil {
+		p.noteSchedule(n, s.maintenance != nil)
+	}
 	p.reserving += count(s.reserving) - count(was.reserving)
 	p.free, p.unbooked = p.free.plus(s.free, 1).plus(was.free, -1), p.unbooked.plus(s.unbooked, 1).plus(was.unbooked, -1)
 	if s.free != was.free || s.open() != was.open() || s.tier() != was.tier() {

@@ -53,7 +53,29 @@ type balancer interface {
 func levelsOf(role string) []string { return append(lineage(role), wholeCluster) }
 
 func (p *Planner) newLedger(d *demand) *ledger {
-	return &ledger{p: p, role: d.client.Role, levels: levelsOf(d.client.Role), names: d.scalarNames(), accounts: map[accountKey]*account{}}
+	l := &ledger{p: p, role: d.client.Role, levels: levelsOf(d.client.Role), names: d.scalarNames(), accounts: map[accountKey]*account{}}
+	if p.alloc.Takers() > 0 {
+		for _, role := range p.reclaimers(l.role) {
+			l.lend(role)
+		}
+	}
+	return l
+}
+
+// lend counts a role's guarantee as lent although the role takes plain offers. What is free may be all
+// that is left for unlent guarantees, so the demand must not take it for its own.
+func (l *ledger) lend(role string) {
+	for _, name := range l.names {
+		a := l.account(role, name)
+		before := a.kept()
+		a.unmet = -maxAmount
+		for _, level := range levelsOf(role)[1:] {
+			moreKept := a.kept() - before
+			a = l.account(level, name)
+			before = a.kept()
+			a.unmetBelow += moreKept
+		}
+	}
 }
 
 // scalarNames lists the scalars that the demand's units ask for.

@@ -241,7 +241,7 @@ var noLoanTexts = [...]string{
 }
 
 func (p *Planner) whyNoLoan(d *demand, why cause) noLoan {
-	waitsForRoom := [...]cause{causeResources, causeServices, causeBooked, causeLimit, causeHeadroom, causeHeadroomHeld, causePlanned}
+	waitsForRoom := [...]cause{causeResources, causeServices, causeBooked, causeLimit, causeHeadroom, causeHeadroomHeld, causePlanned, causeMaintenance}
 	if !d.borrows || !slices.Contains(waitsForRoom[:], why) {
 		return noLoanWanted
 	}

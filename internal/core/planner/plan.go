@@ -19,18 +19,6 @@ type schedule struct {
 	gaps    []gap
 }
 
-// A gap follows a hold that has failed. No quota room is held in it, so that work which can start does.
-type gap struct {
-	role  string
-	until moment
-}
-
-// inGap reports whether a hold has just failed. Holds of slaves then keep no headroom either, or
-// they would bridge the gaps between the holds of other roles.
-func (p *Planner) inGap() bool {
-	return slices.ContainsFunc(p.gaps, func(g gap) bool { return g.until > p.now })
-}
-
 type planKind uint8
 
 const (
@@ -102,8 +90,6 @@ const (
 	// overdueHoldShare replaces holdShare for a demand that is overdue. Behind tasks that all run
 	// for an hour, a sixteenth would allow the first hold only after 12 hours.
 	overdueHoldShare = 12
-	// holdGap is the length of a gap.
-	holdGap = time.Second
 	// maxRest bounds the doubling pause of a demand whose plans expire.
 	maxRest = 8 * time.Minute
 	// improveEvery is the least time between two searches for an earlier start.
@@ -136,7 +122,7 @@ func (p *Planner) addPlan(pl, replaces *plan) {
 	if old := replaces; old != nil {
 		p.unbook(old)
 		p.plans[slices.Index(p.plans, old)] = pl
-		pl.serial, pl.made, pl.growth, pl.contested, pl.short = old.serial, old.made, old.growth, old.contested, old.short
+		pl.serial, pl.made, pl.growth, pl.contested = old.serial, old.made, old.growth, old.contested
 		pl.regranted, pl.light, pl.renews, pl.goesAhead = old.regranted, old.light, old.renews, old.goesAhead
 		pl.ahead = old.ahead
 		pl.barred = old.barred
@@ -283,6 +269,10 @@ func (p *Planner) servePlan(pl *plan) {
 		p.dropPlan(pl)
 		return
 	}
+	if pl.kind <= planHold && d.memo.feasible != p.epoch.shape && p.overLimit(d, chargeOfSlots(pl.slots)) != "" {
+		p.dropPlan(pl) // a new limit has made it infeasible
+		return
+	}
 	if pl.exposed && slices.ContainsFunc(pl.slots, func(sl slot) bool { return !p.fitsSlot(pl, &sl, p.inOffers(sl.slave, isPlain)) }) {
 		p.replan(pl) // an offer that it counted on was accepted
 		return
@@ -290,6 +280,11 @@ func (p *Planner) servePlan(pl *plan) {
 	if p.startPlan(pl) || p.startAhead(pl) || pl.dropped {
 		return
 	}
+	if len(pl.slots) == 0 {
+		p.serveRoom(pl)
+		return
+	}
+
 	expires := pl.expires
 	if p.awaits(pl, Away) {
 		expires += absence
@@ -309,14 +304,16 @@ func (p *Planner) servePlan(pl *plan) {
 			p.replan(pl)
 			return
 		}
-		if len(pl.slots) > 0 {
-			pl.lack = p.planLack(pl)
-			p.secure(pl)
-		}
+		pl.lack = p.planLack(pl)
+		p.secure(pl)
+	}
+	if pl.short && !p.lacksHeadroom(pl, pl) {
+		pl.short = false
+		p.showPlan(d)
 	}
 	switch {
-	case len(pl.slots) == 0 && len(p.planLack(pl)) == 0:
-		p.dropPlan(pl) // it needs slaves now
+	case pl.kind == planPreempt && p.lostQuotaRoom(pl):
+		p.dropPlan(pl) // the demand searches again
 	case !p.waitsFor(expires):
 		p.expire(pl)
 	case pl.kind == planTimed:
@@ -354,7 +351,7 @@ func (p *Planner) broken(pl *plan) bool {
 		s, need := p.slaves.at(sl.slave), sl.got.NonShared()
 		switch {
 		case (s.presence == Away || s.presence == Suspended) && p.settled(pl), s.unchangedSince(sl.intact) && p.now < pl.start+slip:
-		case !s.open() || !p.info(sl.slave).Resources.Contains(need):
+		case !s.open() || !p.info(sl.slave).Resources.Contains(need) || p.inMaintenance(s.maintenance, max(pl.start, p.now)):
 			return true
 		case pl.kind == planTimed:
 			if pl.start+slip <= p.now {
@@ -468,36 +465,29 @@ func (p *Planner) improvePlans() (changed bool) {
 	return changed
 }
 
-// expire gives up a plan that has not started in time, unless it is gaining quota room.
+// expire gives up a plan that has not started in time.
 func (p *Planner) expire(pl *plan) {
 	if pl.promise > p.now && !pl.contested && !pl.short { // work that has passed it may hold its quota room
 		p.postpone(pl)
 		pl.improveAt = pl.promise
 		return
 	}
-	d := pl.demand
-	rest := d.retry.rest()
-	if len(pl.slots) == 0 {
-		rest = max(rest, p.holdLimit(d))
-		if lack := p.planLack(pl); lack.Fits(pl.lack) && !lack.Equal(pl.lack) {
-			pl.expires, pl.lack = p.now+rest, lack
-			p.wake(pl.expires)
-			return
-		}
-	}
-	if pl.kind == planHold || len(pl.slots) == 0 {
-		p.gaps = slices.DeleteFunc(p.gaps, func(g gap) bool { return g.until <= p.now })
-		p.gaps = append(p.gaps, gap{pl.who.Role, p.now + holdGap})
-	}
-	if pl.kind == planHold {
-		d.retry.holdAfter = p.now + (p.now - pl.made)
+
+	d, lasted := pl.demand, p.now-pl.made
+	switch {
+	case len(pl.slots) == 0:
+		p.beginGap(pl, lasted)
+		d.retry.planExpired(p.now + lasted + d.retry.rest()) // so that another demand gets the next hold
+	case pl.kind == planHold:
+		p.beginGap(pl, 0)
+		d.retry.holdAfter = p.now + lasted
 		if pl.ordinary() { // or other demands would hold the slaves in turn, without a gap
 			for _, sl := range pl.slots {
 				p.slaves.at(sl.slave).holdAfter = d.retry.holdAfter
 			}
 		}
-	} else {
-		d.retry.planExpired(p.now + rest)
+	default:
+		d.retry.planExpired(p.now + d.retry.rest())
 	}
 	p.cluster.Expired(pl.who.Framework, d.id)
 	p.dropPlan(pl)

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/meros-project/meros/offer/allocator"
@@ -117,6 +118,59 @@ func (p *Planner) keepsRoom(pl *plan, d *demand, own *plan, preempting bool) boo
 		return pl.precedes(own)
 	}
 	return pl.serial < own.serial || pl.kind == planTimed && (own.kind != planTimed || pl.start < own.start)
+}
+
+// lacksHeadroom reports whether a plan counts on more of what is free than the guarantees of other roles
+// leave. own is the plan itself, or the one that it would replace.
+func (p *Planner) lacksHeadroom(pl, own *plan) bool {
+	rooms := p.rooms(pl.demand, own)
+	if rooms == nil {
+		return false
+	}
+	_, lack := quotaLack(rooms, chargeOfSlots(pl.slots).Sub(p.planLack(pl)))
+	return len(lack) > 0
+}
+
+// headroomFreedAt returns when time limits will have freed the headroom for a plan and for those before
+// it, or never. It looks at a bounded number of slaves, beginning with the plan's.
+func (p *Planner) headroomFreedAt(pl, own *plan) moment {
+	d := pl.demand
+	l := p.newLedger(d)
+	for o := range p.plainOffers {
+		l.post(o.Role, o.Resources, ends)
+	}
+	for _, other := range skim(&p.work, p.plans) {
+		if other.kind != planLimit && p.keepsRoom(other, d, own, false) {
+			l.post(other.who.Role, asResources(other.need), starts)
+		}
+	}
+
+	var ending []Task
+	seen := map[uint32]bool{}
+	look := func(n uint32) bool {
+		if !seen[n] {
+			seen[n] = true
+			p.tasks = p.listTasks(OnSlave, n, p.tasks)
+			ending = append(ending, slices.DeleteFunc(p.tasks, func(t Task) bool { return !p.endsByLimit(&t) })...)
+		}
+		return len(seen) < len(pl.slots)+maxQuotaLook
+	}
+	for _, sl := range pl.slots {
+		look(sl.slave)
+	}
+	p.eachSlave(&unit{}, 0, look)
+	slices.SortStableFunc(ending, func(a, b Task) int { return cmp.Compare(a.End, b.End) })
+
+	at, need := p.now, heldIn(pl.slots)
+	inCluster := func(s shortage) bool { return s.role == wholeCluster }
+	for slices.ContainsFunc(l.shortages(need), inCluster) {
+		if len(ending) == 0 || ending[0].End > p.now+horizon {
+			return never
+		}
+		l.post(ending[0].Role, ending[0].Resources, ends)
+		at, ending = ending[0].End, ending[1:]
+	}
+	return at
 }
 
 // headroomPossible reports whether the guarantees of other roles would leave room for a demand if

@@ -80,7 +80,7 @@ func tiersOf(a allocator.Planning) allocator.Tiers {
 
 // prefersSlaves reports whether a demand prefers some slaves to others of their kind.
 func (p *Planner) prefersSlaves(d *demand) bool {
-	return p.scheduled > 0 || p.rankings.tiers != nil || slices.ContainsFunc(d.units, func(u unit) bool { return u.wishes != nil })
+	return len(p.scheduled) > 0 || p.rankings.tiers != nil || slices.ContainsFunc(d.units, func(u unit) bool { return u.wishes != nil })
 }
 
 func (r *rankings) of(d *demand, u *unit) *ranking {
@@ -155,15 +155,6 @@ func (p *Planner) interrupts(s *slave, d *demand, start moment) bool {
 	begins := p.timeOf(start)
 	over := window.Duration != 0 && !window.Start.Add(window.Duration).After(begins)
 	return !over && window.Start.Before(begins.Add(run))
-}
-
-// inMaintenance reports whether a slave's maintenance window has begun and is not over.
-func (p *Planner) inMaintenance(s *slave) bool {
-	window, now := s.maintenance, p.timeOf(p.now)
-	if window == nil || window.Start.After(now) {
-		return false
-	}
-	return window.Duration == 0 || window.Start.Add(window.Duration).After(now)
 }
 
 func (p *Planner) bandOf(d *demand, r *ranking, n uint32) band {

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/ordered"
@@ -30,6 +31,7 @@ type Entry struct {
 
 	cause    cause
 	noLoan   noLoan
+	holds    bool // quota room
 	supply   *supply
 	blockers *blockers // nil if none are shown
 }
@@ -81,7 +83,8 @@ func (p *Planner) runReport() {
 		}
 		why := p.whyWaiting(d)
 		// No pass has looked at a demand that is deep in the queue.
-		if why == causeBooked && d.memo.failed != p.epoch.tries && (p.grantNow(d) || p.passNow(d)) {
+		mayFit := why == causeBooked || why == causeMaintenance
+		if mayFit && d.memo.failed != p.epoch.tries && (p.grantNow(d) || p.passNow(d)) {
 			why = p.whyWaiting(d)
 		}
 		if p.checkFeasible(d) || !d.parked {
@@ -181,7 +184,8 @@ func (p *Planner) show(d *demand, why cause, at place) {
 	p.work.charge(costFit)
 	behind := d.shownBlockers(why)
 	unlent := p.whyNoLoan(d, why)
-	sameCause := why == d.status.cause && unlent == old.noLoan
+	holds := d.roomPlan() != nil
+	sameCause := why == d.status.cause && unlent == old.noLoan && holds == old.holds && p.stillSays(old, d, &st)
 	sameReason := sameCause && orZero(d.status.supply) == orZero(old.supply) && behind == orZero(old.blockers)
 	if !moved(old.Position, st.Position) && !moved(old.LastPosition, st.LastPosition) && sameReason && st.Waiting == old.Waiting &&
 		st.Lacks.Equal(old.Lacks) && st.Start.Sub(old.Start).Abs() < time.Millisecond && slices.Equal(st.Slaves, old.Slaves) &&
@@ -199,6 +203,7 @@ func (p *Planner) show(d *demand, why cause, at place) {
 	}
 	st.Message += noLoanTexts[unlent]
 	q.noLoan = unlent
+	q.holds = holds
 	orZero(d.status.supply).apply(&st)
 	q.blockers = nil
 	if behind != (blockers{}) {
@@ -217,6 +222,17 @@ func (p *Planner) show(d *demand, why cause, at place) {
 	if !d.status.unsent && why != causeGranted { // the grants say that
 		d.status.unsent, p.report.unsent = true, append(p.report.unsent, d)
 	}
+}
+
+// stillSays reports whether the roles, slaves and amounts that an entry names for its cause are still right.
+func (p *Planner) stillSays(q *Entry, d *demand, st *offer.DemandStatus) bool {
+	switch {
+	case q.cause == causeLimit:
+		return strings.Contains(q.Message, p.limitText(d, st.Lacks[0].Name)+";")
+	case q.cause == causeMaintenance || st.State == offer.DemandInfeasible:
+		return strings.Contains(q.Message+";", p.sentence(d, q.cause, &offer.DemandStatus{})+";")
+	}
+	return true
 }
 
 // describePlan fills in start, slaves and victims. Without preemption, the victims are the tasks

@@ -211,10 +211,6 @@ func (p *Planner) enter(pl *plan) {
 		p.countTurn(pl)
 	}
 	p.addPlan(pl, nil)
-	if _, headroom := quotaLack(p.rooms(d, pl), d.next().Sub(pl.lack)); len(headroom) > 0 {
-		pl.short = true
-		p.showPlan(d)
-	}
 	if pl.start > p.now || !p.startPlan(pl) {
 		p.wake(pl.expires)
 		p.waitsFor(pl.start)
@@ -268,27 +264,6 @@ func (p *Planner) findPlan(s planSearch) (pl *plan, retry moment) {
 		d.retry.blocked, pause = false, min((pl.start-p.now-limit)/8, minHold)
 	}
 	return nil, p.now + pause + p.costly(before)
-}
-
-// reserveRoom keeps smaller demands from using, again and again, the quota room that an earlier one
-// waits for.
-func (p *Planner) reserveRoom(d *demand, kind planKind) bool {
-	if !p.mayReserveRoom(d, kind) {
-		return false
-	}
-	pl := &plan{demand: d, kind: kind, need: d.next(), expires: p.now + max(d.retry.rest(), p.holdLimit(d))}
-	p.addPlan(pl, nil)
-	p.wake(pl.expires)
-	return true
-}
-
-func (p *Planner) mayReserveRoom(d *demand, kind planKind) bool {
-	if slices.ContainsFunc(p.gaps, func(g gap) bool { return (kind == planHeadroom || g.role == d.client.Role) && p.waitsFor(g.until) }) {
-		return false
-	}
-	return len(p.plans) < maxPlans/2 && !slices.ContainsFunc(p.plans, func(pl *plan) bool {
-		return !pl.ignored && (pl.who.Role == d.client.Role || kind == planHeadroom && pl.kind == planHeadroom)
-	})
 }
 
 // takeOver gives a demand the place of its role's plans of lower priority, if it can use it.

@@ -21,17 +21,40 @@ type planSearch struct {
 	own    *plan   // that it would replace
 	rivals []*plan // slaves that enough of these compete for are left out
 	look   outlook // whose tasks it counts on
+	from   moment  // if set, no start is earlier
 }
 
 // run returns the plan with the earliest start that time limits guarantee, or else, if guess is
 // set, the hold with the earliest expected start. It returns nil if there is neither.
 func (s planSearch) run(guess bool) *plan {
 	groups := s.candidates()
-	best := s.best(groups, false)
+	best := s.timed(groups)
 	if best == nil && guess {
 		if best = s.best(groups, true); best != nil {
 			best.kind = planHold
+			best.short = s.p.lacksHeadroom(best, s.own)
 		}
+	}
+	return best
+}
+
+// timed returns the earliest plan for which time limits free the slaves, and also the room beside
+// unlent guarantees. Without that room it would keep other work waiting, and never start.
+func (s planSearch) timed(groups [][]uint32) *plan {
+	best := s.best(groups, false)
+	if best == nil || !s.p.lacksHeadroom(best, s.own) {
+		return best
+	}
+
+	s.from = s.p.headroomFreedAt(best, s.own)
+	if s.from == never {
+		return nil
+	}
+	if s.from > best.start {
+		best = s.best(groups, false)
+	}
+	if best != nil {
+		best.short = true
 	}
 	return best
 }
@@ -163,17 +186,21 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 	states := make(map[uint32]state, len(slaves)) // looked up
 	var steps []step
 	var starts []moment
+	from := max(s.from, p.now)
 	for _, n := range slaves {
 		sl := p.slaves.at(n)
 		st := state{p.timeline(n, outlook{offers: offers, guess: guess, except: s.look.except, only: s.look.only}), p.alloc.Free(p.info(n).ID)}
 		states[n] = st
-		starts = append(starts[:0], p.now)
+		starts = append(starts[:0], from)
 		for _, r := range st.future.releases {
-			starts = append(starts, max(r.at, p.now))
+			starts = append(starts, max(r.at, from))
 		}
 		for _, b := range sl.bookings {
 			start, end := p.window(b.plan)
-			starts = append(starts, end, max(p.now, start-span+1))
+			starts = append(starts, max(end, from), max(start-span+1, from))
+		}
+		if sl.maintenance != nil {
+			starts = append(starts, max(p.endOf(sl.maintenance), from))
 		}
 		slices.Sort(starts)
 		base, last, most := amountsOf(st.free), step{}, 0
@@ -218,7 +245,7 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 	}
 	sortFor(p.now)
 	try := func(at moment) *plan {
-		if p.scheduled > 0 {
+		if len(p.scheduled) > 0 {
 			sortFor(at)
 		}
 		until := after(max(at, promise), span)
@@ -227,8 +254,9 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 		})
 		if !f.fill(func(u *unit, yield func(uint32) bool) {
 			for _, n := range slaves {
-				room := p.room(p.slaves.at(n), states[n].future, amountsOf(states[n].free), at, until, s.own)
-				if room.covers(&u.amounts) && !yield(n) {
+				sl := p.slaves.at(n)
+				room := p.room(sl, states[n].future, amountsOf(states[n].free), at, until, s.own)
+				if room.covers(&u.amounts) && !p.inMaintenance(sl.maintenance, at) && !yield(n) {
 					return
 				}
 			}

@@ -40,6 +40,9 @@ type outlook struct {
 
 func (l outlook) stays(role string) bool { return role == l.except || l.only != "" && role != l.only }
 
+// endsByLimit is false for a task that is long past its limit, as while its files wait for the store.
+func (p *Planner) endsByLimit(t *Task) bool { return t.End != 0 && p.now < t.End+slip }
+
 func (p *Planner) timeline(n uint32, look outlook) *timeline {
 	var list, late []release
 	var victimsBy moment
@@ -53,7 +56,7 @@ func (p *Planner) timeline(n uint32, look outlook) *timeline {
 	for i := range p.tasks {
 		var at moment
 		t := &p.tasks[i]
-		endsByLimit := t.End != 0 && p.now < t.End+slip // a task stays while its files wait for the store
+		endsByLimit := p.endsByLimit(t)
 		switch {
 		case victimsBy != 0 && t.Killed && t.Leaves > p.now+slip:
 			late = append(late, release{at: min(t.Leaves, p.now+horizon), resources: t.Resources.NonShared()})
@@ -87,6 +90,7 @@ func (p *Planner) timeline(n uint32, look outlook) *timeline {
 		case look.guess && !g.demand.service:
 			at = p.now + GrantPatience
 		default:
+			p.slaves.at(n).serves = p.slaves.at(n).serves || g.demand.service
 			return true
 		}
 		list = append(list, release{at: at, resources: o.Resources.NonShared()})

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxQuotaLook bounds the slaves on which one unit looks for victims that free quota room.
+	// maxQuotaLook bounds the slaves on which one search looks for tasks that free some quota room.
 	maxQuotaLook = 4 * maxPreemptLook
 	// maxQuotaTries bounds the slaves that one unit tries with such victims.
 	maxQuotaTries = 4
@@ -177,11 +177,13 @@ func (h *search) quotaCandidates(o option, got resource.Resources) [][]*Task {
 	}
 	var found []candidate
 	var enough resource.Quantities
-	looked := 0
-	h.p.eachSlave(&unit{}, o.slave-1, func(n uint32) bool {
+	h.scanFor(short, o.slave, func(n uint32) (useful, more bool) {
+		before := len(found)
 		tasks := skim(&h.p.work, h.tasksOn(n))
 		for i := range tasks {
-			if t := &tasks[i]; frees(t) && !h.counted[t.Number] && h.leavesAnyway(t) {
+			t := &tasks[i]
+			useful = useful || slices.ContainsFunc(chosen, func(c *Task) bool { return c.Number == t.Number })
+			if frees(t) && !h.counted[t.Number] && h.leavesAnyway(t) {
 				h.await(t)
 				short = h.shortagesAfter(o.victims, got)
 			}
@@ -193,11 +195,46 @@ func (h *search) quotaCandidates(o option, got resource.Resources) [][]*Task {
 				enough = enough.Add(chargeOf(heldBy(c.tasks)))
 			}
 		}
-		looked++
 		plenty := len(found) >= planLook && sumOf(short).Scale(2).Fits(enough)
-		return len(short) > 0 && !plenty && looked < maxQuotaLook
+		return useful || len(found) > before, len(short) > 0 && !plenty
 	})
 	return cheapestFirst(found)
+}
+
+// A quotaScan is one walk over the slaves that all units of a search share.
+type quotaScan struct {
+	short  []shortage // that it is for
+	useful []uint32   // the slaves that had candidates
+	seen   map[uint32]bool
+	last   uint32
+}
+
+// scanFor visits the slaves that were useful to earlier units, and then goes on with the walk. A
+// shortage in another account begins a new walk, at the slave first.
+func (h *search) scanFor(short []shortage, first uint32, visit func(n uint32) (useful, more bool)) {
+	scan := &h.scan
+	sameAccount := func(a, b shortage) bool { return a.accountKey == b.accountKey }
+	if !slices.EqualFunc(short, scan.short, sameAccount) {
+		*scan = quotaScan{short: short, seen: map[uint32]bool{}, last: first - 1}
+	}
+	for _, n := range scan.useful {
+		if _, more := visit(n); !more {
+			return
+		}
+	}
+
+	h.p.eachSlave(&unit{}, scan.last, func(n uint32) bool {
+		if scan.seen[n] || len(scan.seen) >= maxQuotaLook {
+			return false
+		}
+		scan.seen[n] = true
+		scan.last = n
+		useful, more := visit(n)
+		if useful {
+			scan.useful = append(scan.useful, n)
+		}
+		return more
+	})
 }
 
 // ownLimit reports whether a shortage is under the limit of the claiming role, or of one below it.
@@ -285,6 +322,15 @@ func (p *Planner) quotaLetsStart(pl *plan, slots []slot) bool {
 		short = p.planShortages(pl, slots)
 	}
 	return true
+}
+
+// lostQuotaRoom reports whether the victims of a preempting plan have gone and it still lacks quota room,
+// as after a guarantee was raised.
+func (p *Planner) lostQuotaRoom(pl *plan) bool {
+	if !p.cluster.State().Quotas || p.waitsFor(pl.start+settle) {
+		return false
+	}
+	return len(p.planShortages(pl, pl.slots)) > 0 && len(p.listTasks(Evicted, 0, nil)) == 0
 }
 
 // Claimed reports whether a plain offer, which the allocator has counted, holds quota room that a

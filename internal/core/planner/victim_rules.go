@@ -115,7 +115,10 @@ func (h *search) alive(t *Task) bool { return (!t.Killed || h.canHurry(t)) && !h
 // reaches reports whether the claim is good against a task, amounts aside.
 func (h *search) reaches(t *Task) bool {
 	p := h.p
+	alike := func(o *Task) bool { return o.Role == t.Role && o.Resources.Equal(t.Resources) }
 	switch {
+	case slices.ContainsFunc(h.passOver, alike):
+		return false
 	case h.claim == claimPriority:
 		return t.Role == h.role && t.Priority < h.d.priority
 	case h.claim == claimShare && t.Lost > 0 && p.now-t.Started < max(minProtection, 2*t.Lost):

@@ -44,6 +44,7 @@ func (h *search) run() *search {
 func (h *search) again() *search {
 	next := h.p.newSearch(h.d, h.title)
 	next.force, next.gangs, next.wait = h.force, h.gangs, h.wait
+	next.most, next.passOver = h.most, h.passOver
 	return next
 }
 

@@ -25,7 +25,10 @@ type search struct {
 	wait, tooSlow time.Duration
 	fit           *fit
 	given         []victim // if set, these are its victims, and it chooses no more
+	most          int      // units to place, except for a gang
 	units         int      // placed so far
+	answers       *Task    // a victim that has spoilt the search; see strikesBack
+	passOver      []*Task  // such victims of earlier searches
 	groups        []victim
 	victims       []*Task // the tasks of groups
 	chosen        map[uint32]bool
@@ -39,6 +42,7 @@ type search struct {
 	taken         resource.Quantities // by the units placed so far
 	counted       map[uint32]bool     // tasks that leave anyway, and have left in after
 	awaited       []*Task             // those of them that no earlier preemption counts on
+	scan          quotaScan
 }
 
 // usage is what a role will have once offers are back, kills are done and plans are served.
@@ -48,7 +52,7 @@ type usage struct {
 }
 
 func (p *Planner) newSearch(d *demand, t title) *search {
-	return &search{p: p, d: d, warrant: warrant{title: t}, own: d.preemptPlan(), chosen: map[uint32]bool{}, tasks: map[uint32][]Task{},
+	return &search{p: p, d: d, warrant: warrant{title: t}, own: d.preemptPlan(), most: maxPreemptUnits, chosen: map[uint32]bool{}, tasks: map[uint32][]Task{},
 		freed: map[uint32]resource.Resources{}, usage: map[string]*usage{}, spare: map[uint32]int{}, counted: map[uint32]bool{}}
 }
 
@@ -120,13 +124,31 @@ func (u *usage) release(r resource.Resources) {
 // runWithin is run for one wait. A gang that straddles its role's guarantee is the last resort:
 // without it, a guarantee that was lent to a gang would not come back.
 func (h *search) runWithin() *search {
-	if found := h.find(); found != nil || !h.spared {
+	if found := h.findLasting(); found != nil || !h.spared {
 		return found
 	}
 	again := h.again()
 	again.gangs = true
-	found := again.find()
+	found := again.findLasting()
 	h.learn(again)
+	return found
+}
+
+// findLasting is find. If a victim could preempt the new tasks, it tries again for fewer units, and then
+// without the tasks that are like that victim.
+func (h *search) findLasting() *search {
+	const tries = 8
+	last, found := h, h.find()
+	for i := 0; i < tries && found == nil && last.answers != nil; i++ {
+		next := last.again()
+		if last.units > 1 && !h.d.gang {
+			next.most = last.units / 2
+		} else {
+			next.passOver = append(slices.Clip(last.passOver), last.answers)
+		}
+		last, found = next, next.find()
+		h.learn(next)
+	}
 	return found
 }
 
@@ -137,7 +159,7 @@ func (h *search) find() *search {
 	}
 	all := func(u *unit, yield func(uint32) bool) { p.eachSlave(u, p.cursor, yield) }
 	if len(d.colocate) == 0 {
-		if !h.place(all, maxPreemptUnits) {
+		if !h.place(all, h.most) {
 			return nil
 		}
 		return h.trim()
@@ -147,12 +169,13 @@ func (h *search) find() *search {
 	domains := p.domains(d, all)
 	for _, domain := range domains[:min(len(domains), maxDomains)] {
 		one := h.again()
-		if one.place(among(domain), maxPreemptUnits) {
+		if one.place(among(domain), h.most) {
 			if c := one.costOf(one.victims); best == nil || cmp.Or(cmp.Compare(c.lost, least.lost), cmp.Compare(c.tasks, least.tasks)) < 0 {
 				best, least = one, c
 			}
 		}
 		h.learn(one)
+		h.answers = cmp.Or(h.answers, one.answers)
 	}
 	if best == nil {
 		return nil
@@ -232,7 +255,10 @@ func (h *search) place(slaves slaveSource, most int) bool {
 		return false
 	}
 	if len(h.victims) > 0 {
-		return !h.claim.byResource() || !h.reversible()
+		if h.claim.byResource() {
+			h.answers = h.strikesBack()
+		}
+		return h.answers == nil
 	}
 
 	// Without victims, the plan is only of use to replace a slow one, to keep what is about to be
@@ -296,9 +322,9 @@ func (h *search) mayUse(n uint32) bool {
 	})
 }
 
-// mayPlace leaves out a slave in maintenance: launchers decline its grants, so kills would be in vain.
+// mayPlace leaves out a slave whose maintenance may begin before the victims have gone.
 func (h *search) mayPlace(u *unit, n uint32) bool {
-	return h.mayUse(n) && h.fit.allows(u, n) && !h.p.inMaintenance(h.p.slaves.at(n))
+	return h.mayUse(n) && h.fit.allows(u, n) && !h.p.inMaintenance(h.p.slaves.at(n).maintenance, h.p.now+h.wait)
 }
 
 // option is a way to place one unit on a slave.
@@ -322,6 +348,11 @@ func (h *search) options(u *unit, units int, slaves slaveSource) (list []option)
 		return looked < maxPreemptLook+2*units && len(list) < planLook+2*units
 	})
 	p.cursor = last
+	if p.reserving > 0 { // they win a tie, because a unit on a reservation needs no victims for quota room
+		slices.SortStableFunc(list, func(a, b option) int {
+			return count(p.slaves.at(b.slave).reserving) - count(p.slaves.at(a.slave).reserving)
+		})
+	}
 	return list
 }
 
@@ -370,7 +401,9 @@ func (h *search) placeOne(i int, options *[]option) bool {
 
 // option finds the cheapest victims that make room for a unit on a slave.
 func (h *search) option(u *unit, n uint32) (option, bool) {
-	if !h.hasExcessFree(u, n) {
+	_, placed := h.fit.index[n] // it may then use what earlier victims leave over, which spares others
+	excessFree := h.hasExcessFree(u, n)
+	if !excessFree && !placed {
 		return option{}, false
 	}
 	left := h.fit.leftOn(n)
@@ -380,6 +413,9 @@ func (h *search) option(u *unit, n uint32) (option, bool) {
 	}
 	if _, met := fits(nil); met {
 		return option{slave: n}, true
+	}
+	if !excessFree {
+		return option{}, false
 	}
 
 	victims, ok := h.choose(nil, cheapestFirst(h.candidatesOn(n, nil)), fits)

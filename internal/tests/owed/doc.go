@@ -9,6 +9,7 @@
 //   - kill: each preemption is justified by the claim that it names.
 //   - ends: preemption comes to an end.
 //   - explain: the reason that the queue gives for a wait is true.
+//   - listed: a role that waits for a minute within a guarantee that preempts is guarantee-held.
 //   - idle-limit: a limit above the cluster's total changes nothing.
 //
 // The files:

@@ -16,7 +16,8 @@ type excuse string
 const (
 	excuseGrace      excuse = "Owed work starts within a minute after its victims' graces and protections end."
 	excusePlan       excuse = "It yields to a planned start or to one hold, never to holds in turn."
-	excuseQuotaHold  excuse = "A demand that lacks such room holds it for a minute or more, and again while it grows."
+	excuseQuotaHold  excuse = "Its time starts anew whenever it gains room."
+	excuseHeadroom   excuse = "A plan that also waits for room beside unlent guarantees shows no start, though time limits bound it."
 	excuseFragments  excuse = "Fragmentation, lost slaves and tasks older than the guarantee excuse a wait."
 	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt `web`."
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
@@ -26,7 +27,7 @@ const (
 	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
 )
 
-var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
+var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
 	excuseBacklog, excusePlain}
 
 // A tally counts excuses, by the looks at which they applied to a work, and kills, by their ground.
@@ -34,6 +35,9 @@ type tally map[any]int
 
 // A kill is the key under which a tally counts the victims of a ground.
 type kill ground
+
+// A listing is the key under which a tally counts the looks at which guarantee-held was due.
+type listing struct{}
 
 func (t tally) add(other tally) {
 	for key, n := range other {
@@ -44,6 +48,7 @@ func (t tally) add(other tally) {
 func (t tally) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "victims: %d for guarantees, %d for fair shares, %d for priorities\n", t[kill(byGuarantee)], t[kill(byShare)], t[kill(byPriority)])
+	fmt.Fprintf(&b, "guarantee-held was due at %d looks\n", t[listing{}])
 	for _, e := range excuses {
 		fmt.Fprintf(&b, "%8d  %s\n", t[e], e)
 	}

@@ -26,8 +26,9 @@ type observed struct {
 	credits      map[creditKey]*credit
 	preempted    map[int]int // tasks, by work
 	slaveNumbers map[offer.SlaveID]int
-	lastKill     time.Duration // of a task whose role may preempt in turn
-	version      int           // grows with every event
+	lastKill     time.Duration           // of a task whose role may preempt in turn
+	lastServed   [maxRoles]time.Duration // the last start or preemption, by top-level role
+	version      int                     // grows with every event
 	// situations counts how often a preemption has led to the same tasks since the last change.
 	situations map[string]int
 }
@@ -85,6 +86,7 @@ type witness struct {
 func (r *run) witness(_ time.Time, core *mastercore.Core) sim.Witness {
 	clear(r.truces[:])
 	clear(r.credits)
+	clear(r.heldSince)
 	for _, h := range r.seen {
 		h.lost = 0
 	}
@@ -133,6 +135,7 @@ func (r *run) noteLaunch(view *mastercore.View, m *message.Launch) {
 		}
 		r.seen[t.ID] = h
 		r.waits[work] = wait{}
+		r.lastServed[r.topOf(r.roleOf[work])] = r.clock()
 
 		s, _ := view.Slave(t.SlaveID)
 		r.note("%s starts on %s", t.ID, s.Hostname)
@@ -154,6 +157,7 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 	r.checkKill(view, p)
 
 	by := r.roleOf[p.work]
+	r.lastServed[r.topOf(by)] = r.now
 	for _, v := range victims {
 		if from := r.roleOf[v.work]; from != by {
 			r.truces[from][by] = r.now + truce

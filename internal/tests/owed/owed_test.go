@@ -49,6 +49,10 @@ func TestWorlds(t *testing.T) {
 
 		rule := r.failed.rule
 		failures[rule]++
+		if *shrinks == 0 && *seeds == 1 {
+			t.Errorf("seed %d:\n%s", seed, describeFailure(r))
+			continue
+		}
 		if failures[rule] > *shrinks {
 			t.Errorf("seed %d: %v", seed, r.failed)
 			continue
@@ -61,6 +65,9 @@ func TestWorlds(t *testing.T) {
 	}
 	t.Logf("%d worlds; failures by rule: %v\n%v", *seeds, failures, sum)
 
+	if *seeds >= sample && sum[listing{}] == 0 {
+		t.Error("no role has waited for its guarantee")
+	}
 	for g := range byPriority + 1 {
 		if *seeds >= sample && sum[kill(g)] == 0 {
 			t.Errorf("no world has preempted on ground %d", g)

@@ -57,6 +57,8 @@ type run struct {
 	observed
 	waits  []wait // by work
 	untrue map[string]time.Duration
+	// heldSince is since when each demand has waited within a guarantee that preempts.
+	heldSince map[offer.DemandID]time.Duration
 	// explained is the version at which the explanations were last checked, at explainedAt.
 	explained   int
 	explainedAt time.Duration
@@ -109,6 +111,7 @@ func (r *run) look() {
 	if !r.complete(view) {
 		clear(r.waits)
 		clear(r.untrue)
+		clear(r.heldSince)
 		r.lastChange = r.clock()
 		return
 	}
@@ -117,6 +120,7 @@ func (r *run) look() {
 	r.checkKept()
 	r.checkOwed(queue)
 	r.checkExplanations(queue)
+	r.checkListed(view, queue)
 }
 
 // complete reports whether a master leads that has heard from all slaves and launchers.
@@ -344,10 +348,6 @@ func (r *run) submit(work int) {
 	}
 	r.submitted[work] = true
 	r.noteChange("%s is submitted", name)
-	if view := r.cluster.Leading(); view != nil { // a window may overflow for less than one look
-		r.read(view)
-		r.noteExceeded()
-	}
 }
 
 // workOf returns the number of the work that the ID of a task, an attempt or a demand names.

@@ -99,10 +99,11 @@ func (r *run) refuteObstacle(work int, q *mastercore.QueuedDemand, queue []maste
 	defer clear(r.unlent[:])
 	b := r.booksOf(anyTask)
 	before := r.shortfalls(&b)
-	crowded := b
+	crowded, claimed := b, b
 	for i := range queue {
-		if other := &queue[i]; other != q && r.mayHold(other) {
+		if other := &queue[i]; other != q && keepsRoom(other) {
 			r.reserve(&crowded, workOf(string(other.ID)), other)
+			claimed.promised = claimed.promised.plus(r.w.vecOf(other.Needs), 1) // two plans may count on the same room
 		}
 	}
 	placements := r.placements(work, r.w.work[work].units())
@@ -110,17 +111,25 @@ func (r *run) refuteObstacle(work int, q *mastercore.QueuedDemand, queue []maste
 		return slices.ContainsFunc(placements, func(slaves []int) bool { return test(r.lackOf(b, &before, work, slaves)) })
 	}
 	fitsSlaves := func(l lack) bool { return l.slaves == 0 }
+	lacksHeadroom := func(l lack) bool { return l.headroom > 0 }
+	held := strings.Contains(q.Message, "held for another demand")
 
 	switch limit := limitPhrase.FindStringSubmatch(q.Message); {
 	case limit != nil:
 		role := r.number(limit[1])
 		lacksLimit := func(l lack) bool { return role > root && l.limits[role] > 0 }
-		if !lacksSomewhere(b, lacksLimit) && !lacksSomewhere(crowded, lacksLimit) {
+		if held {
+			b = crowded
+		}
+		if !lacksSomewhere(b, lacksLimit) {
 			return "that limit has room for it"
 		}
+	case held:
+		if !lacksSomewhere(claimed, lacksHeadroom) {
+			return "what other demands hold leaves room for it"
+		}
 	case headroomPhrase.MatchString(q.Message):
-		lacksHeadroom := func(l lack) bool { return l.headroom > 0 }
-		if kept := r.kept(&b); kept[root] == (vec{}) || !lacksSomewhere(b, lacksHeadroom) && !lacksSomewhere(crowded, lacksHeadroom) {
+		if kept := r.kept(&b); kept[root] == (vec{}) || !lacksSomewhere(b, lacksHeadroom) && r.unlent == (roleSet{}) {
 			return "the unlent guarantees leave room for it"
 		}
 	case strings.Contains(q.Message, "waits for a service to end"):

@@ -6,9 +6,6 @@ type keptRule struct {
 	// short and consumed are as they were after the change: older tasks may be in a new quota's way.
 	short    scopes
 	consumed [maxRoles]vec
-	// exceeded is true where guarantees that plain offers have kept from being lent exceed the cluster or
-	// a limit. Each role may then use its own.
-	exceeded [maxRoles]kindSet
 }
 
 // checkKept fails if a role has grown beyond its limit, or less is free for unlent guarantees than
@@ -27,7 +24,6 @@ func (r *run) checkKept() {
 		b = r.booksOf(anyTask)
 	}
 
-	r.noteExceeded()
 	short := r.shortfalls(&b)
 	for role, name := range r.names {
 		for k := range kinds {
@@ -35,27 +31,12 @@ func (r *run) checkKept() {
 			switch {
 			case limit > 0 && b.consumed[role][k] > max(limit, r.consumed[role][k]):
 				r.fail("kept", "role %s has %d %s, above its limit", name, b.consumed[role][k], kindNames[k])
-			case short[role][k] <= r.short[role][k] || r.exceeded[role][k]:
+			case short[role][k] <= r.short[role][k]:
 			case role == root:
 				r.fail("kept", "%d %s too few are free for the unlent guarantees", short[role][k], kindNames[k])
 			default:
 				r.fail("kept", "the limit of role %s leaves %d %s too few for the unlent guarantees below it", name, short[role][k], kindNames[k])
 			}
-		}
-	}
-}
-
-func (r *run) noteExceeded() {
-	r.unlent = r.plainTakers()
-	defer clear(r.unlent[:])
-	if r.unlent == (roleSet{}) {
-		return
-	}
-
-	empty := r.emptyBooks()
-	for scope, short := range r.shortfalls(&empty) {
-		for k := range short {
-			r.exceeded[scope][k] = r.exceeded[scope][k] || short[k] > 0
 		}
 	}
 }

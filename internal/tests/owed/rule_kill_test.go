@@ -169,7 +169,7 @@ func (x *review) unjustified() string {
 		if !ok {
 			break
 		}
-		if !x.makesRoom(n, x.preemption.victims) {
+		if !x.makesRoom(n, x.preemption.victims, allKinds) {
 			if why == "" {
 				return "it still cannot start"
 			}
@@ -204,8 +204,12 @@ func (x *review) flaw(c *claim, n int) string {
 		return ""
 	}
 
+	frees := allKinds
+	if c.beyond.any() { // what it needs beyond its guarantee must be free already
+		frees = c.beyond.others()
+	}
 	for i := range victims {
-		if x.makesRoom(n, slices.Delete(slices.Clone(victims), i, i+1)) {
+		if x.makesRoom(n, slices.Delete(slices.Clone(victims), i, i+1), frees) {
 			return fmt.Sprintf("%d of its tasks would also start without killing %s", n, describeVictims(victims[i:i+1]))
 		}
 	}
@@ -257,11 +261,11 @@ func (x *review) reservedFor(kind int) (sum int) {
 	return sum
 }
 
-// makesRoom reports whether n tasks can start once some victims have ended.
-func (x *review) makesRoom(n int, victims []victim) bool {
+// makesRoom reports whether n tasks can start once some victims have freed some kinds.
+func (x *review) makesRoom(n int, victims []victim, frees kindSet) bool {
 	b := x.room
 	for _, v := range victims {
-		x.remove(&b, v, allKinds)
+		x.remove(&b, v, frees)
 	}
 	return x.fits(b, &x.before, x.work, n)
 }

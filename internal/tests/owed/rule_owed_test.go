@@ -3,10 +3,10 @@ package owed
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
-	"github.com/meros-project/meros/offer"
 )
 
 // A wait is the time since a work was last not owed, or had a start.
@@ -14,8 +14,10 @@ type wait struct {
 	open      bool          // it is owed, though perhaps excused
 	unexcused time.Duration // in a row
 	held      time.Duration // by holds
-	quotaHeld time.Duration // when holds of quota room began to delay it, or last gained
-	budgeted  time.Duration // by budgets, in a row
+	// holders held quota room when a hold first delayed it, and one of them last gained some at gained.
+	holders  []mastercore.QueuedDemand
+	gained   time.Duration
+	budgeted time.Duration // by budgets, in a row
 	// settled is the run's version at which the work was found not to be owed, with the excuse, if any.
 	settled int
 	why     excuse
@@ -54,15 +56,18 @@ func (r *run) judgeWait(work int, w *wait, queue []mastercore.QueuedDemand) {
 	}
 
 	w.open = true
-	how, why := r.howToStart(work, w, queue)
+	how, why := r.howToStartBesidePlainOffers(work, w, queue)
 	if why != "" {
 		r.tally[why]++
 		w.unexcused = 0
 		return
 	}
 	w.unexcused += lookEvery
-	if w.unexcused > startWithin+lookEvery {
-		r.fail("owed", "w%d in role %s has been owed for over a minute: %s", work, r.w.work[work].role, how)
+	switch role := r.w.work[work].role; {
+	case w.unexcused > startWithin+lookEvery:
+		r.fail("owed", "w%d in role %s has been owed for over a minute: %s", work, role, how)
+	case w.unexcused > afterHold && w.held > minHold+afterHold:
+		r.fail("owed", "w%d in role %s has yielded to holds for %v: %s", work, role, w.held, how)
 	}
 }
 
@@ -81,12 +86,29 @@ func (r *run) owed(work int) (bool, excuse) {
 		return false, excuseBacklog
 	}
 
-	r.unlent = r.plainTakers()
+	r.unlent = r.otherPlainTakers(work)
 	defer clear(r.unlent[:])
 	if r.unlent != (roleSet{}) && !possible(terms{strikeBack: true}) {
 		return false, excusePlain
 	}
 	return true, ""
+}
+
+// howToStartBesidePlainOffers is howToStart both with and without the lending of the roles that may be
+// taking plain offers.
+func (r *run) howToStartBesidePlainOffers(work int, w *wait, queue []mastercore.QueuedDemand) (string, excuse) {
+	takers, before := r.otherPlainTakers(work), *w
+	r.unlent = takers
+	how, why := r.howToStart(work, w, queue)
+	clear(r.unlent[:])
+	if why != "" || takers == (roleSet{}) {
+		return how, why
+	}
+
+	how, why = r.howToStart(work, &before, queue)
+	w.held = max(w.held, before.held)
+	w.budgeted = max(w.budgeted, before.budgeted)
+	return how, why
 }
 
 // howToStart says how an owed work could start now, or returns what excuses its wait for the time being.
@@ -136,34 +158,52 @@ func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (st
 // has not lasted longer than one hold may.
 func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand) excuse {
 	hasStart := func(q *mastercore.QueuedDemand) bool { return !q.Start.IsZero() }
-	hasSlaves := func(q *mastercore.QueuedDemand) bool { return len(q.Slaves) > 0 }
+	isTimed := func(q *mastercore.QueuedDemand) bool { return hasStart(q) || r.awaitsTimedHeadroom(q) }
 	switch {
 	case !r.startsBeside(b, work, queue, hasStart):
 		return excusePlan
-	case !r.startsBeside(b, work, queue, hasSlaves):
-		w.held += lookEvery
-		if w.held <= max(minHold, r.now/16)+lookEvery {
-			return excusePlan
+	case !r.startsBeside(b, work, queue, isTimed):
+		return excuseHeadroom
+	case r.startsBeside(b, work, queue, keepsRoom):
+		return ""
+	}
+
+	holdLimit := max(minHold, r.now/16)
+	w.held += lookEvery
+	if w.held <= lookEvery {
+		w.holders = slices.DeleteFunc(slices.Clone(queue), func(q mastercore.QueuedDemand) bool { return !holdsQuotaRoom(&q) })
+	}
+	for _, q := range queue {
+		i := slices.IndexFunc(w.holders, func(o mastercore.QueuedDemand) bool { return o.ID == q.ID && holdsQuotaRoom(&q) })
+		if i >= 0 && !w.holders[i].Lacks.Fits(q.Lacks) {
+			w.holders[i].Lacks = q.Lacks
+			w.gained = r.now
 		}
-	case !r.startsBeside(b, work, queue, r.mayHold):
-		if w.quotaHeld == 0 || r.now < r.lastChange+lookEvery { // the room may have grown
-			w.quotaHeld = r.now
-		}
-		if r.now <= w.quotaHeld+2*maxQuotaHold { // the hold in which it last grew, and the next
-			return excuseQuotaHold
-		}
+	}
+	switch {
+	case w.held <= holdLimit+lookEvery:
+		return excusePlan
+	case w.gained != 0 && r.now <= w.gained+holdLimit:
+		return excuseQuotaHold
 	}
 	return ""
 }
 
-// mayHold reports whether a demand has slaves reserved, or waits for quota room. The queue does not
-// show when such room is held.
-func (r *run) mayHold(q *mastercore.QueuedDemand) bool {
-	if len(q.Slaves) > 0 {
-		return true
+// awaitsTimedHeadroom reports whether a plan waits for headroom, and could start once all time limits are over.
+func (r *run) awaitsTimedHeadroom(q *mastercore.QueuedDemand) bool {
+	if !strings.Contains(q.Message, "starts when enough is free beside the guarantees") {
+		return false
 	}
-	return q.State == offer.DemandWaiting && (limitPhrase.MatchString(q.Message) || headroomPhrase.MatchString(q.Message))
+	unlimited := r.booksOf(func(t *task) bool { return !r.w.work[t.work].limited })
+	return r.canStart(unlimited, workOf(string(q.ID)))
 }
+
+func holdsQuotaRoom(q *mastercore.QueuedDemand) bool {
+	return strings.Contains(q.Message, "is held for it")
+}
+
+// keepsRoom reports whether slaves or quota room are reserved for a demand.
+func keepsRoom(q *mastercore.QueuedDemand) bool { return len(q.Slaves) > 0 || holdsQuotaRoom(q) }
 
 // startsBeside reports whether a work could start if the demands that pass a test had their room.
 func (r *run) startsBeside(b books, work int, queue []mastercore.QueuedDemand, counts func(*mastercore.QueuedDemand) bool) bool {
@@ -259,6 +299,15 @@ func (r *run) plainTakers() (takers roleSet) {
 				takers[above] = true
 			}
 		}
+	}
+	return takers
+}
+
+// otherPlainTakers leaves out a work's own roles: plain offers give them no right to the room of others.
+func (r *run) otherPlainTakers(work int) roleSet {
+	takers := r.plainTakers()
+	for own := range r.lineage(r.roleOf[work]) {
+		takers[own] = false
 	}
 	return takers
 }

@@ -13,7 +13,7 @@ const (
 	budgetLasts   = 10 * time.Minute
 	patience      = 15 * time.Second // for room that a time limit frees
 	minHold       = time.Minute
-	maxQuotaHold  = 8 * time.Minute
+	afterHold     = 15 * time.Second // how soon work starts once its hold is over
 	startWithin   = time.Minute
 )
 

@@ -33,6 +33,13 @@ type kindSet [kinds]bool
 
 func (s kindSet) any() bool { return s != kindSet{} }
 
+func (s kindSet) others() (out kindSet) {
+	for k := range s {
+		out[k] = !s[k]
+	}
+	return out
+}
+
 // only returns the amounts of some kinds.
 func (v vec) only(s kindSet) (out vec) {
 	for k := range v {
@@ -197,6 +204,14 @@ func (t *tree) within(r, top int) bool {
 		r = t.parent[r]
 	}
 	return r == top
+}
+
+// topOf returns the top-level role that r is in.
+func (t *tree) topOf(r int) int {
+	for t.parent[r] != root {
+		r = t.parent[r]
+	}
+	return r
 }
 
 // lineage yields a role and its ancestors, the nearest first, without the root.

@@ -1,0 +1,78 @@
+package planner
+
+import (
+	"slices"
+	"time"
+)
+
+// holdGap is how long no quota room is held after any hold, so that the work that has waited for it starts.
+const holdGap = time.Second
+
+// A gap is the time after a hold in which quota room is not held again.
+type gap struct {
+	role  string
+	kind  planKind // of the hold
+	ends  moment
+	rests moment // no hold of the same kind before
+}
+
+// bars returns until when the gap keeps a role from a hold of some kind.
+func (g gap) bars(role string, kind planKind) moment {
+	switch {
+	case kind == planLimit && role != g.role:
+		return 0
+	case kind == g.kind:
+		return g.rests
+	}
+	return g.ends
+}
+
+// beginGap follows the end of a hold. Room of the same kind is left alone for rest.
+func (p *Planner) beginGap(pl *plan, rest time.Duration) {
+	p.gaps = slices.DeleteFunc(p.gaps, func(g gap) bool { return g.rests <= p.now })
+	p.gaps = append(p.gaps, gap{role: pl.who.Role, kind: pl.kind, ends: p.now + holdGap, rests: p.now + max(rest, holdGap)})
+}
+
+// inGap reports whether a hold has just ended. Holds of slaves then keep no headroom either, or
+// they would bridge the gaps between the holds of other roles.
+func (p *Planner) inGap() bool {
+	return slices.ContainsFunc(p.gaps, func(g gap) bool { return p.waitsFor(g.ends) })
+}
+
+// reserveRoom keeps smaller demands from using, again and again, the quota room that an earlier one
+// waits for.
+func (p *Planner) reserveRoom(d *demand, kind planKind) bool {
+	if !p.mayReserveRoom(d, kind) {
+		return false
+	}
+	pl := &plan{demand: d, kind: kind, need: d.next(), expires: p.now + p.holdLimit(d)}
+	p.addPlan(pl, nil)
+	p.wake(pl.expires)
+	return true
+}
+
+func (p *Planner) mayReserveRoom(d *demand, kind planKind) bool {
+	if slices.ContainsFunc(p.gaps, func(g gap) bool { return p.waitsFor(g.bars(d.client.Role, kind)) }) {
+		return false
+	}
+	return len(p.plans) < maxPlans/2 && !slices.ContainsFunc(p.plans, func(pl *plan) bool {
+		return !pl.ignored && (pl.who.Role == d.client.Role || kind == planHeadroom && pl.kind == planHeadroom)
+	})
+}
+
+// serveRoom renews a hold of quota room that has gained some, and ends one that is complete or over.
+func (p *Planner) serveRoom(pl *plan) {
+	lack := p.planLack(pl)
+	if len(lack) == 0 {
+		p.dropPlan(pl) // it needs slaves now
+		return
+	}
+
+	if gained := lack.Fits(pl.lack) && !lack.Equal(pl.lack); gained {
+		pl.expires = p.now + p.holdLimit(pl.demand)
+		pl.lack = lack
+	}
+	if !p.waitsFor(pl.expires) {
+		p.expire(pl)
+	}
+}
