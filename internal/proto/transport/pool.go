@@ -46,6 +46,9 @@ type Pool struct {
 	// Standbys then wait until standbyTurn, so that the masters first serve the slaves without a leader.
 	recovering  bool
 	standbyTurn time.Time
+	// direct says which addresses have led to a master without a detour. One that fails to connect while
+	// it is the leader's is forgotten.
+	direct map[string]bool
 }
 
 type failedDial struct {
@@ -66,7 +69,7 @@ const (
 
 // NewPool returns an empty Pool. Close it when done.
 func NewPool(d Dialer) *Pool {
-	return &Pool{dialer: d, watches: map[string]*watch{}, failures: map[string]failedDial{}}
+	return &Pool{dialer: d, watches: map[string]*watch{}, failures: map[string]failedDial{}, direct: map[string]bool{}}
 }
 
 // Close closes the watches and waits for their goroutines. Close any Uplink first.
@@ -159,7 +162,7 @@ func (p *Pool) open(addr string) (*watch, error) {
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watch{pool: p, addr: addr, opened: now, cancel: cancel, mayDetour: addr == p.leader && p.detector != nil}
+	w := &watch{pool: p, addr: addr, opened: now, cancel: cancel, mayDetour: p.mayDetour(addr)}
 	mayQueue := p.recovering || now.Before(p.standbyTurn) || p.spread > 0 && p.hasUplink()
 	w.patient = mayQueue && !p.failures[addr].hung
 	w.latest.changed = make(chan struct{})
@@ -167,6 +170,13 @@ func (p *Pool) open(addr string) (*watch, error) {
 	p.nextSearch = now.Add(p.spread + rand.N(p.spread+1))
 	p.wg.Go(func() { w.run(ctx) })
 	return w, nil
+}
+
+// mayDetour reports whether a dial of an address should also look for the leader at the other masters.
+// After a restart, a slow connect to a known address means load and not NAT. The caller holds p.mu.
+func (p *Pool) mayDetour(addr string) bool {
+	isJustSlow := p.recovering && p.direct[addr]
+	return addr == p.leader && p.detector != nil && !isJustSlow
 }
 
 // acquire returns the watch at an address once its master has answered. An earlier answer counts only
@@ -221,6 +231,9 @@ func (p *Pool) pace(w *watch, err error) {
 
 	if !w.connected.Load() { // it has cost the master nothing
 		p.nextSearch = time.Time{}
+		if w.addr == p.leader {
+			delete(p.direct, w.addr)
+		}
 	}
 
 	_, inHandshake := errors.AsType[handshakeError](err)

@@ -67,13 +67,13 @@ func (p *Pool) aimAt(addr string) time.Duration {
 	leaf := p.leaf()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.leader = addr
 	if w := p.watches[addr]; w != nil {
 		w.endIfRenewed(leaf)
-		if !w.connected.Load() && !w.mayDetour && p.detector != nil { // behind NAT, this dial hangs
+		if !w.connected.Load() && !w.mayDetour && p.mayDetour(addr) { // behind NAT, this dial hangs
 			w.end(net.ErrClosed)
 		}
 	}
-	p.leader = addr
 	if p.watches[addr] != nil {
 		return 0
 	}

@@ -104,3 +104,29 @@ func TestAddressDetector_ReachesTheLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestPool_FindsADetourOnceTheDirectRouteFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Minute) // for what is still on the line
+		memory := memtransport.New()
+		serveWatches(t, memory, "a:1")
+		routes := map[string]string{"nat:1": "a:1", "a:1": "a:1"}
+		line := delayline.NewStream(delayline.Link{Delay: time.Millisecond})
+		detector := Addresses([]string{"nat:1"}, Dialer{Network: farNetwork{memory, line, routes}}, nil)
+		defer detector.Close()
+		detect(t, detector, election.Peer{})
+
+		p := detector.Pool()
+		standby, err := p.acquire(t.Context(), "a:1", 0)
+		require.NoError(t, err)
+		standby.release()
+		synctest.Wait()
+		delete(routes, "a:1")
+		p.recovering = true
+
+		_, err = p.Promote(t.Context(), "a:1")
+		require.ErrorIs(t, err, context.DeadlineExceeded, "the known route comes first")
+		promote(t, p, "a:1").Close()
+		require.Equal(t, "nat:1", detector.Route("a:1"))
+	})
+}

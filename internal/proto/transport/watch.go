@@ -67,7 +67,12 @@ func (w *watch) run(ctx context.Context) {
 	}
 
 	conn := NewConn(nc, ConnConfig{MaxQueueBytes: UplinkQueueBytes, Shed: ShedBestEffort})
+	isDirect := !w.mayDetour || p.detector.Route(w.addr) == w.addr
 	p.mu.Lock()
+	if len(p.direct) >= maxRoutes {
+		clear(p.direct)
+	}
+	p.direct[w.addr] = isDirect
 	w.conn = conn
 	w.dialTook = time.Since(w.opened)
 	w.leaf = leaf

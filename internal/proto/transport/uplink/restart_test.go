@@ -28,7 +28,10 @@ import (
 
 var masterAddresses = []string{"m0:1", "m1:1", "m2:1"}
 
-const pingInterval = 15 * time.Second
+const (
+	pingInterval = 15 * time.Second
+	dialBudget   = 3.15 // for each slave: three masters need three connections
+)
 
 // A fleet runs real Links, TLS and Muxes in virtual time. Its masters share one simulated processor,
 // and do nothing but name the leader, register and ping.
@@ -48,6 +51,7 @@ type fleet struct {
 	leader     int
 	reign      uint64
 	registered map[uint64]int // slaves, by reign
+	connectLag time.Duration  // until a slave notices that it has connected to the leader
 }
 
 type stubMaster struct {
@@ -101,10 +105,19 @@ func selfSigned(t *testing.T) *tls.Config {
 func (f *fleet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	connect := func() (net.Conn, error) {
 		nc, err := f.Network.Dial(ctx, addr)
-		if err == nil {
-			f.dials.Add(1)
+		if err != nil {
+			return nil, err
 		}
-		return nc, err
+		f.dials.Add(1)
+
+		f.mu.Lock()
+		lag, leads := f.connectLag, addr == masterAddresses[f.leader]
+		f.mu.Unlock()
+		if leads && lag > 0 && !retry.Sleep(ctx, lag) {
+			_ = nc.Close()
+			return nil, ctx.Err()
+		}
+		return nc, nil
 	}
 	if line := f.line.Load(); line != nil {
 		return line.Dial(ctx, connect)
@@ -268,7 +281,6 @@ func (f *fleet) dialsPerSlave() float64 { return float64(f.dials.Load()) / float
 // The masters are far slower than their spread assumes: one handshake and one registration for every
 // slave take 12.5 s.
 func TestLink_RestartStaysWithinItsBudgetOfDials(t *testing.T) {
-	const dialBudget = 3.15 // three masters need three connections
 	withFleet(t, 250, 450*time.Millisecond, func(t *testing.T, f *fleet) {
 		f.cost.Store(int64(25 * time.Millisecond))
 		f.restartMasters()
@@ -315,6 +327,24 @@ func TestLink_ReturnsOverASlowLine(t *testing.T) {
 		require.Less(t, f.dialsPerSlave(), 4.0)
 		require.Less(t, took, 40*time.Second)
 	})
+}
+
+// Busy hosts are slow to connect too. That is no reason to look for a leader behind NAT.
+func TestLink_SlowConnectsCostNoFurtherDials(t *testing.T) {
+	for name, leader := range map[string]int{"SameLeader": 0, "NewLeader": 1} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, 20, time.Second, func(t *testing.T, f *fleet) {
+				f.mu.Lock()
+				f.leader, f.connectLag = leader, 3*time.Second
+				f.mu.Unlock()
+
+				f.restartMasters()
+				f.await(f.allHaveStandbys)
+				t.Logf("%.2f dials each", f.dialsPerSlave())
+				require.LessOrEqual(t, f.dialsPerSlave(), dialBudget)
+			})
+		})
+	}
 }
 
 // Many slaves have no standby yet, so no follower can tell them of the next leader.
