@@ -25,7 +25,7 @@ var engineDirs = []string{"/var/lib/docker/", "/run/docker/", "/var/lib/containe
 const (
 	// A template costs about as much as seven copies of the host's table. It is built only for
 	// templateStarts starts within one lifetime, and if it lacks at least minEngineMounts.
-	templateStarts  = 3
+	templateStarts  = 8
 	minEngineMounts = 100
 	// templateWait is how long starts wait for a build, which a dead file system can block for ever.
 	templateWait = 250 * time.Millisecond

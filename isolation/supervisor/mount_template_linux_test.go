@@ -28,6 +28,7 @@ const ownMountsVariable = "MEROS_TEST_OWN_MOUNTS"
 func inOwnMounts(t *testing.T) bool {
 	testenv.Root(t)
 	if os.Getenv(ownMountsVariable) != "" {
+		detachOtherTestsMounts(t)
 		mountMemory(t, "/var/lib")
 		return true
 	}
@@ -44,6 +45,20 @@ func inOwnMounts(t *testing.T) bool {
 	require.Contains(t, string(out), "--- PASS: "+t.Name())
 	t.Logf("%s", out)
 	return false
+}
+
+// detachOtherTestsMounts keeps the table steady: when another test removes its mount point, the
+// kernel unmounts that in every namespace.
+func detachOtherTestsMounts(t *testing.T) {
+	_, paths, err := mountPoints()
+	require.NoError(t, err)
+	for _, path := range paths {
+		temporary := strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/") || strings.HasPrefix(path, "/run/netns/")
+		needed := strings.HasPrefix(os.TempDir()+"/", path+"/")
+		if temporary && !needed {
+			_ = unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // it may have gone with the one above
+		}
+	}
 }
 
 // mountMemory mounts a tmpfs with a file "here".
@@ -198,9 +213,12 @@ func TestMountTemplate_LivesOnlyWhileStartsAreFrequent(t *testing.T) {
 	}
 	mountEngines(t, minEngineMounts)
 	template := &mountTemplate{lifetime: time.Hour}
-	for range 2 * templateStarts {
-		require.False(t, template.await(), "single starts do not pay for a build")
-		require.Nil(t, template.built)
+	const copiesPerBuild = 7 // measured, with 2,000 mounts
+	for range 3 {
+		for range copiesPerBuild {
+			require.False(t, template.await(), "so few starts do not pay for a build")
+			require.Nil(t, template.built)
+		}
 		template.since = template.since.Add(-2 * time.Hour)
 	}
 

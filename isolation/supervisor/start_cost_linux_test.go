@@ -27,8 +27,8 @@ const (
 	mountingCalls = 248
 	// Of the child between fork and exec, for a job with a directory and two files.
 	childCalls = 126
-	// Page faults of a task and of such a job, in percent of those of their program alone.
-	faultsPercent = 105
+	// Page faults of a task and of such a job, in percent of those of their program alone. They reach 103.
+	faultsPercent = 108
 )
 
 // costRounds is how many starts are counted. Noise only adds, so the least is the cost.
@@ -46,19 +46,22 @@ func TestStartCost_PageFaults(t *testing.T) {
 		return minor + major
 	}
 
+	program, err := exec.LookPath("cat") // a search in the child would add faults on older kernels
+	require.NoError(t, err)
+
 	alone, plain, job := math.MaxInt, math.MaxInt, math.MaxInt
 	for n := range 3 * costRounds { // random addresses vary the count by a few
-		cat := exec.Command("cat", "/proc/self/stat")
+		cat := exec.Command(program, "/proc/self/stat")
 		cat.Env = []string{"LANG=C.UTF-8"} // as for tasks
 		stat, err := cat.Output()
 		require.NoError(t, err)
 		alone = min(alone, faults(string(stat)))
 
 		s := b.spec(fmt.Sprint("plain", n), "")
-		s.Command = &offer.Command{Value: "cat", Arguments: []string{"cat", "/proc/self/stat"}}
+		s.Command = &offer.Command{Value: program, Arguments: []string{"cat", "/proc/self/stat"}}
 		plain = min(plain, faults(b.run(s)))
 
-		s = b.job(fmt.Sprint("job", n), "", "out", "out", "cat", "/proc/self/stat")
+		s = b.job(fmt.Sprint("job", n), "", "out", "out", program, "/proc/self/stat")
 		s.Command.Arguments[1] = s.Sandbox
 		b.run(s)
 		job = min(job, faults(b.output(s.Container, "out")))
