@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,8 +28,7 @@ func newBatchControls() []*cobra.Command {
 		batchChangeCommand("release JOB...", "Let held jobs start", releaseBatchJobs),
 		batchControl("requeue JOB...", "Kill running jobs and queue them again, without using up a retry", "requeued", (*jobclient.Client).Requeue),
 		selectingControl("skip [JOB...]", "Let workflows go on past a changed input, or past history or a wait that their code no longer has", "queued again",
-			"This skips a mismatch in every parked workflow that the flags select; a renamed step then runs again", (*jobclient.Client).Skip,
-			func(j jobapi.Job) bool { return j.Reason == jobapi.ReasonParked || j.Reason == jobapi.ReasonWait }),
+			"This skips a mismatch in every parked workflow that the flags select; a renamed step then runs again", (*jobclient.Client).Skip, isParkedOrInWait),
 		selectingControl("abandon [JOB...]", "Cancel workflows without running their clean-ups", "cancelled without its clean-ups",
 			"This cancels every job that the flags select, and its clean-ups never run", (*jobclient.Client).Abandon,
 			func(j jobapi.Job) bool { return j.Reason != jobapi.ReasonCancelled }),
@@ -98,6 +98,11 @@ func selectingControl(use, short, done, warning string, do func(*jobclient.Clien
 	f.add(cmd)
 	cmdutil.AddYes(cmd)
 	return cmd
+}
+
+// isParkedOrInWait includes a parked call that is being probed, which only its last attempt shows.
+func isParkedOrInWait(j jobapi.Job) bool {
+	return j.Reason == jobapi.ReasonParked || j.Reason == jobapi.ReasonWait || strings.HasPrefix(j.Error, "parked: ")
 }
 
 // changeSelected passes over the jobs that refuse the change, since they may have gone on meanwhile.

@@ -83,7 +83,8 @@ func TestBatch_RepairsParkedAndFailingWorkflows(t *testing.T) {
 			answer = jobapi.Page{Jobs: []jobapi.Job{{ID: "failing:x", State: jobapi.Running, Error: "503"}}}
 		case query.Has("top") && !query.Has("steps") && query.Get("name") == "order":
 			answer = jobapi.Page{Jobs: []jobapi.Job{{ID: "crashed", State: jobapi.BackingOff, Reason: jobapi.ReasonParked},
-				{ID: "changed", State: jobapi.BackingOff, Reason: jobapi.ReasonParked}, {ID: "running", State: jobapi.Running}}}
+				{ID: "changed", State: jobapi.BackingOff, Reason: jobapi.ReasonParked}, {ID: "running", State: jobapi.Running},
+				{ID: "probed", State: jobapi.Running, Error: "parked: another input"}}}
 		}
 		_ = json.NewEncoder(w).Encode(answer)
 	}))
@@ -101,8 +102,8 @@ func TestBatch_RepairsParkedAndFailingWorkflows(t *testing.T) {
 	}
 
 	for line, want := range map[string][]string{
-		"skip --name order --yes":    {"/changed/skip"},
-		"abandon --name order --yes": {"/crashed/abandon", "/changed/abandon", "/running/abandon"},
+		"skip --name order --yes":    {"/changed/skip", "/probed/skip"},
+		"abandon --name order --yes": {"/crashed/abandon", "/changed/abandon", "/running/abandon", "/probed/abandon"},
 		"retry failing":              {"/failing/retry"},
 	} {
 		posted, err := run(line)
