@@ -94,7 +94,8 @@ func (l *Launcher) RetryWithKeptSteps(ctx context.Context, id string) error {
 
 // RetryAll calls Retry for the jobs that a filter selects, and returns how many it has retried. A
 // filter without states selects failed jobs only. It skips the ended children of functions, except
-// clean-ups: retry their workflows. It works in batches, so after an error some may have been retried.
+// clean-ups: retry their workflows. A step whose result could not be stored needs Retry. RetryAll works
+// in batches, so after an error some may have been retried.
 func (l *Launcher) RetryAll(ctx context.Context, f job.Filter) (int, error) {
 	return l.repairAll(ctx, queue.RetryAll, f)
 }

@@ -164,14 +164,10 @@ func (c *cure) followAdvice() {
 			if slices.ContainsFunc(named, func(j jobs.Job) bool { return c.commanded[callOf(j.ID)] }) {
 				continue
 			}
-			if op.Op == queue.Retry {
-				c.request(op)
-			} else if c.admin(0, op).Changed < len(named) { // a probe has begun since, so the filter has missed its call
-				continue
-			}
 			for _, j := range named {
 				c.commanded[callOf(j.ID)] = true
 			}
+			c.request(op)
 		}
 	}
 }

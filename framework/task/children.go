@@ -39,6 +39,8 @@ type family struct {
 	suspended  bool
 	refused    error // of the first Start that failed
 	local      localSteps
+	restarts   int               // how many of fresh have run before
+	retriable  map[string]string // the functions of the started children that are Retriable, by their IDs
 }
 
 // A pause is why an attempt is suspended. With the zero value it waits for all children.
@@ -80,6 +82,7 @@ func (f *Function[In, Out]) Start(ctx context.Context, id string, in In) *Child[
 		c.err = f.wrap(c.id, err)
 		c.parent.refuse(c.err)
 	}
+	c.parent.noteRetriable(c.outcome, c.id, c.function)
 	return c
 }
 
@@ -160,6 +163,9 @@ func (a *attempt) adopt(c envelope.Child, digest uint32) (*envelope.Outcome, err
 	}
 	if c.Task == nil {
 		return nil, nil
+	}
+	if known != nil && known.Restart {
+		f.restarts++
 	}
 	known = &envelope.Outcome{Key: key, Digest: digest, Pending: true}
 	f.children[key] = known
@@ -308,19 +314,37 @@ func (a *attempt) noteFinal(e *Error) {
 	a.final[e.ID] = true
 }
 
-// failuresRead returns Report.Failures.
+// failuresRead returns Report.Failures of a suspension. A step that only restarts some children may yet
+// pass on the error of another.
 func (a *attempt) failuresRead() envelope.ChildSet {
+	f := a.family
+	onlyRestarts := len(f.fresh) == f.restarts && f.wait == nil && f.cleanup == nil
 	read := envelope.ChildSet{}
 	for i, o := range a.given.Children {
-		if o.State != 0 && a.final[envelope.ChildID(a.jobID(), o.Key)] {
+		undecided := o.Retriable && onlyRestarts
+		if o.State != 0 && !undecided && a.final[envelope.ChildID(a.jobID(), o.Key)] {
 			read.Add(i)
 		}
 	}
 	return read
 }
 
+// noteRetriable follows the start of a child. It accepts a nil outcome.
+func (a *attempt) noteRetriable(o *envelope.Outcome, id, function string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if o == nil || !o.Retriable {
+		return
+	}
+	if a.family.retriable == nil {
+		a.family.retriable = map[string]string{}
+	}
+	a.family.retriable[id] = function
+}
+
 // notePassedOn completes the report of a function that has returned such an error without a mark of its
-// own. A retry helps only if the launcher restarts the child.
+// own. A retry helps only if the launcher restarts the child. The other failed children of the same function
+// restart with it, or a fan-out would need a retry for each.
 func (a *attempt) notePassedOn(r *envelope.Report, err error) {
 	e, failed := errors.AsType[*Error](err)
 	_, marked := errors.AsType[*steered](err)
@@ -330,11 +354,16 @@ func (a *attempt) notePassedOn(r *envelope.Report, err error) {
 		return
 	}
 
-	restarts := func(o envelope.Outcome) bool { return o.Retriable && envelope.ChildID(a.jobID(), o.Key) == e.ID }
-	if slices.ContainsFunc(a.given.Children, restarts) {
-		r.Failures = a.failuresRead()
-	} else {
+	functions := a.ensureFamily().retriable
+	function, restarts := functions[e.ID]
+	if !restarts {
 		r.Permanent = true
+		return
+	}
+	for i, o := range a.given.Children {
+		if functions[envelope.ChildID(a.jobID(), o.Key)] == function {
+			r.Failures.Add(i)
+		}
 	}
 }
 

@@ -280,7 +280,7 @@ func (j *inlineJob) isCleanup() bool { return strings.HasSuffix(j.given.Job, env
 func (j *inlineJob) prepareRetry(r *envelope.Report) {
 	j.lastError = r.Text
 	for i, o := range j.given.Children {
-		if o.Retriable && len(r.Failures) > 0 {
+		if o.Retriable && r.Failures.Has(i) {
 			j.given.Children[i] = envelope.Outcome{Key: o.Key, Digest: o.Digest, Pending: true, Restart: true}
 		}
 	}

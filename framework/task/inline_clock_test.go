@@ -1,6 +1,7 @@
 package task_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -94,4 +95,34 @@ func TestRunInline_StepWithAnUnstorableResultRunsOnce(t *testing.T) {
 	require.ErrorIs(t, err, task.ErrBadResult)
 	require.ErrorContains(t, err, "has already run, and would be parked")
 	require.Equal(t, 1, run.Calls["w:mail"].Attempts)
+}
+
+func TestRunInline_StepRestartsOnlyTheChildrenThatItPassesOn(t *testing.T) {
+	runs := map[string]int{}
+	failOnce := func(_ context.Context, id string) (int, error) {
+		runs[id]++
+		if runs[id] == 1 {
+			return 0, errors.New("503")
+		}
+		return 0, nil
+	}
+	mail, index, resize := task.Func("mail", failOnce), task.Func("index", failOnce), task.Func("resize", failOnce)
+	step := task.Func("publish", func(ctx context.Context, _ int) (int, error) {
+		optional, indexed := mail.Start(ctx, "mail", "mail"), index.Start(ctx, "index", "index")
+		small, large := resize.Start(ctx, "small", "small"), resize.Start(ctx, "large", "large")
+		_, _ = optional.Wait()
+		_, indexErr := indexed.Wait()
+		_, resizeErr := task.WaitAll(small, large)
+		return 0, cmp.Or(resizeErr, indexErr)
+	})
+
+	var run task.Inline
+	_, err := flowOf(func(ctx context.Context) error {
+		_, err := step.Start(ctx, "publish", 0).Wait()
+		return err
+	}).RunInline(t.Context(), &run, "w", 0)
+
+	require.NoError(t, err)
+	require.Equal(t, map[string]int{"mail": 1, "index": 2, "small": 2, "large": 2}, runs)
+	require.Equal(t, 6, run.Calls["w:publish"].Attempts, "it starts them, fails and restarts once for each function, and succeeds")
 }

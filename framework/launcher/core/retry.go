@@ -58,8 +58,8 @@ type Retry struct {
 	First time.Duration
 	// Factor multiplies the delay with each further one, from 1 to 100. Defaults to DefaultRetryFactor.
 	Factor float64
-	// Max is the longest delay. After this long without a failure, the delay starts at First again.
-	// Defaults to DefaultRetryMax.
+	// Max is the longest delay. After this long without a failure, the delay starts at First again,
+	// except in a workflow under a launcher with a store. Defaults to DefaultRetryMax.
 	Max time.Duration
 	// MaxMemory retries a task that has run out of memory with more, until its request or its limit of
 	// memory has reached this amount, such as resource.Units(4096) for 4 GiB. Those retries count as

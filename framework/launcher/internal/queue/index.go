@@ -209,6 +209,7 @@ func deleteElement[T any](s []*T, element *T) []*T {
 // A selector is a job.Filter in the form that a search needs.
 type selector struct {
 	states       stateSet
+	ifParked     stateSet // those of states that select only parked calls
 	names        []string // sorted
 	prefix       string   // of further names; without either, any name matches
 	numbers      []uint64 // sorted
@@ -283,6 +284,9 @@ func (s *selector) hasName(name string) bool {
 
 func (s *selector) matches(j *record) bool {
 	if !s.states.has(j.state) || j.submitted < s.since || s.until != 0 && j.submitted >= s.until {
+		return false
+	}
+	if s.ifParked.has(j.state) && j.extras().Parked == nil {
 		return false
 	}
 	if !s.hasName(j.name()) || len(s.roles) > 0 && !InRoles(s.roles, j.role()) {

@@ -217,7 +217,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	} else {
 		q.stalls.endParking(j, o, report)
 		if report != nil && len(report.Failures) > 0 {
-			q.markRetriableSteps(j)
+			q.markRetriableSteps(j, report.Failures)
 		}
 		q.refreshAfterFailure(j, o.Build)
 	}

@@ -206,6 +206,10 @@ func (q *Queue) repairAll(a *Admin) *Details {
 		s.states = 1 << failed
 	default:
 		s.states &= 1<<failed | 1<<cancelled | 1<<backingOff | 1<<scheduled
+		if s.states.has(backingOff) { // a parked call leaves that state for each probe
+			s.ifParked = 1<<waiting | 1<<running
+			s.states |= s.ifParked
+		}
 	}
 	jobs, next := q.index.find(s, &query)
 	d := &Details{Next: next}
@@ -214,7 +218,10 @@ func (q *Queue) repairAll(a *Admin) *Details {
 		if a.Op == RetryAll && j.isStep() && j.settled() { // only its workflow knows whether it is still wanted
 			continue
 		}
-		changed := !s.states.has(j.state) // together with its parent
+		if a.Op == RetryAll && j.awaitsRetry() { // it has already run
+			continue
+		}
+		changed := !s.matches(j) // together with its parent
 		if a.Op == CancelAll {
 			changed = !q.jobs.withinCleanup(j) && q.cancel(j, nil)
 		} else if !changed {

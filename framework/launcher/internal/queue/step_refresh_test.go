@@ -117,6 +117,15 @@ func TestRefresh_ChangedInputWaitsForARetry(t *testing.T) {
 	require.Equal(t, `{"N":2}`, p.inputOf("a:x.3"))
 }
 
+func TestRefresh_FilterFindsACallThatIsBeingProbed(t *testing.T) {
+	const changed = ` children=x name=step input={"N":2} program=new`
+	p := failAfterDeploy(t, "")
+	p.run("pause step\nsubmit healthy\nsuspend a.2" + changed + "\npass for=1s")
+	require.Equal(t, job.Running, p.job("a").State)
+
+	require.Contains(t, p.run("retry_all state=backing_off top=yes"), "retry_all: 1")
+}
+
 func TestRefresh_CheckpointKeepsItsInput(t *testing.T) {
 	p := failAfterDeploy(t, "")
 	p.run("pass for=2s\nprogress a:x.3 checkpoint=1\nfail a:x.3\nretry a\n" + `suspend a.2 children=x name=step input={"N":2}`)
@@ -156,7 +165,7 @@ func TestUnstoredResult_OnlyARetryRunsTheStepAgain(t *testing.T) {
 	p := newPlayer(t)
 	p.run("start\nsubmit a\nsuspend a children=x,y name=step workflow=1")
 	p.loseResult("a:x")
-	p.run("park a:y\npass for=5s\nfinish a:y.2\ntakeover\npass for=10m")
+	p.run("park a:y\npass for=5s\nfinish a:y.2\ntakeover\nretry_all state=backing_off\npass for=10m")
 	require.Empty(t, p.runningIDs())
 	require.Equal(t, job.ReasonParked, p.job("a:x").Reason)
 	require.Contains(t, p.job("a:x").Why, "has already run")
@@ -198,12 +207,12 @@ func TestWorkflow_RetryOfOnlyDelays(t *testing.T) {
 
 func TestPassedOn_RestartsOnlyCurableChildren(t *testing.T) {
 	p := newPlayer(t)
-	p.run("start\nsubmit a\nsuspend a children=f workflow=1\nsuspend a:f children=down,declined,unstored,cancelled")
-	p.run("fail a:f:down\nfail a:f:declined permanent=1\ncancel a:f:cancelled")
+	p.run("start\nsubmit a\nsuspend a children=f workflow=1\nsuspend a:f children=down,declined,unstored,cancelled,other")
+	p.run("fail a:f:down,a:f:other\nfail a:f:declined permanent=1\ncancel a:f:cancelled")
 	p.loseResult("a:f:unstored")
 	p.report("a:f.2", offer.Failed, envelope.Report{Kind: envelope.Error, Failures: envelope.ChildSet{0b1111}}.Encode())
 	p.settle()
-	require.Contains(t, p.run("takeover\npass for=2s"), "down:restart declined:TASK_FAILED unstored:TASK_FAILED cancelled:TASK_KILLED")
+	require.Contains(t, p.run("takeover\npass for=2s"), "down:restart declined:TASK_FAILED unstored:TASK_FAILED cancelled:TASK_KILLED other:TASK_FAILED")
 	require.Contains(t, p.run("suspend a:f.3 children=down"), "launch a:f:down.2")
 }
 

@@ -168,10 +168,10 @@ func (q *Queue) isRetriable(parent *record, position int, child *record) bool {
 	return !handled && !hasOwnRules && !final
 }
 
-// markRetriableSteps follows an attempt that has passed on the error of such a child.
-func (q *Queue) markRetriableSteps(j *record) {
+// markRetriableSteps follows an attempt that has passed on the failure of such children.
+func (q *Queue) markRetriableSteps(j *record, passedOn envelope.ChildSet) {
 	q.index.eachFailedStep(j, func(i int, child *record) {
-		if q.isRetriable(j, i, child) {
+		if passedOn.Has(i) && q.isRetriable(j, i, child) {
 			s := q.editFailedSteps(j)
 			s.Restart.Add(i)
 			s.All, s.StaleAttempt = false, j.run.attempts
