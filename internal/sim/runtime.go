@@ -313,7 +313,7 @@ func (r *runtime) tell(s *slave, e slavecore.SendExecutor) {
 	if c == nil {
 		return
 	}
-	s.w.after(s.w.between(10*time.Microsecond, 100*time.Microsecond), func() {
+	r.carry(s, e.Conn, func() {
 		if c.running && c.exec.conn == e.Conn {
 			c.exec.receive(e.Message)
 		}
@@ -337,9 +337,19 @@ func (r *runtime) hangUp(s *slave, conn uint64) {
 // say sends a message from an executor's connection.
 func (r *runtime) say(s *slave, conn uint64, m message.Message) {
 	life := s.life
-	s.w.after(s.w.between(10*time.Microsecond, 100*time.Microsecond), func() {
+	r.carry(s, conn, func() {
 		if s.life == life && r.conns[conn] != nil {
 			s.step(slavecore.FromExecutor{Conn: conn, Message: m})
 		}
 	})
+}
+
+// carry delays a message on an executor's connection. A user's program may rely on their order.
+func (r *runtime) carry(s *slave, conn uint64, deliver func()) {
+	at := s.w.ns + int64(s.w.between(10*time.Microsecond, 100*time.Microsecond))
+	if c := r.conns[conn]; c != nil && c.exec.host != nil {
+		at = max(at, c.exec.host.lastDelivery+1)
+		c.exec.host.lastDelivery = at
+	}
+	s.w.atNS(at, deliver)
 }
