@@ -131,6 +131,9 @@ func (a *attempt) mayRunLocal(o *envelope.Outcome) bool {
 	if def == nil || def.workflow || !sameWorker || needsLauncher(t) || !call.covers(&t.Task) {
 		return false
 	}
+	if t.Validate(core.Config{}) != nil { // the launcher would not store it, so it would run again once it is corrected
+		return false
+	}
 
 	if !f.local.caughtUp {
 		unreached, _ := a.unreached()
@@ -251,13 +254,20 @@ func (s *localStep) awaitEnd() offer.Status {
 	}
 }
 
-// awaitAnswer returns nil if the attempt has ended, or the launcher does not answer.
+// awaitAnswer returns nil if the attempt has ended, or the launcher does not answer in time.
 func (a *attempt) awaitAnswer(s *localStep, report [][]byte) *envelope.Page {
+	var late <-chan time.Time
+	if end, limited := a.Deadline(); limited { // an attempt that times out parks its call
+		late = time.After(time.Until(end) / 2)
+	}
+
 	timer := time.NewTimer(askAgain)
 	defer timer.Stop()
 	for repeats := 0; ; {
 		select {
 		case <-a.Done():
+			return nil
+		case <-late:
 			return nil
 		case data := <-s.answers:
 			var page envelope.Page

@@ -174,6 +174,7 @@ func TestLocal_IsScheduledInDoubt(t *testing.T) {
 		"heartbeat":      stepWith(Options{Heartbeat: time.Hour}),
 		"longer grace":   stepWith(Options{Grace: time.Hour}),
 		"bounded losses": stepWith(Options{Retry: &launcher.Retry{Losses: 1}}),
+		"invalid":        stepWith(Options{Retry: &launcher.Retry{Factor: 0.5}}),
 		"no timeout":     timeouts(time.Minute, 0),
 		"long timeout":   timeouts(time.Minute, 59*time.Second),
 		"restarted":      func(r *localRig) { r.given.Children = []envelope.Outcome{{Key: "x", Pending: true, Restart: true}} },
@@ -245,6 +246,21 @@ func TestLocal_RepeatsItsReportAndGivesUp(t *testing.T) {
 		for _, seconds := range []time.Duration{0, 1, 3, 7} {
 			r.nextStep()
 			require.Equal(t, seconds*time.Second, time.Since(began))
+		}
+		require.Equal(t, []string{"x"}, r.suspendedFor())
+		require.EqualValues(t, 1, r.runs.Load())
+	})
+}
+
+// A timeout would park the call, and a failover of the launcher would do that to all of them.
+func TestLocal_SuspendsBeforeASilentLauncherUsesUpItsTimeout(t *testing.T) {
+	withRig(t, identity[int], func(t *testing.T, r *localRig) {
+		r.options.Timeout = 5 * time.Second
+		r.step = r.step.With(Options{Warm: true, Local: true, Timeout: time.Second})
+		r.launch(r.oneStep)
+		r.worker.running.Wait()
+		for len(r.statuses) > 1 {
+			r.nextStep()
 		}
 		require.Equal(t, []string{"x"}, r.suspendedFor())
 		require.EqualValues(t, 1, r.runs.Load())
