@@ -88,7 +88,6 @@ func TestLoadedKeepsJobsThatWouldBeRefused(t *testing.T) {
 	require.Nil(t, b.Schedule)
 }
 
-// An accepted job is stored so that it loads again.
 func TestCheck_ManyURIsAreCheap(t *testing.T) {
 	c, err := New(Config{Store: store.Memory()})
 	require.NoError(t, err)
@@ -100,6 +99,7 @@ func TestCheck_ManyURIsAreCheap(t *testing.T) {
 	require.Less(t, allocated, 20)
 }
 
+// An accepted job is stored so that it loads again.
 func FuzzDecoder(f *testing.F) {
 	f.Add([]byte(`{"name":"a","command":"x","retries":"1","schedule":"R2/2031-03-09T02:30/P1D","scheduleTimeZone":"GMT+8","container":{"image":"x","parameters":[{"key":"env","value":"A=1"}]}}`))
 	c, err := New(Config{Store: store.Memory()})

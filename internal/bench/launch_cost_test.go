@@ -21,6 +21,10 @@ func TestLaunch_Cost(t *testing.T) {
 	const tasks = 20_000
 
 	testenv.Integration(t)
+	if testing.CoverMode() != "" {
+		t.Skip("coverage counters change what is inlined, and so what is allocated")
+	}
+
 	o := launchOptions{tasks: tasks, slaves: 2, parallel: 1000}
 	for range 3 {
 		var before, after runtime.MemStats

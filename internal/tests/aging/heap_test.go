@@ -17,7 +17,7 @@ type census struct {
 }
 
 type holding struct {
-	field string // as in "mastercore.Core.slaves"
+	field string // as in "mastercore.allSlaves.slaves"
 	value reflect.Value
 }
 

@@ -25,6 +25,7 @@ import (
 // undisturbed ones. The race detector would defeat the pools of buffers.
 func TestWarmCall_Cost(t *testing.T) {
 	testenv.Integration(t)
+	skipUnderCoverage(t)
 	n := newNode(t, meros.Config{Dir: testenv.WorkDir(t), Slave: slave.Config{Resources: resource.Must("cpus:1;mem:1024"), Leave: true}})
 	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
 	require.NoError(t, err)
@@ -62,6 +63,7 @@ func TestWarmCall_CostInBatches(t *testing.T) {
 	const batches, calls = 4, 4 * launcher.MaxRequestTasks
 
 	testenv.Integration(t)
+	skipUnderCoverage(t)
 	n := newNode(t, meros.Config{Dir: testenv.WorkDir(t), Slave: slave.Config{Resources: resource.Must("cpus:2;mem:2048"), Leave: true}})
 	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
 	require.NoError(t, err)
@@ -99,4 +101,10 @@ func TestWarmCall_CostInBatches(t *testing.T) {
 		}
 	}
 	t.Errorf("each round costs more than %d allocations or %d bytes for a call", maxAllocations, maxBytes)
+}
+
+func skipUnderCoverage(t *testing.T) {
+	if testing.CoverMode() != "" {
+		t.Skip("coverage counters change what is inlined, and so what is allocated")
+	}
 }
