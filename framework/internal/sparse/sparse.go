@@ -36,9 +36,10 @@ func (e *textError) Error() string {
 // An Encoder is safe for concurrent use. Tasks usually have equal Resources and Limits, which are
 // the most costly fields, so it keeps the encoding of the last ones.
 type Encoder struct {
-	last       atomic.Pointer[encodedResources]
-	lastLimits atomic.Pointer[encodedLimits]
-	lastShared atomic.Pointer[[]byte]
+	// Every importer of the launcher would compile an atomic.Pointer again.
+	last       atomic.Value // *encodedResources
+	lastLimits atomic.Value // *encodedLimits
+	lastShared atomic.Value // *[]byte
 }
 
 type encodedLimits struct {
@@ -47,7 +48,7 @@ type encodedLimits struct {
 }
 
 func (e *Encoder) appendLimits(b []byte, limits []offer.Limit) ([]byte, error) {
-	if last := e.lastLimits.Load(); last != nil && slices.Equal(last.limits, limits) {
+	if last, _ := e.lastLimits.Load().(*encodedLimits); last != nil && slices.Equal(last.limits, limits) {
 		return append(b, last.text...), nil
 	}
 	text, err := json.Marshal(limits)
@@ -63,7 +64,7 @@ type encodedResources struct {
 }
 
 func (e *Encoder) appendResources(b []byte, r resource.Resources) ([]byte, error) {
-	if last := e.last.Load(); last != nil && sameEncoding(last.resources, r) {
+	if last, _ := e.last.Load().(*encodedResources); last != nil && sameEncoding(last.resources, r) {
 		return append(b, last.text...), nil
 	}
 	text, err := r.MarshalJSON()
@@ -96,7 +97,7 @@ func (e *Encoder) Shared(v any) (_ []byte, err error) {
 	if *b, err = e.Append((*b)[:0], v); err != nil {
 		return nil, err
 	}
-	if last := e.lastShared.Load(); last != nil && bytes.Equal(*last, *b) {
+	if last, _ := e.lastShared.Load().(*[]byte); last != nil && bytes.Equal(*last, *b) {
 		return *last, nil
 	}
 	text := bytes.Clone(*b)
