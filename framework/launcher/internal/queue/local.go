@@ -121,6 +121,10 @@ func (q *Queue) storeLocal(j *record, o *core.Outcome) bool {
 		}
 		return false
 	}
+	if j.mayBeAhead(o) {
+		q.answerLocal(j, step.Key) // the workflow suspends, and is replayed
+		return false
+	}
 	it, err := q.childItem(j, envelope.Child{Key: step.Key, Task: step.Task})
 	tooMany := q.index.childrenOf(j.id).count(allStates) >= envelope.MaxChildren
 	if err != nil || tooMany || j.checkParent() != nil || q.jobOf(offer.TaskID(it.ID())) != nil {

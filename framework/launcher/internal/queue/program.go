@@ -25,6 +25,11 @@ func (x *index) historySize(j *record) int {
 // suspendOrPark is enterSuspension, but parks a job whose steps another program has stored
 // differently, and a workflow whose report is refused for any reason. It records which program has written to the history.
 func (q *Queue) suspendOrPark(j *record, o *core.Outcome, report *envelope.Report) error {
+	if j.mayBeAhead(o) {
+		report.More = true
+		return nil
+	}
+
 	before := q.index.historySize(j)
 	foreign := before > 0 && envelope.IsForeign(j.extras().Program, report.Program)
 	q.refreshSteps(j, report, o.Build)

@@ -153,6 +153,7 @@ type run struct {
 	made        int            // how many members of an array exist or did, whether stored or not
 	failedBytes int            // of its members that did not succeed
 	unreachable bool           // the latest status of the present attempt says so
+	preRestore  int32          // its last attempt from before a restore; see mayBeAhead
 	needs       memoryShortage // for its next children; it waits for that in place of notBefore
 	ran         bool           // the present attempt has reported TASK_RUNNING
 	woken       bool           // it is parked, and may make an attempt

@@ -135,9 +135,13 @@ func (q *Queue) endHold(statuses []offer.Status) {
 	q.hold.active, q.hold.stopped = false, nil
 	for _, j := range open {
 		q.adoptReported(j)
-		if j.launched() {
-			q.resumeAttempt(j)
+		if !j.launched() {
+			continue
 		}
+		if q.hold.restored {
+			j.run.preRestore = int32(j.run.attempts)
+		}
+		q.resumeAttempt(j)
 	}
 	for _, j := range open {
 		if j.wait == waitLauncher {
@@ -184,6 +188,12 @@ func (q *Queue) adoptReported(j *record) {
 	}
 	q.write(j)
 	q.effect(Warn{fmt.Sprintf("adopted attempt %d of task %q, which the store did not know", r.attempts, j.id)})
+}
+
+// mayBeAhead reports whether a workflow's attempt may have seen history that a restore has taken from the
+// store. What it adds would follow a gap, and so park the call. A replay adds it again, in order.
+func (j *record) mayBeAhead(o *core.Outcome) bool {
+	return j.isWorkflow() && o.Placed.Attempt <= int(j.run.preRestore)
 }
 
 // jobOf returns the job or the open group that has a task of this ID.
