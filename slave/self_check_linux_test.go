@@ -1,6 +1,9 @@
 package slave
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -99,6 +103,38 @@ func TestSelfCheck_APausedOrKilledSupervisorIsReported(t *testing.T) {
 	require.NoError(t, supervisor.Signal(syscall.SIGKILL))
 	m.state("a", offer.Gone)
 	m.awaitProblem("slave-supervisor-lost")
+}
+
+func TestSelfCheck_ARestartDuringADownloadLosesNoSupervisor(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	requested := make(chan struct{}, 1)
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		requested <- struct{}{}
+		<-r.Context().Done()
+	}))
+	t.Cleanup(silent.Close)
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}}
+	cfg.Fetch.Allow = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+	s := startSlave(t, cfg)
+	<-s.Ready()
+	task := command("t", "true")
+	task.Command.URIs = []offer.URI{{Value: silent.URL + "/file"}}
+	m.send(launch(task))
+	take(t, "the request", requested)
+	s.stop()
+
+	cfg.PingTimeout = 2 * time.Second
+	time.Sleep(cfg.PingTimeout) // a younger launch would be repeated
+	s = startSlave(t, cfg)
+	m.state("t", offer.Gone)
+	s.report.SetProblem(offer.Problem{Code: "later", Message: "follows any report of the task's end"})
+	m.awaitProblem("later")
+	for _, p := range m.pong.Load().Problems {
+		require.NotEqual(t, "slave-supervisor-lost", p.Code)
+	}
 }
 
 func TestSelfCheck_AProblemStaysUntilItIsCleared(t *testing.T) {

@@ -12,6 +12,10 @@ import (
 
 const supervisorCheckEvery = 2 * time.Second
 
+// neverStarted is the runner's message for a container that no supervisor has taken, as after a
+// restart during its download.
+const neverStarted = "the slave stopped before it had started the task"
+
 // watchSupervisors resumes paused supervisors until ctx ends.
 func (s *Slave) watchSupervisors(ctx context.Context) {
 	runner, ok := s.runners.own.(*supervisor.Runner)
@@ -34,6 +38,11 @@ func (r *runners) supervises(container string) bool {
 
 // reportLostResult reports a container that has ended without an exit status.
 func (s *Slave) reportLostResult(container, why string) {
+	if why == neverStarted {
+		s.cfg.Logger.Info(why, "container", container)
+		return
+	}
+
 	s.cfg.Logger.Warn("a container was lost with its supervisor", "container", container, "text", why)
 	s.report.PassingProblem(offer.Problem{Code: "slave-supervisor-lost", Message: "lost tasks because their supervisor was killed or told to stop",
 		Advice: "The slave's log names the containers. Check the kernel's log for an out-of-memory kill. " +
