@@ -73,14 +73,17 @@ func TestRepeatedFailures_Pull(t *testing.T) {
 func TestRepeatedFailures_SlowDownload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r repeatedFailures
-		end := r.downloads.begin(&isolation.Spec{Container: "old"}, "the URIs")
+		end := r.downloads.begin(&isolation.Spec{Container: "c-1", Task: "old"}, "the URIs")
 		time.Sleep(slowDownload - time.Second)
-		defer r.downloads.begin(&isolation.Spec{Container: "new"}, "the URIs")()
+		defer r.downloads.begin(&isolation.Spec{Container: "c-2", Executor: "new"}, "the URIs")()
 		require.Empty(t, published(&r, true))
 
 		time.Sleep(time.Second)
-		require.Equal(t, []string{"slave-download-slow has waited over 45s for the URIs of container old"}, published(&r, true))
+		require.Equal(t, []string{"slave-download-slow has waited over 45s for the URIs of task old"}, published(&r, true))
 		end()
 		require.Equal(t, []string{"slave-download-slow "}, published(&r, true))
+
+		time.Sleep(slowDownload)
+		require.Equal(t, []string{"slave-download-slow has waited over 45s for the URIs of executor new"}, published(&r, true))
 	})
 }

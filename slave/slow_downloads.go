@@ -18,12 +18,17 @@ type downloads struct {
 }
 
 type download struct {
-	began           time.Time
-	container, what string
+	began       time.Time
+	owner, what string
 }
 
 func (d *downloads) begin(spec *isolation.Spec, what string) (end func()) {
-	one := &download{time.Now(), spec.Container, what}
+	owner := "task " + string(spec.Task)
+	if spec.Task == "" {
+		owner = "executor " + string(spec.Executor)
+	}
+
+	one := &download{time.Now(), owner, what}
 	d.running.Store(one, nil)
 	return func() { d.running.Delete(one) }
 }
@@ -41,7 +46,7 @@ func (d *downloads) problem() offer.Problem {
 	p := offer.Problem{Code: "slave-download-slow", Severity: offer.SeverityInfo}
 	if time.Since(oldest.began) >= slowDownload {
 		p.Since = oldest.began
-		p.Message = fmt.Sprintf("has waited over %v for %s of container %s", slowDownload, oldest.what, oldest.container)
+		p.Message = fmt.Sprintf("has waited over %v for %s of %s", slowDownload, oldest.what, oldest.owner)
 		p.Advice = "Unless the download is large, check the slave's link to its source, and the mounts of --fetch-files and --image-folder."
 	}
 	return p
