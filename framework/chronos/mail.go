@@ -9,11 +9,16 @@ import (
 	"net"
 	"net/textproto"
 	"strconv"
+	"time"
 
 	"github.com/wneessen/go-mail"
 
 	"github.com/meros-project/meros/internal/base/plain"
 )
+
+// mailTimeout bounds the greeting, the login, and each whole message. A server that confirms a
+// message later than this gets it again with every retry.
+const mailTimeout = 30 * time.Second
 
 // Mail is a Notifier that mails a job's owners over SMTP. It skips jobs without an owner.
 type Mail struct {
@@ -33,7 +38,7 @@ func (m Mail) Notify(ctx context.Context, n Notice) error {
 		return nil
 	}
 
-	// The library heeds ctx only until it has connected, and then bounds each step itself. A delivery
+	// The library heeds ctx only until it has connected, and then has its own timeout. A delivery
 	// that passes the deadline is waited for, because a retry beside it would send the mail twice.
 	m, n = plain.Clone(m), plain.Clone(n)
 	delivered := make(chan error, 1)
@@ -109,7 +114,7 @@ func (m Mail) newClient() (*mail.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("chronos: Mail.Server %q: must be host:port: %w", m.Server, err)
 	}
-	opts := []mail.Option{mail.WithPort(port), mail.WithTLSPolicy(mail.TLSOpportunistic)}
+	opts := []mail.Option{mail.WithPort(port), mail.WithTimeout(mailTimeout), mail.WithTLSPolicy(mail.TLSOpportunistic)}
 	if m.User != "" {
 		opts = append(opts, mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(m.User), mail.WithPassword(m.Password), mail.WithTLSPolicy(mail.TLSMandatory))
 	}
