@@ -151,6 +151,9 @@ func (h *search) strikesBack() *Task {
 	for _, v := range h.groups {
 		other := v.tasks[0].Role
 		for _, t := range h.p.titles(other, false) {
+			if h.claim == claimShare && t.claim != claimGuarantee { // or unused guarantees would shield all tasks
+				continue
+			}
 			w, ok := h.p.warrantFor(t, h.usageOf(t.role), scalarsOf(heldBy(v.tasks)), spare)
 			if ok && !within(role, t.role) && h.couldTake(&w, placed) {
 				return v.tasks[0]

@@ -308,6 +308,7 @@ func (p *Planner) remove(d *demand) {
 	p.demands--
 	p.lending.demands -= count(d.borrows)
 	p.report.shown.Delete(d.number)
+	delete(p.heldSince, d)
 }
 
 // KeepRoles refuses a framework's demands in the roles that it has left.

@@ -119,7 +119,7 @@
 // Plans:
 //
 //   - reserve.go: which demands get a plan or a hold, and whose place they may take.
-//   - quota_hold.go: holds of room under a limit or beside guarantees, and the gaps between them.
+//   - quota_hold.go: holds of room under a limit or beside guarantees; no work waits for holds in turn.
 //   - search.go: the earliest start, and its slaves.
 //   - timeline.go: when each task counts as ended; the room on a slave over time.
 //   - drift.go: tasks that end a little later than a plan has assumed.

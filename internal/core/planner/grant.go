@@ -464,6 +464,7 @@ func (p *Planner) afterGrant(d *demand) {
 	d.yielded = false
 	d.front = 0
 	d.retry.blocked = false
+	delete(p.heldSince, d)
 	if d.victimRetry != nil && d.victimRetry.holder.Role == "" {
 		p.setHolder(d, Holder{})
 	}

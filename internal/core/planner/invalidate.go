@@ -27,7 +27,7 @@ const (
 	bookingsFreed          // a plan has left its slaves, or starts later
 	planDropped            // and no other plan replaces it
 	planAdvanced           // it starts earlier, so the plans behind it may too
-	plansYielding          // a trial has moved plans to their promises
+	plansYielding          // a trial has moved plans to their promises, or left them out
 	freeChanged            // on some slave
 	serviceEnded           // which no search can foresee
 	keptRoomFreed          // likewise

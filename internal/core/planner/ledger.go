@@ -264,6 +264,16 @@ func (l *ledger) keptForOthers(top, name string) resource.Scalar {
 	return l.account(top, name).unmetBelow - own
 }
 
+// takenOfOwn charges a role, and returns how much that takes of what is kept for the demand's guarantees.
+func (l *ledger) takenOfOwn(role, name string, amount resource.Scalar) resource.Scalar {
+	own := func() resource.Scalar {
+		return l.account(wholeCluster, name).unmetBelow - l.keptForOthers(wholeCluster, name)
+	}
+	before := own()
+	l.postScalar(role, wholeCluster, name, amount)
+	return before - own()
+}
+
 // tightestLimit returns the highest role whose limit leaves the demand least of a scalar, and how much.
 func (l *ledger) tightestLimit(name string) (role string, room resource.Scalar) {
 	room = allocator.Unlimited

@@ -17,6 +17,8 @@ type schedule struct {
 	version uint64 // counts the changes of timed plans
 	tasks   []Task // scratch
 	gaps    []gap
+
+	heldSince map[*demand]moment // since when only holds keep them waiting; looked up
 }
 
 type planKind uint8
@@ -42,6 +44,8 @@ type plan struct {
 	look   outlook // that it was made with
 	need   resource.Quantities
 	lack   resource.Quantities // the part of need that is not free
+
+	reserved resource.Quantities // the part of need that reservations provide
 
 	start   moment // by time limits, or expected if it is a hold
 	promise moment // up to when small work may push start back; zero if it may not
@@ -141,6 +145,7 @@ func (p *Planner) addPlan(pl, replaces *plan) {
 		sl := &pl.slots[i]
 		sl.left = nil
 		pl.need = pl.need.Add(scalarsOf(sl.got))
+		pl.reserved = pl.reserved.Add(scalarsOf(sl.got.Reserved()))
 		p.Touch(sl.slave)
 		s := p.slaves.at(sl.slave)
 		s.bookings = append(s.bookings, booking{pl, sl.got.NonShared(), amountsOf(sl.got)})
@@ -353,7 +358,7 @@ func (p *Planner) broken(pl *plan) bool {
 		case (s.presence == Away || s.presence == Suspended) && p.settled(pl), s.unchangedSince(sl.intact) && p.now < pl.start+slip:
 		case !s.open() || !p.info(sl.slave).Resources.Contains(need) || p.inMaintenance(s.maintenance, max(pl.start, p.now)):
 			return true
-		case pl.kind == planTimed:
+		case pl.kind != planHold: // a preemption, too, may have counted on a plain offer that was accepted
 			if pl.start+slip <= p.now {
 				s.future = p.futureOf(sl.slave) // without the tasks that are overdue by now
 			}

@@ -80,6 +80,7 @@ func New(cfg Config) *Planner {
 	p.rankings.tiers = tiersOf(cfg.Allocator)
 	p.owners = map[offer.FrameworkID]*owner{}
 	p.bytesOf = map[string]int{}
+	p.heldSince = map[*demand]moment{}
 	p.kept.byRole = map[string]resource.Quantities{}
 	p.kept.byClient = map[allocator.Client]keptSum{}
 	p.report.shown = ordered.NewMap[uint64, *Entry]()

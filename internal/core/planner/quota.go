@@ -51,13 +51,18 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 				if r.Headroom == allocator.Unlimited || pl.kind == planLimit || pl.kind == planHold && p.inGap() {
 					continue
 				}
-				switch { // its slaves will free the rest
+				var lack resource.Scalar // which its slaves will free
+				switch {
 				case pl.kind == planPreempt: // victims may have ended since it was last served
-					need -= p.planLack(pl).Get(e.Name)
+					lack = p.planLack(pl).Get(e.Name)
 				case pl.kind != planHeadroom && !pl.short:
-					need -= pl.lack.Get(e.Name)
+					lack = pl.lack.Get(e.Name)
 				}
-				r.Headroom = max(r.Guaranteed, r.Headroom-max(0, need))
+				need = max(0, need-max(lack, pl.reserved.Get(e.Name)))
+				if pl.kind == planPreempt && r.Guaranteed > 0 { // or its victims would start again at once
+					r.Guaranteed = max(0, r.Guaranteed-p.newLedger(d).takenOfOwn(pl.who.Role, e.Name, need))
+				}
+				r.Headroom = max(r.Guaranteed, r.Headroom-need)
 			}
 			rooms = append(rooms, room{e.Name, r})
 		}

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -75,4 +76,44 @@ func (p *Planner) serveRoom(pl *plan) {
 	if !p.waitsFor(pl.expires) {
 		p.expire(pl)
 	}
+}
+
+func (pl *plan) isHold() bool { return pl.kind != planTimed && pl.kind != planPreempt }
+
+// outwaitHolds grants one of a role's first demands that only holds have kept waiting for a minute, once
+// those that it first met are over. Holds of any kind may otherwise follow or overlap each other for ever.
+func (p *Planner) outwaitHolds(d *demand) {
+	f := p.fitWithoutHolds(d)
+	if f == nil {
+		delete(p.heldSince, d)
+		return
+	}
+
+	since := cmp.Or(p.heldSince[d], p.now)
+	p.heldSince[d] = since
+	metFirst := func(pl *plan) bool { return pl.isHold() && pl.demand != d && pl.made <= since }
+	if !p.waitsFor(since+minHold) && !slices.ContainsFunc(p.plans, metFirst) {
+		p.grant(d, d.roomPlan(), f.slots)
+	}
+}
+
+// fitWithoutHolds is nil if there is no hold.
+func (p *Planner) fitWithoutHolds(d *demand) *fit {
+	if d.front == 0 || d.unplanned() == 0 || !p.free.covers(&d.least) || !slices.ContainsFunc(p.plans, (*plan).isHold) {
+		return nil
+	}
+	slots := p.cluster.Framework(d.client.owner.framework).OfferSlots
+	if slots <= 0 || !p.mayGrant(d.client) {
+		return nil
+	}
+
+	return inTrial(func(t *trial) *fit {
+		for _, pl := range p.plans {
+			if pl.isHold() && pl.demand != d {
+				t.ignore(pl)
+			}
+		}
+		p.invalidate(plansYielding)
+		return p.fitOn(d, d.roomPlan(), slots, p.mature)
+	})
 }

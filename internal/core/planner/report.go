@@ -81,6 +81,7 @@ func (p *Planner) runReport() {
 		if d.gone || d.parked {
 			continue
 		}
+		p.outwaitHolds(d)
 		why := p.whyWaiting(d)
 		// No pass has looked at a demand that is deep in the queue.
 		mayFit := why == causeBooked || why == causeMaintenance

@@ -83,7 +83,7 @@ func (h *search) chooseInOrder(given []victim, candidates [][]*Task, g goal, las
 	for round := range 2 {
 		var later [][]*Task
 		for _, tasks := range candidates {
-			v := h.note(h.judge(victims, tasks))
+			v := h.note(h.judgeInTurn(victims, tasks))
 			if !v.allowed() {
 				ranOut = ranOut || len(victims) > len(given)
 				continue

@@ -108,10 +108,7 @@ func (h *search) withQuota(u *unit, o option) (option, bool) {
 		return o, false
 	}
 
-	inQuota := func(victims []victim) (resource.Quantities, bool) {
-		lack := sumOf(h.shortagesAfter(victims, got))
-		return lack, len(lack) == 0
-	}
+	inQuota := h.startsOn(u, o.slave)
 	if _, met := inQuota(o.victims); met {
 		return o, true
 	}
@@ -126,6 +123,18 @@ func (h *search) withQuota(u *unit, o option) (option, bool) {
 	return h.settle(u, o.slave, victims)
 }
 
+// startsOn is the goal of a unit that needs both a slave and quota room.
+func (h *search) startsOn(u *unit, n uint32) goal {
+	return func(victims []victim) (resource.Quantities, bool) {
+		got, lack := h.cutAfter(u, n, victims)
+		if got == nil {
+			return lack.Add(sumOf(h.shortagesAfter(victims, u.resources))), false
+		}
+		lack = sumOf(h.shortagesAfter(victims, got))
+		return lack, len(lack) == 0
+	}
+}
+
 // settle spares the victims that are not needed. The unit may move to a slave that a victim for quota
 // room leaves, so that those on its first slave can stay.
 func (h *search) settle(u *unit, first uint32, victims []victim) (option, bool) {
@@ -135,24 +144,14 @@ func (h *search) settle(u *unit, first uint32, victims []victim) (option, bool) 
 			slaves = append(slaves, t.Slave)
 		}
 	}
-	onSlave := func(n uint32) goal {
-		return func(victims []victim) (resource.Quantities, bool) {
-			got, lack := h.cutAfter(u, n, victims)
-			if got == nil {
-				return lack.Add(sumOf(h.shortagesAfter(victims, u.resources))), false
-			}
-			lack = sumOf(h.shortagesAfter(victims, got))
-			return lack, len(lack) == 0
-		}
-	}
 
 	var best option
 	for _, n := range slaves[:min(len(slaves), maxQuotaTries)] {
 		h.countLeaving(n)
-		if _, met := onSlave(n)(victims); !met {
+		if _, met := h.startsOn(u, n)(victims); !met {
 			continue
 		}
-		needed, ok := prune(victims, onSlave(n))
+		needed, ok := prune(victims, h.startsOn(u, n))
 		if ok && (best.slave == 0 || len(needed) < len(best.victims)) {
 			best = option{slave: n, victims: needed}
 		}
@@ -173,7 +172,8 @@ func (h *search) quotaCandidates(o option, got resource.Resources) [][]*Task {
 		under := func(s shortage) bool {
 			return (s.role == wholeCluster || within(t.Role, s.role)) && counts(t.Resources, s.role, s.name)
 		}
-		return slices.ContainsFunc(short, under) && !slices.ContainsFunc(chosen, func(c *Task) bool { return c.Number == t.Number })
+		onReservation := t.Slave == o.slave && len(t.Resources.Reserved()) > 0 // which needs no quota room
+		return (onReservation || slices.ContainsFunc(short, under)) && !slices.ContainsFunc(chosen, func(c *Task) bool { return c.Number == t.Number })
 	}
 	var found []candidate
 	var enough resource.Quantities

@@ -117,7 +117,7 @@ func (h *search) reaches(t *Task) bool {
 	p := h.p
 	alike := func(o *Task) bool { return o.Role == t.Role && o.Resources.Equal(t.Resources) }
 	switch {
-	case slices.ContainsFunc(h.passOver, alike):
+	case slices.ContainsFunc(h.passOver, alike), h.avoid != nil && h.avoid.Slave == t.Slave && alike(h.avoid):
 		return false
 	case h.claim == claimPriority:
 		return t.Role == h.role && t.Priority < h.d.priority
@@ -169,6 +169,38 @@ func (h *search) judge(before []victim, tasks []*Task) (v verdict) {
 	}
 	if v.allowed() && !h.force && !h.keepsBudgets(tasksOf(before), tasks) {
 		v.refusal = refusedByBudget
+	}
+	return v
+}
+
+// judgeInTurn is judge. Only a role's last victim may straddle its guarantee or share, so tasks that are
+// refused after larger victims are tried before them.
+func (h *search) judgeInTurn(before []victim, tasks []*Task) verdict {
+	refused := h.judge(before, tasks)
+	if refused.refusal != refusedByShare && refused.refusal != refusedByGuarantee {
+		return refused
+	}
+
+	var order, larger []victim
+	size := scalarsOf(heldBy(tasks))
+	for _, v := range before {
+		if scalarsOf(heldBy(v.tasks)).Fits(size) {
+			order = append(order, v)
+		} else {
+			larger = append(larger, v)
+		}
+	}
+	if len(larger) == 0 {
+		return refused
+	}
+
+	var v verdict
+	at := len(order)
+	order = slices.Concat(order, []victim{{tasks: tasks}}, larger)
+	for i := len(order) - 1; i >= at; i-- {
+		if v = h.judge(order[:i], order[i].tasks); !v.allowed() || v.lastResort {
+			return refused
+		}
 	}
 	return v
 }
@@ -233,23 +265,20 @@ func (h *search) judgeRole(w *warrant, role string, held resource.Resources, may
 		if w.claim == claimShare && p.dominantShare(u.held) <= u.fairShare+shareSlack {
 			return verdict{refusal: refusedByShare}
 		}
+		if aboveGuarantee(guarantee, u.consumed, lost, mayStraddle) {
+			continue
+		}
+
 		borrowed = borrowedOf(borrowed, guarantee, u.consumed, lost)
 		switch {
-		case aboveGuarantee(guarantee, u.consumed, lost, mayStraddle):
 		case len(borrowed) > 0:
 			v.lastResort = true
+			v.only = borrowed
 		case w.claim.forGuarantee() && aboveGuarantee(guarantee, u.consumed, lost, true):
 			return verdict{refusal: refusedAsGang}
 		default:
 			return verdict{refusal: refusedByGuarantee}
 		}
-	}
-
-	switch {
-	case v.lastResort && len(borrowed) == 0:
-		v.refusal = refusedByGuarantee
-	case v.lastResort:
-		v.only = borrowed
 	}
 	return v
 }

@@ -44,7 +44,7 @@ func (h *search) run() *search {
 func (h *search) again() *search {
 	next := h.p.newSearch(h.d, h.title)
 	next.force, next.gangs, next.wait = h.force, h.gangs, h.wait
-	next.most, next.passOver = h.most, h.passOver
+	next.most, next.passOver, next.avoid = h.most, h.passOver, h.avoid
 	return next
 }
 
@@ -105,9 +105,25 @@ func (d *demand) preemptPlan() *plan {
 }
 
 // displaces reports whether the search may take the room of another demand's preemption: a
-// guarantee goes before the priorities inside another role.
+// guarantee goes before the priorities inside another role, if it could preempt their new tasks.
+// The first answer stands, whatever victims the search chooses later.
 func (h *search) displaces(pl *plan) bool {
-	return h.claim.forGuarantee() && pl.claim == claimPriority && !within(pl.who.Role, h.role)
+	if !h.claim.forGuarantee() || pl.claim != claimPriority || !h.reaches(&Task{Role: pl.who.Role}) {
+		return false
+	}
+	if answer, known := h.displaced[pl]; known {
+		return answer
+	}
+
+	started := map[string]usage{}
+	for _, role := range h.foreign(pl.who.Role) {
+		started[role] = usage{consumed: h.usageOf(role).consumed.Add(chargeOfSlots(pl.slots))}
+	}
+	if h.displaced == nil {
+		h.displaced = map[*plan]bool{}
+	}
+	h.displaced[pl] = h.judgeRole(&h.warrant, pl.who.Role, heldIn(pl.slots), true, started).allowed()
+	return h.displaced[pl]
 }
 
 // leavesAlone reports whether a plan is another demand's preemption, which the search must not delay.

@@ -29,6 +29,8 @@ type search struct {
 	units         int      // placed so far
 	answers       *Task    // a victim that has spoilt the search; see strikesBack
 	passOver      []*Task  // such victims of earlier searches
+	inVain        []*Task  // the victims for the first units of a gang whose other units found no room
+	avoid         *Task    // one of those of an earlier search
 	groups        []victim
 	victims       []*Task // the tasks of groups
 	chosen        map[uint32]bool
@@ -36,6 +38,7 @@ type search struct {
 	freed         map[uint32]resource.Resources // by slave
 	usage         map[string]*usage
 	spare         map[uint32]int // by budget
+	displaced     map[*plan]bool // see displaces; nil until it is needed
 
 	// For quotas; see victim_quota.go.
 	before, after *ledger             // nil until they are needed
@@ -45,7 +48,8 @@ type search struct {
 	scan          quotaScan
 }
 
-// usage is what a role will have once offers are back, kills are done and plans are served.
+// usage is what a role will have once offers are back and kills are done. Preempting plans count
+// against a claim, but make no task a victim, because they may never start.
 type usage struct {
 	held, consumed resource.Quantities
 	fairShare      float64
@@ -109,12 +113,26 @@ func (h *search) usageOf(role string) *usage {
 		}
 	}
 	for _, pl := range p.plans {
-		if pl.kind == planPreempt && pl != h.own && within(pl.who.Role, role) {
-			u.held, u.consumed = u.held.Add(pl.need), u.consumed.Add(pl.need)
+		if pl.kind == planPreempt && pl != h.own && within(pl.who.Role, role) && within(h.d.client.Role, role) {
+			more := h.addedBy(pl, role)
+			u.held, u.consumed = u.held.Add(more), u.consumed.Add(more.Sub(pl.reserved))
 		}
 	}
 	h.usage[role] = u
 	return u
+}
+
+// addedBy returns what a plan needs beyond the ending tasks of a role that it succeeds.
+func (h *search) addedBy(pl *plan, role string) resource.Quantities {
+	more := pl.need
+	for _, sl := range pl.slots {
+		for _, t := range h.tasksOn(sl.slave) {
+			if !t.Killed && h.endsSoon(&t) && within(t.Role, role) {
+				more = more.Sub(scalarsOf(t.Resources))
+			}
+		}
+	}
+	return more
 }
 
 func (u *usage) release(r resource.Resources) {
@@ -135,7 +153,8 @@ func (h *search) runWithin() *search {
 }
 
 // findLasting is find. If a victim could preempt the new tasks, it tries again for fewer units, and then
-// without the tasks that are like that victim.
+// without the tasks that are like that victim. The cheapest victims for a gang's first units may leave
+// none for the rest, so a small gang also tries without each of them.
 func (h *search) findLasting() *search {
 	const tries = 8
 	last, found := h, h.find()
@@ -147,6 +166,13 @@ func (h *search) findLasting() *search {
 			next.passOver = append(slices.Clip(last.passOver), last.answers)
 		}
 		last, found = next, next.find()
+		h.learn(next)
+	}
+
+	for i := 0; i < len(h.inVain) && len(h.inVain) <= tries && found == nil; i++ {
+		next := h.again()
+		next.avoid = h.inVain[i]
+		found = next.find()
 		h.learn(next)
 	}
 	return found
@@ -169,6 +195,7 @@ func (h *search) find() *search {
 	domains := p.domains(d, all)
 	for _, domain := range domains[:min(len(domains), maxDomains)] {
 		one := h.again()
+		one.warrant = h.warrant
 		if one.place(among(domain), h.most) {
 			if c := one.costOf(one.victims); best == nil || cmp.Or(cmp.Compare(c.lost, least.lost), cmp.Compare(c.tasks, least.tasks)) < 0 {
 				best, least = one, c
@@ -176,6 +203,7 @@ func (h *search) find() *search {
 		}
 		h.learn(one)
 		h.answers = cmp.Or(h.answers, one.answers)
+		h.inVain = append(h.inVain, one.inVain...)
 	}
 	if best == nil {
 		return nil
@@ -248,6 +276,7 @@ func (h *search) place(slaves slaveSource, most int) bool {
 			h.units++
 		}
 		if d.gang && h.fit.want[i] > 0 {
+			h.inVain = h.victims
 			return false
 		}
 	}
@@ -255,7 +284,7 @@ func (h *search) place(slaves slaveSource, most int) bool {
 		return false
 	}
 	if len(h.victims) > 0 {
-		if h.claim.byResource() {
+		if h.claim.byResource() || h.claim == claimShare {
 			h.answers = h.strikesBack()
 		}
 		return h.answers == nil
@@ -409,6 +438,9 @@ func (h *search) option(u *unit, n uint32) (option, bool) {
 	left := h.fit.leftOn(n)
 	fits := func(victims []victim) (resource.Quantities, bool) {
 		got, lack := h.cutFrom(left, u, n, victims)
+		if h.claim.byResource() { // a victim may be needed for its GPUs although the slave has some free
+			lack = lack.Add(sumOf(h.shortagesAfter(victims, u.resources)))
+		}
 		return lack, got != nil
 	}
 	if _, met := fits(nil); met {

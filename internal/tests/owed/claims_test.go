@@ -230,12 +230,18 @@ func hasBorrowed(guarantee, consumed, lost vec, which kindSet) bool {
 	return false
 }
 
+// mustLast reports whether a claim fails if the victim's role could answer it.
+func (c *claim) mustLast() bool { return c.beyond.any() || c.borrowed.any() || c.ground == byShare }
+
 // couldStrikeBack reports whether a victim, once it is queued again, has a claim that reaches the tasks
 // that replace it. The books are those after the exchange. lastResort adds the claim to a borrowed
 // resource, which other work may have made scarce by then.
-func (s *state) couldStrikeBack(b *books, fair *shares, v victim, newcomer victim, lastResort bool) bool {
+func (s *state) couldStrikeBack(b *books, fair *shares, first *claim, v victim, newcomer victim, lastResort bool) bool {
 	return slices.ContainsFunc(s.claimsOf(b, fair, v.work), func(c claim) bool {
-		if lastResort {
+		if first.ground == byShare && (c.ground != byGuarantee || c.beyond.any()) {
+			return false
+		}
+		if lastResort && first.ground != byShare {
 			c.borrowed = c.covered
 		}
 		return s.mayKill(b, fair, &c, newcomer)

@@ -87,6 +87,10 @@ func (r *run) witness(_ time.Time, core *mastercore.Core) sim.Witness {
 	clear(r.truces[:])
 	clear(r.credits)
 	clear(r.heldSince)
+	for i := range r.waits { // it restarts holds, and the time for which a budget blocks a guarantee
+		r.waits[i].held = 0
+		r.waits[i].budgeted = 0
+	}
 	for _, h := range r.seen {
 		h.lost = 0
 	}
@@ -156,6 +160,9 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 	}
 	r.checkKill(view, p)
 
+	for i := range r.waits { // its plan ends holds and takes their room, too briefly for a look to see
+		r.waits[i].held = 0
+	}
 	by := r.roleOf[p.work]
 	r.lastServed[r.topOf(by)] = r.now
 	for _, v := range victims {

@@ -65,7 +65,10 @@ func (r *run) checkExplanations(queue []mastercore.QueuedDemand) {
 
 // refute says what is untrue in a demand's explanation, or returns "".
 func (r *run) refute(work int, q *mastercore.QueuedDemand, queue []mastercore.QueuedDemand) string {
+	leavesItsSlave := func(t task) bool { return t.work == work && t.killed && r.w.work[work].unique }
 	switch feasible := r.feasible(work); {
+	case q.State == offer.DemandInfeasible && slices.ContainsFunc(r.tasks, leavesItsSlave): // which counts until it has ended
+		return ""
 	case q.State == offer.DemandInfeasible && feasible && !r.reservesForItself(work):
 		return "it would fit the empty cluster and its limits"
 	case q.State == offer.DemandInfeasible:

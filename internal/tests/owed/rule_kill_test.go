@@ -94,7 +94,9 @@ func (r *run) newReview(view *mastercore.View, p *preemption) *review {
 		x.still = false
 		if role := r.number(o.Role); role > root {
 			maybe[role] = true
-			x.addAtMost(role, r.w.vecOf(o.Resources.Quantities()))
+			if o.Demand != "" {
+				x.addAtMost(role, r.w.vecOf(o.Resources.Quantities()))
+			}
 		}
 	}
 	for _, q := range view.Queue() {
@@ -105,7 +107,7 @@ func (r *run) newReview(view *mastercore.View, p *preemption) *review {
 		if q.ID == p.demand {
 			x.waitingUnits = max(q.Waiting, r.w.work[work].units())
 		} else if len(q.Slaves) > 0 {
-			x.notePlan(&q, work)
+			x.notePlan(&q)
 		}
 	}
 	for role := range maybe {
@@ -115,12 +117,9 @@ func (r *run) newReview(view *mastercore.View, p *preemption) *review {
 	return x
 }
 
-// notePlan allows for another demand's plan. One that preempts counts as its role's already.
-func (x *review) notePlan(q *mastercore.QueuedDemand, work int) {
+// notePlan allows for another demand's plan.
+func (x *review) notePlan(q *mastercore.QueuedDemand) {
 	mayPreempt := q.State == offer.DemandPreempting || !q.Start.IsZero() && q.Start.Before(x.cluster.Now().Add(time.Minute))
-	if mayPreempt {
-		x.addAtMost(x.roleOf[work], x.w.vecOf(q.Needs))
-	}
 	if mayPreempt || x.ground == byPriority {
 		x.still = false
 	}
@@ -186,16 +185,18 @@ func (x *review) unjustified() string {
 // flaw says why the victims are the wrong ones for n tasks, or returns "".
 func (x *review) flaw(c *claim, n int) string {
 	victims := x.preemption.victims
-	if !x.reachesAll(x.most, c, victims) {
+	// More is not always easier to reach: a role may lose nothing of a kind while it is just at its guarantee.
+	reaches := func() bool { return x.reachesAll(x.least, c, victims) || x.reachesAll(x.most, c, victims) }
+	if !reaches() {
 		c.borrowed = x.scarceKinds(x.least, c, n)
 		if !x.still {
 			c.borrowed = c.covered
 		}
-		if !x.reachesAll(x.most, c, victims) {
+		if !reaches() {
 			return x.describeClaim(c) + " does not reach all of them"
 		}
 	}
-	if c.beyond.any() || c.borrowed.any() {
+	if c.mustLast() {
 		if why := x.flawByResource(c, n); why != "" {
 			return why
 		}
@@ -216,8 +217,8 @@ func (x *review) flaw(c *claim, n int) string {
 	return ""
 }
 
-// flawByResource checks the further conditions of a claim that exceeds its guarantee in some kind, or
-// that pushes a borrower below its guarantee.
+// flawByResource checks the further conditions of a claim that exceeds its guarantee in some kind,
+// that pushes a borrower below its guarantee, or that is for a fair share.
 func (x *review) flawByResource(c *claim, n int) string {
 	victims, k := x.preemption.victims, &x.w.work[x.work]
 	for _, v := range victims {
@@ -244,7 +245,7 @@ func (x *review) flawByResource(c *claim, n int) string {
 	slaves := make([]int, n)
 	x.place(&after, x.work, slaves)
 	for _, v := range victims {
-		if x.large == x.little && x.couldStrikeBack(&after, &x.large, v, x.newcomer(x.work, slaves), false) {
+		if x.large == x.little && x.couldStrikeBack(&after, &x.large, c, v, x.newcomer(x.work, slaves), false) {
 			return fmt.Sprintf("w%d could then preempt it", v.work)
 		}
 	}

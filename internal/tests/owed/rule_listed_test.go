@@ -32,7 +32,7 @@ func (r *run) checkListed(view *mastercore.View, queue []mastercore.QueuedDemand
 			began = r.now
 		}
 		since[q.ID] = began
-		if r.now-began > startWithin+lookEvery {
+		if r.now-began > startWithin+lookEvery && !r.followsImminentStart(q, queue) {
 			overdue = append(overdue, q)
 		}
 	}
@@ -49,6 +49,15 @@ func (r *run) checkListed(view *mastercore.View, queue []mastercore.QueuedDemand
 			r.fail("listed", "%s has waited within a guarantee for over a minute, and role %s is not guarantee-held", q.ID, q.Role)
 		}
 	}
+}
+
+// followsImminentStart reports whether another demand under the same top-level role only waits for
+// tasks that are about to end. It counts against the guarantee already, like one that has victims.
+func (r *run) followsImminentStart(q *mastercore.QueuedDemand, queue []mastercore.QueuedDemand) bool {
+	return slices.ContainsFunc(queue, func(o mastercore.QueuedDemand) bool {
+		imminent := !o.Start.IsZero() && !o.Start.After(r.cluster.Now().Add(patience))
+		return imminent && o.ID != q.ID && r.topOf(r.number(o.Role)) == r.topOf(r.number(q.Role))
+	})
 }
 
 // withinLentGuarantee reports whether a work is feasible and within a guarantee that preempts, and no

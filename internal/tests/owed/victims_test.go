@@ -19,7 +19,7 @@ const (
 
 // terms say what a search for victims respects, beyond roles and amounts.
 type terms struct {
-	strikeBack bool // the claims for single resources do not apply if the victim's role could answer
+	strikeBack bool // some claims do not apply if the victim's role could answer
 	truce      bool
 	protection bool
 	budgets    bool
@@ -201,14 +201,14 @@ func (s *state) belowBudget(work int, victims []victim) bool {
 	return available < s.w.work[work].budget
 }
 
-// provokes reports whether a claim for single resources fails because a victim's role could answer it.
+// provokes reports whether a claim fails because a victim's role could answer it.
 func (h *search) provokes(b books) bool {
-	if !h.strikeBack || !h.claim.beyond.any() && !h.claim.borrowed.any() {
+	if !h.strikeBack || !h.claim.mustLast() {
 		return false
 	}
 	h.place(&b, h.claim.work, h.slaves)
 	newcomer := h.newcomer(h.claim.work, h.slaves)
-	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, v, newcomer, true) })
+	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, &h.claim, v, newcomer, true) })
 }
 
 func (h *search) describe() string {
