@@ -80,7 +80,9 @@ func (r *logReader) run(ctx context.Context, from string) error {
 	}
 
 	s, err := r.await(ctx, func(s logState) bool {
-		awaitsStart := s.first == "" && from == "" || s.first != "" && s.attempt == 0 && !s.ended
+		awaitsKey := s.first == "" && from == ""
+		awaitsAttempt := s.first != "" && s.attempt == 0 && !s.ended
+		awaitsStart := awaitsKey || awaitsAttempt
 		return !r.opts.Follow || !awaitsStart
 	})
 	switch {

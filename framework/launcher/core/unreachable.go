@@ -84,7 +84,8 @@ func (m *member) isMovableService(c *Core) bool {
 	tied := t.resident() || t.Slave != "" || m.unit.group
 	exclusive := t.Task.Lease > 0 || m.unit.retry.Losses == Never
 	ownWait := t.Unreachable != nil || c.cfg.Unreachable.Replace != 0
-	return t.Task.Endless && !tied && !exclusive && !ownWait && !m.unit.gated
+	stays := tied || exclusive || ownWait
+	return t.Task.Endless && !stays && !m.unit.gated
 }
 
 // isReady reports whether a status says that an attempt runs and has passed its health check.

@@ -285,7 +285,8 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 		return nil
 	}
 	o := j.opts()
-	plain := !j.isWorkflow() && o.depth == 0 && len(o.headers) == 0 && len(o.after) == 0 && s.Task.Heartbeat == 0
+	standsAlone := !j.isWorkflow() && o.depth == 0 && len(o.after) == 0
+	plain := standsAlone && len(o.headers) == 0 && s.Task.Heartbeat == 0
 	if plain && j.run == nil && q.index.childrenOf(j.id) == nil {
 		return nil
 	}
