@@ -105,7 +105,16 @@ func (c *Core) displacedBy(d *demand, l *line) *demand {
 	if last := l.lastDeclared(); last != nil && d.before(last) {
 		return last
 	}
+	if l.ledBy(d) { // the line's part is taken by less urgent demands that have plans
+		return last
+	}
 	return nil
+}
+
+// ledBy reports whether no declared demand of the line is more urgent than d.
+func (l *line) ledBy(d *demand) bool {
+	first, found := l.declared.Min()
+	return !found || !first.before(d)
 }
 
 // lastDeclared returns the least urgent demand that may be displaced from the lines that have
@@ -115,7 +124,11 @@ func (r *role) lastDeclared(kept int) (last *demand) {
 		if l.declared.Len() <= kept {
 			continue
 		}
-		if d := l.lastDeclared(); d != nil && (last == nil || last.before(d)) {
+		d := l.lastDeclared()
+		if d == nil || kept > 0 && l.ledBy(d) {
+			continue
+		}
+		if last == nil || last.before(d) {
 			last = d
 		}
 	}
