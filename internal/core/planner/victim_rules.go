@@ -76,7 +76,7 @@ func (h *search) candidatesOn(n uint32, test func(*Task) bool) (list []candidate
 		if t.Gang != 0 {
 			gangs = append(gangs, t.Gang)
 			members = h.gangOf(t)
-			if slices.ContainsFunc(members, func(m *Task) bool { return !h.reaches(m) || h.endsSoon(m) }) {
+			if h.p.stillLaunches(t) || slices.ContainsFunc(members, func(m *Task) bool { return !h.reaches(m) || h.endsSoon(m) }) {
 				continue
 			}
 		}
@@ -89,6 +89,21 @@ func (h *search) candidatesOn(n uint32, test func(*Task) bool) (list []candidate
 		}
 	}
 	return list
+}
+
+// stillLaunches reports whether a task's gang may have grants that are not answered yet. It could not be
+// judged or killed as a whole.
+func (p *Planner) stillLaunches(t *Task) (open bool) {
+	if p.grants == 0 || p.now > t.Started+slip {
+		return false
+	}
+	p.cluster.Offers(0, func(o Offer) bool {
+		p.work.charge(1)
+		g := o.Grant
+		open = g != nil && g.Gang && g.Framework == t.Framework && g.Role == t.Role && g.made <= t.Started
+		return !open
+	})
+	return open
 }
 
 func (h *search) gangOf(t *Task) (members []*Task) {
