@@ -278,6 +278,10 @@ func (p *Planner) servePlan(pl *plan) {
 		p.dropPlan(pl) // a new limit has made it infeasible
 		return
 	}
+	if pl.short && d.memo.feasible != p.epoch.shape && !p.headroomPossible(d) {
+		p.dropPlan(pl) // a new guarantee leaves it no room
+		return
+	}
 	if pl.exposed && slices.ContainsFunc(pl.slots, func(sl slot) bool { return !p.fitsSlot(pl, &sl, p.inOffers(sl.slave, isPlain)) }) {
 		p.replan(pl) // an offer that it counted on was accepted
 		return

@@ -164,7 +164,10 @@ func (p *Planner) searchVictims(d *demand) *search {
 			}
 		}
 	}
-	if !budgeted {
+	// The search has left out the slaves of other preemptions, where the budgets may be.
+	hides := func(pl *plan) bool { return pl.kind == planPreempt && p.competes(pl, d) }
+	undecided := retry.budgeted != 0 && slices.ContainsFunc(p.plans, hides) && p.owedTo(d) != nil
+	if !budgeted && !undecided {
 		retry.budgeted = 0
 	}
 	return nil

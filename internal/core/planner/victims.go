@@ -328,6 +328,12 @@ func (h *search) takesQuotaOver() bool {
 	if h.claim == claimPriority || h.d.borrows || h.after == nil {
 		return false
 	}
+	// A slow preemption under the same claim would lose its room, and kill again.
+	if slices.ContainsFunc(h.p.plans, func(pl *plan) bool { return pl.kind == planPreempt && within(pl.who.Role, h.role) }) {
+		if limit, headroom := quotaLack(h.p.roomsFor(h.d, nil, true), h.taken); len(limit)+len(headroom) > 0 {
+			return false
+		}
+	}
 	limit, headroom := quotaLack(h.p.rooms(h.d, h.d.roomPlan()), h.taken)
 	return len(limit)+len(headroom) > 0
 }

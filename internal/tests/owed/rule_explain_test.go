@@ -87,6 +87,14 @@ func (r *run) refute(work int, q *mastercore.QueuedDemand, queue []mastercore.Qu
 			return "that role runs no job without a time limit"
 		}
 	}
+
+	// Roles that may be taking plain offers lend their guarantees or not.
+	r.unlent = r.plainTakers()
+	why := r.refuteObstacle(work, q, queue)
+	clear(r.unlent[:])
+	if why == "" {
+		return ""
+	}
 	return r.refuteObstacle(work, q, queue)
 }
 
@@ -98,8 +106,6 @@ func (r *run) reservesForItself(work int) bool {
 
 // refuteObstacle checks that the obstacle named is there, if need be with the room that is kept for others.
 func (r *run) refuteObstacle(work int, q *mastercore.QueuedDemand, queue []mastercore.QueuedDemand) string {
-	r.unlent = r.plainTakers()
-	defer clear(r.unlent[:])
 	b := r.booksOf(anyTask)
 	before := r.shortfalls(&b)
 	crowded, claimed := b, b
