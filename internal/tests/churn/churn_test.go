@@ -178,7 +178,7 @@ func TestChurn_TablesLevelOff(t *testing.T) {
 		}
 	}
 	// These take more than this year to reach registry.MaxKeys and registry.MaxGone.
-	capped := regexp.MustCompile(`^(registry\.(keys|history|gone)|master\.prunedGone)\b`)
+	capped := regexp.MustCompile(`^(registry\.(keys|history|gone)|master\.allSlaves\.prunedGone)\b`)
 	for table, size := range sizes[1] {
 		if capped.MatchString(table) {
 			continue
