@@ -145,6 +145,7 @@ func (h *search) strikesBack() *Task {
 		u := h.usageOf(name)
 		u.held = u.held.Add(scalarsOf(placed))
 		u.consumed = u.consumed.Add(chargeOf(placed))
+		u.unharmed = nil
 	}
 
 	spare := func(name string) resource.Scalar { return max(0, l.account(wholeCluster, name).slack()) }
@@ -165,8 +166,9 @@ func (h *search) strikesBack() *Task {
 
 // couldTake reports whether another role's warrant reaches one of the demand's new tasks, or its gang.
 func (h *search) couldTake(w *warrant, placed resource.Resources) bool {
+	mayStraddle := !h.d.gang || h.units == 1 || w.claim.forGuarantee()
 	reaches := func(r resource.Resources) bool {
-		v := h.judgeRole(w, h.d.client.Role, r, true, map[string]usage{})
+		v := h.judgeRole(w, h.d.client.Role, r, mayStraddle, map[string]usage{})
 		return v.allowed() && (v.only == nil || len(pick(scalarsOf(r), v.only)) > 0)
 	}
 	if h.d.gang {
@@ -180,6 +182,19 @@ func (h *search) couldTake(w *warrant, placed resource.Resources) bool {
 		}
 	}
 	return false
+}
+
+// yieldsInRole reports whether a waiting demand of its own role could preempt a demand's new tasks by
+// priority. That would pass the room on to work without the claim, and the first victim would take it back.
+func (p *Planner) yieldsInRole(d *demand) (yields bool) {
+	p.eachClient(func(cl *client) bool {
+		if cl.Role == d.client.Role {
+			higher := cl.queue[:prefix(cl.queue, func(o *demand) bool { return o.priority > d.priority })]
+			yields = slices.ContainsFunc(skim(&p.work, higher), func(o *demand) bool { return o.preempts && o.waiting > 0 })
+		}
+		return !yields
+	})
+	return yields
 }
 
 // pick returns the named ones of some amounts.

@@ -93,7 +93,7 @@ func (p *Planner) whyWaiting(d *demand) cause {
 	}
 	anyFree := p.free.covers(&d.least) && len(p.customLack(d)) == 0
 	if rooms := p.rooms(d, d.firstPlan()); rooms != nil {
-		switch limit, headroom := quotaLack(rooms, d.next()); {
+		switch limit, headroom := quotaLack(rooms, p.nextCharge(d)); {
 		case len(limit) > 0:
 			return causeLimit
 		case len(headroom) > 0 && anyFree:
@@ -112,8 +112,18 @@ func (p *Planner) whyWaiting(d *demand) cause {
 	return causeResources
 }
 
+// nextCharge returns what quotas must have room for. While no slave has room for the demand, it may yet
+// start on its role's idle reservations, which count already.
+func (p *Planner) nextCharge(d *demand) resource.Quantities {
+	if p.reserving == 0 || len(p.customLack(d)) == 0 && p.enoughRoom(d, nil) {
+		return d.next()
+	}
+	u := p.roleUsage(d.client.Role)
+	return d.next().Sub(u.Consumed.Sub(u.Held))
+}
+
 func (p *Planner) whyNoHeadroom(d *demand) cause {
-	for _, q := range d.next() {
+	for _, q := range p.nextCharge(d) {
 		if q.Amount > p.alloc.Room(d.client.Role, q.Name).Headroom {
 			return causeHeadroom
 		}
@@ -127,10 +137,10 @@ func (p *Planner) lack(d *demand, why cause) (lack resource.Quantities) {
 	case causePlanned, causePreempting:
 		return p.planLack(d.firstPlan())
 	case causeLimit:
-		lack, _ = quotaLack(p.rooms(d, d.firstPlan()), d.next())
+		lack, _ = quotaLack(p.rooms(d, d.firstPlan()), p.nextCharge(d))
 		return lack
 	case causeHeadroom, causeHeadroomHeld:
-		_, lack = quotaLack(p.rooms(d, d.firstPlan()), d.next())
+		_, lack = quotaLack(p.rooms(d, d.firstPlan()), p.nextCharge(d))
 		return lack
 	case causeResources, causeServices, causeBooked:
 	default:
@@ -178,7 +188,7 @@ func (p *Planner) limitText(d *demand, name string) string {
 	role, room := l.tightestLimit(name)
 	text := "waits for room under the quota limit of role " + role
 	switch {
-	case room >= d.next().Get(name) && len(p.plans)+len(p.kept.rooms) > len(d.plans):
+	case room >= p.nextCharge(d).Get(name) && len(p.plans)+len(p.kept.rooms) > len(d.plans):
 		text += ", of which some is held for another demand"
 	case room < l.account(role, name).left:
 		text += ", of which some is kept for the guarantees of other roles"

@@ -172,7 +172,8 @@ func (h *search) borrows(role string, r resource.Resources) bool {
 		return false
 	}
 	guarantee, consumed := h.p.cluster.Role(role).Guarantee, h.p.roleUsage(role).Consumed
-	return aboveGuarantee(guarantee, consumed, scalarsOf(r), true) || len(borrowedOf(h.covered, guarantee, consumed, scalarsOf(r))) > 0
+	above := usage{consumed: consumed}.aboveGuarantee(guarantee, scalarsOf(r), true)
+	return above || len(borrowedOf(h.covered, guarantee, consumed, scalarsOf(r))) > 0
 }
 
 // fitsWithoutOthers reports whether a slave has room for a unit beside the claiming role's own tasks.

@@ -19,6 +19,7 @@ type index struct {
 	// byFree has the open slaves by freeKey: first those without GPUs, then those with.
 	byFree         [2]ordered.Map[uint64, struct{}]
 	free, unbooked amounts // sums over slaves
+	booked         amounts // likewise
 	smallest       amounts // no slave has less in total
 	noRoom         noRoom
 	cursor         uint32   // where the next search for slaves to plan on begins
@@ -33,6 +34,7 @@ type slave struct {
 	total       amounts
 	free        amounts // plain offers count as free
 	unbooked    amounts // the part of free that no plan needs
+	booked      amounts // the part of free that bookings add up to, whatever ends before they start
 	rankSlot    uint32  // its index in every ranking; zero until it is ranked
 	presence    Presence
 	dirty       bool
@@ -130,6 +132,10 @@ func (p *Planner) Observe(ev allocator.Event) {
 		if ev.Active {
 			p.returned(ev.Framework)
 		}
+		p.mayLendAgain()
+		return
+	case allocator.Suppressed, allocator.FrameworkRemoved:
+		p.mayLendAgain()
 		return
 	case allocator.RoleSet, allocator.FrameworkUpdated, allocator.Requested:
 	default:
@@ -146,6 +152,13 @@ func (p *Planner) Observe(ev allocator.Event) {
 	p.markDirty(uint32(n))
 	if reshaped {
 		p.rankings.forget(p.slaves.at(uint32(n)))
+	}
+}
+
+// mayLendAgain asks for a pass, because a role that takes no more plain offers may lend its guarantee.
+func (p *Planner) mayLendAgain() {
+	if p.cluster.State().Reclaims {
+		p.Changed()
 	}
 }
 
@@ -210,9 +223,12 @@ func (p *Planner) refreshNext() {
 			p.alloc.Restrict(is.ID, p.exactRoomNow(n, nil, never, nil))
 		}
 	}
+	s.booked = amounts{}
 	for _, b := range s.bookings {
 		b.plan.dirty = true
+		s.booked = s.booked.plus(b.amounts, 1).min(s.free)
 	}
+	p.booked = p.booked.plus(s.booked, 1).plus(was.booked, -1)
 	if s.serves && !was.free.covers(&s.free) {
 		s.serves = false
 		p.invalidate(serviceEnded)

@@ -264,14 +264,9 @@ func (l *ledger) keptForOthers(top, name string) resource.Scalar {
 	return l.account(top, name).unmetBelow - own
 }
 
-// takenOfOwn charges a role, and returns how much that takes of what is kept for the demand's guarantees.
-func (l *ledger) takenOfOwn(role, name string, amount resource.Scalar) resource.Scalar {
-	own := func() resource.Scalar {
-		return l.account(wholeCluster, name).unmetBelow - l.keptForOthers(wholeCluster, name)
-	}
-	before := own()
-	l.postScalar(role, wholeCluster, name, amount)
-	return before - own()
+// keptForOwn returns what is kept in the cluster for the unlent guarantees that the demand would satisfy.
+func (l *ledger) keptForOwn(name string) resource.Scalar {
+	return l.account(wholeCluster, name).unmetBelow - l.keptForOthers(wholeCluster, name)
 }
 
 // tightestLimit returns the highest role whose limit leaves the demand least of a scalar, and how much.

@@ -495,7 +495,8 @@ func (p *Planner) expire(pl *plan) {
 				p.slaves.at(sl.slave).holdAfter = d.retry.holdAfter
 			}
 		}
-	default:
+	default: // it has kept room in vain, like a hold
+		p.beginGap(pl, 0)
 		d.retry.planExpired(p.now + d.retry.rest())
 	}
 	p.cluster.Expired(pl.who.Framework, d.id)

@@ -144,7 +144,7 @@ func (p *Planner) searchVictims(d *demand) *search {
 	retry := d.victimRetry
 	budgeted, guarded := false, false
 	for _, t := range p.titles(d.client.Role, d.preempts) {
-		if t.claim == claimScarce && !guarded { // it would reach no more than the others
+		if t.claim == claimScarce && (!guarded || p.yieldsInRole(d)) { // unguarded, it reaches no more than the others
 			break
 		}
 		h := p.newSearch(d, t)

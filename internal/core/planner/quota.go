@@ -40,6 +40,8 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 				r = p.withoutBorrowed(r, d, e.Name)
 			}
 			p.work.charge(len(p.plans))
+			var preempted *ledger
+			booked := p.bookedFree(e.Name)
 			for _, pl := range p.plans {
 				if !p.keepsRoom(pl, d, own, preempting) {
 					continue
@@ -51,16 +53,24 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 				if r.Headroom == allocator.Unlimited || pl.kind == planLimit || pl.kind == planHold && p.inGap() {
 					continue
 				}
-				var lack resource.Scalar // which its slaves will free
+				besides := func(lack resource.Quantities) resource.Scalar { // which its slaves will free
+					return max(0, need-max(lack.Get(e.Name), pl.reserved.Get(e.Name)))
+				}
 				switch {
 				case pl.kind == planPreempt: // victims may have ended since it was last served
-					lack = p.planLack(pl).Get(e.Name)
-				case pl.kind != planHeadroom && !pl.short:
-					lack = pl.lack.Get(e.Name)
+					need = besides(p.planLack(pl))
+				case pl.kind == planHeadroom || pl.short:
+					need = besides(nil)
+				default: // several plans may count on the same free room
+					need = min(besides(pl.lack), booked)
+					booked -= need
 				}
-				need = max(0, need-max(lack, pl.reserved.Get(e.Name)))
 				if pl.kind == planPreempt && r.Guaranteed > 0 { // or its victims would start again at once
-					r.Guaranteed = max(0, r.Guaranteed-p.newLedger(d).takenOfOwn(pl.who.Role, e.Name, need))
+					if preempted == nil {
+						preempted = p.newLedger(d)
+					}
+					preempted.postScalar(pl.who.Role, wholeCluster, e.Name, need)
+					r.Guaranteed = min(r.Guaranteed, preempted.keptForOwn(e.Name))
 				}
 				r.Headroom = max(r.Guaranteed, r.Headroom-need)
 			}
@@ -68,6 +78,14 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 		}
 	}
 	return p.limitReserving(d, rooms)
+}
+
+// bookedFree returns how much of what is free now has been booked by plans, at most.
+func (p *Planner) bookedFree(name string) resource.Scalar {
+	if k := slices.Index(amountNames[:], name); k >= 0 {
+		return resource.Scalar(p.booked[k])
+	}
+	return allocator.Unlimited
 }
 
 // withoutPreemptions counts the preempting plans of other roles against the limits that they share with

@@ -85,7 +85,11 @@ func (pl *plan) isHold() bool { return pl.kind != planTimed && pl.kind != planPr
 func (p *Planner) outwaitHolds(d *demand) {
 	f := p.fitWithoutHolds(d)
 	if f == nil {
-		delete(p.heldSince, d)
+		_, held := p.heldSince[d]
+		preempts := func(pl *plan) bool { return pl.kind == planPreempt } // it may bridge two holds
+		if held && !slices.ContainsFunc(p.plans, preempts) {
+			delete(p.heldSince, d)
+		}
 		return
 	}
 

@@ -132,3 +132,66 @@ func prune(victims []victim, g goal) ([]victim, bool) {
 	}
 	return victims, true
 }
+
+// findTogether chooses the victims of a whole gang at once, if it has few candidates. Unit by unit, the
+// cheapest may use up what their role can spare, and one may be needed only for several units together.
+func (h *search) findTogether() *search {
+	fresh := h.again()
+	fresh.warrant = h.warrant
+	candidates, slaves := fresh.allCandidates()
+
+	size := func(c candidate) float64 { return h.p.dominantShare(scalarsOf(heldBy(c.tasks))) }
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(size(b), size(a)) })
+	var victims []victim
+	for _, c := range candidates {
+		if v := fresh.judgeInTurn(victims, c.tasks); v.allowed() {
+			victims = append(victims, victim{c.tasks, v.only})
+		}
+	}
+	if len(victims) == 0 {
+		return nil
+	}
+
+	slices.SortStableFunc(victims, func(a, b victim) int { return fresh.costOf(a.tasks).compare(fresh.costOf(b.tasks)) })
+	found := h.placeWith(victims, slaves, h.d.waiting)
+	if found == nil {
+		return nil
+	}
+	found = found.trim()
+	for i, v := range found.groups {
+		if v.only != nil && h.placeWith(append(without(found.groups, i), v.withoutOnly()), slaves, h.d.waiting) != nil {
+			return nil
+		}
+	}
+	return found
+}
+
+// allCandidates returns the tasks that could each be a victim, and the slaves that it has looked at. It
+// returns none if they are too many to trim.
+func (h *search) allCandidates() (list []candidate, slaves []uint32) {
+	h.p.eachSlave(&unit{}, 0, func(n uint32) bool {
+		slaves = append(slaves, n)
+		for _, c := range h.candidatesOn(n, nil) {
+			gang := c.tasks[0].Gang
+			listed := gang != 0 && slices.ContainsFunc(list, func(o candidate) bool { return o.tasks[0].Gang == gang })
+			if !listed && h.judge(nil, c.tasks).allowed() {
+				list = append(list, c)
+			}
+		}
+		return len(list) <= maxTrimmed && len(slaves) < maxPreemptLook
+	})
+	if len(list) > maxTrimmed {
+		return nil, nil
+	}
+	return list, slaves
+}
+
+// withoutOnly returns the victim as if it held none of the scalars for which it may be killed.
+func (v victim) withoutOnly() (rest victim) {
+	for _, t := range v.tasks {
+		part := *t
+		part.Resources = t.Resources.Filter(func(e resource.Resource) bool { return !slices.Contains(v.only, e.Name) })
+		rest.tasks = append(rest.tasks, &part)
+	}
+	return rest
+}

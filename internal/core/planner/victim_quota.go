@@ -340,9 +340,12 @@ func (p *Planner) Claimed(role string, r resource.Resources) bool {
 		if pl.kind != planPreempt || pl.demand == nil || !p.cluster.State().Quotas {
 			continue
 		}
-		// An offer within its role's unlent guarantee takes nothing that the plan could have.
+		// Only an offer within an unlent guarantee takes nothing that the plan could have. The plan's
+		// floors do not count: the offer could move their shortfall to an unlent guarantee.
 		l := p.newLedger(pl.demand)
-		l.floors = pl.floors
+		for _, name := range p.reclaimers(role) {
+			l.lend(name)
+		}
 		need := heldIn(pl.slots)
 		if len(l.shortages(need)) == 0 { // the usual case, which needs no look at tasks
 			continue

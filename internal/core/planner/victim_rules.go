@@ -280,7 +280,7 @@ func (h *search) judgeRole(w *warrant, role string, held resource.Resources, may
 		if w.claim == claimShare && p.dominantShare(u.held) <= u.fairShare+shareSlack {
 			return verdict{refusal: refusedByShare}
 		}
-		if aboveGuarantee(guarantee, u.consumed, lost, mayStraddle) {
+		if u.aboveGuarantee(guarantee, lost, mayStraddle) {
 			continue
 		}
 
@@ -289,7 +289,7 @@ func (h *search) judgeRole(w *warrant, role string, held resource.Resources, may
 		case len(borrowed) > 0:
 			v.lastResort = true
 			v.only = borrowed
-		case w.claim.forGuarantee() && aboveGuarantee(guarantee, u.consumed, lost, true):
+		case w.claim.forGuarantee() && u.aboveGuarantee(guarantee, lost, true):
 			return verdict{refusal: refusedAsGang}
 		default:
 			return verdict{refusal: refusedByGuarantee}
@@ -311,15 +311,16 @@ func borrowedOf(names []string, guarantee, consumed, lost resource.Quantities) (
 
 // aboveGuarantee reports whether a role may lose something. It must be above its guarantee in some
 // kind that it loses, and fall below it in none, unless what it loses may straddle the guarantee.
-func aboveGuarantee(guarantee, consumed, lost resource.Quantities, mayStraddle bool) bool {
+// After such a victim it loses no more of that kind.
+func (u usage) aboveGuarantee(guarantee, lost resource.Quantities, mayStraddle bool) bool {
 	named, above := false, false
 	for _, g := range guarantee {
-		have, less := consumed.Get(g.Name), lost.Get(g.Name)
+		have, less := u.consumed.Get(g.Name), lost.Get(g.Name)
 		if less == 0 || g.Amount == 0 {
 			continue
 		}
 		named, above = true, above || have > g.Amount
-		fallsBelow := have >= g.Amount && have-less < g.Amount
+		fallsBelow := max(have, u.unharmed.Get(g.Name)) >= g.Amount && have-less < g.Amount
 		straddles := mayStraddle && have > g.Amount
 		if fallsBelow && !straddles {
 			return false

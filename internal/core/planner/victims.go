@@ -52,6 +52,7 @@ type search struct {
 // against a claim, but make no task a victim, because they may never start.
 type usage struct {
 	held, consumed resource.Quantities
+	unharmed       resource.Quantities // consumed, before the search's victims
 	fairShare      float64
 }
 
@@ -101,7 +102,7 @@ func (h *search) usageOf(role string) *usage {
 	}
 	p := h.p
 	now := p.roleUsage(role)
-	u := &usage{now.Held, now.Consumed, now.FairShare}
+	u := &usage{held: now.Held, consumed: now.Consumed, fairShare: now.FairShare}
 	for o := range p.plainOffers {
 		if within(o.Role, role) {
 			u.release(o.Resources)
@@ -118,6 +119,7 @@ func (h *search) usageOf(role string) *usage {
 			u.held, u.consumed = u.held.Add(more), u.consumed.Add(more.Sub(pl.reserved))
 		}
 	}
+	u.unharmed = u.consumed
 	h.usage[role] = u
 	return u
 }
@@ -175,6 +177,11 @@ func (h *search) findLasting() *search {
 		found = next.find()
 		h.learn(next)
 	}
+
+	gangHasClaim := h.d.gang && h.fit != nil
+	if found == nil && gangHasClaim && (h.units > 0 || h.claim == claimScarce) {
+		return h.findTogether()
+	}
 	return found
 }
 
@@ -211,10 +218,12 @@ func (h *search) find() *search {
 	return best.trim()
 }
 
+// maxTrimmed bounds the victims that are tried one by one. Each costs a placement.
+const maxTrimmed = 16
+
 // trim spares the victims of earlier units that those of later units have made needless.
 func (h *search) trim() *search {
-	const most = 16 // victims, each of which costs a placement
-	if h.units < 2 || len(h.groups) > most {
+	if h.units < 2 || len(h.groups) > maxTrimmed {
 		return h
 	}
 
@@ -227,17 +236,25 @@ func (h *search) trim() *search {
 			slaves = append(slaves, t.Slave)
 		}
 	}
+	best := h
+	for i := len(h.groups) - 1; i >= 0 && len(best.groups) > 1; i-- {
+		if try := h.placeWith(without(best.groups, i), slaves, h.units); try != nil {
+			best = try
+		}
+	}
+	return best
+}
+
+// placeWith returns a search that has placed some units with given victims, or nil.
+func (h *search) placeWith(victims []victim, slaves []uint32, units int) *search {
+	try := h.again()
+	try.warrant, try.given = h.warrant, victims
 	return inTrial(func(t *trial) *search {
 		preserve(t, &h.p.cursor)
-		best := h
-		for i := len(h.groups) - 1; i >= 0 && len(best.groups) > 1; i-- {
-			try := h.again()
-			try.warrant, try.given = h.warrant, without(best.groups, i)
-			if try.place(among(slaves), h.units) && try.units == h.units {
-				best = try
-			}
+		if !try.place(among(slaves), units) || try.units != units {
+			return nil
 		}
-		return best
+		return try
 	})
 }
 
@@ -328,8 +345,11 @@ func (h *search) takesQuotaOver() bool {
 	if h.claim == claimPriority || h.d.borrows || h.after == nil {
 		return false
 	}
-	// A slow preemption under the same claim would lose its room, and kill again.
-	if slices.ContainsFunc(h.p.plans, func(pl *plan) bool { return pl.kind == planPreempt && within(pl.who.Role, h.role) }) {
+	// A slow preemption would lose its room and kill again, unless another role's guarantee takes it.
+	killsAgain := func(pl *plan) bool {
+		return pl.kind == planPreempt && (h.claim == claimShare || within(pl.who.Role, h.role))
+	}
+	if slices.ContainsFunc(h.p.plans, killsAgain) {
 		if limit, headroom := quotaLack(h.p.roomsFor(h.d, nil, true), h.taken); len(limit)+len(headroom) > 0 {
 			return false
 		}

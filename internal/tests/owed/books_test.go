@@ -110,6 +110,17 @@ func (s *state) place(b *books, work int, slaves []int) (charged vec) {
 // scopes has a vec for the cluster, at root, and for each role.
 type scopes [maxRoles]vec
 
+// raiseTo takes the larger of each two amounts, and reports whether any has grown.
+func (s *scopes) raiseTo(o scopes) bool {
+	was := *s
+	for scope := range s {
+		for k := range kinds {
+			s[scope][k] = max(s[scope][k], o[scope][k])
+		}
+	}
+	return *s != was
+}
+
 // kept returns, for each role, what must stay free for the unlent guarantees below it.
 func (s *state) kept(b *books) (below scopes) {
 	for r := len(s.names) - 1; r > root; r-- {

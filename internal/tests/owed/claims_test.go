@@ -26,6 +26,8 @@ type claim struct {
 	covered, beyond kindSet
 	// borrowed are the kinds for which a borrower may be pushed below its other guarantees.
 	borrowed kindSet
+	// unharmed is what the roles consumed before the claim's first victim.
+	unharmed *[maxRoles]vec
 }
 
 func (s *state) describeClaim(c *claim) string {
@@ -95,7 +97,7 @@ func (s *state) dominant(v vec) (share float64) {
 
 // claimOf returns the claim of a role for n tasks of a work, if it has one on that ground.
 func (s *state) claimOf(b *books, fair *shares, g ground, role, work, n int) (c claim, ok bool) {
-	c = claim{ground: g, role: role, work: work}
+	c = claim{ground: g, role: role, work: work, unharmed: &b.consumed}
 	need, quota := s.w.work[work].size.times(n), &s.quotas[role]
 	switch g {
 	case byPriority:
@@ -193,7 +195,7 @@ func (s *state) mayKill(b *books, fair *shares, c *claim, v victim) bool {
 			return false
 		}
 		guarantee := s.quotas[r].guarantee
-		if !mayLose(guarantee, b.consumed[r], lost, mayStraddle) && !hasBorrowed(guarantee, b.consumed[r], lost, c.borrowed) {
+		if !mayLose(guarantee, c.unharmed[r], b.consumed[r], lost, mayStraddle) && !hasBorrowed(guarantee, b.consumed[r], lost, c.borrowed) {
 			return false
 		}
 	}
@@ -201,15 +203,15 @@ func (s *state) mayKill(b *books, fair *shares, c *claim, v victim) bool {
 }
 
 // mayLose reports whether a role is above its guarantee in some kind that it would lose, and would be
-// pushed below it in none.
-func mayLose(guarantee, consumed, lost vec, mayStraddle bool) bool {
+// pushed below it in none, or further below than a single victim has pushed it.
+func mayLose(guarantee, unharmed, consumed, lost vec, mayStraddle bool) bool {
 	named, above := false, false
 	for k := range kinds {
 		if guarantee[k] == 0 || lost[k] == 0 {
 			continue
 		}
 		excess := consumed[k] - guarantee[k]
-		pushedBelow := excess >= 0 && lost[k] > excess
+		pushedBelow := unharmed[k] >= guarantee[k] && lost[k] > excess
 		straddles := mayStraddle && excess > 0
 		if pushedBelow && !straddles {
 			return false
@@ -246,6 +248,17 @@ func (s *state) couldStrikeBack(b *books, fair *shares, first *claim, v victim, 
 		}
 		return s.mayKill(b, fair, &c, newcomer)
 	})
+}
+
+// yieldsInRole reports whether waiting work of its own role could preempt a work by priority.
+func (s *state) yieldsInRole(work int) bool {
+	for other, k := range s.w.work {
+		outranks := s.roleOf[other] == s.roleOf[work] && k.preempt && k.priority > s.w.work[work].priority
+		if outranks && s.waiting[other] > 0 && s.feasible(other) {
+			return true
+		}
+	}
+	return false
 }
 
 // newcomer returns the tasks that a work would have on some slaves, as a victim.

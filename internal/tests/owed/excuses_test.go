@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// An excuse is the sentence of docs/scheduling.md that allows owed work to wait.
+// An excuse is the sentence of docs/scheduling.md that makes an exception to a rule.
 type excuse string
 
 const (
@@ -25,10 +25,17 @@ const (
 	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if it could within its guarantee."
 	excuseBacklog    excuse = "Deep in a role's own backlog, only the first demand for each resource of its guarantee is owed."
 	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
+
+	excuseGlance        excuse = "A launcher takes them for a second when a demand becomes infeasible."
+	excuseOwnPriorities excuse = "The last resort also waits while work of the same role could preempt the new task by priority."
+	excuseFailover      excuse = "A new leader restarts holds, the protection of preempted tasks, the time towards being overdue or `guarantee-held`, and the 10 minutes for which a budget blocks a guarantee."
+	excuseImminent      excuse = "Work that starts within 15 seconds counts against the guarantee."
+	excuseDying         excuse = "A task that is being killed still counts for its set's constraints."
+	excuseShortfall     excuse = "An unlent guarantee never causes a kill by itself, so a preemption may leave it as short as before."
 )
 
 var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
-	excuseBacklog, excusePlain}
+	excuseBacklog, excusePlain, excuseGlance, excuseOwnPriorities, excuseFailover, excuseImminent, excuseDying, excuseShortfall}
 
 // A tally counts excuses, by the looks at which they applied to a work, and kills, by their ground.
 type tally map[any]int

@@ -86,10 +86,14 @@ type witness struct {
 func (r *run) witness(_ time.Time, core *mastercore.Core) sim.Witness {
 	clear(r.truces[:])
 	clear(r.credits)
+	r.tally[excuseFailover] += len(r.heldSince)
 	clear(r.heldSince)
-	for i := range r.waits { // it restarts holds, and the time for which a budget blocks a guarantee
-		r.waits[i].held = 0
-		r.waits[i].budgeted = 0
+	for i := range r.waits {
+		if w := &r.waits[i]; w.held+w.budgeted > 0 {
+			r.tally[excuseFailover]++
+			w.held = 0
+			w.budgeted = 0
+		}
 	}
 	for _, h := range r.seen {
 		h.lost = 0
@@ -160,9 +164,8 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 	}
 	r.checkKill(view, p)
 
-	for i := range r.waits { // its plan ends holds and takes their room, too briefly for a look to see
-		r.waits[i].held = 0
-	}
+	r.notePreemptedShortfalls()
+
 	by := r.roleOf[p.work]
 	r.lastServed[r.topOf(by)] = r.now
 	for _, v := range victims {
@@ -182,7 +185,9 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 			r.tally[kill(p.ground)]++
 		}
 	}
-	r.checkEnd(p)
+	if len(victims) > 0 { // a new leader may choose tasks that are being killed already
+		r.checkEnd(p)
+	}
 }
 
 // read takes the quotas and the tasks from a leader's view.

@@ -117,7 +117,7 @@ func (r *run) look() {
 	}
 	r.read(view)
 	queue := view.Queue()
-	r.checkKept()
+	r.checkKept(queue)
 	r.checkOwed(queue)
 	r.checkExplanations(queue)
 	r.checkListed(view, queue)

@@ -67,7 +67,8 @@ func (r *run) checkExplanations(queue []mastercore.QueuedDemand) {
 func (r *run) refute(work int, q *mastercore.QueuedDemand, queue []mastercore.QueuedDemand) string {
 	leavesItsSlave := func(t task) bool { return t.work == work && t.killed && r.w.work[work].unique }
 	switch feasible := r.feasible(work); {
-	case q.State == offer.DemandInfeasible && slices.ContainsFunc(r.tasks, leavesItsSlave): // which counts until it has ended
+	case q.State == offer.DemandInfeasible && slices.ContainsFunc(r.tasks, leavesItsSlave):
+		r.tally[excuseDying]++
 		return ""
 	case q.State == offer.DemandInfeasible && feasible && !r.reservesForItself(work):
 		return "it would fit the empty cluster and its limits"
@@ -88,14 +89,15 @@ func (r *run) refute(work int, q *mastercore.QueuedDemand, queue []mastercore.Qu
 		}
 	}
 
-	// Roles that may be taking plain offers lend their guarantees or not.
-	r.unlent = r.plainTakers()
 	why := r.refuteObstacle(work, q, queue)
-	clear(r.unlent[:])
-	if why == "" {
-		return ""
+	defer clear(r.unlent[:])
+	for _, r.unlent = range []roleSet{r.plainTakers(), r.otherPlainTakers(work)} { // they may be taking plain offers
+		if why != "" && r.refuteObstacle(work, q, queue) == "" {
+			r.tally[excusePlain]++
+			return ""
+		}
 	}
-	return r.refuteObstacle(work, q, queue)
+	return why
 }
 
 // reservesForItself reports whether a work's role has a reservation. The master may or may not count

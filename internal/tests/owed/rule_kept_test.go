@@ -1,16 +1,35 @@
 package owed
 
+import (
+	"slices"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/offer"
+)
+
 // keptRule is the memory of checkKept. known is false after a quota has changed.
 type keptRule struct {
 	known bool
 	// short and consumed are as they were after the change: older tasks may be in a new quota's way.
 	short    scopes
 	consumed [maxRoles]vec
+	// preemptedShort is the most that was short before the preemptions that are still in progress.
+	preemptedShort scopes
+}
+
+// notePreemptedShortfalls must see each preemption before its victims end.
+func (r *run) notePreemptedShortfalls() {
+	b := r.booksOf(anyTask)
+	r.preemptedShort.raiseTo(r.shortfalls(&b))
 }
 
 // checkKept fails if a role has grown beyond its limit, or less is free for unlent guarantees than
 // when the quotas were set.
-func (r *run) checkKept() {
+func (r *run) checkKept(queue []mastercore.QueuedDemand) {
+	if !slices.ContainsFunc(queue, func(q mastercore.QueuedDemand) bool { return q.State == offer.DemandPreempting }) {
+		r.preemptedShort = scopes{}
+	}
+
 	b := r.booksOf(anyTask)
 	if !r.known {
 		if r.lastQuota == 0 {
@@ -20,6 +39,9 @@ func (r *run) checkKept() {
 		}
 		r.known = true
 		r.short = r.shortfalls(&b)
+		if r.lastQuota > 0 && r.short.raiseTo(r.preemptedShort) { // some victims have ended, and their room is spoken for
+			r.tally[excuseShortfall]++
+		}
 		r.consumed = b.consumed
 		b = r.booksOf(anyTask)
 	}

@@ -79,11 +79,7 @@ func (r *run) newReview(view *mastercore.View, p *preemption) *review {
 
 	all := r.booksOf(anyTask)
 	for _, b := range []*books{&all, &x.least, &x.room} {
-		for scope, short := range r.shortfalls(b) {
-			for k := range short {
-				x.before[scope][k] = max(x.before[scope][k], short[k])
-			}
-		}
+		x.before.raiseTo(r.shortfalls(b))
 	}
 
 	var surely, maybe roleSet // compete for shares
@@ -273,6 +269,8 @@ func (x *review) makesRoom(n int, victims []victim, frees kindSet) bool {
 
 // reachesAll reports whether a claim may kill the victims in some order.
 func (x *review) reachesAll(b books, c *claim, victims []victim) bool {
+	c = new(*c)
+	c.unharmed = &b.consumed
 	deadEnds := map[uint64]bool{}
 	var rest func(b books, taken uint64) bool
 	rest = func(b books, taken uint64) bool {

@@ -21,6 +21,10 @@ func (r *run) checkListed(view *mastercore.View, queue []mastercore.QueuedDemand
 			within[work] = r.waiting[work] > 0 && r.withinLentGuarantee(b, work)
 			r.unlent = r.plainTakers()
 			within[work] = within[work] && r.withinLentGuarantee(b, work)
+			if within[work] && r.addGlancingRoles(queue) && !r.withinLentGuarantee(b, work) {
+				r.tally[excuseGlance]++
+				within[work] = false
+			}
 			clear(r.unlent[:])
 		}
 		if !within[work] || q.State == offer.DemandInfeasible {
@@ -32,7 +36,11 @@ func (r *run) checkListed(view *mastercore.View, queue []mastercore.QueuedDemand
 			began = r.now
 		}
 		since[q.ID] = began
-		if r.now-began > startWithin+lookEvery && !r.followsImminentStart(q, queue) {
+		switch {
+		case r.now-began <= startWithin+lookEvery:
+		case r.followsImminentStart(q, queue):
+			r.tally[excuseImminent]++
+		default:
 			overdue = append(overdue, q)
 		}
 	}
@@ -49,6 +57,22 @@ func (r *run) checkListed(view *mastercore.View, queue []mastercore.QueuedDemand
 			r.fail("listed", "%s has waited within a guarantee for over a minute, and role %s is not guarantee-held", q.ID, q.Role)
 		}
 	}
+}
+
+// addGlancingRoles marks the roles as unlent in which a demand has become infeasible since the last look,
+// and reports whether there are any.
+func (r *run) addGlancingRoles(queue []mastercore.QueuedDemand) (found bool) {
+	for i := range queue {
+		q := &queue[i]
+		if q.State != offer.DemandInfeasible || r.cluster.Now().Sub(q.InfeasibleSince) > lookEvery {
+			continue
+		}
+		found = true
+		for role := range r.lineage(r.number(q.Role)) {
+			r.unlent[role] = true
+		}
+	}
+	return found
 }
 
 // followsImminentStart reports whether another demand under the same top-level role only waits for

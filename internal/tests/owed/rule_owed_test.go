@@ -82,13 +82,15 @@ func (r *run) owed(work int) (bool, excuse) {
 		return false, ""
 	case !possible(terms{strikeBack: true}):
 		return false, excuseStrikeBack
+	case !possible(terms{strikeBack: true, ownPriorities: true}):
+		return false, excuseOwnPriorities
 	case r.deepInBacklog(work):
 		return false, excuseBacklog
 	}
 
 	r.unlent = r.otherPlainTakers(work)
 	defer clear(r.unlent[:])
-	if r.unlent != (roleSet{}) && !possible(terms{strikeBack: true}) {
+	if r.unlent != (roleSet{}) && !possible(terms{strikeBack: true, ownPriorities: true}) {
 		return false, excusePlain
 	}
 	return true, ""
@@ -116,8 +118,9 @@ func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (st
 	if b := r.booksOf(anyTask); r.canStart(b, work) {
 		return "it can start without victims", r.yields(b, work, w, queue)
 	}
+	w.held = 0 // the room is gone, so no hold keeps it
 
-	t := terms{strikeBack: true, truce: true}
+	t := terms{strikeBack: true, ownPriorities: true, truce: true}
 	if r.findVictims(work, t) == "" {
 		return "", excuseTruce
 	}

@@ -20,9 +20,11 @@ const (
 // terms say what a search for victims respects, beyond roles and amounts.
 type terms struct {
 	strikeBack bool // some claims do not apply if the victim's role could answer
-	truce      bool
-	protection bool
-	budgets    bool
+	// ownPriorities takes the last resort from work that its own role would preempt.
+	ownPriorities bool
+	truce         bool
+	protection    bool
+	budgets       bool
 	// guaranteeBudgets makes claims to a guarantee respect budgets too.
 	guaranteeBudgets bool
 	// planned are slaves that a claim by priority must leave to plans.
@@ -50,7 +52,8 @@ func (s *state) findVictims(work int, t terms) string {
 	n := s.w.work[work].units()
 	for _, c := range s.claimsOf(&b, &fair, work) {
 		variants := []claim{c}
-		if c.borrowed = s.scarceKinds(b, &c, n); c.borrowed.any() {
+		c.borrowed = s.scarceKinds(b, &c, n)
+		if c.borrowed.any() && !(t.ownPriorities && s.yieldsInRole(work)) {
 			variants = append(variants, c)
 		}
 		for _, c := range variants {
