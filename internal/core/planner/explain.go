@@ -115,11 +115,18 @@ func (p *Planner) whyWaiting(d *demand) cause {
 // nextCharge returns what quotas must have room for. While no slave has room for the demand, it may yet
 // start on its role's idle reservations, which count already.
 func (p *Planner) nextCharge(d *demand) resource.Quantities {
-	if p.reserving == 0 || len(p.customLack(d)) == 0 && p.enoughRoom(d, nil) {
+	if p.reserving == 0 {
 		return d.next()
 	}
 	u := p.roleUsage(d.client.Role)
-	return d.next().Sub(u.Consumed.Sub(u.Held))
+	idle := u.Consumed.Sub(u.Held)
+	if len(idle) == 0 { // which spares most demands a walk over the slaves
+		return d.next()
+	}
+	if len(p.customLack(d)) == 0 && p.enoughRoom(d, nil) {
+		return d.next()
+	}
+	return d.next().Sub(idle)
 }
 
 func (p *Planner) whyNoHeadroom(d *demand) cause {

@@ -148,7 +148,7 @@ func (h *search) findTogether() *search {
 			victims = append(victims, victim{c.tasks, v.only})
 		}
 	}
-	if len(victims) == 0 {
+	if len(victims) == 0 || h.fitsWithoutVictims(slaves) {
 		return nil
 	}
 
@@ -164,6 +164,18 @@ func (h *search) findTogether() *search {
 		}
 	}
 	return found
+}
+
+// fitsWithoutVictims reports whether the gang has room on these slaves, if only in offers or after
+// tasks that are ending. trim cannot tell, because it keeps one victim.
+func (h *search) fitsWithoutVictims(slaves []uint32) bool {
+	try := h.again()
+	try.warrant, try.given = h.warrant, []victim{}
+	return inTrial(func(t *trial) bool {
+		preserve(t, &h.p.cursor)
+		try.place(among(slaves), h.d.waiting)
+		return try.fit.found()
+	})
 }
 
 // allCandidates returns the tasks that could each be a victim, and the slaves that it has looked at. It

@@ -179,7 +179,8 @@ func (h *search) findLasting() *search {
 	}
 
 	gangHasClaim := h.d.gang && h.fit != nil
-	if found == nil && gangHasClaim && (h.units > 0 || h.claim == claimScarce) {
+	needsVictims := gangHasClaim && (len(h.victims) > 0 || !h.fit.found())
+	if found == nil && needsVictims && (h.units > 0 || h.claim == claimScarce) {
 		return h.findTogether()
 	}
 	return found
@@ -223,7 +224,8 @@ const maxTrimmed = 16
 
 // trim spares the victims of earlier units that those of later units have made needless.
 func (h *search) trim() *search {
-	if h.units < 2 || len(h.groups) > maxTrimmed {
+	alreadyPruned := h.units < 2 && h.given == nil
+	if alreadyPruned || len(h.groups) > maxTrimmed {
 		return h
 	}
 
