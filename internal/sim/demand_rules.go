@@ -21,10 +21,12 @@ type demandWatch struct {
 	demands []*knownDemand
 	offers  map[offer.OfferID]sentOffer // outstanding; looked up
 	ignored map[offer.FrameworkID]int   // rescinds of grants since the framework last accepted one; looked up
-	wasted  map[offer.FrameworkID]int   // the same with its declines; looked up
-	kept    map[offer.SlaveID]int64     // until when a slave may be reserved for a framework that has left; looked up
-	contact slaveContact
-	rooms   []serviceRoom
+
+	justGranted []*knownDemand            // in this step
+	wasted      map[offer.FrameworkID]int // the same with its declines; looked up
+	kept        map[offer.SlaveID]int64   // until when a slave may be reserved for a framework that has left; looked up
+	contact     slaveContact
+	rooms       []serviceRoom
 	preemptWatch
 }
 
@@ -339,6 +341,7 @@ func (x *demandWatch) offered(l *link, offers []offer.Offer) {
 			d.promise.granted = true
 		}
 		d.granted += n
+		x.justGranted = append(x.justGranted, d)
 		d.fitsSince = 0
 		// A status may overtake the grant that it already counts. Its slaves are then for further units.
 		if left := d.unit.Count - d.granted; left == 0 || left != d.waiting {

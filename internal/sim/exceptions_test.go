@@ -307,6 +307,37 @@ func TestD4_ALimitExcusesOnlyTheEvictionOfABorrower(t *testing.T) {
 	}
 }
 
+func TestD4_AGrantExcusesOnlyAKillByItsPriority(t *testing.T) {
+	for name, tc := range map[string]struct {
+		granted, preempts, outranks bool
+		rule                        string
+	}{
+		"Justified":     {true, true, true, ""},
+		"NotGranted":    {false, true, true, "D4"},
+		"MayNotPreempt": {true, false, true, "D4"},
+		"EqualPriority": {true, true, false, "D4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, _, tasks := newPreemptionLab(t)
+			killed := &tasks[0]
+			delete(l.x.killed, taskKey{killed.Framework, killed.ID})
+			d := l.declare(l.waiter, "d", 1)
+			d.Role, d.Preempt, d.Priority = killed.Role, tc.preempts, l.x.placement(killed).priority
+			if tc.outranks {
+				d.Priority++
+			}
+			if tc.granted {
+				l.x.justGranted = []*knownDemand{d}
+			}
+
+			l.x.kills(l.slaves[0].conn, &message.Kill{Framework: killed.Framework, Task: killed.ID,
+				Reason: offer.ReasonContainerPreempted, Message: "preempted"})
+			l.x.stepped()
+			l.requireBroken(t, tc.rule)
+		})
+	}
+}
+
 func TestD4_BudgetGivesWayOnlyToAGuaranteeThatHasWaited(t *testing.T) {
 	for name, tc := range map[string]struct {
 		guarantee bool

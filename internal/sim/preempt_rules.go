@@ -58,6 +58,8 @@ func (x *demandWatch) stepped() {
 		return
 	}
 	x.returned = nil
+	granted := x.justGranted
+	x.justGranted = nil
 	if len(x.victims) == 0 || x.r.ended {
 		return
 	}
@@ -70,6 +72,7 @@ func (x *demandWatch) stepped() {
 			}
 		}
 	}
+	x.nameGranted(v, granted)
 	for len(x.victims) > 0 {
 		id := x.victims[0].demand
 		var tasks []mastercore.Task
@@ -84,6 +87,22 @@ func (x *demandWatch) stepped() {
 			w.violate("D4", "%s preempts %s for %q, which is not a waiting demand", x.r.m.id, x.victims[0].task, id)
 		}
 		x.victims = slices.DeleteFunc(x.victims, func(o victim) bool { return o.demand == id })
+	}
+}
+
+// nameGranted finds the demands that have left the queue in the step of their kill. Such a demand starts
+// on quota room that another preemption had counted on, and its victim makes up for that.
+func (x *demandWatch) nameGranted(v *fleet, granted []*knownDemand) {
+	for t := range v.Tasks() {
+		i := slices.Index(x.victims, victim{taskKey: taskKey{t.Framework, t.ID}})
+		if i < 0 {
+			continue
+		}
+		for _, d := range granted {
+			if d.Preempt && d.Role == t.Role && d.Priority > x.placement(&t).priority {
+				x.victims[i].demand = d.ID
+			}
+		}
 	}
 }
 
