@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,6 +40,21 @@ type realWorkers struct {
 	mu        sync.Mutex                  // guards the whole deployment while functions run
 	envelopes map[string]envelope.Attempt // by call: of its latest attempt
 	reported  int                         // local steps
+}
+
+// workerTurns shows the race detector that the changes of a story precede what a timer of a worker
+// starts later: letWorkersRun writes it, and lock reads it.
+var workerTurns atomic.Int64
+
+func letWorkersRun(d time.Duration) {
+	workerTurns.Add(1)
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func (w *realWorkers) lock() {
+	workerTurns.Load()
+	w.mu.Lock()
 }
 
 // withLocalSteps changes the stories of even seeds. Both builds choose for themselves.
@@ -72,7 +88,7 @@ func TestDeploys_RunsLocalSteps(t *testing.T) {
 // inBubble runs a story, and lets the goroutines of its lost workers end.
 func inBubble(t *testing.T, play func(*testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
-		defer time.Sleep(time.Minute)
+		defer letWorkersRun(time.Minute)
 		play(t)
 	})
 }
@@ -90,7 +106,7 @@ func (d *deployment) useRealWorkers() {
 		o.Local = s.Local
 	}
 	d.env.Crash = func() {
-		w.mu.Lock()
+		w.lock()
 		defer w.mu.Unlock()
 		d.crashed = true
 		runtime.Goexit()
@@ -111,12 +127,12 @@ func (d *deployment) guard(env workflows.Environment) workflows.Environment {
 		return env
 	}
 	env.Apply = func(id string) error {
-		w.mu.Lock()
+		w.lock()
 		defer w.mu.Unlock()
 		return apply(id)
 	}
 	env.Reach = func(call string, i int) {
-		w.mu.Lock()
+		w.lock()
 		defer w.mu.Unlock()
 		d.attempt = w.envelopes[call]
 		reach(call, i)
@@ -181,7 +197,7 @@ func (p *workerProcess) Describe() (offer.Slave, offer.Framework, offer.Executor
 }
 
 func (p *workerProcess) Update(st offer.Status) {
-	p.d.real.mu.Lock()
+	p.d.real.lock()
 	defer p.d.real.mu.Unlock()
 	p.statuses = append(p.statuses, st)
 }
@@ -207,9 +223,8 @@ func (p *workerProcess) flush() error {
 func (p *workerProcess) run(slave *executor.Session, event func() error) error {
 	d, w := p.d, p.d.real
 	p.slave = slave
-	time.Sleep(d.Now().Sub(w.clock))
+	letWorkersRun(d.Now().Sub(w.clock))
 	w.clock = d.Now()
-	synctest.Wait()
 	err := event()
 	synctest.Wait()
 	if d.crashed {

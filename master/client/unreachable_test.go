@@ -66,10 +66,10 @@ func TestLog_UnreachableTask(t *testing.T) {
 		"the caller knows its end": {want: forEver, story: func(d *deadSlave) { d.set(unreachable, "unreachable") }, ended: true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			defer func() { dial.Substitute = nil }() // once the goroutines of the bubble have ended
 			synctest.Test(t, func(t *testing.T) {
 				network := memtransport.New()
 				dial.Substitute = network.From("client").Dial
-				defer func() { dial.Substitute = nil }()
 				network.Cut("client", "127.0.0.2")
 				listener, err := network.Listen(t.Context(), "127.0.0.1:1")
 				require.NoError(t, err)

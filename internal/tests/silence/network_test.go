@@ -96,6 +96,7 @@ func newVirtualWorld(t *testing.T) *world {
 	t.Cleanup(func() {
 		w.firewall.close()
 		time.Sleep(5 * time.Minute) // for goroutines that wait for a timeout
+		synctest.Wait()             // which shows the race detector that their dials are over
 		dial.Substitute = nil
 	})
 	return w

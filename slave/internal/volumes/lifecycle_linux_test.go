@@ -226,8 +226,8 @@ func TestLeftBehind_IsNamedUntilItIsRemoved(t *testing.T) {
 	_, unused := volumeOf("db", "unused", 1)
 	dir := x.create(former, "data")
 	x.create(unused)
-	var last offer.Problem
-	x.env.Report = func(events ...slavecore.Event) { last = events[0].(slavecore.SetProblem).Problem }
+	reports := make(chan offer.Problem, 10)
+	x.env.Report = func(events ...slavecore.Event) { reports <- events[0].(slavecore.SetProblem).Problem }
 	x.restart()
 	require.Contains(t, x.ask("ops", x.ServeList, "GET", "trash", nil).Body.String(), dir)
 	require.NotContains(t, x.ask("ann", x.ServeList, "GET", "trash", nil).Body.String(), "former")
@@ -235,12 +235,14 @@ func TestLeftBehind_IsNamedUntilItIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		go x.WatchLeftBehind(t.Context())
 		synctest.Wait()
-		require.Equal(t, "has data of volumes that it no longer offers: "+dir, last.Message)
+		require.Len(t, reports, 1)
+		require.Equal(t, "has data of volumes that it no longer offers: "+dir, (<-reports).Message)
 
 		require.NoError(t, os.RemoveAll(dir))
 		time.Sleep(leftBehindEvery)
 		synctest.Wait()
-		require.Equal(t, offer.Problem{Code: leftBehindCode}, last)
+		require.Len(t, reports, 1)
+		require.Equal(t, offer.Problem{Code: leftBehindCode}, <-reports)
 	})
 }
 
