@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -10,6 +11,10 @@ import (
 // TestContainersInVM runs the tests that depend on the kernel on an older one, with cgroup v2.
 func TestContainersInVM(t *testing.T) {
 	t.Parallel()
+	if os.Getenv(apartVariable) != "" {
+		t.Skip("a guest does not inherit the variable, so this has run already")
+	}
+
 	tests := []string{
 		"TestVolumesOfEachKindAreSeenWhereTheTaskWantsThem",
 		"TestAContainerWithARootFolderOfItsOwnSeesNothingElse",
@@ -24,7 +29,11 @@ func TestContainersInVM(t *testing.T) {
 		"TestATaskThatEndsWhileTheSlaveIsAwayIsToldOnItsReturn",
 		"TestATerminalHasASizeThatCanBeChanged",
 		"TestGraceHoldsBehindAShell",
+		"TestJobSetup_FIFOs",
+		"TestJobSetup_LeavesItsOwnFilesToTheStarter",
+		"TestMountTemplate_EndsWithAnyChangeOfTheHost",
+		"TestMountTemplate_KeepsPropagation",
 	}
 	vm.Run(t, "^("+strings.Join(tests, "|")+")$",
-		"chown", "chroot", "grep", "id", "ls", "mknod", "readlink", "sed", "setpriv", "stat", "stty", "wc")
+		"chown", "chroot", "grep", "id", "ls", "mknod", "readlink", "sed", "setpriv", "stat", "stty", "true", "wc")
 }
