@@ -1,10 +1,9 @@
-package client_test
+package node_test
 
 import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -19,13 +18,7 @@ import (
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
-	"github.com/meros-project/meros/slave"
 )
-
-func TestMain(m *testing.M) {
-	slave.Supervise(nil)
-	os.Exit(m.Run())
-}
 
 func connect(t *testing.T, cluster *clustertest.Cluster) *client.Client {
 	c, err := client.New(client.Config{Masters: cluster.Masters(), LeaderWait: testenv.Timeout, Timeout: testenv.Timeout})
