@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"go/ast"
 	"go/parser"
+	"go/printer"
 	"go/token"
-	"go/types"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -220,12 +220,18 @@ func TestAccessRowsCoverEveryPath(t *testing.T) {
 
 var pathVariable = regexp.MustCompile(`^(path|part|rest|.*URL\.Path)\b`)
 
+func sourceOf(e ast.Expr) string {
+	var text strings.Builder
+	_ = printer.Fprint(&text, token.NewFileSet(), e) // a Builder does not fail
+	return text.String()
+}
+
 // pathStrings returns the string literals that begin with /v2/, or that a switch, a comparison or
 // a call such as strings.CutSuffix applies to a path.
 func pathStrings(decl ast.Decl) (found []string) {
 	add := func(subject ast.Expr, values ...ast.Expr) {
 		for _, v := range values {
-			if text, ok := v.(*ast.BasicLit); ok && text.Kind == token.STRING && pathVariable.MatchString(types.ExprString(subject)) {
+			if text, ok := v.(*ast.BasicLit); ok && text.Kind == token.STRING && pathVariable.MatchString(sourceOf(subject)) {
 				found = append(found, text.Value)
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"io/fs"
 	"path"
 	"path/filepath"
@@ -172,7 +171,7 @@ func checkHTTPClients(f file) []string {
 	var bad []string
 	ast.Inspect(f.syntax, func(n ast.Node) bool {
 		if literal, ok := n.(*ast.CompositeLit); ok && literal.Type != nil {
-			if name := types.ExprString(literal.Type); name == "http.Client" || name == "http.Transport" {
+			if name := nameOf(literal.Type); name == "http.Client" || name == "http.Transport" {
 				bad = append(bad, fmt.Sprintf("%s builds an %s: use %s", f.name, name, httpClients))
 			}
 		}
@@ -190,7 +189,7 @@ func checkTestVariables(f file) []string {
 	ast.Inspect(f.syntax, func(n ast.Node) bool {
 		if assignment, ok := n.(*ast.AssignStmt); ok {
 			for _, target := range assignment.Lhs {
-				name := types.ExprString(target)
+				name := nameOf(target)
 				if testVariables[name] || testVariables[f.syntax.Name.Name+"."+name] {
 					bad = append(bad, fmt.Sprintf("%s sets %s: only a test may", f.name, name))
 				}
@@ -199,6 +198,17 @@ func checkTestVariables(f file) []string {
 		return true
 	})
 	return bad
+}
+
+// nameOf returns a name such as x or x.y. Package go/types could do this, but takes seconds to compile.
+func nameOf(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return e.Name
+	case *ast.SelectorExpr:
+		return nameOf(e.X) + "." + e.Sel.Name
+	}
+	return ""
 }
 
 func ownPackage(target string) (string, bool) {
