@@ -1,4 +1,4 @@
-package meros
+package meros_test
 
 import (
 	"crypto/tls"
@@ -6,24 +6,26 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros"
 )
 
 func TestNewClient_BeforeRun(t *testing.T) {
-	newClient := func(cfg Config) error {
-		n, err := New(cfg)
+	newClient := func(cfg meros.Config) error {
+		n, err := meros.New(cfg)
 		require.NoError(t, err)
 
-		masters, err := NewClient(n)
+		masters, err := meros.NewClient(n)
 		if err == nil {
 			masters.Close()
 		}
 		return err
 	}
 	const address = "127.0.0.1:5050"
-	replica := Config{Dir: t.TempDir(), Masters: []string{address}, Advertise: address, Secret: strings.Repeat("0123456789abcdef", 4)}
+	replica := meros.Config{Dir: t.TempDir(), Masters: []string{address}, Advertise: address, Secret: strings.Repeat("0123456789abcdef", 4)}
 
 	require.ErrorContains(t, newClient(replica), "Node.Ready")
-	require.NoError(t, newClient(Config{Dir: t.TempDir()}), "it needs no credentials")
+	require.NoError(t, newClient(meros.Config{Dir: t.TempDir()}), "it needs no credentials")
 
 	replica.Framework.TLS = &tls.Config{MinVersion: tls.VersionTLS13}
 	require.NoError(t, newClient(replica), "its frameworks have their own credentials")

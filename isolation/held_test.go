@@ -1,14 +1,16 @@
-package isolation
+package isolation_test
 
 import (
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/isolation"
 )
 
 func TestHeldContainersAreFoundUntilTheyAreDropped(t *testing.T) {
-	var h Held[int]
+	var h isolation.Held[int]
 	require.False(t, h.With("a", func(*int) { require.Fail(t, "there is none") }))
 	h.Drop("a")
 	n, m := 1, 7

@@ -1,4 +1,4 @@
-package isolation
+package isolation_test
 
 import (
 	"encoding/json"
@@ -6,17 +6,19 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/isolation"
 )
 
 // Earlier releases stored a container's plan in its run file, and a program's own Runner may store it.
 func TestStoredPlanOfASlaveWithoutRoot(t *testing.T) {
-	want := Plan{IDMap: &IDMap{RootUID: 1000, RootGID: 1001, Single: true}, Namespaces: &Namespaces{
+	want := isolation.Plan{IDMap: &isolation.IDMap{RootUID: 1000, RootGID: 1001, Single: true}, Namespaces: &isolation.Namespaces{
 		Hidden: []string{"/home/alice"}, Shown: []string{"/home/alice/project"}, ShownReadOnly: []string{"/home/alice/bin/node"},
-		Overlay: &Overlay{Layers: []string{"/w/layers/a", "/w/layers/b"}, Upper: "/w/upper", Work: "/w/work"}}}
-	require.NoError(t, want.SetContainerUser(&User{UID: 70, GID: 71, Groups: []int{5}, Name: "app", Home: "/app"}))
+		Overlay: &isolation.Overlay{Layers: []string{"/w/layers/a", "/w/layers/b"}, Upper: "/w/upper", Work: "/w/work"}}}
+	require.NoError(t, want.SetContainerUser(&isolation.User{UID: 70, GID: 71, Groups: []int{5}, Name: "app", Home: "/app"}))
 	text, err := os.ReadFile("testdata/plan_rootless.json")
 	require.NoError(t, err)
-	var got Plan
+	var got isolation.Plan
 	require.NoError(t, json.Unmarshal(text, &got))
 	require.Equal(t, want, got)
 }
@@ -25,7 +27,7 @@ func TestStoredPlanOfASlaveWithoutRoot(t *testing.T) {
 func TestStoredSpecOfABorrower(t *testing.T) {
 	text, err := os.ReadFile("testdata/spec_borrowed.json")
 	require.NoError(t, err)
-	var got Spec
+	var got isolation.Spec
 	require.NoError(t, json.Unmarshal(text, &got))
 	require.True(t, got.Borrowed)
 	require.Equal(t, got.Resources, got.Resources.Revocable())
@@ -34,15 +36,15 @@ func TestStoredSpecOfABorrower(t *testing.T) {
 func TestStoredPlanWithACgroupNamespace(t *testing.T) {
 	text, err := os.ReadFile("testdata/plan_cgroups.json")
 	require.NoError(t, err)
-	var got Plan
+	var got isolation.Plan
 	require.NoError(t, json.Unmarshal(text, &got))
-	require.Equal(t, Plan{Namespaces: &Namespaces{Cgroups: true}, Cgroups: &Cgroups{Folder: "/sys/fs/cgroup/meros/s.c"}}, got)
+	require.Equal(t, isolation.Plan{Namespaces: &isolation.Namespaces{Cgroups: true}, Cgroups: &isolation.Cgroups{Folder: "/sys/fs/cgroup/meros/s.c"}}, got)
 }
 
 func TestPlan_ReadsAStoredSandboxPath(t *testing.T) {
 	stored, err := os.ReadFile("testdata/plan_sandbox_at.json")
 	require.NoError(t, err)
-	var got Plan
+	var got isolation.Plan
 	require.NoError(t, json.Unmarshal(stored, &got))
-	require.Equal(t, Plan{Namespaces: &Namespaces{Sandbox: "/w/slaves/s/t", SandboxAt: "/w/links/0123456789ab", Among: "/w/slaves"}}, got)
+	require.Equal(t, isolation.Plan{Namespaces: &isolation.Namespaces{Sandbox: "/w/slaves/s/t", SandboxAt: "/w/links/0123456789ab", Among: "/w/slaves"}}, got)
 }

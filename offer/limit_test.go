@@ -1,18 +1,20 @@
-package offer
+package offer_test
 
 import (
 	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 func TestLimitsSurviveJSON(t *testing.T) {
-	limits := []Limit{{Name: "cpus", Amount: 1500}, {Name: "mem", Amount: NoLimit}, {Name: "x"}}
+	limits := []offer.Limit{{Name: "cpus", Amount: 1500}, {Name: "mem", Amount: offer.NoLimit}, {Name: "x"}}
 	b, err := json.Marshal(limits)
 	require.NoError(t, err)
 	require.JSONEq(t, `[{"Name":"cpus","Amount":1.5},{"Name":"mem","Amount":"Infinity"},{"Name":"x","Amount":0}]`, string(b))
-	var again []Limit
+	var again []offer.Limit
 	require.NoError(t, json.Unmarshal(b, &again))
 	require.Equal(t, limits, again)
 	for _, bad := range []string{`{"Name":"mem"}`, `{"Name":"mem","Amount":-1}`, `{"Name":"mem","Amount":"infinite"}`, `7`} {

@@ -1,4 +1,4 @@
-package offer
+package offer_test
 
 import (
 	"strings"
@@ -6,25 +6,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 func TestEstimatesGrowWithWhatIsLong(t *testing.T) {
-	small := Task{ID: "t"}
+	small := offer.Task{ID: "t"}
 	long := strings.Repeat("x", 10_000)
-	for name, task := range map[string]Task{
+	for name, task := range map[string]offer.Task{
 		"data":      {ID: "t", Data: []byte(long)},
-		"command":   {ID: "t", Command: &Command{Arguments: []string{long}}},
-		"variable":  {ID: "t", Command: &Command{Environment: []Variable{{Name: "N", Value: long}}}},
+		"command":   {ID: "t", Command: &offer.Command{Arguments: []string{long}}},
+		"variable":  {ID: "t", Command: &offer.Command{Environment: []offer.Variable{{Name: "N", Value: long}}}},
 		"label":     {ID: "t", Labels: []resource.Label{{Key: "k", Value: long}}},
-		"executor":  {ID: "t", Executor: &Executor{Data: []byte(long)}},
+		"executor":  {ID: "t", Executor: &offer.Executor{Data: []byte(long)}},
 		"set":       {ID: "t", Resources: resource.Resources{{Name: "s", Type: resource.SetType, Set: resource.Set{long}}}},
 		"principal": {ID: "t", Resources: resource.Resources{{Name: "cpus", Reservations: []resource.Reservation{{Principal: long}}}}},
 	} {
-		require.GreaterOrEqual(t, SizeOfTask(&task), SizeOfTask(&small)+len(long), name)
+		require.GreaterOrEqual(t, offer.SizeOfTask(&task), offer.SizeOfTask(&small)+len(long), name)
 	}
-	full := Task{Data: make([]byte, MaxTaskBytes-SizeOfTask(&Task{}))}
-	require.NoError(t, ValidateSize(&full))
+	full := offer.Task{Data: make([]byte, offer.MaxTaskBytes-offer.SizeOfTask(&offer.Task{}))}
+	require.NoError(t, offer.ValidateSize(&full))
 	full.Name = "x"
-	require.EqualError(t, ValidateSize(&full), "the task has 1048577 bytes (allowed: at most 1048576)")
+	require.EqualError(t, offer.ValidateSize(&full), "the task has 1048577 bytes (allowed: at most 1048576)")
 }

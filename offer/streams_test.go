@@ -1,21 +1,23 @@
-package offer
+package offer_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 func TestStreamsHaveBounds(t *testing.T) {
-	for _, good := range []*Streams{nil, {}, {Stdin: true, Terminal: &TerminalSize{}}, {OutputBytes: 4096, OutputFiles: 100}, {OutputBytes: 1 << 40, OutputFiles: -1}} {
-		require.NoError(t, ValidateStreams(good))
+	for _, good := range []*offer.Streams{nil, {}, {Stdin: true, Terminal: &offer.TerminalSize{}}, {OutputBytes: 4096, OutputFiles: 100}, {OutputBytes: 1 << 40, OutputFiles: -1}} {
+		require.NoError(t, offer.ValidateStreams(good))
 	}
-	for text, bad := range map[string]Streams{
+	for text, bad := range map[string]offer.Streams{
 		"streams.outputBytes 4095: must be zero or from 4096 to 1099511627776":          {OutputBytes: 4095},
 		"streams.outputBytes -1: must be zero or from 4096 to 1099511627776":            {OutputBytes: -1},
 		"streams.outputBytes 1099511627777: must be zero or from 4096 to 1099511627776": {OutputBytes: 1<<40 + 1},
 		"streams.outputFiles 101: must be at most 100":                                  {OutputFiles: 101},
 	} {
-		require.EqualError(t, ValidateStreams(&bad), text)
+		require.EqualError(t, offer.ValidateStreams(&bad), text)
 	}
 }

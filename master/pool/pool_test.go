@@ -1,4 +1,4 @@
-package pool
+package pool_test
 
 import (
 	"encoding/json"
@@ -8,11 +8,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/master/pool"
 )
 
 const sample = `{"name":"p","provider":"x","types":[{"name":"a","resources":"cpus:1;mem:64","price":2}],"max":3,"idle_time":"1m30s"}`
 
-func read(text string) (p Pool, err error) {
+func read(text string) (p pool.Pool, err error) {
 	if err := json.Unmarshal([]byte(text), &p); err != nil {
 		return p, err
 	}
@@ -41,7 +43,7 @@ func TestPool_RefusalNamesTheField(t *testing.T) {
 		{`"max":3`, `"max":3,"roles":["/"]`, "roles[0]"},
 		{`"max":3`, `"max":3,"min":2,"max_cost_per_hour":3`, "max_cost_per_hour 3: pays for fewer than 2"},
 		{`"max":3`, `"max":3,"settings":{"a b":""}`, `settings: key "a b"`},
-		{`"max":3`, `"max":3,"settings":{"a":"` + strings.Repeat("x", MaxBytes) + `"}`, "bytes as JSON"},
+		{`"max":3`, `"max":3,"settings":{"a":"` + strings.Repeat("x", pool.MaxBytes) + `"}`, "bytes as JSON"},
 		{`1m30s`, `soon`, `idle_time "soon": is not valid (allowed: a duration from 1s to 168h, such as 5m)`},
 		{`"1m30s"`, `300`, `idle_time 300: is not valid (allowed: a duration`},
 		{`1m30s`, `0s`, `idle_time "0s": is not valid (allowed: a duration`}, // it would mean up to 45 minutes

@@ -1,17 +1,19 @@
-package access
+package access_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer/access"
 )
 
 func TestPolicy_Mistakes(t *testing.T) {
 	const rules = `{"rules": [{"principals": ["admin"], "grant": "admin"}, {"principals": ["group:a", "group:b"], "grant": "tenant"}], `
-	_, err := ParsePolicy([]byte(rules + `"admission": [{"principals": ["group:a"], "limits": {"memory": 1}}]}`))
+	_, err := access.ParsePolicy([]byte(rules + `"admission": [{"principals": ["group:a"], "limits": {"memory": 1}}]}`))
 	require.ErrorContains(t, err, `admission 1: limits "memory": is not valid (allowed: a resource as slaves name it; this one is mem)`)
 
-	p, err := ParsePolicy([]byte(rules + `"admission": [{"principals": ["group:a", "ann", "*"], "limits": {"mem": 1, "licenses": 1}},
+	p, err := access.ParsePolicy([]byte(rules + `"admission": [{"principals": ["group:a", "ann", "*"], "limits": {"mem": 1, "licenses": 1}},
 		{"principals": ["group:bb"], "limits": {"men": 1}}, {"principals": ["group:a"]}], "caps": [{"principals": ["b"]}, {"principals": ["group:a"]}]}`))
 	require.NoError(t, err)
 	require.Equal(t, []string{

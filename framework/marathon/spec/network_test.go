@@ -1,4 +1,4 @@
-package spec
+package spec_test
 
 import (
 	"encoding/json"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -15,12 +16,13 @@ func TestApp_NamedNetworkRunsOnTheBridge(t *testing.T) {
 		"/container/docker/network": `"container":{"docker":{"image":"x","network":"USER","portMappings":[{"containerPort":80}]}}`,
 		"/ipAddress":                `"ipAddress":{"networkName":"dcos","groups":[],"discovery":{"ports":[{"number":80,"name":"http","protocol":"tcp"}]}}`,
 	} {
-		var r Reader
-		change, err := r.App(NewApp(""), "/", []byte(`{"id":"/web","cmd":"serve",`+fields+`}`))
+		var r spec.Reader
+		change, err := r.App(spec.NewApp(""), "/", []byte(`{"id":"/web","cmd":"serve",`+fields+`}`))
 		require.Nil(t, err, path)
-		require.Equal(t, []string{path + ": " + onBridge}, r.Warnings)
+		require.Len(t, r.Warnings, 1, path)
+		require.Contains(t, r.Warnings[0], path+": runs on each slave's bridge instead")
 		stored, _ := json.Marshal(change.App)
-		for _, a := range []*App{change.App, readApp(t, string(stored))} {
+		for _, a := range []*spec.App{change.App, readApp(t, string(stored))} {
 			task := a.Task("web.1", nil).Task
 			a.Complete(&task, "host", []int{31000}, nil, "")
 			require.Equal(t, offer.NetworkBridge, task.Network, path)
@@ -49,7 +51,7 @@ func TestApp_CheckedPort(t *testing.T) {
 }
 
 func TestPod_NamedNetworkWarnsOfTheHostNetwork(t *testing.T) {
-	var r Reader
+	var r spec.Reader
 	p, err := r.Pod("", []byte(`{"id":"p","networks":[{"mode":"container","name":"dcos"}],"containers":[{"name":"a","image":{"id":"x"}}]}`))
 	require.Nil(t, err, "%v", err)
 	require.Equal(t, offer.NetworkHost, p.FinishedTasks()[0].Network)

@@ -1,4 +1,4 @@
-package spec
+package spec_test
 
 import (
 	"testing"
@@ -6,11 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
 func TestPreferencesAndRunner_ReachTheTask(t *testing.T) {
-	read := func(fields string) (*App, *Error) {
-		change, bad := ReadApp(NewApp("/a"), "/", []byte(`{"id": "/a", "args": ["serve.wasm"], `+fields+`}`))
+	read := func(fields string) (*spec.App, *spec.Error) {
+		change, bad := spec.ReadApp(spec.NewApp("/a"), "/", []byte(`{"id": "/a", "args": ["serve.wasm"], `+fields+`}`))
 		if bad != nil {
 			return nil, bad
 		}
@@ -23,7 +24,7 @@ func TestPreferencesAndRunner_ReachTheTask(t *testing.T) {
 	require.Equal(t, want, task.Preferences)
 	require.Equal(t, "wasm", task.Task.Runner)
 
-	pod, bad := ReadPod("/p", []byte(`{"id": "/p", "containers": [{"name": "c", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "x"}}}],
+	pod, bad := spec.ReadPod("/p", []byte(`{"id": "/p", "containers": [{"name": "c", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "x"}}}],
 		"scheduling": {"placement": {"preferences": [{"fieldName": "disk", "operator": "IS", "value": "ssd"}]}}}`))
 	require.Nil(t, bad)
 	require.Equal(t, want, pod.PreferredRules())

@@ -1,4 +1,4 @@
-package spec
+package spec_test
 
 import (
 	"encoding/json"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -29,16 +30,16 @@ func TestReaderOrdinaryForms(t *testing.T) {
 		{image + `,"portMappings":[{"containerPort":80}]}}`, image + `}}`, "/container/portMappings: ignored"},
 		{image + `,"network":"bridge"}},"portDefinitions":[{"port":80}]`, image + `,"network":"BRIDGE"}}`, "/portDefinitions: ignored"},
 	} {
-		base := NewApp("/web")
+		base := spec.NewApp("/web")
 		base.Cmd = "serve"
-		want, err := ReadApp(base, "/", []byte("{"+x.clean+"}"))
+		want, err := spec.ReadApp(base, "/", []byte("{"+x.clean+"}"))
 		require.Nil(t, err, "%s: %v", x.clean, err)
-		var r Reader
+		var r spec.Reader
 		body := []byte("\uFEFF{\r\n" + x.ordinary + "}\r\n")
 		got, err := r.App(base, "/", body)
 		require.Nil(t, err, "%s: %v", x.ordinary, err)
 		require.Equal(t, want, got)
-		_, strict := ReadApp(base, "/", body)
+		_, strict := spec.ReadApp(base, "/", body)
 		if x.warning == "" {
 			require.Empty(t, r.Warnings)
 			require.Nil(t, strict)
@@ -51,15 +52,15 @@ func TestReaderOrdinaryForms(t *testing.T) {
 }
 
 func TestReaderWarningsHaveFullPaths(t *testing.T) {
-	var r Reader
+	var r spec.Reader
 	_, err := r.Group("/g", []byte(`{"apps":[{"id":"a","cmd":"x","one":1}],"pods":[{"id":"p","containers":[{"name":"c","exec":{"command":{"shell":"x"}},"two":2}]}]}`))
 	require.Nil(t, err, "%v", err)
 	require.Equal(t, []string{"/apps/0/one: ignored: it is not a known field", "/pods/0/containers/0/two: ignored: it is not a known field"}, r.Warnings)
 }
 
 func TestAppTaskAppliesDockerSettings(t *testing.T) {
-	var r Reader
-	c, err := r.App(NewApp("/web"), "/", []byte(`{"env":{"A":"app"},"container":{"docker":{"image":"x","forcePullImage":true,"parameters":[{"key":"label","value":"team=billing"},
+	var r spec.Reader
+	c, err := r.App(spec.NewApp("/web"), "/", []byte(`{"env":{"A":"app"},"container":{"docker":{"image":"x","forcePullImage":true,"parameters":[{"key":"label","value":"team=billing"},
 		{"key":"env","value":"A=docker"},{"key":"hostname","value":"web"},{"key":"user","value":1000},{"key":"log-driver","value":"syslog"},
 		{"key":"workdir","value":"/srv"},{"key":"ulimit","value":"nofile=64"},{"key":"shm-size","value":"1m"}]}}}`))
 	require.Nil(t, err, "%v", err)
@@ -75,14 +76,14 @@ func TestAppTaskAppliesDockerSettings(t *testing.T) {
 }
 
 func TestPodBridgePortsAndVolumes(t *testing.T) {
-	p, err := ReadPod("", []byte(`{"id":"p","role":"db","networks":[{"mode":"container/bridge"}],"secrets":{"key":{"source":"tls/key"}},"environment":{"A":{"secret":"key"}},
+	p, err := spec.ReadPod("", []byte(`{"id":"p","role":"db","networks":[{"mode":"container/bridge"}],"secrets":{"key":{"source":"tls/key"}},"environment":{"A":{"secret":"key"}},
 		"volumes":[{"name":"data","persistent":{"size":10}},{"name":"key","secret":"key"}],
 		"containers":[{"name":"a","image":{"id":"x","forcePull":true},"endpoints":[{"name":"web","containerPort":80,"hostPort":0,"protocol":["tcp","udp"]}],
 			"healthCheck":{"http":{"endpoint":"web"}},"volumeMounts":[{"name":"data","mountPath":"data"},{"name":"key","mountPath":"key.pem"}]}]}`))
 	require.Nil(t, err, "%v", err)
 	stored, bad := json.Marshal(p.Pod)
 	require.NoError(t, bad)
-	loaded, bad := LoadPod(stored)
+	loaded, bad := spec.LoadPod(stored)
 	require.NoError(t, bad)
 	require.Equal(t, p, loaded)
 
@@ -107,7 +108,7 @@ func TestLoadAppRestoresWhatWasStored(t *testing.T) {
 		a := readApp(t, body)
 		stored, err := json.Marshal(a)
 		require.NoError(t, err)
-		loaded, err := LoadApp(a.ID, stored)
+		loaded, err := spec.LoadApp(a.ID, stored)
 		require.NoError(t, err)
 		require.Equal(t, a, loaded)
 	}

@@ -1,4 +1,4 @@
-package spec
+package spec_test
 
 import (
 	"encoding/json"
@@ -7,12 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
-func readApp(t *testing.T, body string) *App {
+func readApp(t *testing.T, body string) *spec.App {
 	t.Helper()
-	c, err := ReadApp(NewApp(""), "/", []byte(body))
+	c, err := spec.ReadApp(spec.NewApp(""), "/", []byte(body))
 	require.Nil(t, err, "%v", err)
 	return c.App
 }
@@ -42,24 +43,24 @@ func TestWhatTheOriginalShowsIsTaken(t *testing.T) {
 			"persistent":{"size":10,"type":"root","maxSize":null,"profileName":null,"constraints":[]}}]},
 		"residency":{"relaunchEscalationTimeoutSeconds":3600,"taskLostBehavior":"WAIT_FOREVER"},"unreachableStrategy":"disabled","killSelection":"YOUNGEST_FIRST",
 		"upgradeStrategy":{"maximumOverCapacity":0,"minimumHealthCapacity":0},"version":"2018-01-01T00:00:00.000Z","tasksRunning":1,"tasks":[{"id":"db.1"}]}`)
-	require.Equal(t, &Persistent{Size: 10, Type: "root"}, a.Container.Volumes[0].Persistent)
-	p, err := ReadPod("", []byte(`{"id":"/pod","user":null,"labels":{},"networks":[{"labels":{},"mode":"host","name":null}],"scaling":{"instances":2,"kind":"fixed","maxInstances":null},
+	require.Equal(t, &spec.Persistent{Size: 10, Type: "root"}, a.Container.Volumes[0].Persistent)
+	p, err := spec.ReadPod("", []byte(`{"id":"/pod","user":null,"labels":{},"networks":[{"labels":{},"mode":"host","name":null}],"scaling":{"instances":2,"kind":"fixed","maxInstances":null},
 		"containers":[{"name":"a","exec":{"command":{"shell":"serve"}},"healthCheck":null,"image":null,"lifecycle":null,"user":null,"endpoints":[],"artifacts":[]}]}`))
 	require.Nil(t, err, "%v", err)
 	require.Equal(t, 2, p.Instances)
-	_, err = ReadApp(a, "/", []byte(`{"container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10,"constraints":[["path","LIKE","/ssd"]]}}]}}`))
+	_, err = spec.ReadApp(a, "/", []byte(`{"container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10,"constraints":[["path","LIKE","/ssd"]]}}]}}`))
 	require.ErrorContains(t, err, "/container/volumes/0/persistent/constraints: has 1, must have none")
 }
 
 func TestWhatIsNotSaidStaysAsItIs(t *testing.T) {
 	a := readApp(t, `{"id":"web","cmd":"serve","instances":3,"labels":{"a":"b"}}`)
-	c, err := ReadApp(a, "/", []byte(`{"id":"other","args":["serve","-v"],"env":{"X":"y"}}`))
+	c, err := spec.ReadApp(a, "/", []byte(`{"id":"other","args":["serve","-v"],"env":{"X":"y"}}`))
 	require.Nil(t, err)
 	require.Equal(t, "/web", c.App.ID)
 	require.Equal(t, 3, c.App.Instances)
 	require.Equal(t, map[string]string{"a": "b"}, c.App.Labels)
 	require.Empty(t, c.App.Cmd)
-	c, err = ReadApp(a, "/", []byte(`{"version":"2015-09-30T09:09:17.614Z"}`))
+	c, err = spec.ReadApp(a, "/", []byte(`{"version":"2015-09-30T09:09:17.614Z"}`))
 	require.Nil(t, err)
 	require.Equal(t, "2015-09-30T09:09:17.614Z", c.Rollback.String())
 }
@@ -155,7 +156,7 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		{422, "/container/docker/image", `{"container":{}}`},
 		{422, "/resourceLimits/cpus", `{"resourceLimits":{"cpus":0.5}}`},
 	} {
-		base := NewApp("/web")
+		base := spec.NewApp("/web")
 		base.Cmd = "serve"
 		if x.path == "/id" {
 			base.ID = ""
@@ -163,25 +164,25 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		if x.path == "/cmd" {
 			base.Cmd = ""
 		}
-		_, err := ReadApp(base, "/", []byte(x.body))
+		_, err := spec.ReadApp(base, "/", []byte(x.body))
 		require.NotNil(t, err, x.body)
 		require.Equal(t, x.status, err.Status, "%s: %v", x.body, err)
 		require.Equal(t, x.path, err.Details[0].Path, "%s: %v", x.body, err)
 		require.Regexp(t, "must|allowed|is not a known field|is not allowed|is missing|is not JSON|contains", err.Details[0].Errors[0], x.body)
 	}
-	_, err := ReadApp(NewApp("/web"), "/", []byte(`{"cmd":"`+strings.Repeat("x", MaxBody)+`"}`))
+	_, err := spec.ReadApp(spec.NewApp("/web"), "/", []byte(`{"cmd":"`+strings.Repeat("x", spec.MaxBody)+`"}`))
 	require.Equal(t, 400, err.Status)
-	_, err = ReadApp(NewApp("/web"), "/", []byte(`{"Instances":1}`))
+	_, err = spec.ReadApp(spec.NewApp("/web"), "/", []byte(`{"Instances":1}`))
 	require.ErrorContains(t, err, "did you mean instances?")
-	_, err = ReadGroup("/", []byte(deep))
+	_, err = spec.ReadGroup("/", []byte(deep))
 	require.ErrorContains(t, err, "deep")
-	_, err = ReadGroup("", []byte(`{"id":"a","apps":[{"id":"/b/x","cmd":"x"}]}`))
+	_, err = spec.ReadGroup("", []byte(`{"id":"a","apps":[{"id":"/b/x","cmd":"x"}]}`))
 	require.ErrorContains(t, err, "must be inside the group /a")
-	_, err = ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b","apps":[{"id":"x","cmd":"x","instances":-1}]}]}`))
+	_, err = spec.ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b","apps":[{"id":"x","cmd":"x","instances":-1}]}]}`))
 	require.Equal(t, "/groups/0/apps/0/instances", err.Details[0].Path)
-	_, err = ReadGroup("", []byte(`{"id":"a","dependencies":["/b"`+strings.Repeat(`,"/b"`, maxList)+`]}`))
+	_, err = spec.ReadGroup("", []byte(`{"id":"a","dependencies":["/b"`+strings.Repeat(`,"/b"`, 100)+`]}`))
 	require.ErrorContains(t, err, "/dependencies: has 101, must have at most 100")
-	_, err = ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b"}`+strings.Repeat(`,{"id":"b"}`, maxMembers)+`]}`))
+	_, err = spec.ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b"}`+strings.Repeat(`,{"id":"b"}`, 10_000)+`]}`))
 	require.ErrorContains(t, err, "/groups/10000: is one too many")
 	for path, body := range map[string]string{
 		"/containers":                       `{"id":"p"}`,
@@ -194,14 +195,14 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		"/scaling/kind":                     `{"id":"p","scaling":{"kind":"auto"},"containers":[{"name":"a"}]}`,
 		"/constraints/0/1":                  `{"id":"p","scheduling":{"placement":{"constraints":[{"fieldName":"x","operator":"NEAR"}]}},"containers":[{"name":"a"}]}`,
 	} {
-		_, err = ReadPod("", []byte(body))
+		_, err = spec.ReadPod("", []byte(body))
 		require.NotNil(t, err, body)
 		require.Equal(t, path, err.Details[0].Path, body)
 	}
 }
 
 func TestContainersOfAnInstanceShareItsVolumes(t *testing.T) {
-	p, err := ReadPod("", []byte(`{"id":"p","volumes":[{"name":"cache"},{"name":"host","host":"/srv"},{"name":"spare"}],"containers":[
+	p, err := spec.ReadPod("", []byte(`{"id":"p","volumes":[{"name":"cache"},{"name":"host","host":"/srv"},{"name":"spare"}],"containers":[
 		{"name":"a","exec":{"command":{"shell":"x"}},"volumeMounts":[{"name":"cache","mountPath":"/var/cache"},{"name":"host","mountPath":"/srv"}]},
 		{"name":"b","exec":{"command":{"shell":"x"}},"volumeMounts":[{"name":"cache","mountPath":"in","readOnly":true}]}]}`))
 	require.Nil(t, err, "%v", err)
@@ -257,7 +258,9 @@ func TestABridgedAppHasThePortsOfItsHost(t *testing.T) {
 	require.Equal(t, 1, task.Ports)
 	require.Contains(t, task.Task.Resources.String(), "ports:[8443-8443]")
 	vars := map[string]string{}
-	for _, v := range a.environment("web.1", "h", a.Ports([]uint64{31005}), nil, "MY_") {
+	placed := task.Task
+	a.Complete(&placed, "h", a.Ports([]uint64{31005}), nil, "MY_")
+	for _, v := range placed.Command.Environment {
 		vars[v.Name] = v.Value
 	}
 	for name, want := range map[string]string{"MY_HOST": "h", "MY_PORT": "31005", "MY_PORTS": "31005,8443", "MY_PORT1": "8443", "MY_PORT_31005": "31005", "MY_PORT_HTTP": "31005",
@@ -268,22 +271,22 @@ func TestABridgedAppHasThePortsOfItsHost(t *testing.T) {
 	require.Equal(t, offer.NetworkHost, task.Task.Network)
 
 	plain := readApp(t, `{"id":"/web","cmd":"serve","networks":[{"mode":"container/bridge"}]}`)
-	require.Equal(t, []Port{{Protocol: "tcp", Name: "default"}}, plain.Served())
+	require.Equal(t, []spec.Port{{Protocol: "tcp", Name: "default"}}, plain.Served())
 	require.Empty(t, readApp(t, `{"id":"/web","cmd":"serve","networks":[{"mode":"container/bridge"}],"container":{"type":"MESOS","portMappings":[]}}`).Served())
-	c, bad := ReadApp(plain, "/", []byte(`{"networks":[{"mode":"host"}]}`))
+	c, bad := spec.ReadApp(plain, "/", []byte(`{"networks":[{"mode":"host"}]}`))
 	require.Nil(t, bad, "%v", bad)
 	require.Len(t, c.App.PortDefinitions, 1)
 }
 
 func TestIDsAreMadeAbsolute(t *testing.T) {
 	for _, x := range [][3]string{{"b", "/a", "/a/b"}, {"/b", "/a", "/b"}, {"../c/", "/a/b", "/a/c"}, {"./c", "/", "/c"}, {"/", "/a", "/"}} {
-		got, err := Canonical(x[0], x[1])
+		got, err := spec.Canonical(x[0], x[1])
 		require.NoError(t, err)
 		require.Equal(t, x[2], got)
 	}
-	require.Equal(t, "a_b", Safe("/a/b"))
-	require.Equal(t, []string{"/a", "/", ""}, []string{Parent("/a/b"), Parent("/a"), Parent("/")})
-	require.True(t, Under("/a/b", "/a") && !Under("/ab", "/a") && Under("/a", "/"))
+	require.Equal(t, "a_b", spec.Safe("/a/b"))
+	require.Equal(t, []string{"/a", "/", ""}, []string{spec.Parent("/a/b"), spec.Parent("/a"), spec.Parent("/")})
+	require.True(t, spec.Under("/a/b", "/a") && !spec.Under("/ab", "/a") && spec.Under("/a", "/"))
 }
 
 func TestAnAppThatListensOnAPortOfItsOwnHasItsOwnNetwork(t *testing.T) {
@@ -302,20 +305,20 @@ func FuzzReadApp(f *testing.F) {
 	f.Add([]byte(`{"id":"/a","cmd":"x","networks":[{"mode":"container/bridge"}],"container":{"type":"MESOS","portMappings":[{"containerPort":1,"hostPort":1}]},"ports":[0]}`))
 	f.Add([]byte(`{"id":"/a","containers":[{"name":"x"}],"groups":[{"id":"b"}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c, err := new(Reader).App(NewApp(""), "/", body)
+		c, err := new(spec.Reader).App(spec.NewApp(""), "/", body)
 		if err == nil && c.App != nil {
 			b, bad := json.Marshal(c.App)
 			require.NoError(t, bad)
-			again, err := new(Reader).App(NewApp(c.App.ID), "/", b)
+			again, err := new(spec.Reader).App(spec.NewApp(c.App.ID), "/", b)
 			require.Nil(t, err, "%s: %v", b, err)
 			require.True(t, again.App.SameConfig(c.App))
-			loaded, bad := LoadApp(c.App.ID, b)
+			loaded, bad := spec.LoadApp(c.App.ID, b)
 			require.NoError(t, bad)
 			require.True(t, loaded.SameConfig(c.App))
 			task := c.App.Task("x", nil)
 			c.App.Complete(&task.Task, "h", c.App.Ports([]uint64{1, 2, 3}), nil, "")
 		}
-		_, _ = ReadGroup("", body)
-		_, _ = ReadPod("", body)
+		_, _ = spec.ReadGroup("", body)
+		_, _ = spec.ReadPod("", body)
 	})
 }

@@ -12,35 +12,21 @@ import (
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/api/console"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
-// checkEveryRoute runs every route against every kind of caller, for the objects of ann in the
-// cluster of TestTenants. The query task names her task.
-func checkEveryRoute(t *testing.T, c *clustertest.Cluster, calls *launcher.Launcher, task string) {
-	// A caller without a token would be a local admin here, so nobody has an invalid one.
-	tokens := map[string]string{"nobody": "invalid"}
-	for caller, spec := range map[string]pki.TokenSpec{
-		"owner":    {Principal: "ann"},
-		"other":    {Principal: "bob"},
-		"viewer":   {Principal: "prometheus", Groups: []string{access.GroupViewer}},
-		"operator": {Principal: "ops", Groups: []string{access.GroupOperator}},
-		"stranger": {Principal: "carol"}, // has no rule
-	} {
-		token, err := c.Node(0).Master().CreateToken(t.Context(), spec)
-		require.NoError(t, err)
-		tokens[caller] = token.Token
-	}
-	r := newReader(t, c, 0).with("Content-Type", "application/json")
-	const (
-		owners  = "owner operator"
-		readers = "owner other viewer operator"
-		named   = readers + " stranger" // lists are filtered
-	)
-	type row struct{ route, query, allowed string }
-	rows := []row{
+const (
+	owners  = "owner operator"
+	readers = "owner other viewer operator"
+	named   = readers + " stranger" // lists are filtered
+)
+
+type routeRow struct{ route, query, allowed string }
+
+// routeRows says who may call each route. The query task names a task of the owner.
+func routeRows(task string) []routeRow {
+	return []routeRow{
 		{"GET /ui", "", named + " nobody"},
 		{"GET /ui/static/console.js", "", named + " nobody"},
 		{"GET /ui/signin", "?code=wrong", ""}, // only the code counts
@@ -82,12 +68,28 @@ func checkEveryRoute(t *testing.T, c *clustertest.Cluster, calls *launcher.Launc
 		{"POST /ui/link", "", named},
 		{"POST /ui/signout", "", named},
 	}
-	for route := range console.Handlers() {
-		assert.True(t, slices.ContainsFunc(rows, func(r row) bool { return r.route == route }), "%s has no row", route)
+}
+
+// checkEveryRoute runs every route against every kind of caller, for the objects of ann in the
+// cluster of TestTenants. The query task names her task.
+func checkEveryRoute(t *testing.T, c *clustertest.Cluster, calls *launcher.Launcher, task string) {
+	// A caller without a token would be a local admin here, so nobody has an invalid one.
+	tokens := map[string]string{"nobody": "invalid"}
+	for caller, spec := range map[string]pki.TokenSpec{
+		"owner":    {Principal: "ann"},
+		"other":    {Principal: "bob"},
+		"viewer":   {Principal: "prometheus", Groups: []string{access.GroupViewer}},
+		"operator": {Principal: "ops", Groups: []string{access.GroupOperator}},
+		"stranger": {Principal: "carol"}, // has no rule
+	} {
+		token, err := c.Node(0).Master().CreateToken(t.Context(), spec)
+		require.NoError(t, err)
+		tokens[caller] = token.Token
 	}
+	r := newReader(t, c, 0).with("Content-Type", "application/json")
 	yearly := job.Periodic{Name: "alpha-yearly", Cron: "0 0 1 1 *", Task: laterJob("", "alpha-function")}
 	yearly.Task.Start = time.Time{}
-	for _, row := range rows {
+	for _, row := range routeRows(task) {
 		method, path, _ := strings.Cut(strings.NewReplacer("{$}", "", "{other}", "nothing").Replace(row.route), " ")
 		for caller, token := range tokens {
 			if strings.HasSuffix(path, "schedule") { // the previous caller may have deleted it

@@ -1,3 +1,5 @@
+//go:build integration || whitebox
+
 package console
 
 // Handlers returns the routes behind authentication, by pattern.

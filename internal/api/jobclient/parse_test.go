@@ -1,4 +1,4 @@
-package jobclient
+package jobclient_test
 
 import (
 	"strings"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -18,19 +19,19 @@ import (
 func TestParseTime(t *testing.T) {
 	for text, want := range map[string]string{"0": "0s", "90s": "90s", "2D": "48h", "1.5d": "36h", "1d12h": "36h", "2:00:00": "2h",
 		"30:00": "30m", "1-12": "36h", "1-12:30": "36h30m", "0-20:0:0": "20h", "1000:00:00": "1000h"} {
-		got, err := ParseTime(text)
+		got, err := jobclient.ParseTime(text)
 		d, _ := time.ParseDuration(want)
 		assert.NoError(t, err, text)
 		assert.Equal(t, d, got, text)
 	}
 	for _, text := range []string{"", "90", "-1s", "d", "1d-1h", "1:2:3:4", "999999d", "99999-0"} {
-		_, err := ParseTime(text)
+		_, err := jobclient.ParseTime(text)
 		assert.Error(t, err, text)
 	}
 }
 
 func TestParseIndices(t *testing.T) {
-	a, err := ParseIndices("7,3,10-20:2,12,1-3%4")
+	a, err := jobclient.ParseIndices("7,3,10-20:2,12,1-3%4")
 	require.NoError(t, err)
 	assert.Equal(t, &core.Array{Indices: "1-3,7,10-20:2", Parallel: 4}, a)
 }
@@ -40,19 +41,19 @@ func FuzzParse(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if a, err := ParseIndices(text); err == nil {
+		if a, err := jobclient.ParseIndices(text); err == nil {
 			require.True(t, a.Len() >= 1 && a.Len() <= core.MaxArray)
 		}
-		d, _ := ParseTime(text)
+		d, _ := jobclient.ParseTime(text)
 		require.GreaterOrEqual(t, d, time.Duration(0))
-		if n, err := ParseSignal(text); err == nil {
+		if n, err := jobclient.ParseSignal(text); err == nil {
 			require.NoError(t, offer.Signal{Number: n}.Validate())
 		}
 	})
 }
 
 func TestEnvironment(t *testing.T) {
-	kept, withheld := Environment([]string{"B=x=y", "MEROS_TOKEN=t0k", "MESOS_SANDBOX=/", "AUTH=Bearer " + ca.TokenPrefix + strings.Repeat("a", 16) + "_" + strings.Repeat("0", 32), "A=", "SHLVL=2", "L=\xe9"})
+	kept, withheld := jobclient.Environment([]string{"B=x=y", "MEROS_TOKEN=t0k", "MESOS_SANDBOX=/", "AUTH=Bearer " + ca.TokenPrefix + strings.Repeat("a", 16) + "_" + strings.Repeat("0", 32), "A=", "SHLVL=2", "L=\xe9"})
 	assert.Equal(t, []offer.Variable{{Name: "A"}, {Name: "B", Value: "x=y"}}, kept)
 	assert.Equal(t, []string{"AUTH", "L"}, withheld)
 }
@@ -63,14 +64,14 @@ func TestExclusive(t *testing.T) {
 	}
 	slaves := []client.Slave{slave(4, 64), slave(8, 512), slave(16, 900), slave(16, 700)}
 	task := core.Task{Task: offer.Task{Resources: resource.Must("cpus:1;mem:128")}}
-	_, err := Exclusive(slaves, new(task), 3)
+	_, err := jobclient.Exclusive(slaves, new(task), 3)
 	assert.ErrorContains(t, err, "only 2 could hold it")
-	mem, err := Exclusive(slaves, &task, 1)
+	mem, err := jobclient.Exclusive(slaves, &task, 1)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"700", "cpus:16;mem:128", "@cpus:IS:16"}, []string{mem.String(), task.Task.Resources.String(), task.Constraints[0].String()})
-	assert.Equal(t, 2, Room(slaves, &task))
+	assert.Equal(t, 2, jobclient.Room(slaves, &task))
 	slaves[2].Old = true
-	assert.Equal(t, 2, Room(slaves, &task))
+	assert.Equal(t, 2, jobclient.Room(slaves, &task))
 	task.Task.Files = &offer.Files{Logs: true}
-	assert.Equal(t, 1, Room(slaves, &task))
+	assert.Equal(t, 1, jobclient.Room(slaves, &task))
 }

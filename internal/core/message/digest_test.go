@@ -1,4 +1,4 @@
-package message
+package message_test
 
 import (
 	"fmt"
@@ -7,23 +7,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestCompare_NamesOnlyTheBucketsThatDiffer(t *testing.T) {
-	var held []PeerEntry
-	digest := make([]uint64, Buckets)
+	var held []message.PeerEntry
+	digest := make([]uint64, message.Buckets)
 	for n := range 10_000 {
-		e := PeerEntry{offer.SlaveID(fmt.Sprint("s-", n+1)), 7}
+		e := message.PeerEntry{offer.SlaveID(fmt.Sprint("s-", n+1)), 7}
 		held = append(held, e)
-		digest[BucketOf(e.Slave)] += e.Hash()
+		digest[message.BucketOf(e.Slave)] += e.Hash()
 	}
-	require.Nil(t, Compare(digest, slices.Values(held)))
-	require.Nil(t, Compare(nil, slices.Values(held)))
+	require.Nil(t, message.Compare(digest, slices.Values(held)))
+	require.Nil(t, message.Compare(nil, slices.Values(held)))
 
 	held[1].Value++
-	d := Compare(digest, slices.Values(held[1:]))
-	require.ElementsMatch(t, []uint16{BucketOf("s-1"), BucketOf("s-2")}, d.Buckets)
+	d := message.Compare(digest, slices.Values(held[1:]))
+	require.ElementsMatch(t, []uint16{message.BucketOf("s-1"), message.BucketOf("s-2")}, d.Buckets)
 	require.Contains(t, d.Held, held[1])
-	require.Less(t, len(d.Held), 3*len(held)/Buckets)
+	require.Less(t, len(d.Held), 3*len(held)/message.Buckets)
 }

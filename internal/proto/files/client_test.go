@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"context"
@@ -14,13 +14,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/base/streak"
+	"github.com/meros-project/meros/internal/proto/files"
 )
 
 // frozenLeader returns a client whose leader sends the start of an answer and then hangs. After two
 // seconds another leads, and sends a whole answer.
-func frozenLeader(t *testing.T, start, whole string) *Client {
+func frozenLeader(t *testing.T, start, whole string) *files.Client {
 	elected := time.Now().Add(2 * time.Second)
-	route := NewRoute(func(context.Context) (string, error) {
+	route := files.NewRoute(func(context.Context) (string, error) {
 		if time.Now().Before(elected) {
 			return "frozen", nil
 		}
@@ -40,14 +41,14 @@ func frozenLeader(t *testing.T, start, whole string) *Client {
 		}()
 		return near, nil
 	})
-	return &Client{Transport: route}
+	return &files.Client{Transport: route}
 }
 
 func TestRoute_LeavesAFrozenLeader(t *testing.T) {
 	const ok = "HTTP/1.1 200 OK\r\nContent-Length: "
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		ref, err := frozenLeader(t, "", ok+"11\r\n\r\n"+`{"ref":"r"}`).PutBytes(t.Context(), KindFile, []byte("abcd"))
+		ref, err := frozenLeader(t, "", ok+"11\r\n\r\n"+`{"ref":"r"}`).PutBytes(t.Context(), files.KindFile, []byte("abcd"))
 		require.NoError(t, err)
 		require.EqualValues(t, "r", ref)
 		require.Less(t, time.Since(began), 3*time.Second)
@@ -71,7 +72,7 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 func TestClient_PatienceCountsFromTheFirstFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		c := &Client{Patience: 5 * time.Second, Transport: transportFunc(func(*http.Request) (*http.Response, error) {
+		c := &files.Client{Patience: 5 * time.Second, Transport: transportFunc(func(*http.Request) (*http.Response, error) {
 			time.Sleep(time.Until(began.Add(10 * time.Second)))
 			return nil, errors.New("no leader")
 		})}
@@ -95,8 +96,8 @@ func (s *flakyStore) RoundTrip(req *http.Request) (*http.Response, error) {
 func TestPut_CountsRepeatedBytesOnce(t *testing.T) {
 	var store flakyStore
 	var done int64
-	c := Client{Transport: &store, Progress: func(bytes int64) { done += bytes }}
-	_, err := c.PutBytes(t.Context(), KindValue, []byte("12345"))
+	c := files.Client{Transport: &store, Progress: func(bytes int64) { done += bytes }}
+	_, err := c.PutBytes(t.Context(), files.KindValue, []byte("12345"))
 	require.NoError(t, err)
 	require.Equal(t, 2, store.attempts)
 	require.EqualValues(t, 5, done)
@@ -107,7 +108,7 @@ func TestPut_GetsLongerAndIsListedUntilItSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures streak.Set
 		var listed []int
-		c := Client{Failures: &failures, Patience: time.Hour, Transport: transportFunc(func(req *http.Request) (*http.Response, error) {
+		c := files.Client{Failures: &failures, Patience: time.Hour, Transport: transportFunc(func(req *http.Request) (*http.Response, error) {
 			listed = append(listed, len(failures.Repeated()))
 			select {
 			case <-time.After(3 * time.Minute):
@@ -116,7 +117,7 @@ func TestPut_GetsLongerAndIsListedUntilItSucceeds(t *testing.T) {
 				return nil, context.Cause(req.Context())
 			}
 		})}
-		_, err := c.PutBytes(t.Context(), KindValue, []byte("12345"))
+		_, err := c.PutBytes(t.Context(), files.KindValue, []byte("12345"))
 		require.NoError(t, err)
 		require.Equal(t, []int{0, 0, 0, 1}, listed)
 		require.Empty(t, failures.Repeated())
@@ -126,7 +127,7 @@ func TestPut_GetsLongerAndIsListedUntilItSucceeds(t *testing.T) {
 func TestClient_WaitingForATurnIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures streak.Set
-		c := Client{Failures: &failures, Patience: time.Minute, Transport: transportFunc(func(*http.Request) (*http.Response, error) {
+		c := files.Client{Failures: &failures, Patience: time.Minute, Transport: transportFunc(func(*http.Request) (*http.Response, error) {
 			require.Empty(t, failures.Repeated())
 			return &http.Response{StatusCode: http.StatusTooManyRequests, Body: http.NoBody}, nil
 		})}

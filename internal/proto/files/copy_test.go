@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"bytes"
@@ -8,21 +8,23 @@ import (
 	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/proto/files"
 )
 
 func TestCopy(t *testing.T) {
 	data := make([]byte, 3<<20+1)
 	_, _ = rand.Read(data)
 	for want, r := range map[error]io.Reader{nil: iotest.DataErrReader(bytes.NewReader(data)),
-		ErrDigest: io.MultiReader(bytes.NewReader(data), iotest.ErrReader(ErrDigest))} {
+		files.ErrDigest: io.MultiReader(bytes.NewReader(data), iotest.ErrReader(files.ErrDigest))} {
 		var out bytes.Buffer
-		n, err := Copy(&out, r)
+		n, err := files.Copy(&out, r)
 		require.Equal(t, want, err)
 		require.EqualValues(t, len(data), n)
 		require.True(t, bytes.Equal(data, out.Bytes()))
 	}
 	closed, w := io.Pipe()
 	require.NoError(t, closed.Close())
-	_, err := Copy(w, rand.Reader)
+	_, err := files.Copy(w, rand.Reader)
 	require.ErrorIs(t, err, io.ErrClosedPipe)
 }

@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"bytes"
@@ -14,12 +14,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 )
 
-func refTo(text string) Ref {
-	content, _ := Hash(KindFile, strings.NewReader(text))
-	return Ref{content, SpaceOf(""), strings.Repeat("0", 32)}
+func refTo(text string) files.Ref {
+	content, _ := files.Hash(files.KindFile, strings.NewReader(text))
+	return files.Ref{content, files.SpaceOf(""), strings.Repeat("0", 32)}
 }
 
 // A reference that a scan misses would be deleted while it is in use.
@@ -34,11 +35,11 @@ func FuzzScan(f *testing.F) {
 		plain := bytes.Join([][]byte{before, after}, []byte(ref.Text()))
 		encoded, _ := json.Marshal(plain)
 		for _, data := range [][]byte{plain, encoded} {
-			var found []Ref
-			Scan(data, func(r Ref) { found = append(found, r) })
+			var found []files.Ref
+			files.Scan(data, func(r files.Ref) { found = append(found, r) })
 			require.Contains(t, found, ref)
 		}
-		if r, err := Parse(offer.FileRef(before)); err == nil {
+		if r, err := files.Parse(offer.FileRef(before)); err == nil {
 			require.EqualValues(t, before, r.Text())
 		}
 	})
@@ -49,7 +50,7 @@ func FuzzParseTree(f *testing.F) {
 		f.Add([]byte(`{"entries": [{` + entry + `, "ref": "` + string(refTo("").Text()) + `"}]}`))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		tree, _ := ParseTree(data)
+		tree, _ := files.ParseTree(data)
 		for _, e := range tree.Entries {
 			require.True(t, filepath.IsLocal(e.Path))
 			require.Equal(t, e.Mode.Perm(), e.Mode)
@@ -67,8 +68,8 @@ func (b breaking) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestOpen_ResumesAndChecks(t *testing.T) {
-	for served, want := range map[string]error{"content": nil, "CONTENT": ErrDigest} {
-		r, err := (&Client{Transport: breaking(served)}).Open(t.Context(), refTo("content").Text())
+	for served, want := range map[string]error{"content": nil, "CONTENT": files.ErrDigest} {
+		r, err := (&files.Client{Transport: breaking(served)}).Open(t.Context(), refTo("content").Text())
 		require.NoError(t, err)
 		got, err := io.ReadAll(r)
 		require.ErrorIs(t, err, want)

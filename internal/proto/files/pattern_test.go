@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/proto/files"
 )
 
 var samplePaths = []string{"0.txt", "res/0.txt", "res/a/1.txt", "res/a/a/2.txt", "res/a/a/3.bin"}
@@ -32,7 +34,7 @@ func TestGlob(t *testing.T) {
 	root := sampleRoot(t)
 	require.NoError(t, root.Symlink("..", "res/a/up"))
 	require.NoError(t, root.Symlink(filepath.Join(root.Name(), "res/a"), "latest"))
-	s := Selection{Aliases: []string{root.Name()}}
+	s := files.Selection{Aliases: []string{root.Name()}}
 	for text, want := range map[string]string{
 		"res/**/*.txt":   "res/0.txt res/a/1.txt res/a/a/2.txt",
 		"**/a/**/*.bin":  "res/a/a/3.bin",
@@ -41,7 +43,7 @@ func TestGlob(t *testing.T) {
 		"latest/**/2.*":  "latest/a/2.txt",
 		"0.txt/**/*.txt": "",
 	} {
-		p, err := ParsePattern(text)
+		p, err := files.ParsePattern(text)
 		require.NoError(t, err)
 		found, err := s.Glob(root, ".", p, skipNone)
 		require.NoError(t, err)
@@ -56,11 +58,11 @@ func FuzzPattern(f *testing.F) {
 	}
 	root := sampleRoot(f)
 	f.Fuzz(func(t *testing.T, text string) {
-		p, err := ParsePattern(text)
+		p, err := files.ParsePattern(text)
 		if err != nil {
 			return
 		}
-		found, err := new(Selection).Glob(root, ".", p, skipNone)
+		found, err := new(files.Selection).Glob(root, ".", p, skipNone)
 		require.NoError(t, err)
 		for _, name := range samplePaths {
 			require.Equal(t, p.Match(name), slices.Contains(found, name), name)
@@ -79,7 +81,7 @@ func TestSelection_FollowsOnlyLinksThatStayInside(t *testing.T) {
 		root.Name() + "/../" + filepath.Base(other.Name()) + "/0.txt": false,
 	} {
 		require.NoError(t, root.Symlink(target, "link"))
-		s := Selection{Aliases: []string{root.Name()}}
+		s := files.Selection{Aliases: []string{root.Name()}}
 		require.Equal(t, inside, s.Add(root, "link", "link") == nil, target)
 		require.NoError(t, root.Remove("link"))
 	}
@@ -95,8 +97,8 @@ func TestSelection_EndsWithItsContext(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	s, looked := Selection{Context: ctx}, 0
-	_, err := s.Glob(root, ".", slices.Repeat(Pattern{"*"}, 30), func(string) bool {
+	s, looked := files.Selection{Context: ctx}, 0
+	_, err := s.Glob(root, ".", slices.Repeat(files.Pattern{"*"}, 30), func(string) bool {
 		looked++
 		if looked == 100 {
 			cancel()
@@ -120,7 +122,7 @@ func TestSelection_ReadsLoopingLinksOnce(t *testing.T) {
 		}
 	}
 	const depth = 10
-	found, err := new(Selection).Glob(root, ".", append(slices.Repeat(Pattern{"*"}, depth), "x"), func(name string) bool {
+	found, err := new(files.Selection).Glob(root, ".", append(slices.Repeat(files.Pattern{"*"}, depth), "x"), func(name string) bool {
 		if name == "a/b" {
 			require.NoError(t, errors.Join(root.Remove("a"), root.Remove("b")))
 		}

@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"encoding/binary"
@@ -8,24 +8,26 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/proto/files"
 )
 
 func TestParseTree_StopsAtTheLimit(t *testing.T) {
 	data := []byte(`{"entries": [` + strings.Repeat("{},", 500_000) + `{}]}`)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err := ParseTree(data)
+	_, err := files.ParseTree(data)
 	runtime.ReadMemStats(&after)
-	require.ErrorIs(t, err, errTooMany)
+	require.ErrorContains(t, err, "too many files and directories")
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
 }
 
 func TestParseTree_OpensFixtureWithTimes(t *testing.T) {
 	data, err := os.ReadFile("testdata/tree-with-times.json")
 	require.NoError(t, err)
-	tree, err := ParseTree(data)
+	tree, err := files.ParseTree(data)
 	require.NoError(t, err)
-	require.Equal(t, []Entry{{Path: "d", Mode: 0o755, Modified: 1577934245000000006}}, tree.Entries)
+	require.Equal(t, []files.Entry{{Path: "d", Mode: 0o755, Modified: 1577934245000000006}}, tree.Entries)
 }
 
 func FuzzSplitBatch(f *testing.F) {
@@ -33,7 +35,7 @@ func FuzzSplitBatch(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		contents, err := SplitBatch(body)
+		contents, err := files.SplitBatch(body)
 		if err != nil {
 			return
 		}

@@ -1,4 +1,4 @@
-package mesosv1
+package mesosv1_test
 
 import (
 	"testing"
