@@ -87,7 +87,9 @@ func (x *planCluster) Tasks(of planner.TaskSet, n uint32, out []planner.Task) []
 	case planner.Evicted:
 		c.sweepEvicted()
 		for _, e := range c.evicted {
-			out = c.appendTask(out, e.slot)
+			if e.info.evictionReason != nil || c.tick < e.info.stopsBy {
+				out = c.appendTask(out, e.slot)
+			}
 		}
 	case planner.Executors:
 		for _, e := range c.slaves.get(n).executors {
@@ -132,6 +134,10 @@ func (c *Core) appendHolding(list []planner.Task, slot uint32, held resource.Res
 	}
 	out.Started, out.End, out.Lost = time.Duration(x.started), time.Duration(x.end), x.preemptedRuntime
 	out.Grace, out.Leaves = x.graceUnder(c.preemptPolicy(x)), time.Duration(x.leaves)
+	if !out.Killed && c.tick < x.stopsBy { // after that, its kill has a longer grace, which preemption may shorten
+		out.Killed = true
+		out.Leaves = time.Duration(x.stopsBy)
+	}
 	out.Priority, out.Service = x.priority, x.endless
 	if set := x.gang.set; set != nil {
 		out.Gang = set.slots[0]

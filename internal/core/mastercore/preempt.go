@@ -47,16 +47,31 @@ func (c *Core) evict(slot uint32, why *offer.Refusal, policy *offer.KillPolicy) 
 	t := c.tasks.records.get(slot)
 	x := c.ensurePlanInfo(slot)
 	if x.evictionReason == nil { // a preemption may shorten an earlier eviction
-		if len(c.evicted) == cap(c.evicted) {
-			c.sweepEvicted()
-		}
-		c.evicted = append(c.evicted, evictedTask{slot, x})
+		c.listEvicted(slot, x)
 		x.evictionReason = why
 	}
 	c.markKilled(slot, policy)
 	if s := c.slaves.get(t.slave); s.acceptsMessages() {
 		c.send(s.conn, c.killOf(slot, t.framework, t.id(), policy))
 	}
+}
+
+// markStopping has the planner count on the end of a task that a slave reports as being killed.
+// Otherwise a new leader would take more victims from its role than the role can spare.
+func (c *Core) markStopping(slot uint32) {
+	x := c.ensurePlanInfo(slot)
+	c.listEvicted(slot, x)
+	x.stopsBy = c.in(x.graceUnder(nil))
+}
+
+func (c *Core) listEvicted(slot uint32, x *planInfo) {
+	if x.stopsBy != 0 { // it is listed already
+		return
+	}
+	if len(c.evicted) == cap(c.evicted) {
+		c.sweepEvicted()
+	}
+	c.evicted = append(c.evicted, evictedTask{slot, x})
 }
 
 // preemptPolicy caps a task's grace as the operator asks; nil leaves the task its own.
@@ -112,8 +127,8 @@ func (c *Core) ensurePlanInfo(slot uint32) *planInfo {
 	return c.planInfos[slot]
 }
 
-// evictedTask is a task that the master has killed. It has ended when its slot has another
-// planInfo.
+// evictedTask is a task that the master has killed, or has found stopping. It has ended when its slot
+// has another planInfo.
 type evictedTask struct {
 	slot uint32
 	info *planInfo

@@ -408,6 +408,9 @@ func (c *Core) mergeTask(s *slave, st *message.SlaveTask, b *registrationDiff) {
 		if offer.ValidateScheduling(&st.Task) == nil {
 			c.recordPlanInfo(slot, c.withoutLapsedBudget(st), st.Task.Gang, st.Elapsed)
 		}
+		if st.Latest == offer.Killing {
+			c.markStopping(slot)
+		}
 		t := c.tasks.records.mut(slot)
 		t.flags |= taskLive
 		if second {

@@ -13,6 +13,7 @@ type planInfo struct {
 	end              moment // by its MaxCompletion and its kill grace; zero: unknown
 	grace            time.Duration
 	leaves           moment        // when the grace of its kill ends; zero if it is not being killed
+	stopsBy          moment        // when the grace of a kill that an earlier leader has seen should end; zero if none
 	preemptedRuntime time.Duration // the running time that earlier attempts lost to preemption
 	endless          bool
 	priority         int

@@ -185,9 +185,7 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 			r.tally[kill(p.ground)]++
 		}
 	}
-	if len(victims) > 0 { // a new leader may choose tasks that are being killed already
-		r.checkEnd(p)
-	}
+	r.checkEnd(p)
 }
 
 // read takes the quotas and the tasks from a leader's view.
