@@ -60,7 +60,9 @@ func (p *Planner) sampleBlockers(d *demand) (b blockers) {
 
 // blockersOf returns what a demand waits behind. Within a round, demands for the same slaves share a sample.
 func (p *Planner) blockersOf(r *round, d *demand) *blockers {
-	if last := r.sampled; last == nil || last.gone || !p.covers(last, d) || !p.covers(d, last) {
+	last := r.sampled
+	sameSlaves := last != nil && !last.gone && p.covers(last, d) && p.covers(d, last)
+	if !sameSlaves || p.reserving > 0 && last.client.Role != d.client.Role { // a role's own reservations are not in its way
 		r.sampled = d
 		r.blockers = new(p.sampleBlockers(d))
 	}

@@ -119,11 +119,31 @@ func (h *search) entitle(need resource.Quantities) bool {
 	}
 	spare := func(name string) resource.Scalar { return h.quotaBefore().roomAt(wholeCluster, name) }
 	w, ok := h.p.warrantFor(h.title, h.usageOf(h.role), need, spare)
-	if !ok || !h.isFree(w.excess) {
+	if !ok || !h.isFree(h.beyondReservations(w.excess)) {
 		return false
 	}
 	h.warrant = w
 	return true
+}
+
+// beyondReservations returns the part of some amounts that the idle reservations of the demand's role
+// cannot provide.
+func (h *search) beyondReservations(amounts resource.Quantities) resource.Quantities {
+	if len(amounts) == 0 || h.p.reserving == 0 {
+		return amounts
+	}
+	u := h.usageOf(h.d.client.Role)
+	return amounts.Sub(u.consumed.Sub(u.held))
+}
+
+// hasExcessQuota reports whether quotas have room, without any victim, for what the units so far and one
+// more take beyond the guarantee. entitle has assumed that they use their role's reservations.
+func (h *search) hasExcessQuota(got resource.Resources) bool {
+	if len(h.excess) == 0 || h.p.reserving == 0 {
+		return true
+	}
+	covered := func(q resource.Quantity) bool { return h.excess.Get(q.Name) == 0 }
+	return h.isFree(slices.DeleteFunc(slices.Clone(h.taken.Add(chargeOf(got))), covered))
 }
 
 // isFree reports whether the cluster and all quotas have room for some amounts without any victim.

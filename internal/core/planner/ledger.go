@@ -163,6 +163,16 @@ func (l *ledger) postScalar(role, owner, name string, amount resource.Scalar) {
 	}
 }
 
+// setAside takes what a plan keeps off the cluster's account. A plan may never start, so it satisfies no
+// guarantee.
+func (l *ledger) setAside(amounts resource.Quantities) {
+	for _, q := range pick(amounts, l.names) {
+		if a := l.account(wholeCluster, q.Name); a.left != allocator.Unlimited {
+			a.left -= q.Amount
+		}
+	}
+}
+
 // shortfalls lists by how much the unlent guarantees could not be met now.
 func (l *ledger) shortfalls() (list []floor) {
 	for _, level := range l.levels {

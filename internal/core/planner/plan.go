@@ -57,6 +57,7 @@ type plan struct {
 
 	suspended moment     // since when one of its slaves is suspended; zero while none is
 	improveAt moment     // when an earlier start may be looked for
+	recheckAt moment     // when waitsInVain may look again
 	seen      startEpoch // of the last search
 
 	growth    bool // it brings its role up to its share, and does not count among competing plans
@@ -66,6 +67,7 @@ type plan struct {
 	contested bool // frameworks with plain offers may get their turn first; see yields
 	goesAhead bool // it would be contested, and is a promise instead; see contest
 	short     bool // it also needs other slaves to free what guarantees keep
+	doubted   bool // a quota has changed since waitsInVain last looked
 	exposed   bool // it needs what plain offers hold
 	ignored   bool // by the current trial
 	dirty     bool // one of its slaves has changed
@@ -98,6 +100,8 @@ const (
 	maxRest = 8 * time.Minute
 	// improveEvery is the least time between two searches for an earlier start.
 	improveEvery = 250 * time.Millisecond
+	// recheckEvery is the least time between two looks at the quota room that a timed plan waits for.
+	recheckEvery = 15 * time.Second
 )
 
 func (p *Planner) settled(pl *plan) bool { return pl.kind == planTimed && p.now >= pl.made+settle }
@@ -321,7 +325,7 @@ func (p *Planner) servePlan(pl *plan) {
 		p.showPlan(d)
 	}
 	switch {
-	case pl.kind == planPreempt && p.lostQuotaRoom(pl):
+	case pl.kind == planPreempt && p.lostQuotaRoom(pl), pl.kind == planTimed && p.waitsInVain(pl):
 		p.dropPlan(pl) // the demand searches again
 	case !p.waitsFor(expires):
 		p.expire(pl)

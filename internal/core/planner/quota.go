@@ -41,7 +41,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 			}
 			p.work.charge(len(p.plans))
 			var preempted *ledger
-			booked := p.bookedFree(e.Name)
+			booked, unfreed := p.bookedFree(e.Name), p.keptFromVictims(d, r, e.Name)
 			for _, pl := range p.plans {
 				if !p.keepsRoom(pl, d, own, preempting) {
 					continue
@@ -58,7 +58,10 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 				}
 				switch {
 				case pl.kind == planPreempt: // victims may have ended since it was last served
-					need = besides(p.planLack(pl))
+					free := besides(p.planLack(pl))
+					withheld := min(besides(nil)-free, unfreed)
+					unfreed -= withheld
+					need = free + withheld
 				case pl.kind == planHeadroom || pl.short:
 					need = besides(nil)
 				default: // several plans may count on the same free room
@@ -78,6 +81,22 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 		}
 	}
 	return p.limitReserving(d, rooms)
+}
+
+// keptFromVictims returns how much of what victims will free is then kept for their roles' unlent
+// guarantees. Their preemptions need that much of the headroom instead.
+func (p *Planner) keptFromVictims(d *demand, r allocator.Room, name string) resource.Scalar {
+	killing := func(pl *plan) bool { return pl.kind == planPreempt && pl.killed > 0 }
+	if r.Headroom == allocator.Unlimited || !slices.ContainsFunc(p.plans, killing) {
+		return 0
+	}
+
+	l := p.newLedger(d)
+	before := l.keptForOthers(wholeCluster, name)
+	for _, t := range p.listTasks(Evicted, 0, nil) {
+		l.post(t.Role, t.Resources, ends)
+	}
+	return max(0, l.keptForOthers(wholeCluster, name)-before)
 }
 
 // bookedFree returns how much of what is free now has been booked by plans, at most.
@@ -154,21 +173,45 @@ func (p *Planner) lacksHeadroom(pl, own *plan) bool {
 	return len(lack) > 0
 }
 
+// waitsInVain reports whether a timed plan lacks headroom that time limits no longer free. It would keep
+// other work from its slaves until its start, and then expire.
+func (p *Planner) waitsInVain(pl *plan) bool {
+	if !pl.short && !pl.doubted || p.waitsFor(pl.recheckAt) {
+		return false
+	}
+
+	pl.doubted = false
+	pl.recheckAt = p.now + recheckEvery
+	return p.lacksHeadroom(pl, pl) && p.headroomFreedAt(pl, pl) == never
+}
+
 // headroomFreedAt returns when time limits will have freed the headroom for a plan and for those before
-// it, or never. It looks at a bounded number of slaves, beginning with the plan's.
+// it, and the room under its limits, or never. It looks at a bounded number of slaves, beginning with
+// the plan's.
 func (p *Planner) headroomFreedAt(pl, own *plan) moment {
 	d := pl.demand
 	l := p.newLedger(d)
-	for o := range p.plainOffers {
-		l.post(o.Role, o.Resources, ends)
-	}
-	for _, other := range skim(&p.work, p.plans) {
-		if other.kind != planLimit && p.keepsRoom(other, d, own, false) {
-			l.post(other.who.Role, asResources(other.need), starts)
+	var ending []Task
+	p.cluster.Offers(0, func(o Offer) bool {
+		p.work.charge(1)
+		if isPlain(o) {
+			l.post(o.Role, o.Resources, ends)
+		} else if o.Grant.span != never {
+			ending = append(ending, Task{Role: o.Role, Resources: o.Resources, End: o.Made + o.Grant.span})
 		}
+		return true
+	})
+	for _, other := range skim(&p.work, p.plans) {
+		if other.kind == planLimit || !p.keepsRoom(other, d, own, false) {
+			continue
+		}
+		need := other.need.Sub(other.reserved)
+		if other.kind == planHold || other.kind == planPreempt { // no time limit frees what these lack
+			need = need.Sub(other.lack)
+		}
+		l.setAside(need)
 	}
 
-	var ending []Task
 	seen := map[uint32]bool{}
 	look := func(n uint32) bool {
 		if !seen[n] {
@@ -185,8 +228,7 @@ func (p *Planner) headroomFreedAt(pl, own *plan) moment {
 	slices.SortStableFunc(ending, func(a, b Task) int { return cmp.Compare(a.End, b.End) })
 
 	at, need := p.now, heldIn(pl.slots)
-	inCluster := func(s shortage) bool { return s.role == wholeCluster }
-	for slices.ContainsFunc(l.shortages(need), inCluster) {
+	for len(l.shortages(need)) > 0 {
 		if len(ending) == 0 || ending[0].End > p.now+horizon {
 			return never
 		}

@@ -245,6 +245,9 @@ func (p *Planner) roomNow(s *slave, until moment, own *plan) amounts {
 	if s.future == nil {
 		return s.free
 	}
+	if s.reserving { // in amounts, a booking of unreserved room would also take idle reservations
+		return s.free.min(amountsOf(p.exactRoom(s, s.future, s.exact, p.now, until, own)))
+	}
 	return s.free.min(p.room(s, s.future, s.free, p.now, until, own))
 }
 

@@ -148,16 +148,32 @@ func (h *search) findTogether() *search {
 			victims = append(victims, victim{c.tasks, v.only})
 		}
 	}
-	if len(victims) == 0 || h.fitsWithoutVictims(slaves) {
+	domains := [][]uint32{slaves}
+	if len(h.d.colocate) > 0 {
+		domains = h.p.domains(h.d, among(slaves))
+		domains = domains[:min(len(domains), maxDomains)]
+	}
+	if len(victims) == 0 || slices.ContainsFunc(domains, h.fitsWithoutVictims) {
 		return nil
 	}
 
 	slices.SortStableFunc(victims, func(a, b victim) int { return fresh.costOf(a.tasks).compare(fresh.costOf(b.tasks)) })
+	for _, domain := range domains {
+		if found := h.placeWithFewest(victims, domain); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// placeWithFewest places a gang on some slaves with those of the victims that it needs, or returns nil.
+func (h *search) placeWithFewest(victims []victim, slaves []uint32) *search {
 	found := h.placeWith(victims, slaves, h.d.waiting)
 	if found == nil {
 		return nil
 	}
-	found = found.trim()
+
+	found = found.trim(slaves)
 	for i, v := range found.groups {
 		if v.only != nil && h.placeWith(append(without(found.groups, i), v.withoutOnly()), slaves, h.d.waiting) != nil {
 			return nil

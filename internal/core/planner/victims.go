@@ -31,6 +31,7 @@ type search struct {
 	passOver      []*Task  // such victims of earlier searches
 	inVain        []*Task  // the victims for the first units of a gang whose other units found no room
 	avoid         *Task    // one of those of an earlier search
+	together      bool     // a gang has failed unit by unit, and findTogether may succeed
 	groups        []victim
 	victims       []*Task // the tasks of groups
 	chosen        map[uint32]bool
@@ -178,12 +179,16 @@ func (h *search) findLasting() *search {
 		h.learn(next)
 	}
 
-	gangHasClaim := h.d.gang && h.fit != nil
-	needsVictims := gangHasClaim && (len(h.victims) > 0 || !h.fit.found())
-	if found == nil && needsVictims && (h.units > 0 || h.claim == claimScarce) {
+	if found == nil && h.together {
 		return h.findTogether()
 	}
 	return found
+}
+
+// mayDoTogether reports whether a failed placement of a gang could succeed with victims chosen at once.
+func (h *search) mayDoTogether() bool {
+	needsVictims := len(h.victims) > 0 || !h.fit.found()
+	return h.d.gang && needsVictims && (h.units > 0 || h.claim == claimScarce)
 }
 
 func (h *search) find() *search {
@@ -194,9 +199,10 @@ func (h *search) find() *search {
 	all := func(u *unit, yield func(uint32) bool) { p.eachSlave(u, p.cursor, yield) }
 	if len(d.colocate) == 0 {
 		if !h.place(all, h.most) {
+			h.together = h.mayDoTogether()
 			return nil
 		}
-		return h.trim()
+		return h.trim(h.slavesUsed())
 	}
 	var best *search
 	var least cost
@@ -210,26 +216,21 @@ func (h *search) find() *search {
 			}
 		}
 		h.learn(one)
+		h.together = h.together || one.mayDoTogether()
 		h.answers = cmp.Or(h.answers, one.answers)
 		h.inVain = append(h.inVain, one.inVain...)
 	}
 	if best == nil {
 		return nil
 	}
-	return best.trim()
+	return best.trim(best.slavesUsed())
 }
 
 // maxTrimmed bounds the victims that are tried one by one. Each costs a placement.
 const maxTrimmed = 16
 
-// trim spares the victims of earlier units that those of later units have made needless.
-func (h *search) trim() *search {
-	alreadyPruned := h.units < 2 && h.given == nil
-	if alreadyPruned || len(h.groups) > maxTrimmed {
-		return h
-	}
-
-	var slaves []uint32
+// slavesUsed returns the slaves of the search's units and, unless they are colocated, of its victims.
+func (h *search) slavesUsed() (slaves []uint32) {
 	for _, sl := range h.fit.slots {
 		slaves = append(slaves, sl.slave)
 	}
@@ -238,6 +239,16 @@ func (h *search) trim() *search {
 			slaves = append(slaves, t.Slave)
 		}
 	}
+	return slaves
+}
+
+// trim spares the victims of earlier units that those of later units have made needless on some slaves.
+func (h *search) trim(slaves []uint32) *search {
+	alreadyPruned := h.units < 2 && h.given == nil
+	if alreadyPruned || len(h.groups) > maxTrimmed {
+		return h
+	}
+
 	best := h
 	for i := len(h.groups) - 1; i >= 0 && len(best.groups) > 1; i-- {
 		if try := h.placeWith(without(best.groups, i), slaves, h.units); try != nil {
@@ -441,6 +452,12 @@ func (h *search) placeOne(i int, options *[]option) bool {
 			continue
 		}
 		got, _ := h.cutAfter(u, o.slave, o.victims)
+		if !h.hasExcessQuota(got) {
+			*options = slices.Delete(*options, best, best+1)
+			tries++
+			continue
+		}
+
 		h.take(o.victims)
 		for _, t := range tasksOf(o.victims) { // what is left of a victim's room is used first
 			if j := slices.IndexFunc(*options, func(other option) bool { return other.slave == t.Slave }); j >= 0 {

@@ -32,10 +32,11 @@ const (
 	excuseImminent      excuse = "Work that starts within 15 seconds counts against the guarantee."
 	excuseDying         excuse = "A task that is being killed still counts for its set's constraints."
 	excuseShortfall     excuse = "An unlent guarantee never causes a kill by itself, so a preemption may leave it as short as before."
+	excuseNoRoom        excuse = "The time for which work has yielded to holds restarts whenever it would not fit without them."
 )
 
 var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
-	excuseBacklog, excusePlain, excuseGlance, excuseOwnPriorities, excuseFailover, excuseImminent, excuseDying, excuseShortfall}
+	excuseBacklog, excusePlain, excuseGlance, excuseOwnPriorities, excuseFailover, excuseImminent, excuseDying, excuseShortfall, excuseNoRoom}
 
 // A tally counts excuses, by the looks at which they applied to a work, and kills, by their ground.
 type tally map[any]int

@@ -118,7 +118,10 @@ func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (st
 	if b := r.booksOf(anyTask); r.canStart(b, work) {
 		return "it can start without victims", r.yields(b, work, w, queue)
 	}
-	w.held = 0 // the room is gone, so no hold keeps it
+	if w.held > 0 {
+		r.tally[excuseNoRoom]++
+		w.held = 0
+	}
 
 	t := terms{strikeBack: true, ownPriorities: true, truce: true}
 	if r.findVictims(work, t) == "" {
