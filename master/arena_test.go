@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -154,9 +155,13 @@ func (a *arena) unharmed() {
 	a.by.want("after")
 	a.by.await("after", offer.Running)
 	require.NoError(t, a.session.Suppress()) // hours of declined offers would only cost time
-	a.by.await("steady", offer.Finished)
-	a.by.await("after", offer.Finished)
-	require.Equal(t, []offer.State{offer.Running, offer.Finished}, a.by.states("steady"))
+	want := []offer.State{offer.Running}
+	if testenv.Thorough(t) { // waiting for the tasks to end costs more than all the rest
+		a.by.await("steady", offer.Finished)
+		a.by.await("after", offer.Finished)
+		want = append(want, offer.Finished)
+	}
+	require.Equal(t, want, a.by.states("steady"))
 	require.Equal(t, 1, a.by.subscriptions())
 	for i := len(a.stops) - 1; i >= 0; i-- {
 		require.NoError(t, a.stops[i]())

@@ -23,6 +23,7 @@ func (p *peer) launchInParts(o offer.Offer, tasks []offer.Task) {
 }
 
 func TestBacklog_Launches(t *testing.T) {
+	testenv.Integration(t) // slow
 	data := make([]byte, offer.MaxTaskBytes-1024)
 
 	attack(t, "a slave is not offered until it has caught up", func(t *testing.T, a *arena) {

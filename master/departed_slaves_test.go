@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -123,6 +124,7 @@ func TestRevocations_KeepRoomForTheOperator(t *testing.T) {
 }
 
 func TestRevocations_ArePrunedWhileOneFails(t *testing.T) {
+	testenv.Integration(t) // slow
 	dir := t.TempDir()
 	var removed tls.Certificate
 	leadOnDay(t, dir, 0, func(t *testing.T, m datedMaster) {

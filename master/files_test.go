@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
@@ -72,6 +73,7 @@ func TestFiles_CountAgainstTheFrameworksTenant(t *testing.T) {
 
 // The masters cannot see the records of a framework whose store is elsewhere.
 func TestFiles_AreKeptWhileAnyFrameworkIsAway(t *testing.T) {
+	testenv.Integration(t) // slow
 	synctest.Test(t, func(t *testing.T) {
 		x := newSecured(t, tenantsPolicy(), master.Config{Files: filestore.Dir(t.TempDir())})
 		p := x.dial("alice")

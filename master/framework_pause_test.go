@@ -13,11 +13,13 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 )
 
 // A master whose loop stands still sends no heartbeats, but goes on saying who leads.
 func TestStalledLeader_CostsNoFrameworkItsLead(t *testing.T) {
+	testenv.Integration(t) // slow
 	synctest.Test(t, func(t *testing.T) {
 		network := memtransport.New()
 		cluster := synccluster.New(t, network, synccluster.MemoryDir)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -496,6 +497,7 @@ func TestConnectionsThatMixTheirRoles(t *testing.T) {
 }
 
 func TestFloods(t *testing.T) {
+	testenv.Integration(t) // slow
 	attack(t, "an accept that never ends", func(t *testing.T, a *arena) {
 		p := a.dial()
 		p.subscribe(offer.Framework{Name: "evil"})

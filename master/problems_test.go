@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -48,6 +49,7 @@ func (c *trio) problems(i int) []string { return problemLines(c.t, c.read(i, "/p
 const problemDelay = 15 * time.Second
 
 func TestProblems_AppearOnEveryMasterAndClear(t *testing.T) {
+	testenv.Integration(t) // slow
 	synctest.Test(t, func(t *testing.T) {
 		c := newTrio(t)
 		at := c.StartAll()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/stretchr/testify/require"
 )
 
@@ -101,6 +102,7 @@ func TestBootstrap_ExpectedCount(t *testing.T) {
 
 // Four and five masters that are told to expect three have met too many: some see these, some those. They form one cluster or none.
 func TestBootstrap_TooManyMasters(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	formed := 0
 	for _, count := range []int{4, 5} {

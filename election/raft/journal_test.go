@@ -10,6 +10,8 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // logOf is all that a store holds, in short.
@@ -44,6 +46,7 @@ func afterCrash(t *testing.T, dir string, journal []byte) string {
 // Writes, and entries that are removed at both ends, against a store in memory. After each the machine loses its power: whatever part of the last write
 // has reached the disk, in sectors, all of its entries are there or none, and everything before it.
 func TestJournal_AtomicWrites(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	dir := t.TempDir()

@@ -161,6 +161,7 @@ func TestBlocked_StandbySkipsTheObjectUntilItsPassReturns(t *testing.T) {
 }
 
 func TestBlocked_SoleInstanceReadsDeletesAndStops(t *testing.T) {
+	testenv.Integration(t) // slow
 	m := startMixed(t)
 	kind, blocked, _ := blockingKind(t)
 	c, stop := join(m, kind)
@@ -183,6 +184,7 @@ func TestBlocked_SoleInstanceReadsDeletesAndStops(t *testing.T) {
 }
 
 func TestBlocked_ValidateIsRefusedOnce(t *testing.T) {
+	testenv.Integration(t) // slow
 	m := startMixed(t)
 	kind, blocked, _ := blockingKind(t)
 	join(m, kind)

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/frameworktest"
 	placement "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 	"github.com/meros-project/meros/offer/resource"
@@ -154,6 +155,7 @@ func (f *fleet) expect(finished, records int) {
 }
 
 func TestFleet_TenThousandSlaves(t *testing.T) {
+	testenv.Integration(t) // slow
 	f := newFleet(t, 10_000, 0, onEverySlave)
 	f.apply("first")
 	f.expect(10_000, 10_000)

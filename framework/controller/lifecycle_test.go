@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -15,10 +16,11 @@ import (
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
-var faultSeeds = flag.Uint64("seeds", 8, "how many seeds TestFaults goes through")
+var faultSeeds = flag.Uint64("seeds", 0, "how many seeds TestFaults goes through; 0 for the tier's number")
 
 func TestTakeover_ChangesNothing(t *testing.T) {
 	s := simulate(t, 1, scriptKind())
@@ -264,7 +266,11 @@ func TestRequests_RepeatsAndLimits(t *testing.T) {
 }
 
 func TestFaults(t *testing.T) {
-	for seed := range *faultSeeds {
+	seeds := uint64(1)
+	if testenv.Thorough(t) {
+		seeds = 8
+	}
+	for seed := range cmp.Or(*faultSeeds, seeds) {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			s := simulate(t, seed+1, scriptKind())
 			specs := map[string]script{"plain": {Protect: 1}, "gang": {Gang: 2}, "leased": {Lease: 20 * time.Second},

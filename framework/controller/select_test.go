@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -34,6 +35,7 @@ func (l *countingLeader) send(q core.Request, replies chan<- core.Reply) (forget
 }
 
 func TestSelect_FiltersAndPagesAtTheLeader(t *testing.T) {
+	testenv.Integration(t) // slow
 	leader := &countingLeader{sim: simulate(t, 1, scriptKind())}
 	c, err := New(scriptKind(), Config{})
 	require.NoError(t, err)

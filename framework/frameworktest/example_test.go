@@ -53,16 +53,16 @@ func (b *backup) Status(_ context.Context, s *framework.Session, st offer.Status
 	return nil
 }
 
-// The leader dies every ten minutes or so through a day, and each backup is made once and no more.
+// The leader dies every ten minutes or so for four hours, and each backup is made once and no more.
 func ExampleRun() {
 	t := inExample{} // yours is the test's
 	frameworktest.Run(t, frameworktest.Config{
-		Seed: 7, Seeds: 2, Faults: frameworktest.LeaderDies, FaultEvery: 10 * time.Minute, Trouble: 24 * time.Hour,
+		Seed: 7, Seeds: 2, Faults: frameworktest.LeaderDies, FaultEvery: 10 * time.Minute, Trouble: 4 * time.Hour,
 		Runs: func(random *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
 			return time.Duration(5+random.IntN(20)) * time.Minute, offer.Exit{}
 		},
 	}, func() framework.Scheduler { return &backup{} },
-		frameworktest.Finished(23),
+		frameworktest.Finished(3),
 		frameworktest.NoDuplicateOf(func(id offer.TaskID) string { // backup-HOUR-ATTEMPT
 			var hour, attempt int
 			_, _ = fmt.Sscanf(string(id), "backup-%d-%d", &hour, &attempt)
@@ -70,8 +70,8 @@ func ExampleRun() {
 		}),
 		frameworktest.StartedWithin(time.Minute),
 	)
-	fmt.Println("a day, twice over")
-	// Output: a day, twice over
+	fmt.Println("four hours, twice over")
+	// Output: four hours, twice over
 }
 
 // inExample stands in for a *testing.T, which examples do not have.

@@ -223,6 +223,7 @@ func child(t *testing.T, dir string, name string, args ...string) string {
 }
 
 func TestASchedulerThatLeavesTheWorldIsToldSo(t *testing.T) {
+	testenv.Integration(t) // slow
 	self, err := os.Executable()
 	require.NoError(t, err)
 	out := child(t, "", self, "-test.run", "^TestMisbehavingSchedulers$")

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -121,6 +122,7 @@ func TestCleanupOrder_DuringACut(t *testing.T) {
 
 // No attempt is given up here, so the rule has no exception.
 func TestCleanupOrder_UnderFaults(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	patient := func(t *launcher.Task) { t.Unreachable = &launcher.Unreachable{Replace: launcher.Wait} }
 	cleanups := 0

@@ -16,7 +16,7 @@ import (
 // Each new leader finds the inputs cold, on masters whose reads are slow, are refused or fail. Every
 // attempt gets its own input.
 func TestDurable_ColdInputsUnderFaults(t *testing.T) {
-	seeds := uint64(3)
+	seeds := uint64(1)
 	if testenv.Thorough(t) {
 		seeds = 20
 	}

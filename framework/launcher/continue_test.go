@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -24,6 +25,7 @@ func TestContinue_HoldsAndAdoptsAfterARestore(t *testing.T) {
 
 // Statuses beyond those that a session holds are delivered again later, but count as reports at once.
 func TestContinue_AdoptsMoreThanASessionHolds(t *testing.T) {
+	testenv.Integration(t) // slow
 	require.Equal(t, []string{"launching moved.3 s-2 3", "launching done s-1 1", "launching pinned s-2 1"}, outcomesAfterARestore(t, 20_000))
 }
 

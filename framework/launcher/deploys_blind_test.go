@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/workflows"
 	"github.com/meros-project/meros/offer"
 )
@@ -32,7 +33,8 @@ const (
 
 // A team deploys a blind mutation of a workflow, and rolls it back.
 func TestDeploys_BlindMutations(t *testing.T) {
-	for seed := *deploysSeed; seed < *deploysSeed+*deploysSeeds; seed++ {
+	end := *deploysSeed + deployCount(t)
+	for seed := *deploysSeed; seed < end; seed++ {
 		m := drawMutation(seed)
 		if broken := m.play(t, task.Workflow); broken != nil {
 			t.Errorf("%s: %s\noriginal: %+v\nmutant:   %+v\nrun it again with -deploys.seed %d -deploys.seeds 1",
@@ -43,6 +45,7 @@ func TestDeploys_BlindMutations(t *testing.T) {
 
 // task.Func lacks the protections, so the same test must find what they prevent.
 func TestDeploys_BlindMutationsBreakFunc(t *testing.T) {
+	testenv.Integration(t) // slow
 	for _, c := range []struct{ mutation, rule string }{
 		{"When", passesHistory},
 		{"ID", passesHistory},

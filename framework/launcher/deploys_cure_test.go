@@ -30,7 +30,8 @@ const (
 
 // A generated workflow has a defect. The team deploys the correction, and follows the problems' advice.
 func TestDeploys_Cures(t *testing.T) {
-	for seed := *deploysSeed; seed <= *deploysSeed+(*deploysSeeds-1)/2; seed++ { // its stories are long
+	end := *deploysSeed + (deployCount(t)+1)/2 // its stories are long
+	for seed := *deploysSeed; seed < end; seed++ {
 		var c *cure
 		inBubble(t, func(t *testing.T) {
 			c = newCure(t, seed)

@@ -19,7 +19,8 @@ import (
 
 // RunInline gives a generated workflow the result and the effects that the simulated cluster does.
 func TestDeploys_InlineAgreesWithTheCluster(t *testing.T) {
-	for seed := *deploysSeed; seed < *deploysSeed+*deploysSeeds; seed++ {
+	end := *deploysSeed + deployCount(t)
+	for seed := *deploysSeed; seed < end; seed++ {
 		random := rand.New(rand.NewPCG(seed, 3))
 		c := comparison{trouble: troubles[seed%uint64(len(troubles))]}
 		defect := []workflows.Defect{"", workflows.BelowFunc}[random.IntN(2)]

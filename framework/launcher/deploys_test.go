@@ -9,21 +9,34 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/workflows"
 )
 
-const defaultDeploys = 24
+const quickDeploys, thoroughDeploys = 4, 24
 
 var (
 	deploysSeed  = flag.Uint64("deploys.seed", 1, "the first seed of TestDeploys")
-	deploysSeeds = flag.Uint64("deploys.seeds", defaultDeploys, "how many seeds TestDeploys plays")
+	deploysSeeds = flag.Uint64("deploys.seeds", 0, "how many seeds TestDeploys plays; 0 for the tier's number")
 )
+
+// deployCount returns how many seeds a test of deploys plays.
+func deployCount(t *testing.T) uint64 {
+	if *deploysSeeds > 0 {
+		return *deploysSeeds
+	}
+	if testenv.Thorough(t) {
+		return thoroughDeploys
+	}
+	return quickDeploys
+}
 
 // A team deploys edits of a generated workflow, rolls them back, and retries as the manual advises.
 // The rules are in deploys_rules_test.go.
 func TestDeploys(t *testing.T) {
 	reported := map[string]bool{}
-	for seed := *deploysSeed; seed < *deploysSeed+*deploysSeeds; seed++ {
+	end := *deploysSeed + deployCount(t)
+	for seed := *deploysSeed; seed < end; seed++ {
 		s := drawStory(seed).withLocalSteps()
 		if broken := s.play(t); broken != nil && !reported[broken.rule] {
 			reported[broken.rule] = true
@@ -35,17 +48,21 @@ func TestDeploys(t *testing.T) {
 
 // Each planted bug turns one protection off, as it was in release 6.
 func TestDeploys_FindsPlantedBugs(t *testing.T) {
-	for _, c := range []struct{ plant, rule string }{
-		{buildsLookAlike, "a clean-up has run although no step had failed"},
-		{unknownFunctionsFail, "a call has failed although no step had"},
-		{retriesRunKeptSteps, "a step and its fallback have both taken effect"},
+	for _, c := range []struct {
+		plant, rule string
+		seed        uint64 // finds it, unless a change has shifted its course
+	}{
+		{buildsLookAlike, "a clean-up has run although no step had failed", 17},
+		{unknownFunctionsFail, "a call has failed although no step had", 1},
+		{retriesRunKeptSteps, "a step and its fallback have both taken effect", 20},
 	} {
 		found := false
-		for seed := uint64(1); seed <= defaultDeploys && !found; seed++ {
+		for seed := c.seed; seed < c.seed+thoroughDeploys && !found; seed++ {
 			s := drawStory(seed)
 			s.plant = c.plant
 			broken := s.play(t)
 			found = broken != nil && broken.rule == c.rule
+			t.Logf("seed %d finds that %s: %t", seed, c.plant, found)
 		}
 		if !found {
 			t.Errorf("no seed finds that %s", c.plant)

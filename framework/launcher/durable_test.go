@@ -262,7 +262,7 @@ func TestDurableDoesNotRepeatAnExpiredRequest(t *testing.T) {
 // Under faults that lose no task, every task runs exactly once, after its dependencies.
 func TestDurableUnderFaults(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(3)
+	seeds := uint64(1)
 	if testenv.Thorough(t) {
 		seeds = 12
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -82,6 +83,7 @@ func TestJobs_InspectAndRetryFromAStandBy(t *testing.T) {
 
 // Limits, arrays, start times and periodic jobs hold while the leader dies again and again.
 func TestJobs_RulesHoldThroughTakeovers(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	x := newFleet(t, 2, launcher.Config{}, frameworktest.Config{})
 	named := func(name string, i int, command string) launcher.Task {

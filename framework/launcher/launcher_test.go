@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +22,10 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // worlds are short-lived garbage
+	goleak.VerifyTestMain(m)
+}
 
 // seeds is n in the integration tier, and a fifth of it otherwise.
 func seeds(t testing.TB, n int) int {

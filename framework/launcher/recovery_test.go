@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -111,6 +112,7 @@ func startWithBrokenSlave(t *testing.T, seed uint64) *fleet {
 }
 
 func TestDurable_BrokenSlaveFailsNoCallWithRetries(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	for seed, length := range []string{"100ms", "5s", "1m"} {
 		x := startWithBrokenSlave(t, uint64(seed+1))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher"
 	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/workflows"
 )
 
@@ -31,6 +32,7 @@ func (d *deployment) endedBefore(id string, names ...string) (n int) {
 
 // The cluster runs 12 calls at a time.
 func TestStepOrder_WorkflowsEndInTurn(t *testing.T) {
+	testenv.Integration(t) // slow
 	d := deployThreeSteps(t)
 	var calls []launcher.Task
 	for i := range 100 {

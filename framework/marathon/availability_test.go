@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -193,7 +194,11 @@ func (d *disruption) shortage(from time.Time) string {
 func TestAvailability_MinimumHolds(t *testing.T) {
 	t.Parallel()
 	ends := map[offer.Reason]int{}
-	for seed := uint64(1); seed <= 16; seed++ {
+	seeds := uint64(2)
+	if testenv.Thorough(t) {
+		seeds = 16
+	}
+	for seed := uint64(1); seed <= seeds; seed++ {
 		d := newDisruption(t, seed, noPlant)
 		require.Empty(t, d.run(30), "seed %d", seed)
 		for reason, n := range d.ends {

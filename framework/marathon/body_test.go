@@ -10,6 +10,7 @@ import (
 )
 
 func TestBody_RefusedInLittleMemory(t *testing.T) {
+	testenv.Integration(t) // slow
 	s := openAlone(t, "cpus:1;mem:64", nil)
 	list := "[" + strings.Repeat("{},", 600_000) + "{}]"
 	nested := strings.Repeat(`{"id":"g","groups":[`, 30) + `{"id":0` + strings.Repeat(" ", 512<<10) + "}" + strings.Repeat("]}", 30)

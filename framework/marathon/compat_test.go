@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store/storetest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func input(t *testing.T, name string) []byte {
@@ -61,6 +62,7 @@ func TestAppWithGPUsRuns(t *testing.T) {
 }
 
 func TestPodInstanceDeletionAnswersWithAnInstance(t *testing.T) {
+	testenv.Integration(t) // slow
 	s := open(t)
 	s.call("POST", "/v2/pods", `{"id":"/pod","containers":[{"name":"a","exec":{"command":{"shell":"serve"}},"endpoints":[{"name":"web"}]}]}`)
 	s.until("/v2/deployments", "=[]")
@@ -187,6 +189,7 @@ func TestUnhealthyUpgradeRollsBack(t *testing.T) {
 }
 
 func TestFullStoreRefusesOnlyNewDefinitions(t *testing.T) {
+	testenv.Integration(t) // slow
 	s := serve(t, frameworktest.Config{Slaves: 3})
 	for n := range 24 { // too large to be rewritten in one commit
 		s.put(map[string]any{"id": fmt.Sprint("/large/a", n), "cmd": "serve", "instances": 0, "env": map[string]any{"A": strings.Repeat("x", 180_000)}})

@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestResize_IsRefusedWithoutRoom(t *testing.T) {
+	testenv.Integration(t) // slow
 	s := openWith(t, "cpus:8;mem:1024;disk:1000;ports:[31000-31099]")
 	database := func(mem, size int) string {
 		return fmt.Sprintf(`{"id":"/data/db","role":"data","cmd":"serve","mem":%d,"upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0,"minUptimeSeconds":0},

@@ -277,6 +277,7 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 }
 
 func TestClientsGoBackToTheVersionsThatTheyAreTold(t *testing.T) {
+	testenv.Integration(t) // slow
 	s := open(t)
 	ask := func(method, path, body string) (answer struct{ Version, Cmd string }) {
 		t.Helper()

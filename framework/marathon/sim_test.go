@@ -231,6 +231,7 @@ func TestWhatWasAnsweredOutlivesTheProcess(t *testing.T) {
 
 // Whoever deletes something to make room gets through, and finds it.
 func TestAppsAreDeletedFromAFullStore(t *testing.T) {
+	testenv.Integration(t) // slow
 	s := serve(t, frameworktest.Config{Slaves: 3})
 	s.put(map[string]any{"id": "/a", "cmd": "serve", "instances": 2})
 	s.put(map[string]any{"id": "/b", "cmd": "serve", "instances": 2})
@@ -249,6 +250,7 @@ func TestAppsAreDeletedFromAFullStore(t *testing.T) {
 
 // What is said of the one that has failed must not take the room of the next.
 func TestAnInstanceIsReplacedThoughTheStoreIsFull(t *testing.T) {
+	testenv.Integration(t) // slow
 	started := 0
 	s := serve(t, frameworktest.Config{Runs: func(r *rand.Rand, task *offer.Task) (time.Duration, offer.Exit) {
 		if started++; started < 4 {

@@ -11,12 +11,14 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
 // An instance starts and ends while Marathon is down. Its statuses arrive before the store's answer, and must
 // not be left for the slaves to repeat 10 s later.
 func TestRestartReplacesEndedInstancesAtOnce(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	started := 0
 	s := &service{t: t, store: store.InCluster()}

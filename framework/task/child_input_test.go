@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A redeploy has a child's input in its parent's first attempt and in the later ones, as the lengths
@@ -43,6 +44,7 @@ var (
 )
 
 func TestStart_StoredInputMayGainFields(t *testing.T) {
+	testenv.Integration(t) // slow
 	type in = map[string]int
 	const large = task.MaxChildInput
 	inBothModes(t, func(t *testing.T, o task.Options) {

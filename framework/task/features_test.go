@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 var (
@@ -222,6 +223,7 @@ func TestChildren(t *testing.T) {
 
 // Mistakes that no retry would cure fail the call at once, with an error that says what to do.
 func TestPermanentFailures(t *testing.T) {
+	testenv.Integration(t) // slow
 	everywhere(t, func(t *testing.T, ctx context.Context, call caller) {
 		for do, c := range map[string]struct {
 			text     string

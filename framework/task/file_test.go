@@ -63,6 +63,7 @@ func checkFiles(t *testing.T, ctx context.Context, call func(parcel) (parcel, er
 }
 
 func TestFile(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		ctx, l := start(t)
 		checkFiles(t, l.WithFiles(ctx), func(in parcel) (parcel, error) {

@@ -59,6 +59,7 @@ func TestCallOutput_OutlastsItsWorker(t *testing.T) {
 }
 
 func TestFunctionLog_ForwardsWithinItsRate(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		var out harness.Buffer
 		c := clustertest.Start(t, clustertest.Config{Configure: func(_ int, cfg *meros.Config) {

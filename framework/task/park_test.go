@@ -27,6 +27,7 @@ var panicsOnce = task.Func("panics-once", func(ctx context.Context, _ int) (int,
 }).WithVersion(3).ParkOnPanic()
 
 func TestPark_IsAProblemUntilARetry(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		cluster := clustertest.Start(t, clustertest.Config{})
 		jobs, _ := startLauncher(t, cluster)

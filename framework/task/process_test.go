@@ -50,6 +50,7 @@ func seen(ctx context.Context, t *testing.T, op *client.Client, id string) (foun
 }
 
 func TestSetup_GetsEnvironmentAndSecrets(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		c := clustertest.Start(t, clustertest.Config{Configure: func(_ int, cfg *meros.Config) {
 			cfg.Slave.FunctionEnvironment = []offer.Variable{{Name: "DATABASE", Value: "db:5432"}}

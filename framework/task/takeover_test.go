@@ -44,6 +44,7 @@ func withTakeover(t *testing.T) (l *launcher.Launcher, takeOver func() *launcher
 
 // Six parents wait on a slave with four cpus.
 func TestTakeover_SuspendedParents(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		ctx, g, f := deadline(t), newGate(t), script.With(o)
 		l, takeOver := withTakeover(t)
@@ -72,6 +73,7 @@ func TestTakeover_SuspendedParents(t *testing.T) {
 }
 
 func TestTakeover_ProgressAndCheckpoint(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		o.Retry = retried.Retry
 		ctx, g, f := deadline(t), newGate(t), script.With(o)

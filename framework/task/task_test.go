@@ -252,6 +252,7 @@ func TestCallReportsFailures(t *testing.T) {
 func obeyNothing[In any](context.Context, In) (reply, error) { return reply{}, nil }
 
 func TestCallIsKilled(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		ctx, l := start(t)
 		g, f := newGate(t), obey.With(o)

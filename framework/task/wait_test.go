@@ -81,6 +81,7 @@ func runFlow(ctx context.Context, s scene) (string, error) {
 }
 
 func TestWaits(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		ctx, l := start(t)
 		f := flow.With(o)

@@ -66,6 +66,7 @@ func TestWorkflow_OutlastsItsCaller(t *testing.T) {
 }
 
 func TestWorkflow_OutlastsACrashAndAnotherSetting(t *testing.T) {
+	testenv.Integration(t) // slow
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		ctx, jobs := start(t)
 		path := filepath.Join(t.TempDir(), "setting")

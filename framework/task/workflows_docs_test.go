@@ -151,6 +151,7 @@ func TestOnFailure(t *testing.T) {
 }
 
 func TestOnFailure_FailedCleanupIsAProblem(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	cluster := clustertest.Start(t, clustertest.Config{})
 	jobs, _ := startLauncher(t, cluster)

@@ -8,11 +8,13 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/storage/memimage"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestALeaderThatWasKeptAtAnyEventGoesOnTheSame runs seeds with leaders' cores that are kept and restored at random events: the trace must be
 // the same, byte for byte.
 func TestALeaderThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
+	testenv.Integration(t) // slow
 	images, err := memimage.New[mastercore.Core](mastercore.StateTypes())
 	require.NoError(t, err)
 	for seed := range uint64(6) {

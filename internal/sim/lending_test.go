@@ -29,6 +29,7 @@ func TestLending_UnderFaults(t *testing.T) {
 }
 
 func TestLending_ASlaveThatDoesNotEvictIsFound(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	blind := func(_ string, ev slavecore.Event) (slavecore.Event, bool) {
 		if m, ok := ev.(slavecore.Measured); ok {

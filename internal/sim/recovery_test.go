@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // Work ends although one slave never returns and another fails every task, and T16 notices a master
 // that waits too long for the dead one.
 func TestRecovery_LastingFaults(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	caught := 0
 	for seed := range uint64(6) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/sim/plants"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // near is how many seeds after the stored one are tried: a change of the world gives another run to each, and most bugs are found by many.
@@ -32,6 +33,9 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 	require.Equal(t, plants.Names(), names, "go run ./internal/sim/simulate -bank -rewrite")
 	require.GreaterOrEqual(t, len(names), 40)
 
+	if !testenv.Thorough(t) {
+		bank = sampleOf(bank)
+	}
 	var controls sync.Map // many bugs share a scenario, which runs without a bug only once
 	for _, s := range bank {
 		t.Run(s.Config.Plant.Name, func(t *testing.T) {
@@ -58,6 +62,19 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 			t.Fatalf("not found: go run ./internal/sim/simulate -bank -rewrite -plants %s", s.Config.Plant.Name)
 		})
 	}
+}
+
+// sampleOf returns one bug for each rule that the smallest worlds can break.
+func sampleOf(bank []sim.Stored) (sample []sim.Stored) {
+	const smallest = 12 // tasks
+	sampled := map[string]bool{}
+	for _, s := range bank {
+		if s.Config.Tasks <= smallest && !sampled[s.Rule] {
+			sampled[s.Rule] = true
+			sample = append(sample, s)
+		}
+	}
+	return sample
 }
 
 func TestABankIsReadAsItIsWritten(t *testing.T) {

@@ -80,12 +80,24 @@ func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
 	}
 }
 
+// quickRegressions are the plain tier's sample. Most others take seconds.
+var quickRegressions = []string{
+	"testdata/regress/a_repeated_accept_buried_what_ran.txt",
+	"testdata/regress/a_reservation_used_up_the_headroom.txt",
+	"testdata/regress/a_revival_under_way_was_lost.txt",
+	"testdata/regress/a_slave_did_not_know_yet_what_its_disk_held.txt",
+	"testdata/regress/a_task_that_is_not_written_ran_ahead_of_its_volume.txt",
+}
+
 // Scenarios of bugs that were found: each has failed once and never fails again.
 func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/regress/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
+	if !testenv.Thorough(t) {
+		files = quickRegressions
+	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			f, err := os.Open(file)
@@ -100,6 +112,7 @@ func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 }
 
 func TestASeedThatFailsShrinksToAScenarioThatFailsForTheSameReason(t *testing.T) {
+	testenv.Integration(t) // slow
 	cfg := sim.SmallConfig(3)
 	cfg.Rounds, cfg.Plant = 2, plants.LyingDisk()
 	r := sim.Run(cfg)

@@ -5,11 +5,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestAClassThatIsOffChangesNothingInASeed compares seeds without a class with those that may have it: where the round did not draw it, all is the
 // same.
 func TestAClassThatIsOffChangesNothingInASeed(t *testing.T) {
+	testenv.Integration(t) // slow
 	small := func(seed uint64, f Fault) uint64 {
 		return Run(Config{Seed: seed, Slaves: 2, Frameworks: 1, Tasks: 4, Trouble: 20 * time.Second, FaultEvery: time.Second, Rich: true, Swarm: true,
 			Faults: f}).Hash

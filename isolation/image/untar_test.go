@@ -12,10 +12,12 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
 func TestLayer_RatioIsOfTheWholeLayer(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	noise, err := io.ReadAll(io.LimitReader(rand.NewChaCha8([32]byte{}), 1<<20))
 	require.NoError(t, err)

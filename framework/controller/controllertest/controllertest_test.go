@@ -81,6 +81,7 @@ func TestRun_PassesAFencedKindAndRepeats(t *testing.T) {
 }
 
 func TestRun_CatchesAMissingFence(t *testing.T) {
+	testenv.Integration(t) // slow
 	text := failure(t, singleton(0), Config{Cluster: frameworktest.Config{Seeds: 50}}, upgrade)
 	require.Contains(t, text, `the invariant "at most one runs" is broken`)
 	require.Contains(t, text, "process singleton~a~main~")

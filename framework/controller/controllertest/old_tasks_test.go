@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -35,6 +36,7 @@ func startOld(c *cluster) Process {
 }
 
 func TestOldService_IsReplacedInTime(t *testing.T) {
+	testenv.Integration(t) // slow
 	for name, tc := range map[string]struct {
 		edit        func(*launcher.Task)
 		least, most time.Duration
@@ -59,6 +61,7 @@ func TestOldService_IsReplacedInTime(t *testing.T) {
 
 // Only the first attempt passes its check, so nothing else could serve.
 func TestOldService_OutlivesAReplacementThatIsNotReady(t *testing.T) {
+	testenv.Integration(t) // slow
 	checked := service(func(t *launcher.Task) {
 		t.Task.Health = &offer.HealthCheck{Grace: time.Hour, Check: offer.Check{Kind: offer.CheckCommand, Command: t.Task.Command}}
 	})
@@ -98,6 +101,7 @@ func TestOldService_OutlivesAReplacementThatIsNotReady(t *testing.T) {
 }
 
 func TestTrouble_MeetsOldAndYoungTasks(t *testing.T) {
+	testenv.Integration(t) // slow
 	met := map[bool]int{}
 	Run(t, service(func(*launcher.Task) {}), Config{Cluster: frameworktest.Config{Seeds: 8}}, func(c *cluster) {
 		c.Apply("a", spec{})

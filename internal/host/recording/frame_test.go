@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -71,6 +72,7 @@ func requireRecorded(t *testing.T, dir string, want []Entry) (files []string, mi
 // TestMessagesAreRecordedByTheirFrame: also where frames are stepped in another order than they came, where the clock moves or stands, where a
 // frame is larger than a block, and where a block, a file or a gap ends amid a frame or while one waits.
 func TestMessagesAreRecordedByTheirFrame(t *testing.T) {
+	testenv.Integration(t) // slow
 	for name, cfg := range map[string]Config{"whole": {}, "in pieces": {events: 4000}, "with gaps": {Queue: blockSize / 2, Retry: time.Second}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -119,6 +119,7 @@ func TestACheckpointOfManyBlocks(t *testing.T) {
 }
 
 func TestFilesAreBounded(t *testing.T) {
+	testenv.Integration(t) // slow
 	files, _ := record(t, 50, Config{events: 2000, MaxFiles: 3})
 	require.Len(t, files, 3)
 	for _, f := range files {
@@ -204,6 +205,7 @@ func size(t testing.TB, path string) int64 {
 }
 
 func TestATornTailCostsTheTailOnly(t *testing.T) {
+	testenv.Integration(t) // slow
 	files, _ := record(t, 62, Config{})
 	path := slices.MaxFunc(files, func(a, b string) int { return cmp.Compare(size(t, a), size(t, b)) })
 	data, err := os.ReadFile(path)

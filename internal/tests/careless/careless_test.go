@@ -1,3 +1,5 @@
+//go:build integration
+
 package careless
 
 import (
@@ -137,9 +139,6 @@ func TestCarelessHost(t *testing.T) {
 func testCallback(t *testing.T, name, callback string) {
 	for _, f := range []fault{exits, blocks, reenters} {
 		t.Run(string(f), func(t *testing.T) {
-			if f != exits {
-				testenv.Integration(t) // for their time
-			}
 			h := stories[name].run(t, callback, f)
 			require.NotEmpty(t, h.site, "the callback was not called")
 
@@ -153,7 +152,6 @@ func testCallback(t *testing.T, name, callback string) {
 	}
 
 	t.Run(string(panics), func(t *testing.T) {
-		testenv.Integration(t)
 		child := exec.Command(os.Args[0], "-test.run=^TestPanicInChild$", "-test.timeout=5m")
 		child.Env = append(os.Environ(), panicVariable+"="+name+" "+callback, "TMPDIR="+testenv.WorkDir(t))
 		if out, err := child.CombinedOutput(); err != nil {

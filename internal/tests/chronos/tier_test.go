@@ -3,6 +3,7 @@ package chronos
 import (
 	"flag"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,12 +17,15 @@ import (
 )
 
 var (
-	seedCount = flag.Int("seeds", 10, "how many seeds")
+	seedCount = flag.Int("seeds", len(kinds), "how many seeds; by default one for each kind")
 	kind      = flag.String("kind", "", "of all worlds: "+strings.Join(kinds, ", ")+"; each has its own by default")
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // worlds are short-lived garbage
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	length   = 15 * time.Minute

@@ -50,6 +50,7 @@ func (c *appsCluster) write(name, text string) {
 
 // TestApplyManual runs the commands of applySection.
 func TestApplyManual(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startAppsCluster(t)
 	page := []byte(manualText(t, applySection))
@@ -152,6 +153,7 @@ func TestMaintenanceManual(t *testing.T) {
 }
 
 func TestDelete_RepeatedSparesALongerName(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startAppsCluster(t)
 	c.write("all.yaml", `[{id: /shop/orders, cmd: x, instances: 0}, {id: /shop/orders-db, cmd: x, instances: 0},

@@ -66,9 +66,16 @@ func TestEveryCommandInTheDocumentationParses(t *testing.T) {
 	require.Error(t, parses([]string{"nothing"}))
 }
 
+// plainWords matches a line in which only spaces mean something to a shell.
+var plainWords = regexp.MustCompile(`^\w[\w ./:=,@%+-]*$`)
+
 // splitWords splits a line as a shell does; nothing in it is carried out.
 func splitWords(t *testing.T, line string) []string {
 	t.Helper()
+	if plainWords.MatchString(line) { // saves a process for most lines of the manual
+		return strings.Fields(line)
+	}
+
 	quoted := regexp.MustCompile(`[$;&|<>]`).ReplaceAllString(line, "_")
 	out, err := exec.Command("sh", "-c", `set -f; set -- `+quoted+`; printf '%s\0' "$@"`).Output()
 	require.NoError(t, err, line)

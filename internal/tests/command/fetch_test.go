@@ -27,6 +27,7 @@ func fetchingSlave(t *testing.T, more ...string) *cluster {
 }
 
 func TestWhatACommandNeedsIsFetchedFirst(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	var asked atomic.Int64
 	hold := make(chan struct{})

@@ -59,6 +59,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 }
 
 func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	slave, dir := c.slaves[0], filepath.Join(c.dir, "slave-1")

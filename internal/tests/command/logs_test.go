@@ -12,6 +12,7 @@ import (
 )
 
 func TestLogsAndNames(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	fails := func(code int, want string, args ...string) {

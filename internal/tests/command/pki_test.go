@@ -140,6 +140,7 @@ func (c *secureCluster) member(address string) (found server.MemberRow) {
 
 // TestSecurityPage runs the commands of docs/security.md on one master.
 func TestSecurityPage(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c, first := initCluster(t)
 	c.admin.fails("has credentials already", "init", "--work-dir", c.workDir(first), "--listen", first)

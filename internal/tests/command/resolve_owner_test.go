@@ -10,10 +10,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // Framework f-9 gives its tasks the names and IDs that Marathon and Chronos would.
 func TestLogs_TakesTasksOnlyFromTheirScheduler(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	const uuid = ".1a2b3c4d-0000-4000-8000-0123456789ab"
 	type row = map[string]any

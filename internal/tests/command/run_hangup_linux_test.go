@@ -18,6 +18,7 @@ import (
 )
 
 func TestRun_OutlivesItsTerminalButNotSIGHUP(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	heard := make(chan os.Signal, 1)
 	signal.Notify(heard, syscall.SIGHUP) // else children ignore it if this test runs under nohup

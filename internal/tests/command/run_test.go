@@ -21,6 +21,7 @@ import (
 )
 
 func TestRunCopiesOutputByteForByte(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	c.awaitSlaves()
@@ -100,6 +101,7 @@ func TestACommandUsesWhatIsReservedForItsRole(t *testing.T) {
 }
 
 func TestACommandWhoseOutputNobodyReadsIsEnded(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	read, write, err := os.Pipe()
@@ -132,6 +134,7 @@ func TestACommandWhoseOutputNobodyReadsIsEnded(t *testing.T) {
 }
 
 func TestRunStreamsOnAfterTheSlaveWasKilled(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	dir := openFolder(t)
@@ -152,6 +155,7 @@ func TestRunStreamsOnAfterTheSlaveWasKilled(t *testing.T) {
 }
 
 func TestACommandThatIsNotWellIsKilled(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	well := filepath.Join(openFolder(t), "well")
@@ -172,6 +176,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 }
 
 func TestRunSaysWhatTheCheckOfItsCommandComesTo(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	c.awaitSlaves()
@@ -297,6 +302,7 @@ func TestRunCountStartsAGangThatKnowsItsRanksAndHosts(t *testing.T) {
 }
 
 func TestRunMaxTimeKillsTheCommand(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	_, errs, code := meros(t, c.args("run", "--max-time", "300ms", "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...)
@@ -356,6 +362,7 @@ func TestRunRefusesBadSchedulingFlags(t *testing.T) {
 }
 
 func TestRunPreemptsALowerPriorityWhichStartsOver(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	low := background(t, c.args("run", "--cpus", "2", "--mem", "32", "--", "sh", "-c", "echo started; exec sleep 1000")...)
@@ -370,6 +377,7 @@ func TestRunPreemptsALowerPriorityWhichStartsOver(t *testing.T) {
 }
 
 func TestRun_StartsOverAfterADrain(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 2)
 	job := background(t, c.args("run", "--mem", "32", "--", "sh", "-c", "echo started; case $MESOS_TASK_ID in *.*) echo ended;; *) exec sleep 1000;; esac")...)
@@ -384,6 +392,7 @@ func TestRun_StartsOverAfterADrain(t *testing.T) {
 
 // The page promises that its examples need two cpus.
 func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 2)
 	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:2;mem:1G")
@@ -400,6 +409,7 @@ func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
 }
 
 func TestRun_IndependentCopiesAndTheInfeasibleWarning(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	c.awaitSlaves()

@@ -165,6 +165,7 @@ func TestThePagesShowHowToAskOverTLS(t *testing.T) {
 
 // A framework is a program like any other: here Marathon keeps a Chronos running, whose jobs run beside it.
 func TestMarathonRunsChronosAsAnApp(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 0)
 	dir := openFolder(t)
@@ -280,6 +281,7 @@ func TestADeploymentGoesOnAfterMarathonWasKilled(t *testing.T) {
 
 // A secret is what its file says when an instance starts. A name that leads out of the folder, and a Marathon that has none, give a failure that says so.
 func TestMarathonGivesAppsTheSecretsOfAFolder(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	folder, seen := filepath.Join(c.dir, "secrets"), openFolder(t)
@@ -388,6 +390,7 @@ func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
 }
 
 func TestChronosTellsOwnersOfFailures(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	ours := newAuthority(t)
 	cert, key := ours.leaf("mail")

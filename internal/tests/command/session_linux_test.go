@@ -169,6 +169,7 @@ func TestExecHasATerminalThatFollowsMine(t *testing.T) {
 }
 
 func TestASlaveThatIsKilledEndsACommandAndNotTheTask(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	task, id := c.task("echo up; exec sleep 1000")
@@ -217,6 +218,7 @@ func TestAttachShowsWhatATaskPrintsAndLeavesItRunning(t *testing.T) {
 }
 
 func TestATaskReadsWhatIsTyped(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	out, errs, code := with(t, "one\ntwo\n", c.args("run", "-i", "--cpus", "0.1", "--mem", "64", "--", "sh", "-c", "echo first; cat; exit 6")...)

@@ -46,6 +46,7 @@ func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
 
 // Ctrl-C, or the end of the terminal, whose shell says so once more.
 func TestDevLeavesNothingBehind(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	heard := make(chan os.Signal, 1)
 	signal.Notify(heard, syscall.SIGHUP) // else what is started here ignores it where this does, as under nohup

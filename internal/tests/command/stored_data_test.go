@@ -281,6 +281,9 @@ func (c *storedCluster) letTasksIn() {
 	require.NoError(c.t, os.Chmod(filepath.Dir(c.dir), 0o755))
 }
 
+// plainFixtures are the plain tier's sample: the oldest format and the newest.
+var plainFixtures = []string{"v1/raft", "v1/standalone", "v8/raft"}
+
 func TestStoredData(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"raft", "standalone", "zookeeper"} {
@@ -293,6 +296,9 @@ func TestStoredData(t *testing.T) {
 				return
 			}
 			forEachFormat(t, func(t *testing.T, version string) {
+				if !slices.Contains(plainFixtures, version+"/"+kind) {
+					testenv.Integration(t) // slow
+				}
 				c := openFixture(t, version, kind)
 				if kind == "raft" {
 					found, err := filepath.Glob(c.path("master/snapshots/*/state.bin"))

@@ -34,6 +34,7 @@ func (p *fillablePlace) Put(ctx context.Context, key string, size int64, r io.Re
 }
 
 func TestBackups_FollowTheCA(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	key, err := backup.NewKey()
 	require.NoError(t, err)

@@ -99,6 +99,7 @@ func TestGrowth_SecuredMarkerFixture(t *testing.T) {
 }
 
 func TestGrowth_RefusedAndUndoneSteps(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	plain := releasedNode(t)
 	secured, tokens := withFirstCredentials(t, plain)

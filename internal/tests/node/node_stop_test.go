@@ -32,6 +32,7 @@ var blockOnce = task.Func("block-once", func(ctx context.Context, first offer.Ta
 
 // A call that its node's stop interrupts is lost, and so is repeated although failures are not.
 func TestNodeStop_InterruptedCallsAreRepeated(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	cfg := meros.Config{Dir: testenv.WorkDir(t), Listen: freeAddress(t),
 		Slave: slave.Config{TasksEndWithNode: true, Resources: resource.Must("cpus:4;mem:1024")}}

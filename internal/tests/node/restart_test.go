@@ -18,6 +18,7 @@ import (
 )
 
 func TestRestartOnPanic_ListsTheProblem(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	for name, masters := range map[string]int{"alone": 1, "from a standby": 3} {
 		t.Run(name, func(t *testing.T) {
@@ -44,6 +45,7 @@ func TestRestartOnPanic_ListsTheProblem(t *testing.T) {
 }
 
 func TestBlockingStoreCall_FailsOnlyInAHandler(t *testing.T) {
+	testenv.Integration(t) // slow
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Config{Slaves: -1})
 	for name, state := range map[string]store.Store{"cluster": store.InCluster(), "memory": store.Memory()} {

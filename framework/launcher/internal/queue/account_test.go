@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/storage/valuefiles"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 	"github.com/meros-project/meros/offer/resource"
@@ -73,6 +74,7 @@ func (w *world) heldBytes() int64 {
 }
 
 func TestAccount_MatchesTheHeap(t *testing.T) {
+	testenv.Integration(t) // slow
 	input := func(n int) func(string) core.Task {
 		return func(id string) core.Task { return function(id, "f", strings.Repeat("1", n)) }
 	}

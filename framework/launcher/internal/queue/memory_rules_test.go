@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -269,7 +270,7 @@ func hogs(w *world, random *rand.Rand) []hog {
 // In a small budget and through takeovers, a hog never has another tenant refused, and does not cost
 // it its failures. Once the hog is repaired, all work ends. So does a tree of workflows after that.
 func TestHistories_ShortMemory(t *testing.T) {
-	eachSeed(t, 7, func(seed uint64, random *rand.Rand) {
+	eachSeed(t, 2, 21, func(seed uint64, random *rand.Rand) {
 		w := newWorld(t)
 		all := hogs(w, random)
 		h := all[seed%uint64(len(all))]
@@ -338,7 +339,7 @@ func playHog(w *world, h hog, random *rand.Rand) {
 func TestHistories_TwoHogs(t *testing.T) {
 	pairs := [][]string{{"failing", "parking"}, {"parking", "failing"}, {"failing", "tree"}, {"tree", "failing"},
 		{"parking", "tree"}, {"tree", "parking"}, {"tree", "tree"}}
-	eachSeed(t, uint64(len(pairs)), func(seed uint64, random *rand.Rand) {
+	eachSeed(t, 1, 3*uint64(len(pairs)), func(seed uint64, random *rand.Rand) {
 		pair := pairs[seed%uint64(len(pairs))]
 		t.Run(fmt.Sprint(seed, pair), func(t *testing.T) { playTwoHogs(newWorld(t), pair, random) })
 	})
@@ -402,6 +403,7 @@ func TestMemory_ARefusalNamesAFunctionOnlyIfOthersPass(t *testing.T) {
 }
 
 func TestMemory_ATreeLeavesOtherFunctionsRoom(t *testing.T) {
+	testenv.Integration(t) // slow
 	w := newSmallWorld(t)
 	w.cfg.KeepAtLeast = time.Second
 	w.lead()

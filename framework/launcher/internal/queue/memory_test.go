@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -65,6 +66,7 @@ func (w *world) answerAttempts(n int, answer func(j *record) []byte) {
 }
 
 func TestMemory_EndedJobsNeverStopSubmissions(t *testing.T) {
+	testenv.Integration(t) // slow
 	w := newSmallWorld(t)
 	w.runUnread("failure", "", offer.Failed)
 	var ends []time.Time
@@ -84,6 +86,7 @@ func TestMemory_EndedJobsNeverStopSubmissions(t *testing.T) {
 
 // Each workflow needs two rounds of children, so memory that is shared evenly would let none end.
 func TestMemory_WorkflowsEndOneByOne(t *testing.T) {
+	testenv.Integration(t) // slow
 	w := newSmallWorld(t)
 	w.setPaused("first", Pause)
 	w.must(Action{}, calls("flow", 80)...)
@@ -110,6 +113,7 @@ func TestMemory_WorkflowsEndOneByOne(t *testing.T) {
 }
 
 func TestMemory_AFullBacklogEnds(t *testing.T) {
+	testenv.Integration(t) // slow
 	failure := envelope.Report{Kind: envelope.Error, Text: strings.Repeat("e", 3000)}.Encode()
 	sleepOnce := func(j *record) []byte {
 		if j.flow() == nil {
@@ -199,6 +203,7 @@ func TestShare_BoundsMemory(t *testing.T) {
 }
 
 func TestShare_BoundsPauses(t *testing.T) {
+	testenv.Integration(t) // slow
 	w := newWorld(t)
 	w.lead()
 	for tenant, want := range []int{250, 250, 250, 125, 0} {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -54,6 +55,7 @@ func heapUse() (objects, bytes, scanned float64) {
 }
 
 func TestPacked_SuccessIsCheapToKeep(t *testing.T) {
+	testenv.Integration(t) // slow
 	const jobs, batch = 4000, 20
 	w := newWorld(t)
 	w.lead()

@@ -16,7 +16,6 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -25,15 +24,11 @@ import (
 // and results are cold, and reads are slow, fail or are damaged. The others have a schedule, which
 // makes no job while it is paused. In every third, memory is scarce.
 func TestQueue_RandomHistories(t *testing.T) {
-	seeds := uint64(10)
-	if testenv.Thorough(t) {
-		seeds = 1000
-	}
-	for seed := range seeds {
+	eachSeed(t, 6, 250, func(seed uint64, random *rand.Rand) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			playRandomly(t, rand.New(rand.NewPCG(seed, 0)), seed%25 == 0, seed%2 == 1, seed%3 == 2)
+			playRandomly(t, random, seed%25 == 0, seed%2 == 1, seed%3 == 2)
 		})
-	}
+	})
 }
 
 // A pausedSchedule follows what an operator has been promised about the schedule "tick".

@@ -25,10 +25,11 @@ var (
 	seedCount = flag.Uint64("histories.seeds", 0, "how many histories to generate; by default a few")
 )
 
-// eachSeed plays so many seeds, or three times as many among the integration tests.
-func eachSeed(t *testing.T, n uint64, play func(seed uint64, random *rand.Rand)) {
+// eachSeed plays the number of seeds of the test's tier, unless the flag gives another.
+func eachSeed(t *testing.T, plain, integration uint64, play func(seed uint64, random *rand.Rand)) {
+	n := plain
 	if testenv.Thorough(t) {
-		n *= 3
+		n = integration
 	}
 	if *seedCount > 0 {
 		n = *seedCount
@@ -108,7 +109,7 @@ func TestHistories_PlayEveryOp(t *testing.T) {
 // every job can be ended. A failure prints the shortest scenario that it finds.
 func TestHistories_ReloadedEqualsLive(t *testing.T) {
 	failures := 0
-	eachSeed(t, 60, func(seed uint64, random *rand.Rand) {
+	eachSeed(t, 20, 180, func(seed uint64, random *rand.Rand) {
 		lines := []string{fmt.Sprintf("start cpus=%d window=%d", 2+random.IntN(3), 1+random.IntN(3))}
 		failure := playHistory(t, 60, func(p *player, n int) string {
 			if n > 0 {

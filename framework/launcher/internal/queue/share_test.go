@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -39,6 +40,7 @@ func TestShare_TenantsLeaveRoomForOthers(t *testing.T) {
 }
 
 func TestWindow_IsBoundedByBytes(t *testing.T) {
+	testenv.Integration(t) // slow
 	w := newWorld(t)
 	w.total = 0
 	w.lead()

@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -217,6 +218,7 @@ func TestPassedOn_RestartsOnlyCurableChildren(t *testing.T) {
 }
 
 func TestPark_EachCallIsProbedWithinAMinute(t *testing.T) {
+	testenv.Integration(t) // slow
 	p := newPlayer(t)
 	p.run("start")
 	p.submitMany(35)

@@ -117,7 +117,7 @@ func storeHogs(w *world, random *rand.Rand) []hog {
 // In a small store and through takeovers, the results of one tenant's steps never have another tenant
 // refused, and do not cost it its failures. All work ends.
 func TestHistories_SmallStore(t *testing.T) {
-	eachSeed(t, 5, func(seed uint64, random *rand.Rand) {
+	eachSeed(t, 1, 15, func(seed uint64, random *rand.Rand) {
 		w := newSharedStore(t, 2<<20+random.IntN(1<<20))
 		all := storeHogs(w, random)
 		h := all[seed%uint64(len(all))]
@@ -312,7 +312,7 @@ func TestStoreRoom_StoredSharesLoad(t *testing.T) {
 
 // A real commit takes time, so submissions arrive while results are written.
 func TestStoreRoom_SpentStepsRefuseNobodyWhileCommitsAreSlow(t *testing.T) {
-	eachSeed(t, 3, func(seed uint64, random *rand.Rand) {
+	eachSeed(t, 1, 9, func(seed uint64, random *rand.Rand) {
 		w := newSharedStore(t, 8<<20)
 		w.stepResult = w.stepResult[:40_000]
 		for _, task := range calls("hog", 17) {
