@@ -19,8 +19,9 @@
 // Package plants has bugs that the checkers must find, at the one place where cores are made and stepped, construct.go; seed_corpus.go has a
 // seed for each. minimize.go makes a run that fails smaller, and scenario.go writes it down for testdata/regress.
 //
-// Frameworks that declare demands are modelled in demand_model.go. demand_rules.go and preempt_rules.go
-// check the leader's planning and preemption. setup.go has unequal slaves and an operator's calls.
+// Frameworks that declare demands are modelled in demand_model.go. demand_rules.go checks the
+// leader's grants, demand_progress.go that they come in time, and preempt_rules.go its preemption.
+// setup.go has unequal slaves and an operator's calls.
 //
 // What is modelled and what is real: the three cores, the registry and (for part of the seeds) the wire encoding are real; sockets, disks,
 // processes, Raft and the user's program are models that may fail at every step.
