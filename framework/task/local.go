@@ -121,7 +121,10 @@ func (a *attempt) mayRunLocal(o *envelope.Outcome) bool {
 	alone := f.unfinished == 1 && len(f.fresh) == 1 && len(f.changed)+len(f.cancel) == 0
 	versionStored := a.def.version == 0 || a.given.HasHistory()
 	hasRecord := a.positionOf(o.Key) >= 0
-	if !goesOn || !alone || !versionStored || hasRecord || len(f.fresh[0].Task) > envelope.MaxReport {
+	if !goesOn || !alone || !versionStored || hasRecord {
+		return false
+	}
+	if len(f.fresh[0].Task) > envelope.MaxReport {
 		return false
 	}
 

@@ -243,7 +243,12 @@ func (q *Queue) repairAll(a *Admin) *Details {
 func (q *Queue) forgive(backoff string) {
 	for _, j := range slices.Collect(q.index.all.in(1 << backingOff)) {
 		s, err := j.template.shared()
-		if err == nil && !j.awaitsRetry() && (s.Task != nil && s.Task.Backoff == backoff || s.Group != nil && s.Group.Backoff == backoff) {
+		if err != nil || j.awaitsRetry() {
+			continue
+		}
+		taskShares := s.Task != nil && s.Task.Backoff == backoff
+		groupShares := s.Group != nil && s.Group.Backoff == backoff
+		if taskShares || groupShares {
 			_, _ = q.retry(j, false) // it cannot fail for an open job
 		}
 	}

@@ -59,7 +59,8 @@ func (q *Queue) workflowFault(j *record, o *core.Outcome, report *envelope.Repor
 	ownError := report != nil && report.Kind == envelope.Error
 	refusedStep := st.State == offer.Error && q.jobs.parentOf(j).isWorkflow() // no Retry covers an invalid task
 	neverRan := st.Reason == offer.ReasonFunctionUnknown && !j.hasParent() && q.index.historySize(j) == 0
-	if !failed || ownError || neverRan || !j.isWorkflow() && !refusedStep {
+	mayPark := j.isWorkflow() || refusedStep
+	if !mayPark || !failed || ownError || neverRan {
 		return nil
 	}
 
