@@ -10,7 +10,7 @@ import (
 )
 
 // allocBenchmarks are those of the allocator alone that have goals. The other workloads are Go
-// benchmarks in package workload.
+// benchmarks in package workload, which need -tags integration.
 func allocBenchmarks() []benchmark {
 	return []benchmark{declineBenchmark(), noopBenchmark(), quotaBenchmark(), mixedBenchmark(), reviveBenchmark(), curveBenchmark()}
 }
