@@ -93,7 +93,9 @@ func (c *Core) displacedBy(d *demand, l *line) *demand {
 		if last := largest.lastDeclared(kept); last != nil {
 			return last
 		}
-		if last := largest.lastDeclared(0); last != nil {
+		last := largest.lastDeclared(0)
+		leadsPlans := last != nil && last.line.declared.Len() > 1 && last.line.ledBy(last)
+		if last != nil && (!leadsPlans || l.declared.Len() == 0) { // a line's first gives way only to another's first
 			return last
 		}
 	}
