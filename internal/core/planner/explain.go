@@ -123,10 +123,20 @@ func (p *Planner) nextCharge(d *demand) resource.Quantities {
 	if len(idle) == 0 { // which spares most demands a walk over the slaves
 		return d.next()
 	}
-	if len(p.customLack(d)) == 0 && p.enoughRoom(d, nil) {
+	if p.fitsWithoutQuotas(d) {
 		return d.next()
 	}
 	return d.next().Sub(idle)
+}
+
+// fitsWithoutQuotas reports whether slaves that suit a demand have room for its gang or next unit now.
+func (p *Planner) fitsWithoutQuotas(d *demand) bool {
+	until := p.until(d)
+	f := p.newFit(d, nil, 0, func(n uint32) resource.Resources { return p.exactRoomNow(n, p.inOffers(n, isPlain), until, nil) })
+	f.replacePlans(d.planSize())
+	return f.pack(func(u *unit, yield func(uint32) bool) {
+		p.eachWithRoom(u, until, nil, false, func(n uint32, _ *amounts) bool { return yield(n) })
+	})
 }
 
 func (p *Planner) whyNoHeadroom(d *demand) cause {

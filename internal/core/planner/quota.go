@@ -40,7 +40,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 				r = p.withoutBorrowed(r, d, e.Name)
 			}
 			p.work.charge(len(p.plans))
-			var preempted *ledger
+			var planned *ledger
 			booked, unfreed := p.bookedFree(e.Name), p.keptFromVictims(d, r, e.Name)
 			for _, pl := range p.plans {
 				if !p.keepsRoom(pl, d, own, preempting) {
@@ -68,19 +68,36 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 					need = min(besides(pl.lack), booked)
 					booked -= need
 				}
-				if pl.kind == planPreempt && r.Guaranteed > 0 { // or its victims would start again at once
-					if preempted == nil {
-						preempted = p.newLedger(d)
-					}
-					preempted.postScalar(pl.who.Role, wholeCluster, e.Name, need)
-					r.Guaranteed = min(r.Guaranteed, preempted.keptForOwn(e.Name))
+				if need == 0 && pl.kind != planPreempt {
+					continue
 				}
-				r.Headroom = max(r.Guaranteed, r.Headroom-need)
+
+				if planned == nil {
+					planned = p.newLedger(d)
+				}
+				r = planned.withoutPlan(r, pl, e.Name, need)
 			}
 			rooms = append(rooms, room{e.Name, r})
 		}
 	}
 	return p.limitReserving(d, rooms)
+}
+
+// withoutPlan takes the free room that a plan keeps off a demand's headroom, and enters it in the ledger.
+func (l *ledger) withoutPlan(r allocator.Room, pl *plan, name string, need resource.Scalar) allocator.Room {
+	own, others := l.keptForOwn(name), l.keptForOthers(wholeCluster, name)
+	l.postScalar(pl.who.Role, wholeCluster, name, need)
+
+	if pl.kind == planPreempt { // or its victims would start again at once
+		r.Guaranteed = min(r.Guaranteed, l.keptForOwn(name))
+	} else { // what its unlent guarantee keeps for it is no part of the headroom
+		need -= others - l.keptForOthers(wholeCluster, name)
+	}
+	if pl.kind == planTimed { // its start rests on that guarantee
+		r.Guaranteed = max(0, r.Guaranteed-(own-l.keptForOwn(name)))
+	}
+	r.Headroom = max(r.Guaranteed, r.Headroom-need)
+	return r
 }
 
 // keptFromVictims returns how much of what victims will free is then kept for their roles' unlent

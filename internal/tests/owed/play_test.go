@@ -82,6 +82,7 @@ func play(w *world, plant *sim.Plant) *run {
 	r.cluster.Advance(lookEvery / 2) // look between changes, not at them
 	for r.failed == nil && !r.over() {
 		r.setLateRoles()
+		r.awaitAnswers()
 		r.look()
 		r.cluster.Advance(lookEvery)
 		if v := r.cluster.Failed(); v != nil {
@@ -103,6 +104,26 @@ func (r *run) must(err error) {
 	if err != nil {
 		r.fail("setup", "%v", err)
 	}
+}
+
+// awaitAnswers lets the grants that are on their way become tasks, because the books know only tasks.
+func (r *run) awaitAnswers() {
+	const steps, step = 10, 5 * time.Millisecond
+	for i := 0; i < steps && hasGrants(r.cluster.Leading()); i++ {
+		r.cluster.Advance(step)
+	}
+}
+
+func hasGrants(view *mastercore.View) bool {
+	if view == nil {
+		return false
+	}
+	for o := range view.Offers() {
+		if o.Demand != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // look checks the rules that do not belong to one event.

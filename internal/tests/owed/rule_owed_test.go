@@ -227,6 +227,7 @@ func (r *run) startsBeside(b books, work int, queue []mastercore.QueuedDemand, c
 func (r *run) reserve(b *books, work int, q *mastercore.QueuedDemand) {
 	k := &r.w.work[work]
 	need := k.size.times(max(k.units(), q.Waiting))
+	free, kept := r.freeInAll(b), r.kept(b)[root]
 	if len(q.Slaves) == 0 {
 		need = k.size.times(k.units())
 		b.promised = b.promised.plus(need, 1)
@@ -241,12 +242,14 @@ func (r *run) reserve(b *books, work int, q *mastercore.QueuedDemand) {
 		}
 	}
 
-	kept := r.kept(b)[root]
 	for role := range r.lineage(r.roleOf[work]) {
 		b.consumed[role] = b.consumed[role].plus(need, 1)
 	}
-	if len(q.Slaves) > 0 { // planned work counts against what guarantees leave free, even within its own
-		b.promised = b.promised.plus(kept.plus(r.kept(b)[root], -1), 1)
+
+	// A plan meets a guarantee only with the free room that it keeps, so it adds nothing to the headroom.
+	taken, met := free.plus(r.freeInAll(b), -1), kept.plus(r.kept(b)[root], -1)
+	for kind := range kinds {
+		b.promised[kind] += max(0, met[kind]-taken[kind])
 	}
 }
 
