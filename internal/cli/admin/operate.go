@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -15,20 +14,37 @@ import (
 )
 
 func newDeactivate() *cobra.Command {
-	return slaveOperation("deactivate SLAVE", "Keep a slave out of offers; its tasks keep running", (*client.Client).Deactivate)
+	return slaveOperation("deactivate SLAVE", "Keep a slave out of offers; its tasks keep running", deactivate)
 }
 
 func newReactivate() *cobra.Command {
-	return slaveOperation("reactivate SLAVE", "Offer a slave again, after drain or deactivate", (*client.Client).Reactivate)
+	return slaveOperation("reactivate SLAVE", "Offer a slave again, after drain or deactivate", reactivate)
 }
 
-func slaveOperation(use, short string, do func(*client.Client, context.Context, offer.SlaveID) error) *cobra.Command {
+func deactivate(cmd *cobra.Command, c *client.Client, id offer.SlaveID) error {
+	return c.Deactivate(cmd.Context(), id)
+}
+
+func reactivate(cmd *cobra.Command, c *client.Client, id offer.SlaveID) error {
+	if err := c.Reactivate(cmd.Context(), id); err != nil {
+		return err
+	}
+
+	after, _ := c.FindSlave(cmd.Context(), string(id)) // only for the notice
+	if machineIsDown := after.TakenDown && !after.Drained; machineIsDown {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "slave %s gets no work yet, because its machine is down for maintenance; "+
+			"bring it up with POST /machine/up (see docs/operations.md)", id)
+	}
+	return nil
+}
+
+func slaveOperation(use, short string, do func(*cobra.Command, *client.Client, offer.SlaveID) error) *cobra.Command {
 	return cmdutil.ClientCommand(use, short, func(cmd *cobra.Command, c *client.Client, args []string) error {
 		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
 		if err != nil {
 			return err
 		}
-		return do(c, cmd.Context(), id)
+		return do(cmd, c, id)
 	})
 }
 

@@ -37,3 +37,23 @@ func TestRemoval_ANameMayBeginItsOwnID(t *testing.T) {
 		}
 	}
 }
+
+func TestReactivate_SaysThatAMachineStaysDown(t *testing.T) {
+	t.Parallel()
+	for fields, warns := range map[string]bool{
+		`"deactivated":true,"taken_down":true`:                true,
+		`"deactivated":false`:                                 false,
+		`"deactivated":true,"taken_down":true,"drained":true`: false, // a view from before the call
+	} {
+		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"slaves":[{"id":"s-1","hostname":"h1","state":"connected",%s}]}`, fields)
+		}))
+		t.Cleanup(master.Close)
+		var notices strings.Builder
+		cmd := newReactivate()
+		cmd.SetArgs([]string{"h1", "--master", master.URL})
+		cmd.SetErr(&notices)
+		require.NoError(t, cmd.ExecuteContext(t.Context()))
+		require.Equal(t, warns, strings.Contains(notices.String(), "/machine/up"), fields)
+	}
+}
