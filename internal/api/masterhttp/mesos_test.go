@@ -241,3 +241,21 @@ func TestLogIsServedAsAFile(t *testing.T) {
 		require.Regexp(t, "^403 ", asked(viewer.Handler(h), call))
 	}
 }
+
+func TestQueue_ARoleIncludesTheRolesBelowIt(t *testing.T) {
+	c := aCluster(t)
+	roles := []string{"dept", "dept/a", "dept/a/x", "depth"}
+	c.step(mastercore.Received{Conn: 3, Message: &message.Subscribe{Nonce: offer.UUID{4}, Framework: offer.Framework{Name: "teams", Roles: roles}}})
+	var demands []offer.Demand
+	for i, role := range roles {
+		demands = append(demands, offer.Demand{ID: offer.DemandID(fmt.Sprint("d", i)), Role: role,
+			Units: []offer.Unit{{Resources: resource.Must("cpus:100"), Count: 1}}})
+	}
+	c.step(mastercore.Received{Conn: 3, Message: &message.Demands{Declare: demands}})
+	c.step(mastercore.Tick{})
+
+	h := masterhttp.New(c.liveSource(false))
+	for role, total := range map[string]string{"": "4", "dept": "3", "dept/a": "2", "depth": "1", "dep": "0"} {
+		require.Equal(t, total, field(t, h, "/queue?role="+role, "total"), role)
+	}
+}

@@ -47,7 +47,8 @@ func (h *handler) queue(w http.ResponseWriter, r *http.Request, v *mastercore.Vi
 	framework, role := offer.FrameworkID(r.URL.Query().Get("framework")), r.URL.Query().Get("role")
 	page, total := []demandJSON{}, 0
 	for _, d := range v.Queue() {
-		if framework != "" && d.Framework != framework || role != "" && d.Role != role {
+		inRole := role == "" || d.Role == role || resource.IsDescendant(d.Role, role)
+		if framework != "" && d.Framework != framework || !inRole {
 			continue
 		}
 		total++

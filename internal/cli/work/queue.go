@@ -47,7 +47,7 @@ says what the demand lacks, when it is planned to start, and which tasks it woul
 make no demands, so their pauses follow the table.`
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().StringVar(&f.framework, "framework", "", "only those of the framework with this id or `name`; by default of all")
-	cmd.Flags().StringVar(&f.role, "role", "", "only those in this `role`; by default in all")
+	cmd.Flags().StringVar(&f.role, "role", "", "only those in this `role` or below; by default all")
 	cmd.Flags().IntVar(&f.limit, "limit", 100, "show at most this `number` of demands")
 	return cmd
 }
