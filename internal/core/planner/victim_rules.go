@@ -11,6 +11,7 @@ import (
 
 // cost orders victims and sets of them: the lowest is taken first.
 type cost struct {
+	slow     int     // tasks that do not stop promptly, at most 1
 	firm     int     // tasks that are not revocable, at most 1
 	excess   float64 // by how much their roles are above their fair shares, at least
 	priority int     // the highest
@@ -19,14 +20,17 @@ type cost struct {
 }
 
 func (a cost) compare(b cost) int {
-	return cmp.Or(cmp.Compare(min(a.tasks, 1), min(b.tasks, 1)), cmp.Compare(a.firm, b.firm), cmp.Compare(b.excess, a.excess),
-		cmp.Compare(a.priority, b.priority), cmp.Compare(a.lost, b.lost), cmp.Compare(a.tasks, b.tasks))
+	return cmp.Or(cmp.Compare(min(a.tasks, 1), min(b.tasks, 1)), cmp.Compare(a.slow, b.slow), cmp.Compare(a.firm, b.firm),
+		cmp.Compare(b.excess, a.excess), cmp.Compare(a.priority, b.priority), cmp.Compare(a.lost, b.lost), cmp.Compare(a.tasks, b.tasks))
 }
 
 // costOf counts lost work as running time times dominant share.
 func (h *search) costOf(tasks []*Task) cost {
 	out := cost{priority: -offer.MaxPriority, tasks: len(tasks), excess: 1}
 	for _, t := range tasks {
+		if h.stopsIn(t) > promptly {
+			out.slow = 1
+		}
 		if t.Killed { // it loses only a part of its grace
 			continue
 		}
