@@ -81,6 +81,7 @@ type plan struct {
 	victims []offer.Victim // the first of them
 	killed  int
 	claim   claim   // on which it preempts
+	guarded bool    // a victim's role has a guarantee, which may keep some of what the victim frees
 	floors  []floor // the shortfalls that its search has found
 }
 

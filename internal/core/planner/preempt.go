@@ -198,10 +198,12 @@ func (p *Planner) mayPreemptNow(d *demand) bool {
 func (p *Planner) carryOut(h *search) {
 	d := h.d
 	pl := &plan{demand: d, kind: planPreempt, slots: h.fit.slots, start: p.now + OfferMaturity, killed: len(h.victims), claim: h.claim}
+	hasGuarantee := func(role string) bool { return len(p.cluster.Role(role).Guarantee) > 0 }
 	for _, t := range h.victims {
 		if len(pl.victims) < offer.MaxStatusItems {
 			pl.victims = append(pl.victims, t.Name)
 		}
+		pl.guarded = pl.guarded || slices.ContainsFunc(lineage(t.Role), hasGuarantee)
 		if !t.Killed {
 			p.preemption.record(d.client.Role, t, p.now)
 		}

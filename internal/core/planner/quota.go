@@ -30,7 +30,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 			if slices.ContainsFunc(rooms, func(r room) bool { return r.name == e.Name }) {
 				continue
 			}
-			r := p.alloc.Room(d.client.Role, e.Name)
+			r, unfreed := p.keptFromVictims(d, p.alloc.Room(d.client.Role, e.Name), e.Name)
 			if r.Limit == allocator.Unlimited && r.Headroom == allocator.Unlimited {
 				continue
 			}
@@ -41,7 +41,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 			}
 			p.work.charge(len(p.plans))
 			var planned *ledger
-			booked, unfreed := p.bookedFree(e.Name), p.keptFromVictims(d, r, e.Name)
+			booked := p.bookedFree(e.Name)
 			for _, pl := range p.plans {
 				if !p.keepsRoom(pl, d, own, preempting) {
 					continue
@@ -101,19 +101,25 @@ func (l *ledger) withoutPlan(r allocator.Room, pl *plan, name string, need resou
 }
 
 // keptFromVictims returns how much of what victims will free is then kept for their roles' unlent
-// guarantees. Their preemptions need that much of the headroom instead.
-func (p *Planner) keptFromVictims(d *demand, r allocator.Room, name string) resource.Scalar {
-	killing := func(pl *plan) bool { return pl.kind == planPreempt && pl.killed > 0 }
-	if r.Headroom == allocator.Unlimited || !slices.ContainsFunc(p.plans, killing) {
-		return 0
+// guarantees. Their preemptions need that much of the headroom instead, so it also bounds a room
+// that no guarantee bounds yet.
+func (p *Planner) keptFromVictims(d *demand, r allocator.Room, name string) (allocator.Room, resource.Scalar) {
+	if !slices.ContainsFunc(p.plans, func(pl *plan) bool { return pl.guarded }) {
+		return r, 0
 	}
 
 	l := p.newLedger(d)
-	before := l.keptForOthers(wholeCluster, name)
+	free, own, others := l.account(wholeCluster, name).left, l.keptForOwn(name), l.keptForOthers(wholeCluster, name)
 	for _, t := range p.listTasks(Evicted, 0, nil) {
 		l.post(t.Role, t.Resources, ends)
 	}
-	return max(0, l.keptForOthers(wholeCluster, name)-before)
+	kept := max(0, l.keptForOthers(wholeCluster, name)-others)
+
+	if kept > 0 && r.Headroom == allocator.Unlimited {
+		r.Headroom = free
+		r.Guaranteed = min(own, free)
+	}
+	return r, kept
 }
 
 // bookedFree returns how much of what is free now has been booked by plans, at most.

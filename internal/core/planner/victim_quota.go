@@ -347,7 +347,7 @@ func (p *Planner) Claimed(role string, r resource.Resources) bool {
 			l.lend(name)
 		}
 		need := heldIn(pl.slots)
-		if len(l.shortages(need)) == 0 { // the usual case, which needs no look at tasks
+		if !pl.guarded && len(l.shortages(need)) == 0 { // the usual case, which needs no look at tasks
 			continue
 		}
 
