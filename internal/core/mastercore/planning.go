@@ -97,7 +97,7 @@ func (c *Core) handlePlanningTimer(of uint64) {
 }
 
 func (c *Core) taskLaunched(r *acceptState, slot uint32, t *offer.Task) {
-	if lost := c.planner.Launched(r.slaveNum, r.frameworkNum, r.slave.firm(t.Resources)); lost > 0 {
+	if lost := c.planner.Launched(r.slaveNum, r.frameworkNum, r.role, r.slave.firm(t.Resources)); lost > 0 {
 		c.ensurePlanInfo(slot).preemptedRuntime = lost
 	}
 	if t.Endless {

@@ -39,10 +39,11 @@ type reclaim struct {
 	at     moment
 }
 
-// A credit stands for preempted tasks of one size. Frameworks name each attempt anew, so the next
-// tasks of that size are taken for their successors.
+// A credit stands for preempted tasks of one role and size. Frameworks name each attempt anew, so
+// the next such tasks are taken for their successors.
 type credit struct {
 	framework uint32
+	role      string
 	amounts   amounts
 	tasks     int
 	lost      time.Duration // by one of them, over all its attempts
@@ -51,21 +52,21 @@ type credit struct {
 
 // Launched must see every new task. It returns how much running time the task has lost to
 // preemption, which the cluster must give back as Task.Lost.
-func (p *Planner) Launched(slave, framework uint32, r resource.Resources) (lost time.Duration) {
+func (p *Planner) Launched(slave, framework uint32, role string, r resource.Resources) (lost time.Duration) {
 	if !p.started() {
 		return 0
 	}
 	p.Touch(slave)
 	p.slaves.at(slave).turnEnds = 0
-	return p.preemption.redeem(framework, r, p.now)
+	return p.preemption.redeem(framework, role, r, p.now)
 }
 
 // redeem uses up the oldest credit for a task with these resources, and returns the time that it has lost.
-func (m *preemption) redeem(framework uint32, r resource.Resources, now moment) (lost time.Duration) {
+func (m *preemption) redeem(framework uint32, role string, r resource.Resources, now moment) (lost time.Duration) {
 	for len(m.credits) > 0 && m.credits[0].at+creditLife <= now {
 		m.credits = m.credits[1:]
 	}
-	i := slices.IndexFunc(m.credits, func(c credit) bool { return c.framework == framework && c.amounts == amountsOf(r) })
+	i := slices.IndexFunc(m.credits, func(c credit) bool { return c.framework == framework && c.role == role && c.amounts == amountsOf(r) })
 	if i < 0 {
 		return 0
 	}
@@ -83,8 +84,8 @@ func (m *preemption) record(by string, t *Task, now moment) {
 	if by != t.Role {
 		m.recent = append(m.recent, reclaim{by, t.Role, now})
 	}
-	c := credit{t.Framework, amountsOf(t.Resources), 1, min(max(t.Lost+now-t.Started, time.Second), horizon), now}
-	if n := len(m.credits) - 1; n >= 0 && m.credits[n].at == c.at && m.credits[n].framework == c.framework && m.credits[n].amounts == c.amounts {
+	c := credit{t.Framework, t.Role, amountsOf(t.Resources), 1, min(max(t.Lost+now-t.Started, time.Second), horizon), now}
+	if n := len(m.credits) - 1; n >= 0 && m.credits[n].at == c.at && m.credits[n].framework == c.framework && m.credits[n].role == c.role && m.credits[n].amounts == c.amounts {
 		m.credits[n].tasks++
 		m.credits[n].lost = max(m.credits[n].lost, c.lost)
 		return

@@ -33,10 +33,10 @@ type observed struct {
 	situations map[string]int
 }
 
-// The master takes a framework's next tasks of the same size for the attempts that follow its victims.
+// The master takes a role's next tasks of the same size for the attempts that follow its victims.
 type creditKey struct {
-	launcher string
-	size     vec
+	role string
+	size vec
 }
 
 type credit struct {
@@ -52,9 +52,6 @@ func newObserved() observed {
 func (r *run) creditOf(work int) *credit {
 	k := &r.w.work[work]
 	key := creditKey{k.role, k.size}
-	if r.w.joined {
-		key.launcher = ""
-	}
 	if r.w.licenses {
 		key.size[scarce] = 0
 	}
