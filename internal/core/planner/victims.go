@@ -331,6 +331,9 @@ func (h *search) place(slaves slaveSource, most int) bool {
 	if h.own != nil {
 		return true
 	}
+	if h.robsPreemption(p.now + promptly) { // the search's ledger has left slow ones out
+		return false
+	}
 	if h.claim.byResource() { // what is beyond the guarantee waits for its turn
 		return len(h.excess) == 0 && slices.ContainsFunc(h.fit.slots, useful)
 	}
@@ -358,16 +361,23 @@ func (h *search) takesQuotaOver() bool {
 	if h.claim == claimPriority || h.d.borrows || h.after == nil {
 		return false
 	}
-	// A slow preemption would lose its room and kill again, unless another role's guarantee takes it.
-	killsAgain := func(pl *plan) bool {
-		return pl.kind == planPreempt && (h.claim == claimShare || within(pl.who.Role, h.role))
-	}
-	if slices.ContainsFunc(h.p.plans, killsAgain) {
-		if limit, headroom := quotaLack(h.p.roomsFor(h.d, nil, true), h.taken); len(limit)+len(headroom) > 0 {
-			return false
-		}
+	if h.robsPreemption(0) {
+		return false
 	}
 	limit, headroom := quotaLack(h.p.rooms(h.d, h.d.roomPlan()), h.taken)
+	return len(limit)+len(headroom) > 0
+}
+
+// robsPreemption reports whether the search takes the quota room of a preemption that starts after some
+// time, and that would then kill again. Another role's guarantee may take it.
+func (h *search) robsPreemption(after moment) bool {
+	killsAgain := func(pl *plan) bool {
+		return pl.kind == planPreempt && pl.start > after && (!h.claim.forGuarantee() || within(pl.who.Role, h.role))
+	}
+	if !slices.ContainsFunc(h.p.plans, killsAgain) {
+		return false
+	}
+	limit, headroom := quotaLack(h.p.roomsFor(h.d, nil, true), h.taken)
 	return len(limit)+len(headroom) > 0
 }
 
