@@ -162,6 +162,7 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 	r.checkKill(view, p)
 
 	r.notePreemptedShortfalls()
+	r.noteLostRoom()
 
 	by := r.roleOf[p.work]
 	r.lastServed[r.topOf(by)] = r.now

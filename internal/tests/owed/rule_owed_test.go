@@ -118,10 +118,7 @@ func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (st
 	if b := r.booksOf(anyTask); r.canStart(b, work) {
 		return "it can start without victims", r.yields(b, work, w, queue)
 	}
-	if w.held > 0 {
-		r.tally[excuseNoRoom]++
-		w.held = 0
-	}
+	r.restartHolds(w)
 
 	t := terms{strikeBack: true, ownPriorities: true, truce: true}
 	if r.findVictims(work, t) == "" {
@@ -158,6 +155,23 @@ func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (st
 		return "", excusePlan
 	}
 	return how, ""
+}
+
+// restartHolds is for a work that cannot start, with or without holds.
+func (r *run) restartHolds(w *wait) {
+	if w.held > 0 {
+		r.tally[excuseNoRoom]++
+		w.held = 0
+	}
+}
+
+// noteLostRoom must see each preemption, which may end a lack of room that no look has seen.
+func (r *run) noteLostRoom() {
+	for work := range r.waits {
+		if w := &r.waits[work]; w.held > 0 && !r.canStart(r.booksOf(anyTask), work) {
+			r.restartHolds(w)
+		}
+	}
 }
 
 // yields returns an excuse if a work that can start leaves the room to a planned start, or to a hold that
