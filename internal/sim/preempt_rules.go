@@ -168,7 +168,8 @@ func (x *demandWatch) checkPreemption(v *fleet, d *knownDemand, victims []master
 				continue
 			}
 			s, _ := v.Slave(other.Slave)
-			if q := x.placement(&other); p.gang != "" && q.gang == p.gang && s.State == mastercore.SlaveConnected {
+			runsOn := s.State == mastercore.SlaveConnected && other.Latest != offer.Killing // an earlier leader may have killed it
+			if q := x.placement(&other); p.gang != "" && q.gang == p.gang && runsOn {
 				blame(t, "and leaves %s of its gang", other.ID)
 			} else if q.budget.Name == p.budget.Name && (other.State == offer.Running || other.Latest == offer.Running) {
 				running++

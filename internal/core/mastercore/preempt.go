@@ -56,7 +56,7 @@ func (c *Core) evict(slot uint32, why *offer.Refusal, policy *offer.KillPolicy) 
 	}
 }
 
-// markStopping has the planner count on the end of a task that a slave reports as being killed.
+// markStopping has the planner count on the end of a task that a slave reports as being preempted.
 // Otherwise a new leader would take more victims from its role than the role can spare.
 func (c *Core) markStopping(slot uint32) {
 	x := c.ensurePlanInfo(slot)

@@ -408,7 +408,7 @@ func (c *Core) mergeTask(s *slave, st *message.SlaveTask, b *registrationDiff) {
 		if offer.ValidateScheduling(&st.Task) == nil {
 			c.recordPlanInfo(slot, c.withoutLapsedBudget(st), st.Task.Gang, st.Elapsed)
 		}
-		if st.Latest == offer.Killing {
+		if st.Latest == offer.Killing && st.Status.Reason == offer.ReasonContainerPreempted {
 			c.markStopping(slot)
 		}
 		t := c.tasks.records.mut(slot)

@@ -160,6 +160,9 @@ func (c *Core) rescindForGuarantee(role, name string) {
 // offers, so that accepting them cannot exceed the new limit (R8).
 func (c *Core) setRole(r registry.RoleRecord, quota bool) {
 	next := r
+	if !r.Guarantee.Fits(c.role(r.Role).Guarantee) {
+		c.planner.GuaranteeRaised()
+	}
 	if c.role(r.Role).Preempt != offer.PreemptNone {
 		c.planner.preemptingRoles--
 	}

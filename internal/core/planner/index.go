@@ -137,11 +137,7 @@ func (p *Planner) Observe(ev allocator.Event) {
 	case allocator.Suppressed, allocator.FrameworkRemoved:
 		p.mayLendAgain()
 		return
-	case allocator.RoleSet:
-		for _, pl := range p.plans {
-			pl.doubted = true
-		}
-	case allocator.FrameworkUpdated, allocator.Requested:
+	case allocator.RoleSet, allocator.FrameworkUpdated, allocator.Requested:
 	default:
 		return
 	}

@@ -67,7 +67,7 @@ type plan struct {
 	contested bool // frameworks with plain offers may get their turn first; see yields
 	goesAhead bool // it would be contested, and is a promise instead; see contest
 	short     bool // it also needs other slaves to free what guarantees keep
-	doubted   bool // a quota has changed since waitsInVain last looked
+	doubted   bool // a guarantee has grown since waitsInVain last looked
 	exposed   bool // it needs what plain offers hold
 	ignored   bool // by the current trial
 	dirty     bool // one of its slaves has changed

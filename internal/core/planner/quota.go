@@ -196,6 +196,13 @@ func (p *Planner) lacksHeadroom(pl, own *plan) bool {
 	return len(lack) > 0
 }
 
+// GuaranteeRaised has the plans check once more that they will have their headroom.
+func (p *Planner) GuaranteeRaised() {
+	for _, pl := range p.plans {
+		pl.doubted = true
+	}
+}
+
 // waitsInVain reports whether a timed plan lacks headroom that time limits no longer free. It would keep
 // other work from its slaves until its start, and then expire.
 func (p *Planner) waitsInVain(pl *plan) bool {
