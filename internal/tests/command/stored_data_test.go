@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -76,6 +77,9 @@ func (c *storedCluster) start() {
 	c.nodes = append(c.nodes, marathon, chronos)
 }
 
+// storedAddressTurns let one test at a time use the address of each kind of master.
+var storedAddressTurns = map[string]*sync.Mutex{"raft": {}, "zookeeper": {}}
+
 // useStoredAddress gives the master the address that is part of its identity in the fixture. No
 // other test is given that port, but another run of this one may hold it for a moment.
 func (c *storedCluster) useStoredAddress() {
@@ -83,6 +87,10 @@ func (c *storedCluster) useStoredAddress() {
 	if c.seeds == "" {
 		return
 	}
+
+	turn := storedAddressTurns[c.kind]
+	turn.Lock()
+	c.t.Cleanup(turn.Unlock)
 	testenv.Eventually(c.t, c.seeds+" is free", func() bool {
 		ln, err := net.Listen("tcp", c.seeds)
 		return err == nil && ln.Close() == nil
@@ -286,35 +294,65 @@ var plainFixtures = []string{"v1/raft", "v1/standalone", "v8/raft"}
 
 func TestStoredData(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"raft", "standalone", "zookeeper"} {
-		t.Run(kind, func(t *testing.T) {
+	if *writeFixtures != "" {
+		forEachKind(t, writeFixture)
+		return
+	}
+	for _, fixture := range plainFixtures {
+		t.Run(fixture, func(t *testing.T) {
 			t.Parallel()
-			if *writeFixtures != "" {
-				c := &storedCluster{cluster: &cluster{t: t, dir: folder(t)}, kind: kind, version: filepath.Base(*writeFixtures)}
-				c.letTasksIn()
-				c.write(filepath.Join(*writeFixtures, kind+".tar.gz"))
-				return
-			}
-			forEachFormat(t, func(t *testing.T, version string) {
-				if !slices.Contains(plainFixtures, version+"/"+kind) {
-					testenv.Integration(t) // slow
-				}
-				c := openFixture(t, version, kind)
-				if kind == "raft" {
-					found, err := filepath.Glob(c.path("master/snapshots/*/state.bin"))
-					require.NoError(t, err)
-					require.NotEmpty(t, found, "the fixture holds a Raft snapshot")
-				}
-				c.useStoredAddress()
-				c.check()
-			})
+			version, kind, _ := strings.Cut(fixture, "/")
+			checkFixture(t, version, kind)
 		})
 	}
 }
 
+func TestStoredData_OtherFixtures(t *testing.T) {
+	testenv.Integration(t)
+	if *writeFixtures != "" {
+		t.Skip("TestStoredData writes the fixtures")
+	}
+	t.Parallel()
+	forEachKind(t, func(t *testing.T, kind string) {
+		for _, version := range storedFormats {
+			if !slices.Contains(plainFixtures, version+"/"+kind) {
+				t.Run(version, func(t *testing.T) { checkFixture(t, version, kind) })
+			}
+		}
+	})
+}
+
+func writeFixture(t *testing.T, kind string) {
+	c := &storedCluster{cluster: &cluster{t: t, dir: folder(t)}, kind: kind, version: filepath.Base(*writeFixtures)}
+	c.letTasksIn()
+	c.write(filepath.Join(*writeFixtures, kind+".tar.gz"))
+}
+
+func checkFixture(t *testing.T, version, kind string) {
+	c := openFixture(t, version, kind)
+	if kind == "raft" {
+		found, err := filepath.Glob(c.path("master/snapshots/*/state.bin"))
+		require.NoError(t, err)
+		require.NotEmpty(t, found, "the fixture holds a Raft snapshot")
+	}
+	c.useStoredAddress()
+	c.check()
+}
+
+func forEachKind(t *testing.T, test func(t *testing.T, kind string)) {
+	for _, kind := range []string{"raft", "standalone", "zookeeper"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			test(t, kind)
+		})
+	}
+}
+
+var storedFormats = []string{"v1", "v2", "v3", "v4", "v5", "v6", "v7", "v8"}
+
 // forEachFormat runs test for one format version after the other: their masters share an address.
 func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
-	for _, version := range []string{"v1", "v2", "v3", "v4", "v5", "v6", "v7", "v8"} {
+	for _, version := range storedFormats {
 		t.Run(version, func(t *testing.T) { test(t, version) })
 	}
 }
