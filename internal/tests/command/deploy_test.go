@@ -29,7 +29,7 @@ func deployed(t *testing.T, path string) string {
 
 // parses fails for a command line, without the word meros, that the program would refuse: an unknown command or flag, a value of the wrong type.
 func parses(args []string) error {
-	cmd, rest, err := cli.NewRoot().Find(args)
+	cmd, rest, err := cli.RootFor(args).Find(args)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/proto/transport/uplink"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
@@ -145,6 +146,7 @@ func followAsSlave(link *uplink.Link, n int, connected *atomic.Int64) uplink.Att
 }
 
 func TestStandby_SlavesReturnInTurnAfterAllMastersRestart(t *testing.T) {
+	testenv.Integration(t) // slow
 	const fleet = 600
 	synctest.Test(t, func(t *testing.T) {
 		c, log := mastersWithDialLog(t, memtransport.New())

@@ -17,7 +17,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seedCount = flag.Int("seeds", 0, "how many seeds; by default 2, or 12 with the tag integration")
+	seedCount = flag.Int("seeds", 0, "how many seeds; by default 1, or 12 with the tag integration")
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,7 +26,7 @@ func TestRealShellsKeepTheirPromisesUnderFaults(t *testing.T) { forSeeds(t, runS
 
 // forSeeds runs a test in a bubble for each seed.
 func forSeeds(t *testing.T, run func(*testing.T, uint64)) {
-	count := 2
+	count := 1
 	if testenv.Thorough(t) {
 		count = 12
 	}

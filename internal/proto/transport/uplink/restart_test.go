@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/delayline"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -281,6 +282,7 @@ func (f *fleet) dialsPerSlave() float64 { return float64(f.dials.Load()) / float
 // The masters are far slower than their spread assumes: one handshake and one registration for every
 // slave take 12.5 s.
 func TestLink_RestartStaysWithinItsBudgetOfDials(t *testing.T) {
+	testenv.Integration(t) // slow
 	withFleet(t, 250, 450*time.Millisecond, func(t *testing.T, f *fleet) {
 		f.cost.Store(int64(25 * time.Millisecond))
 		f.restartMasters()
