@@ -1,6 +1,7 @@
 package transient
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -16,13 +17,14 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seeds     = flag.Uint64("seeds", 15, "how many seeds")
+	seeds     = flag.Uint64("seeds", 0, "how many seeds; by default 5, or 15 with the tag integration")
 )
 
 const (
@@ -191,7 +193,11 @@ func run(t *testing.T, seed uint64, bug plant) error {
 }
 
 func TestT17_ShortFaultsDoNoHarm(t *testing.T) {
-	for n := range *seeds {
+	count := uint64(5)
+	if testenv.Thorough(t) {
+		count = 15
+	}
+	for n := range cmp.Or(*seeds, count) {
 		seed := *firstSeed + n
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { require.NoError(t, run(t, seed, nil)) })
 	}
