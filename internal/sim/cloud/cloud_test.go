@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/sim/cloud"
+	_ "github.com/meros-project/meros/internal/testutil/lazygc"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	_ "github.com/meros-project/meros/internal/testutil/lazygc"
 )
 
 // loadTree parses the module once for all tests, which must not change the result.

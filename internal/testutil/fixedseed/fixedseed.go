@@ -8,6 +8,8 @@ import (
 	"os"
 
 	_ "pgregory.net/rapid" // registers the flag
+
+	_ "github.com/meros-project/meros/internal/testutil/lazygc" // for every test that uses this package
 )
 
 func init() {

@@ -11,6 +11,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	_ "github.com/meros-project/meros/internal/testutil/lazygc" // for every test that uses this package
 )
 
 // Timeout is how long a test waits for something that should happen promptly. It is generous
