@@ -134,6 +134,9 @@ func (p *Planner) Observe(ev allocator.Event) {
 		}
 		p.mayLendAgain()
 		return
+	case allocator.Revived:
+		p.noteGlance(ev.Framework)
+		return
 	case allocator.Suppressed, allocator.FrameworkRemoved:
 		p.mayLendAgain()
 		return

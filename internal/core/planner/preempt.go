@@ -25,12 +25,15 @@ const (
 	// as it has lost, or minProtection. Its framework has creditLife to launch it again.
 	minProtection, creditLife = 10 * time.Minute, 24 * time.Hour
 	maxCredits                = 1024
+	// maxGlance bounds the wait for a launcher to finish its look at plain offers.
+	maxGlance = 3 * time.Second
 )
 
 // preemption is what is remembered of past preemptions.
 type preemption struct {
-	recent  []reclaim
-	credits []credit // oldest first
+	recent     []reclaim
+	credits    []credit // oldest first
+	glanceEnds moment   // at the latest; see noteGlance
 }
 
 // reclaim records that one role has preempted another.
@@ -189,10 +192,28 @@ func (p *Planner) waitsForSlowVictims(d *demand) bool {
 // mayPreemptNow reports whether it is time for a demand to search for victims.
 func (p *Planner) mayPreemptNow(d *demand) bool {
 	preempting := d.preemptPlan() != nil && !p.waitsForSlowVictims(d)
-	if d.waiting == 0 || preempting || len(p.plans) >= maxPlans {
+	if d.waiting == 0 || preempting || len(p.plans) >= maxPlans || p.awaitsGlance() {
 		return false
 	}
 	return !p.waitsFor(max(d.victimRetry.at, d.client.owner.penalty.noPlanUntil))
+}
+
+// noteGlance must see each framework that asks for plain offers. A launcher does so for a second when a
+// demand becomes infeasible. That stops its role's lending, and no task must die for such headroom.
+func (p *Planner) noteGlance(framework offer.FrameworkID) {
+	if p.now < p.preemption.glanceEnds+preemptRetry { // or a series of them could put off all preemption
+		return
+	}
+	stopsLending := func(d *demand) bool {
+		return d.parked && d.client.Framework == framework && len(p.reclaimers(d.client.Role)) > 0
+	}
+	if slices.ContainsFunc(p.parking.demands, stopsLending) {
+		p.preemption.glanceEnds = p.now + maxGlance
+	}
+}
+
+func (p *Planner) awaitsGlance() bool {
+	return p.alloc.Takers() > 0 && p.waitsFor(p.preemption.glanceEnds)
 }
 
 // carryOut kills a search's victims, and books what they free.

@@ -127,7 +127,19 @@ func (p *Planner) bookedFree(name string) resource.Scalar {
 	if k := slices.Index(amountNames[:], name); k >= 0 {
 		return resource.Scalar(p.booked[k])
 	}
-	return allocator.Unlimited
+
+	var sum resource.Scalar
+	taken := map[uint32]resource.Scalar{} // by slave; looked up
+	for _, pl := range p.plans {
+		for _, sl := range skim(&p.work, pl.slots) {
+			more := min(sl.got.Scalar(name), p.slaves.at(sl.slave).exact.Scalar(name)-taken[sl.slave])
+			if more > 0 {
+				taken[sl.slave] += more
+				sum += more
+			}
+		}
+	}
+	return sum
 }
 
 // withoutPreemptions counts the preempting plans of other roles against the limits that they share with

@@ -83,11 +83,9 @@ func (pl *plan) isHold() bool { return pl.kind != planTimed && pl.kind != planPr
 // outwaitHolds grants one of a role's first demands that only holds have kept waiting for a minute, once
 // those that it first met are over. Holds of any kind may otherwise follow or overlap each other for ever.
 func (p *Planner) outwaitHolds(d *demand) {
-	f := p.fitWithoutHolds(d)
+	f, own := p.fitWithout(d, (*plan).isHold, p.mature)
 	if f == nil {
-		_, held := p.heldSince[d]
-		preempts := func(pl *plan) bool { return pl.kind == planPreempt } // it may bridge two holds
-		if held && !slices.ContainsFunc(p.plans, preempts) {
+		if _, held := p.heldSince[d]; held && !p.betweenHolds(d) {
 			delete(p.heldSince, d)
 		}
 		return
@@ -97,27 +95,48 @@ func (p *Planner) outwaitHolds(d *demand) {
 	p.heldSince[d] = since
 	metFirst := func(pl *plan) bool { return pl.isHold() && pl.demand != d && pl.made <= since }
 	if !p.waitsFor(since+minHold) && !slices.ContainsFunc(p.plans, metFirst) {
-		p.grant(d, d.roomPlan(), f.slots)
+		p.grant(d, own, f.slots)
 	}
 }
 
-// fitWithoutHolds is nil if there is no hold.
-func (p *Planner) fitWithoutHolds(d *demand) *fit {
-	if d.front == 0 || d.unplanned() == 0 || !p.free.covers(&d.least) || !slices.ContainsFunc(p.plans, (*plan).isHold) {
-		return nil
+// betweenHolds reports whether a demand's room may only be out of reach until the next hold.
+func (p *Planner) betweenHolds(d *demand) bool {
+	if p.awaitsGlance() || slices.ContainsFunc(p.plans, func(pl *plan) bool { return pl.kind == planPreempt }) {
+		return true
+	}
+	f, _ := p.fitWithout(d, func(*plan) bool { return true }, isPlain)
+	return f != nil
+}
+
+// fitWithout places a demand, or one of its plans, as if some plans of others and some offers were not
+// there. It returns nil if there is no such plan.
+func (p *Planner) fitWithout(d *demand, test func(*plan) bool, returns func(Offer) bool) (f *fit, own *plan) {
+	inTheWay := func(pl *plan) bool { return pl.demand != d && test(pl) }
+	if d.front == 0 || d.preemptPlan() != nil || !p.free.covers(&d.least) || !slices.ContainsFunc(p.plans, inTheWay) {
+		return nil, nil
 	}
 	slots := p.cluster.Framework(d.client.owner.framework).OfferSlots
 	if slots <= 0 || !p.mayGrant(d.client) {
-		return nil
+		return nil, nil
 	}
 
-	return inTrial(func(t *trial) *fit {
+	owns := slices.Clone(d.plans)
+	if d.unplanned() > 0 && d.roomPlan() == nil {
+		owns = append(owns, nil)
+	}
+	f = inTrial(func(t *trial) *fit {
 		for _, pl := range p.plans {
-			if pl.isHold() && pl.demand != d {
+			if inTheWay(pl) {
 				t.ignore(pl)
 			}
 		}
 		p.invalidate(plansYielding)
-		return p.fitOn(d, d.roomPlan(), slots, p.mature)
+		for _, own = range owns {
+			if f := p.fitOn(d, own, slots, returns); f != nil {
+				return f
+			}
+		}
+		return nil
 	})
+	return f, own
 }
