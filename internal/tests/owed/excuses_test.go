@@ -18,11 +18,12 @@ const (
 	excusePlan       excuse = "It yields to a planned start or to one hold, never to holds in turn."
 	excuseQuotaHold  excuse = "Its time starts anew whenever it gains room."
 	excuseHeadroom   excuse = "A plan that also waits for room beside unlent guarantees shows no start, though time limits bound it."
+	excuseTurn       excuse = "Time limits bound them, so other demands yield as to a planned start."
 	excuseFragments  excuse = "Fragmentation, lost slaves and tasks older than the guarantee excuse a wait."
 	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt `web`."
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
 	excuseBudget     excuse = "Preemption breaks a budget only when the budget has kept a role from its guarantee for 10 minutes."
-	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if it could within its guarantee."
+	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if it could within its guarantee. No further task is killed to prevent this."
 	excuseBacklog    excuse = "Deep in a role's own backlog, only the first demand for each resource of its guarantee is owed."
 	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
 
@@ -32,10 +33,10 @@ const (
 	excuseImminent      excuse = "Work that starts within 15 seconds counts against the guarantee."
 	excuseDying         excuse = "A task that is being killed still counts for its set's constraints."
 	excuseShortfall     excuse = "An unlent guarantee never causes a kill by itself, so a preemption may leave it as short as before."
-	excuseNoRoom        excuse = "The time for which work has yielded to holds restarts whenever it would not fit without them."
+	excuseNoRoom        excuse = "The time for which work has yielded to holds restarts whenever it would not fit without any plan."
 )
 
-var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
+var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseTurn, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
 	excuseBacklog, excusePlain, excuseGlance, excuseOwnPriorities, excuseFailover, excuseImminent, excuseDying, excuseShortfall, excuseNoRoom}
 
 // A tally counts excuses, by the looks at which they applied to a work, and kills, by their ground.

@@ -5,10 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/sim/plants"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 )
 
@@ -42,9 +46,52 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
+// A plan that yields to plain offers excuses a wait only if time limits do bound it.
+func TestPlantedBugs_PlanWithoutBound(t *testing.T) {
+	timed := readWorld(t, "testdata/plan-yields-to-plain-offers.world")
+	untimed := timed.clone()
+	for i := range untimed.work {
+		untimed.work[i].limited = false
+	}
+	require.Nil(t, play(untimed, nil).failed)
+
+	r := play(untimed, imaginesLimits(timed))
+	require.NotNil(t, r.failed)
+	assert.Contains(t, r.failed.text, "has yielded to holds")
+	assert.Contains(t, r.report(), "plain offers have had their turn")
+}
+
+// imaginesLimits has the master plan with the time limits of another world.
+func imaginesLimits(w *world) *sim.Plant {
+	plant := changesTasks("limits-imagined", func(t *offer.Task) { t.MaxCompletion = w.work[workOf(string(t.ID))].timeLimit() })
+	onTasks := plant.MasterEvent
+	plant.MasterEvent = func(master string, ev mastercore.Event) (mastercore.Event, bool) {
+		received, _ := ev.(mastercore.Received)
+		demands, ok := received.Message.(*message.Demands)
+		if !ok {
+			return onTasks(master, ev)
+		}
+
+		changed := *demands
+		changed.Declare = slices.Clone(demands.Declare)
+		for i := range changed.Declare {
+			d := &changed.Declare[i]
+			d.MaxDuration = w.work[workOf(string(d.ID))].timeLimit()
+		}
+		received.Message = &changed
+		return received, true
+	}
+	return plant
+}
+
 // ignoresPriorities takes every running task for one of the lowest priority.
 func ignoresPriorities() *sim.Plant {
-	return &sim.Plant{Name: "priorities-ignored", MasterEvent: func(_ string, ev mastercore.Event) (mastercore.Event, bool) {
+	return changesTasks("priorities-ignored", func(t *offer.Task) { t.Priority = -1 })
+}
+
+// changesTasks has the master misread the tasks that it launches.
+func changesTasks(name string, change func(*offer.Task)) *sim.Plant {
+	return &sim.Plant{Name: name, MasterEvent: func(_ string, ev mastercore.Event) (mastercore.Event, bool) {
 		received, _ := ev.(mastercore.Received)
 		accept, ok := received.Message.(*message.Accept)
 		if !ok {
@@ -57,7 +104,7 @@ func ignoresPriorities() *sim.Plant {
 			op := &changed.Operations[i]
 			op.Tasks = slices.Clone(op.Tasks)
 			for j := range op.Tasks {
-				op.Tasks[j].Priority = -1
+				change(&op.Tasks[j])
 			}
 		}
 		received.Message = &changed

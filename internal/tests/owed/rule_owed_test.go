@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/offer"
 )
 
 // A wait is the time since a work was last not owed, or had a start.
@@ -179,11 +180,14 @@ func (r *run) noteLostRoom() {
 func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand) excuse {
 	hasStart := func(q *mastercore.QueuedDemand) bool { return !q.Start.IsZero() }
 	isTimed := func(q *mastercore.QueuedDemand) bool { return hasStart(q) || r.awaitsTimedHeadroom(q) }
+	isBounded := func(q *mastercore.QueuedDemand) bool { return isTimed(q) || r.awaitsTimedTurn(q) }
 	switch {
 	case !r.startsBeside(b, work, queue, hasStart):
 		return excusePlan
 	case !r.startsBeside(b, work, queue, isTimed):
 		return excuseHeadroom
+	case !r.startsBeside(b, work, queue, isBounded):
+		return excuseTurn
 	case r.startsBeside(b, work, queue, keepsRoom):
 		return ""
 	}
@@ -216,6 +220,22 @@ func (r *run) awaitsTimedHeadroom(q *mastercore.QueuedDemand) bool {
 	}
 	unlimited := r.booksOf(func(t *task) bool { return !r.w.work[t.work].limited })
 	return r.canStart(unlimited, workOf(string(q.ID)))
+}
+
+// awaitsTimedTurn reports whether a plan yields to plain offers, and time limits will free its slaves.
+func (r *run) awaitsTimedTurn(q *mastercore.QueuedDemand) bool {
+	if !strings.Contains(q.Message, "plain offers have had their turn") {
+		return false
+	}
+
+	work := workOf(string(q.ID))
+	unlimited := r.booksOf(func(t *task) bool { return !r.w.work[t.work].limited })
+	unplanned := func(i int) bool {
+		return !slices.ContainsFunc(q.Slaves, func(id offer.SlaveID) bool { return r.slaveNumbers[id] == i })
+	}
+	return slices.ContainsFunc(r.placements(work, r.w.work[work].units()), func(slaves []int) bool {
+		return !slices.ContainsFunc(slaves, unplanned) && r.lackOf(unlimited, &scopes{}, work, slaves).slaves == 0
+	})
 }
 
 func holdsQuotaRoom(q *mastercore.QueuedDemand) bool {

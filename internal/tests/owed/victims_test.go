@@ -111,7 +111,7 @@ func (h *search) missing(room books) int {
 func (h *search) extend(b, room books, taken uint64) bool {
 	missing := h.missing(room)
 	if missing == 0 {
-		return h.needsBorrowers(room) && !h.provokes(b)
+		return h.needsBorrowers(room) && !h.provokes(b, room)
 	}
 
 	for i, v := range h.candidates {
@@ -157,19 +157,15 @@ func (h *search) lastResortKinds(b *books, v victim) (which kindSet) {
 
 // needsBorrowers reports whether each victim of last resort is needed for the resource that it has borrowed.
 func (h *search) needsBorrowers(room books) bool {
-	for _, v := range h.chosen {
-		if !v.onlyFor.any() {
-			continue
-		}
-		with := room
-		for _, t := range v.tasks {
-			h.enter(&with, t, v.onlyFor, 1)
-		}
-		if h.missing(with) == 0 {
-			return false
-		}
+	return !slices.ContainsFunc(h.chosen, func(v victim) bool { return v.onlyFor.any() && !h.needs(room, v, v.onlyFor) })
+}
+
+// needs reports whether something would be missing if a chosen victim kept some kinds.
+func (h *search) needs(room books, v victim, which kindSet) bool {
+	for _, t := range v.tasks {
+		h.enter(&room, t, which, 1)
 	}
-	return true
+	return h.missing(room) > 0
 }
 
 // hasEarlierTwin reports whether an equal candidate comes before the ith and has not been taken.
@@ -204,11 +200,16 @@ func (s *state) belowBudget(work int, victims []victim) bool {
 	return available < s.w.work[work].budget
 }
 
-// provokes reports whether a claim fails because a victim's role could answer it.
-func (h *search) provokes(b books) bool {
+// provokes reports whether a claim fails because a victim's role could answer it. A victim that is not
+// needed could hide that, so such a set fails too. The search also tries the set without it.
+func (h *search) provokes(b, room books) bool {
 	if !h.strikeBack || !h.claim.mustLast() {
 		return false
 	}
+	if slices.ContainsFunc(h.chosen, func(v victim) bool { return !h.needs(room, v, h.frees) }) {
+		return true
+	}
+
 	h.place(&b, h.claim.work, h.slaves)
 	newcomer := h.newcomer(h.claim.work, h.slaves)
 	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, &h.claim, v, newcomer, true) })
