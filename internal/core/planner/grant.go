@@ -199,7 +199,7 @@ func (p *Planner) hasQuotaRoom(pl *plan, slots []slot) bool {
 		return p.quotaLetsStart(pl, slots)
 	}
 	limit, headroom := quotaLack(p.rooms(pl.demand, pl), chargeOfSlots(slots))
-	return len(limit)+len(headroom) == 0
+	return len(limit)+len(headroom) == 0 && !p.takesOfferedGuarantee(pl.demand, slots)
 }
 
 // until is when a grant that is made now is free again.
@@ -270,6 +270,14 @@ func (p *Planner) fitNow(d *demand, own *plan) *fit {
 
 // fitOn places a demand on what is free and on the offers that pass a test, which may be nil.
 func (p *Planner) fitOn(d *demand, own *plan, maxSlots int, returns func(Offer) bool) *fit {
+	f := p.fitInRooms(d, own, maxSlots, returns)
+	if f == nil || returns != nil && p.takesOfferedGuarantee(d, f.slots) {
+		return nil
+	}
+	return f
+}
+
+func (p *Planner) fitInRooms(d *demand, own *plan, maxSlots int, returns func(Offer) bool) *fit {
 	until := p.until(d)
 	avail := func(n uint32) resource.Resources {
 		if returns == nil {

@@ -122,6 +122,28 @@ func (p *Planner) keptFromVictims(d *demand, r allocator.Room, name string) (all
 	return r, kept
 }
 
+// takesOfferedGuarantee reports whether some slots need what an unlent guarantee keeps once their plain
+// offers are rescinded. While offers meet all guarantees, no headroom bounds a demand.
+func (p *Planner) takesOfferedGuarantee(d *demand, slots []slot) bool {
+	if state := p.cluster.State(); !state.Quotas || state.Offers == p.grants {
+		return false
+	}
+
+	l := p.newLedger(d)
+	for _, sl := range slots {
+		p.cluster.Offers(sl.slave, func(o Offer) bool {
+			if isPlain(o) {
+				l.post(o.Role, o.Resources, ends)
+			}
+			return true
+		})
+	}
+	unbounded := func(s shortage) bool {
+		return s.role == wholeCluster && p.alloc.Room(d.client.Role, s.name).Headroom == allocator.Unlimited
+	}
+	return slices.ContainsFunc(l.shortages(heldIn(slots)), unbounded)
+}
+
 // bookedFree returns how much of what is free now has been booked by plans, at most.
 func (p *Planner) bookedFree(name string) resource.Scalar {
 	if k := slices.Index(amountNames[:], name); k >= 0 {
