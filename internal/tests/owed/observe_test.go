@@ -145,6 +145,11 @@ func (r *run) noteLaunch(view *mastercore.View, m *message.Launch) {
 		s, _ := view.Slave(t.SlaveID)
 		r.note("%s starts on %s", t.ID, s.Hostname)
 	}
+
+	if slices.ContainsFunc(r.waits, func(w wait) bool { return w.held > 0 }) {
+		r.read(view)
+		r.noteLostRoom()
+	}
 }
 
 func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {

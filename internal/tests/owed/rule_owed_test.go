@@ -166,7 +166,7 @@ func (r *run) restartHolds(w *wait) {
 	}
 }
 
-// noteLostRoom must see each preemption, which may end a lack of room that no look has seen.
+// noteLostRoom must see each launch and preemption, because a lack of room may end before the next look.
 func (r *run) noteLostRoom() {
 	for work := range r.waits {
 		if w := &r.waits[work]; w.held > 0 && !r.canStart(r.booksOf(anyTask), work) {
@@ -199,7 +199,11 @@ func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand
 	}
 	for _, q := range queue {
 		i := slices.IndexFunc(w.holders, func(o mastercore.QueuedDemand) bool { return o.ID == q.ID && holdsQuotaRoom(&q) })
-		if i >= 0 && !w.holders[i].Lacks.Fits(q.Lacks) {
+		switch {
+		case i < 0:
+		case obstacleOf(&w.holders[i]) != obstacleOf(&q): // what it lacks is of another kind now
+			w.holders[i] = q
+		case !w.holders[i].Lacks.Fits(q.Lacks):
 			w.holders[i].Lacks = q.Lacks
 			w.gained = r.now
 		}
@@ -236,6 +240,13 @@ func (r *run) awaitsTimedTurn(q *mastercore.QueuedDemand) bool {
 	return slices.ContainsFunc(r.placements(work, r.w.work[work].units()), func(slaves []int) bool {
 		return !slices.ContainsFunc(slaves, unplanned) && r.lackOf(unlimited, &scopes{}, work, slaves).slaves == 0
 	})
+}
+
+// obstacleOf returns the words with which the queue says what a demand waits for.
+func obstacleOf(q *mastercore.QueuedDemand) string {
+	_, reason, _ := strings.Cut(q.Message, "waits ")
+	obstacle, _, _ := strings.Cut(reason, ";")
+	return obstacle
 }
 
 func holdsQuotaRoom(q *mastercore.QueuedDemand) bool {
