@@ -45,7 +45,7 @@ func (h *search) choose(given []victim, candidates [][]*Task, g goal) ([]victim,
 
 	lack, _ := g(given)
 	size := func(tasks []*Task) (sum float64) {
-		held := scalarsOf(heldBy(tasks))
+		held := h.usable(heldBy(tasks))
 		for _, q := range lack {
 			sum += float64(held.Get(q.Name)) / float64(q.Amount)
 		}
