@@ -212,7 +212,15 @@ func (h *search) provokes(b, room books) bool {
 
 	h.place(&b, h.claim.work, h.slaves)
 	newcomer := h.newcomer(h.claim.work, h.slaves)
-	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, &h.claim, v, newcomer, true) })
+	for _, v := range h.chosen {
+		for work, waiting := range h.waiting {
+			ofItsRole := h.claim.ground == byShare && waiting > 0 && h.roleOf[work] == h.roleOf[v.work] && h.feasible(work)
+			if (work == v.work || ofItsRole) && h.couldStrikeBack(&b, h.fair, &h.claim, victim{work: work}, newcomer, true) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (h *search) describe() string {
