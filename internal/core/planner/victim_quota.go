@@ -117,6 +117,12 @@ func (h *search) withQuota(u *unit, o option) (option, bool) {
 		return o, true
 	}
 	victims, ok := h.choose(o.victims, candidates, inQuota)
+	if !ok && len(o.victims) > 0 && len(candidates) > 0 { // the slave's victims may use up what a role can spare
+		for _, v := range o.victims {
+			candidates = append(candidates, v.tasks)
+		}
+		victims, ok = h.choose(nil, candidates, inQuota)
+	}
 	if !ok {
 		return o, false
 	}
