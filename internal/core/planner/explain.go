@@ -123,18 +123,18 @@ func (p *Planner) nextCharge(d *demand) resource.Quantities {
 	if len(idle) == 0 { // which spares most demands a walk over the slaves
 		return d.next()
 	}
-	if p.fitsWithoutQuotas(d) {
-		return d.next()
+	if f, fits := p.fitWithoutQuotas(d); fits {
+		return chargeOfSlots(f.slots)
 	}
 	return d.next().Sub(idle)
 }
 
-// fitsWithoutQuotas reports whether slaves that suit a demand have room for its gang or next unit now.
-func (p *Planner) fitsWithoutQuotas(d *demand) bool {
+// fitWithoutQuotas places a demand's gang or next unit on the room that slaves have now.
+func (p *Planner) fitWithoutQuotas(d *demand) (*fit, bool) {
 	until := p.until(d)
 	f := p.newFit(d, nil, 0, func(n uint32) resource.Resources { return p.exactRoomNow(n, p.inOffers(n, isPlain), until, nil) })
 	f.replacePlans(d.planSize())
-	return f.pack(func(u *unit, yield func(uint32) bool) {
+	return f, f.pack(func(u *unit, yield func(uint32) bool) {
 		p.eachWithRoom(u, until, nil, false, func(n uint32, _ *amounts) bool { return yield(n) })
 	})
 }
