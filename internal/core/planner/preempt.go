@@ -53,6 +53,12 @@ type credit struct {
 	at        moment
 }
 
+// mergesWith reports whether two credits are for equal tasks that were preempted together.
+func (c *credit) mergesWith(other *credit) bool {
+	sameOwner := c.framework == other.framework && c.role == other.role
+	return sameOwner && c.amounts == other.amounts && c.at == other.at
+}
+
 // Launched must see every new task. It returns how much running time the task has lost to
 // preemption, which the cluster must give back as Task.Lost.
 func (p *Planner) Launched(slave, framework uint32, role string, r resource.Resources) (lost time.Duration) {
@@ -88,7 +94,7 @@ func (m *preemption) record(by string, t *Task, now moment) {
 		m.recent = append(m.recent, reclaim{by, t.Role, now})
 	}
 	c := credit{t.Framework, t.Role, amountsOf(t.Resources), 1, min(max(t.Lost+now-t.Started, time.Second), horizon), now}
-	if n := len(m.credits) - 1; n >= 0 && m.credits[n].at == c.at && m.credits[n].framework == c.framework && m.credits[n].role == c.role && m.credits[n].amounts == c.amounts {
+	if n := len(m.credits) - 1; n >= 0 && m.credits[n].mergesWith(&c) {
 		m.credits[n].tasks++
 		m.credits[n].lost = max(m.credits[n].lost, c.lost)
 		return
