@@ -367,6 +367,43 @@ func TestD4_BudgetGivesWayOnlyToAGuaranteeThatHasWaited(t *testing.T) {
 	}
 }
 
+// Of a gang, the first task is preempted. The second may be stopping, by a kill that the checker has not
+// seen, as if an earlier leader had sent it.
+func TestD4_AGangMayLeaveOnlyMembersThatAreStopping(t *testing.T) {
+	for name, tc := range map[string]struct {
+		members  int
+		stopping bool
+		left     int // the member that is reported, if any
+	}{
+		"Stopping":      {members: 2, stopping: true},
+		"Running":       {members: 2, left: 1},
+		"AnotherRunsOn": {members: 3, stopping: true, left: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, _, tasks := newPreemptionLab(t)
+			for i := range tc.members {
+				l.x.placement(&tasks[i]).gang = "gang"
+			}
+			if second := &tasks[1]; tc.stopping {
+				for _, c := range l.slaves[0].runtime.all {
+					c.stubborn = true
+				}
+				l.plain.call(&message.KillTask{Task: second.ID, Slave: second.Slave})
+				l.wait(time.Second)
+				delete(l.x.killed, taskKey{second.Framework, second.ID})
+			}
+
+			l.x.checkPreemption(newFleet(l.x.r.core.Look()), l.declare(l.waiter, "d", 1), tasks[:1])
+			if tc.left == 0 {
+				l.requireBroken(t, "")
+				return
+			}
+			l.requireBroken(t, "D4")
+			require.ErrorContains(t, l.failed, "leaves "+string(tasks[tc.left].ID)+" of its gang")
+		})
+	}
+}
+
 // newPreemptionLab fills one slave with tasks, of which the checker has seen the first one killed.
 // The waiter's role may preempt.
 func newPreemptionLab(t *testing.T) (*demandLab, *fleet, []mastercore.Task) {

@@ -20,5 +20,6 @@
 //   - books_test.go, claims_test.go, victims_test.go: the oracle's accounting, its claims, and its
 //     exhaustive search for victims.
 //   - rule_*_test.go, excuses_test.go: the rules, and the manual's exceptions to them.
+//   - exceptions_test.go: where an exception ends, with the nearest case that is still reported.
 //   - owed_test.go, plants_test.go: the campaign, the worlds in testdata, and the planted bugs.
 package owed

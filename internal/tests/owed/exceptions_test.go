@@ -1,0 +1,213 @@
+package owed
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/offer"
+)
+
+// Each of these tests shows where an exception ends. Mostly the master never hears of w0, as if it
+// had lost the demand, and only the exception keeps the checker from reporting that.
+
+// stage starts the cluster of a world. The test submits the work or enters it by hand, and looks.
+func stage(t *testing.T, text string, plant *sim.Plant) *run {
+	w, err := parseWorld(text)
+	require.NoError(t, err)
+
+	n := len(w.work)
+	r := &run{launchers: map[string]*launcher.Launcher{}, tally: tally{}, submitted: make([]bool, n), ended: make([]int, n),
+		waits: make([]wait, n), observed: newObserved(), state: state{tree: newTree(w), w: w, waiting: make([]int, n)}}
+	for _, k := range w.work {
+		r.roleOf = append(r.roleOf, r.number(k.role))
+	}
+
+	r.startCluster(plant)
+	r.startLaunchers()
+	r.cluster.Advance(10 * time.Second)
+	require.Nil(t, r.failed)
+	require.True(t, r.complete(r.cluster.Leading()))
+	r.read(r.cluster.Leading())
+	return r
+}
+
+// start submits a work, and gives the master time to launch it or to preempt for it.
+func (r *run) start(work int) {
+	r.submit(work)
+	r.cluster.Advance(3 * time.Second)
+}
+
+// reportsAfter shows the checker a queue at each look, and returns how long w0 waits until it is
+// reported, or zero if it is not.
+func (r *run) reportsAfter(queue func() []mastercore.QueuedDemand) time.Duration {
+	r.waiting[0] = 1
+	r.version++
+	for r.now = lookEvery; r.now < truce; r.now += lookEvery {
+		r.checkOwed(queue())
+		if r.failed != nil {
+			return r.now
+		}
+	}
+	return 0
+}
+
+func queued(q offer.DemandStatus) []mastercore.QueuedDemand {
+	return []mastercore.QueuedDemand{{DemandStatus: q}}
+}
+
+func TestException_ALookWaitsOnlyBrieflyForAGrant(t *testing.T) {
+	losesAccepts := &sim.Plant{Name: "accepts-lost", MasterEvent: func(_ string, ev mastercore.Event) (mastercore.Event, bool) {
+		received, _ := ev.(mastercore.Received)
+		_, isAccept := received.Message.(*message.Accept)
+		return ev, !isAccept
+	}}
+	r := stage(t, "slave size=cpus:4,mem:4 \n work role=a count=1 size=cpus:1,mem:1", losesAccepts)
+	r.submit(0)
+	for i := 0; i < 100 && !hasGrants(r.cluster.Leading()); i++ {
+		r.cluster.Advance(20 * time.Millisecond)
+	}
+
+	before := r.clock()
+	r.awaitAnswers()
+	assert.Equal(t, 50*time.Millisecond, r.clock()-before)
+
+	failed := play(r.w, losesAccepts).failed
+	require.NotNil(t, failed)
+	assert.Contains(t, failed.text, "w0 in role a waits")
+}
+
+func TestException_OnlyTheVictimsSuccessorIsProtected(t *testing.T) {
+	r := stage(t, `world joined
+		slave size=cpus:8,mem:8
+		work role=a count=2 size=cpus:1,mem:1
+		work role=b count=1 size=cpus:1,mem:1
+		work role=a count=1 size=cpus:2,mem:1`, nil)
+	*r.creditOf(0) = credit{tasks: 1, lost: time.Minute}
+	for _, work := range []int{1, 2, 0} {
+		r.start(work)
+	}
+	r.read(r.cluster.Leading())
+	require.Len(t, r.tasks, 4)
+
+	var protected []int
+	h := search{state: &r.state, terms: terms{protection: true}, claim: claim{ground: byShare}}
+	for _, v := range r.victims(anyTask) {
+		if h.spares(v) {
+			protected = append(protected, v.work)
+		}
+	}
+	assert.Equal(t, []int{0}, protected)
+}
+
+// Between two looks w1 is launched and then preempted. It leaves w0 just enough room, or too little.
+func TestException_OnlyLostRoomRestartsTheTimeOfHolds(t *testing.T) {
+	for taken, held := range map[int]time.Duration{2: minHold, 3: 0} {
+		r := stage(t, fmt.Sprintf(`slave size=cpus:4,mem:4
+			work role=a count=1 size=cpus:2,mem:1
+			work role=b count=1 size=cpus:%d,mem:1 grace=20s
+			work role=b count=1 size=cpus:4,mem:1 priority=1 preempt`, taken), nil)
+		r.submitted[0] = true
+
+		r.waits[0].held = minHold
+		r.start(1)
+		require.Len(t, r.seen, 1)
+		assert.Equal(t, held, r.waits[0].held, "after a launch of %d cpus", taken)
+
+		r.waits[0].held = minHold
+		r.start(2)
+		require.Equal(t, 1, r.preempted[1])
+		assert.Equal(t, held, r.waits[0].held, "after a preemption of %d cpus", taken)
+	}
+}
+
+// The hold of w1 never ends. Its explanation changes every 20 seconds, and the last one stays.
+func TestException_OnlyAGainRenewsAHold(t *testing.T) {
+	const slaves, headroom = "for resources", "because what is free is kept for the guarantees of other roles"
+	const unrenewed = 85 * time.Second
+	type says struct {
+		obstacle string
+		lacks    int
+	}
+	for name, tc := range map[string]struct {
+		steps []says
+		want  time.Duration
+	}{
+		"NoChange":                 {[]says{{slaves, 2}}, unrenewed},
+		"GainUnderANewObstacle":    {[]says{{slaves, 1}, {headroom, 3}, {headroom, 2}}, unrenewed + 40*time.Second},
+		"NewObstacleThatLacksLess": {[]says{{slaves, 3}, {headroom, 1}}, unrenewed},
+		"RegainsWhatItHasLost":     {[]says{{slaves, 1}, {headroom, 2}, {headroom, 3}, {headroom, 2}}, unrenewed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := stage(t, `slave size=cpus:4,mem:4
+				work role=a count=1 size=cpus:2
+				work role=b count=1 size=cpus:4`, nil)
+			assert.Equal(t, tc.want, r.reportsAfter(func() []mastercore.QueuedDemand {
+				step := tc.steps[min(int((r.now-lookEvery)/(20*time.Second)), len(tc.steps)-1)]
+				lacks := r.w.quantities(vec{cpus: step.lacks})
+				text := fmt.Sprintf("waits %s; what comes free is held for it; it lacks %v", step.obstacle, lacks)
+				return queued(offer.DemandStatus{ID: "w1", Message: text, Lacks: lacks})
+			}))
+		})
+	}
+}
+
+// The plan of w1 keeps s1, where w0 would fit. A time limit frees one of the two slaves.
+func TestException_ATurnExcusesOnlyAPlanWhoseOwnSlavesComeFree(t *testing.T) {
+	for limitedOn, reported := range map[int]bool{0: false, 1: true} {
+		r := stage(t, `slave size=cpus:4,mem:4 rack=r1
+			slave size=cpus:4,mem:4 rack=r2
+			work role=a count=1 size=cpus:2 rack=r1
+			work role=b count=1 size=cpus:4
+			work role=c count=1 size=cpus:2 limited
+			work role=c count=1 size=cpus:2`, nil)
+		r.tasks = []task{{work: 2, slave: limitedOn}, {work: 3, slave: 1 - limitedOn}}
+		plan := queued(offer.DemandStatus{ID: "w1", Slaves: []offer.SlaveID{r.cluster.SlaveID(0)},
+			Message: "starts when plain offers have had their turn"})
+
+		after := r.reportsAfter(func() []mastercore.QueuedDemand { return plan })
+		assert.Equal(t, reported, after > 0, "the time limit is on s%d", limitedOn+1)
+	}
+}
+
+// For its fair share, w0 needs the room of w2, which is too large to strike back. Work w3 may be small
+// enough, unless w1 is killed too: then role p stays within its guarantee.
+func TestException_OnlyAPossibleAnswerExcusesAFairShare(t *testing.T) {
+	for name, tc := range map[string]struct {
+		needs   int
+		w3      string
+		excused bool
+	}{
+		"SmallerWorkAnswers":        {4, "role=v count=1 size=cpus:3", true},
+		"ANeededVictimPreventsThat": {5, "role=v count=1 size=cpus:3", false},
+		"BeyondTheGuarantee":        {4, "role=v count=1 size=cpus:4", false},
+		"NotWaiting":                {4, "role=v count=0 size=cpus:3", false},
+		"Infeasible":                {4, "role=v count=1 size=cpus:3 rack=none", false},
+		"OfAnotherRole":             {4, "role=u count=1 size=cpus:3", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := stage(t, fmt.Sprintf(`slave size=cpus:6,mem:4
+				role name=p weight=50 guarantee=cpus:5 preempt=guarantee
+				role name=p/x weight=50 preempt=share
+				role name=u guarantee=cpus:3 preempt=guarantee
+				role name=v guarantee=cpus:3 preempt=guarantee
+				work role=p/x count=1 size=cpus:%d
+				work role=p/y count=1 size=cpus:2
+				work role=v count=1 size=cpus:4
+				work %s`, tc.needs, tc.w3), nil)
+			r.tasks = []task{{work: 1}, {work: 2}}
+			r.waiting = []int{1, 0, 0, r.w.work[3].count}
+
+			owed, why := r.owed(0)
+			assert.Equal(t, !tc.excused, owed)
+			assert.Equal(t, tc.excused, why == excuseStrikeBack, why)
+		})
+	}
+}
