@@ -409,7 +409,10 @@ func (q *quotaWatch) keeps(r *reign, of string, more resource.Resources, offers 
 			more = offered(v, rec.Role)
 			sum = sum.Add(more)
 		}
-		all, added := sum.Quantities(), more.Quantities()
+		charged := func(e resource.Resource) bool { // a reservation counts against its owner's limits already
+			return !e.Reserved() || e.Role() != rec.Role && !resource.IsDescendant(e.Role(), rec.Role)
+		}
+		all, added := sum.Quantities(), more.Filter(charged).Quantities()
 		for _, limit := range rec.Limit {
 			if have, last := all.Get(limit.Name), added.Get(limit.Name); have > limit.Amount && last > 0 {
 				w.violate("R8", "%s gives in role %s: %s has %s %v, the last %v just now, and its limit is %v", r.m.id, of, rec.Role, limit.Name, have, last, limit.Amount)

@@ -243,6 +243,17 @@ func resourceCases(t *testing.T) map[string]func(*lab) {
 			m.Role, m.Tasks[0].Resources = "a/x", resource.Must("cpus:1")
 			l.h.told(l.r, l.stream(), m)
 		},
+		"R8 a launch beyond a limit, on the reservation of a role above": func(l *lab) {
+			p := l.f.user.(*program)
+			p.info.Roles = []string{"a/x", passing}
+			p.change(l.f)
+			p.goal += 2
+			l.watched()
+			l.quota("a/x", 0, true)
+			m := l.launch("new")
+			m.Role, m.Tasks[0].Resources = "a/x", resource.Must("cpus(a):1")
+			l.h.told(l.r, l.stream(), m)
+		},
 		"R8 an offer before the slaves are back": func(l *lab) {
 			q := &l.r.office.quotas
 			q.held["*"], q.missed[l.s.sid], q.known = true, true, 2
