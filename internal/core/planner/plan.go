@@ -67,7 +67,7 @@ type plan struct {
 	contested bool // frameworks with plain offers may get their turn first; see yields
 	goesAhead bool // it would be contested, and is a promise instead; see contest
 	short     bool // it also needs other slaves to free what guarantees keep
-	doubted   bool // a guarantee has grown since waitsInVain last looked
+	doubted   bool // guarantees may keep more than when waitsInVain last looked
 	exposed   bool // it needs what plain offers hold
 	ignored   bool // by the current trial
 	dirty     bool // one of its slaves has changed
@@ -319,6 +319,9 @@ func (p *Planner) servePlan(pl *plan) {
 			return
 		}
 		pl.lack = p.planLack(pl)
+		if len(pl.lack) == 0 && p.cluster.State().Quotas { // an unlent guarantee may keep what has come free
+			pl.doubted = true
+		}
 		p.secure(pl)
 	}
 	if pl.short && !p.lacksHeadroom(pl, pl) {

@@ -144,6 +144,12 @@ func (p *Planner) takesOfferedGuarantee(d *demand, slots []slot) bool {
 	return slices.ContainsFunc(l.shortages(heldIn(slots)), unbounded)
 }
 
+// restsOnOfferedGuarantee reports whether a plan has its slaves only in offers that an unlent guarantee
+// needs back.
+func (p *Planner) restsOnOfferedGuarantee(pl *plan) bool {
+	return p.takesOfferedGuarantee(pl.demand, pl.slots) && len(p.planLack(pl)) == 0 && p.headroomFreedAt(pl, nil) == never
+}
+
 // bookedFree returns how much of what is free now has been booked by plans, at most.
 func (p *Planner) bookedFree(name string) resource.Scalar {
 	if k := slices.Index(amountNames[:], name); k >= 0 {
@@ -153,6 +159,9 @@ func (p *Planner) bookedFree(name string) resource.Scalar {
 	var sum resource.Scalar
 	taken := map[uint32]resource.Scalar{} // by slave; looked up
 	for _, pl := range p.plans {
+		if pl.need.Get(name) == 0 {
+			continue
+		}
 		for _, sl := range skim(&p.work, pl.slots) {
 			more := min(sl.got.Scalar(name), p.slaves.at(sl.slave).exact.Scalar(name)-taken[sl.slave])
 			if more > 0 {
@@ -240,7 +249,8 @@ func (p *Planner) GuaranteeRaised() {
 // waitsInVain reports whether a timed plan lacks headroom that time limits no longer free. It would keep
 // other work from its slaves until its start, and then expire.
 func (p *Planner) waitsInVain(pl *plan) bool {
-	if !pl.short && !pl.doubted || p.waitsFor(pl.recheckAt) {
+	mayLack := pl.short || pl.doubted
+	if !mayLack || p.waitsFor(pl.recheckAt) || p.awaitsGlance() {
 		return false
 	}
 

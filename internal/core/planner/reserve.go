@@ -240,6 +240,7 @@ func (p *Planner) findPlan(s planSearch) (pl *plan, retry moment) {
 	d.retry.openings = p.epoch.openings
 	d.retry.earlyAt = p.now + p.costly(before)
 	switch {
+	case pl != nil && p.restsOnOfferedGuarantee(pl):
 	case pl == nil && held:
 		d.retry.heldBack, pause = true, minHold/4
 	case pl == nil && resting:
