@@ -124,7 +124,8 @@ func (p *Planner) nextCharge(d *demand) resource.Quantities {
 		return d.next()
 	}
 	if f, fits := p.fitWithoutQuotas(d); fits {
-		return chargeOfSlots(f.slots)
+		charged := func(e resource.Resource) bool { return !e.Reserved() || e.Role() != d.client.Role }
+		return scalarsOf(heldIn(f.slots).NonRevocable().Filter(charged))
 	}
 	return d.next().Sub(idle)
 }
