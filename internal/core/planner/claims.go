@@ -157,8 +157,7 @@ func (h *search) isFree(amounts resource.Quantities) bool {
 }
 
 // strikesBack returns a victim whose role could preempt the demand's new tasks in order to run it again,
-// or after a fair share for other work; or nil. The two would then kill each other for ever. It must be the
-// search's last step.
+// or nil. The two would then kill each other for ever. It must be the search's last step.
 func (h *search) strikesBack() *Task {
 	l, role := h.quota(), h.d.client.Role
 	placed := heldIn(h.fit.slots)
@@ -176,27 +175,13 @@ func (h *search) strikesBack() *Task {
 			if h.claim == claimShare && t.claim != claimGuarantee { // or unused guarantees would shield all tasks
 				continue
 			}
-			answers := func(need resource.Quantities) bool {
-				w, ok := h.p.warrantFor(t, h.usageOf(t.role), need, spare)
-				return ok && !within(role, t.role) && h.couldTake(&w, placed)
-			}
-			if answers(scalarsOf(heldBy(v.tasks))) || h.claim == claimShare && h.p.anyWaits(other, answers) {
+			w, ok := h.p.warrantFor(t, h.usageOf(t.role), scalarsOf(heldBy(v.tasks)), spare)
+			if ok && !within(role, t.role) && h.couldTake(&w, placed) {
 				return v.tasks[0]
 			}
 		}
 	}
 	return nil
-}
-
-// anyWaits reports whether the next need of one of a role's first demands passes a test.
-func (p *Planner) anyWaits(role string, test func(resource.Quantities) bool) (found bool) {
-	p.eachClient(func(cl *client) bool {
-		if cl.Role == role {
-			found = slices.ContainsFunc(p.depth(cl), func(d *demand) bool { return d.waiting > 0 && test(d.next()) })
-		}
-		return !found
-	})
-	return found
 }
 
 // couldTake reports whether another role's warrant reaches one of the demand's new tasks, or its gang.

@@ -129,7 +129,8 @@
 //
 // Preemption:
 //
-//   - preempt.go: when a demand preempts, and what is remembered of it.
+//   - preempt.go: when a demand preempts.
+//   - history.go: past preemptions; the truces and protections that follow from them.
 //   - claims.go: the grounds for preemption, their order, and what each covers.
 //   - victims.go: the search for victims; the tasks that count as leaving anyway.
 //   - victim_rules.go: whether a task may be a victim, and which cost least.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 const (
@@ -19,93 +18,9 @@ const (
 	preemptRetry, maxPreemptRetry = time.Second, 4 * time.Second
 	// preemptPatience is how long a demand waits for a task's time limit rather than preempt.
 	preemptPatience = 15 * time.Second
-	// preemptTruce is how long a role does not preempt a role that has preempted it.
-	preemptTruce = 5 * time.Minute
-	// A task that was preempted is safe from claims to a fair share until it has run twice as long
-	// as it has lost, or minProtection. Its framework has creditLife to launch it again.
-	minProtection, creditLife = 10 * time.Minute, 24 * time.Hour
-	maxCredits                = 1024
 	// maxGlance bounds the wait for a launcher to finish its look at plain offers.
 	maxGlance = 3 * time.Second
 )
-
-// preemption is what is remembered of past preemptions.
-type preemption struct {
-	recent     []reclaim
-	credits    []credit // oldest first
-	glanceEnds moment   // at the latest; see noteGlance
-}
-
-// reclaim records that one role has preempted another.
-type reclaim struct {
-	by, of string
-	at     moment
-}
-
-// A credit stands for preempted tasks of one role and size. Frameworks name each attempt anew, so
-// the next such tasks are taken for their successors.
-type credit struct {
-	framework uint32
-	role      string
-	amounts   amounts
-	tasks     int
-	lost      time.Duration // by one of them, over all its attempts
-	at        moment
-}
-
-// mergesWith reports whether two credits are for equal tasks that were preempted together.
-func (c *credit) mergesWith(other *credit) bool {
-	sameOwner := c.framework == other.framework && c.role == other.role
-	return sameOwner && c.amounts == other.amounts && c.at == other.at
-}
-
-// Launched must see every new task. It returns how much running time the task has lost to
-// preemption, which the cluster must give back as Task.Lost.
-func (p *Planner) Launched(slave, framework uint32, role string, r resource.Resources) (lost time.Duration) {
-	if !p.started() {
-		return 0
-	}
-	p.Touch(slave)
-	p.slaves.at(slave).turnEnds = 0
-	return p.preemption.redeem(framework, role, r, p.now)
-}
-
-// redeem uses up the oldest credit for a task with these resources, and returns the time that it has lost.
-func (m *preemption) redeem(framework uint32, role string, r resource.Resources, now moment) (lost time.Duration) {
-	for len(m.credits) > 0 && m.credits[0].at+creditLife <= now {
-		m.credits = m.credits[1:]
-	}
-	i := slices.IndexFunc(m.credits, func(c credit) bool { return c.framework == framework && c.role == role && c.amounts == amountsOf(r) })
-	if i < 0 {
-		return 0
-	}
-	lost = m.credits[i].lost
-	m.credits[i].tasks--
-	if m.credits[i].tasks == 0 {
-		m.credits = slices.Delete(m.credits, i, i+1)
-	}
-	return lost
-}
-
-// record notes that a role has preempted a task.
-func (m *preemption) record(by string, t *Task, now moment) {
-	m.recent = slices.DeleteFunc(m.recent, func(x reclaim) bool { return x.at+preemptTruce <= now || x.by == by && x.of == t.Role })
-	if by != t.Role {
-		m.recent = append(m.recent, reclaim{by, t.Role, now})
-	}
-	c := credit{t.Framework, t.Role, amountsOf(t.Resources), 1, min(max(t.Lost+now-t.Started, time.Second), horizon), now}
-	if n := len(m.credits) - 1; n >= 0 && m.credits[n].mergesWith(&c) {
-		m.credits[n].tasks++
-		m.credits[n].lost = max(m.credits[n].lost, c.lost)
-		return
-	}
-	m.credits = append(m.credits[max(0, len(m.credits)-maxCredits):], c)
-}
-
-// inTruce reports whether role by has preempted role of too recently to be preempted by it in turn.
-func (m *preemption) inTruce(by, of string, now moment) bool {
-	return slices.ContainsFunc(m.recent, func(x reclaim) bool { return x.by == by && x.of == of && now < x.at+preemptTruce })
-}
 
 // preemptFor kills tasks to make room for a demand, if that is allowed and makes it fit. It
 // reports whether the demand has a plan for what they free.
@@ -233,7 +148,7 @@ func (p *Planner) carryOut(h *search) {
 		}
 		pl.guarded = pl.guarded || slices.ContainsFunc(lineage(t.Role), hasGuarantee)
 		if !t.Killed {
-			p.preemption.record(d.client.Role, t, p.now)
+			p.preemption.record(d.client.Role, t, h.harms(t), p.now)
 		}
 		p.cluster.Preempt(t.Number, offer.Refuse(offer.ReasonContainerPreempted, p.preemptedFor(d, t)+": "+h.reason()))
 		pl.start = max(pl.start, p.now+h.stopsIn(t))

@@ -169,11 +169,13 @@ func (h *search) findTogether() *search {
 // placeWithFewest places a gang on some slaves with those of the victims that it needs, or returns nil.
 func (h *search) placeWithFewest(victims []victim, slaves []uint32) *search {
 	found := h.placeWith(victims, slaves, h.d.waiting)
-	if found == nil {
+	if found == nil || found.answers != nil {
+		return nil
+	}
+	if found, _ = found.trim(slaves); found == nil {
 		return nil
 	}
 
-	found = found.trim(slaves)
 	for i, v := range found.groups {
 		if v.only != nil && h.placeWith(append(without(found.groups, i), v.withoutOnly()), slaves, h.d.waiting) != nil {
 			return nil

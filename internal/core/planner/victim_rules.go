@@ -278,7 +278,10 @@ func (h *search) judgeRole(w *warrant, role string, held resource.Resources, may
 		v.only = w.covered
 	}
 
-	borrowed := w.scarce
+	borrowed, answered := w.scarce, slices.Contains(h.answeredBy, role)
+	if answered {
+		borrowed, mayStraddle = nil, false
+	}
 	for _, name := range roles {
 		u, guarantee := h.usageIn(changed, name), p.cluster.Role(name).Guarantee
 		if w.claim == claimShare && p.dominantShare(u.held) <= u.fairShare+shareSlack {
@@ -293,13 +296,24 @@ func (h *search) judgeRole(w *warrant, role string, held resource.Resources, may
 		case len(borrowed) > 0:
 			v.lastResort = true
 			v.only = borrowed
-		case w.claim.forGuarantee() && u.aboveGuarantee(guarantee, lost, true):
+		case w.claim.forGuarantee() && !answered && u.aboveGuarantee(guarantee, lost, true):
 			return verdict{refusal: refusedAsGang}
 		default:
 			return verdict{refusal: refusedByGuarantee}
 		}
 	}
 	return v
+}
+
+// harms reports whether the search leaves a victim's role below its guarantee of something that the victim holds.
+func (h *search) harms(t *Task) bool {
+	lost := chargeOf(t.Resources)
+	return slices.ContainsFunc(h.foreign(t.Role), func(role string) bool {
+		below := func(g resource.Quantity) bool {
+			return lost.Get(g.Name) > 0 && h.usageOf(role).consumed.Get(g.Name) < g.Amount
+		}
+		return slices.ContainsFunc(h.p.cluster.Role(role).Guarantee, below)
+	})
 }
 
 // borrowedOf returns those of some scalars that a role would lose, and of which it keeps its guarantee.

@@ -29,6 +29,7 @@ type search struct {
 	units         int      // placed so far
 	answers       *Task    // a victim that has spoilt the search; see strikesBack
 	passOver      []*Task  // such victims of earlier searches
+	answeredBy    []string // roles that it must not push below their guarantees
 	inVain        []*Task  // the victims for the first units of a gang whose other units found no room
 	avoid         *Task    // one of those of an earlier search
 	together      bool     // a gang has failed unit by unit, and findTogether may succeed
@@ -59,7 +60,8 @@ type usage struct {
 
 func (p *Planner) newSearch(d *demand, t title) *search {
 	return &search{p: p, d: d, warrant: warrant{title: t}, own: d.preemptPlan(), most: maxPreemptUnits, chosen: map[uint32]bool{}, tasks: map[uint32][]Task{},
-		freed: map[uint32]resource.Resources{}, usage: map[string]*usage{}, spare: map[uint32]int{}, counted: map[uint32]bool{}}
+		freed: map[uint32]resource.Resources{}, usage: map[string]*usage{}, spare: map[uint32]int{}, counted: map[uint32]bool{},
+		answeredBy: p.preemption.answeredBy(d.client.Role, p.now)}
 }
 
 func (h *search) tasksOn(n uint32) []Task {
@@ -202,7 +204,7 @@ func (h *search) find() *search {
 			h.together = h.mayDoTogether()
 			return nil
 		}
-		return h.trim(h.slavesUsed())
+		return h.trimmed(h)
 	}
 	var best *search
 	var least cost
@@ -223,7 +225,14 @@ func (h *search) find() *search {
 	if best == nil {
 		return nil
 	}
-	return best.trim(best.slavesUsed())
+	return h.trimmed(best)
+}
+
+// trimmed trims what a search has found. If that fails, the search learns what to try next.
+func (h *search) trimmed(found *search) *search {
+	found, h.answers = found.trim(found.slavesUsed())
+	h.together = h.together || found == nil && h.d.gang
+	return found
 }
 
 // maxTrimmed bounds the victims that are tried one by one. Each costs a placement.
@@ -243,28 +252,42 @@ func (h *search) slavesUsed() (slaves []uint32) {
 }
 
 // trim spares the victims of earlier units that those of later units have made needless on some slaves.
-func (h *search) trim(slaves []uint32) *search {
+// If one is needed only to keep another from striking back, it fails and returns that other.
+func (h *search) trim(slaves []uint32) (best *search, answers *Task) {
 	alreadyPruned := h.units < 2 && h.given == nil
 	if alreadyPruned || len(h.groups) > maxTrimmed {
-		return h
+		return h, nil
 	}
 
-	best := h
+	best = h
 	for i := len(h.groups) - 1; i >= 0 && len(best.groups) > 1; i-- {
-		if try := h.placeWith(without(best.groups, i), slaves, h.units); try != nil {
+		switch try := h.placeWith(without(best.groups, i), slaves, h.units); {
+		case try == nil:
+		case try.answers != nil:
+			answers = try.answers
+		default:
 			best = try
 		}
 	}
-	return best
+
+	switch {
+	case answers == nil:
+		return best, nil
+	case best != h: // the one that would strike back may have been spared since
+		return best.trim(slaves)
+	}
+	return nil, answers
 }
 
-// placeWith returns a search that has placed some units with given victims, or nil.
+// placeWith returns a search that has placed some units with given victims, or nil. A victim may
+// still spoil it by striking back.
 func (h *search) placeWith(victims []victim, slaves []uint32, units int) *search {
 	try := h.again()
 	try.warrant, try.given = h.warrant, victims
 	return inTrial(func(t *trial) *search {
 		preserve(t, &h.p.cursor)
-		if !try.place(among(slaves), units) || try.units != units {
+		fits := try.place(among(slaves), units) || try.answers != nil
+		if !fits || try.units != units {
 			return nil
 		}
 		return try

@@ -28,6 +28,8 @@ type claim struct {
 	borrowed kindSet
 	// unharmed is what the roles consumed before the claim's first victim.
 	unharmed *[maxRoles]vec
+	// answeredBy are the roles that it must not push below their guarantees.
+	answeredBy roleSet
 }
 
 func (s *state) describeClaim(c *claim) string {
@@ -186,7 +188,10 @@ func (s *state) mayKill(b *books, fair *shares, c *claim, v victim) bool {
 	for _, t := range v.tasks {
 		lost = lost.plus(s.charge(t), 1)
 	}
-	mayStraddle := len(v.tasks) == 1 || c.ground == byGuarantee
+	mayStraddle, borrowed := len(v.tasks) == 1 || c.ground == byGuarantee, c.borrowed
+	if c.answeredBy[from] {
+		mayStraddle, borrowed = false, kindSet{}
+	}
 	for r := range s.lineage(from) {
 		if s.within(c.role, r) {
 			break
@@ -195,7 +200,7 @@ func (s *state) mayKill(b *books, fair *shares, c *claim, v victim) bool {
 			return false
 		}
 		guarantee := s.quotas[r].guarantee
-		if !mayLose(guarantee, c.unharmed[r], b.consumed[r], lost, mayStraddle) && !hasBorrowed(guarantee, b.consumed[r], lost, c.borrowed) {
+		if !mayLose(guarantee, c.unharmed[r], b.consumed[r], lost, mayStraddle) && !hasBorrowed(guarantee, b.consumed[r], lost, borrowed) {
 			return false
 		}
 	}

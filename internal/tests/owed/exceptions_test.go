@@ -2,6 +2,7 @@ package owed
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -143,6 +144,7 @@ func TestException_OnlyAGainRenewsAHold(t *testing.T) {
 		"NoChange":                 {[]says{{slaves, 2}}, unrenewed},
 		"GainUnderANewObstacle":    {[]says{{slaves, 1}, {headroom, 3}, {headroom, 2}}, unrenewed + 40*time.Second},
 		"NewObstacleThatLacksLess": {[]says{{slaves, 3}, {headroom, 1}}, unrenewed},
+		"ReturnsToAnOldObstacle":   {[]says{{slaves, 1}, {headroom, 1}, {slaves, 2}, {slaves, 1}}, unrenewed},
 		"RegainsWhatItHasLost":     {[]says{{slaves, 1}, {headroom, 2}, {headroom, 3}, {headroom, 2}}, unrenewed},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -177,37 +179,81 @@ func TestException_ATurnExcusesOnlyAPlanWhoseOwnSlavesComeFree(t *testing.T) {
 	}
 }
 
-// For its fair share, w0 needs the room of w2, which is too large to strike back. Work w3 may be small
-// enough, unless w1 is killed too: then role p stays within its guarantee.
-func TestException_OnlyAPossibleAnswerExcusesAFairShare(t *testing.T) {
+// For its fair share, w0 needs the room of w2 and w3. Work w2 may then strike back, unless w1 is killed
+// too: then role p stays within its guarantee. Work w4 waits.
+func TestException_OnlyAVictimsOwnAnswerExcusesAFairShare(t *testing.T) {
 	for name, tc := range map[string]struct {
-		needs   int
-		w3      string
-		excused bool
+		needs, guarantee int
+		excused          bool
 	}{
-		"SmallerWorkAnswers":        {4, "role=v count=1 size=cpus:3", true},
-		"ANeededVictimPreventsThat": {5, "role=v count=1 size=cpus:3", false},
-		"BeyondTheGuarantee":        {4, "role=v count=1 size=cpus:4", false},
-		"NotWaiting":                {4, "role=v count=0 size=cpus:3", false},
-		"Infeasible":                {4, "role=v count=1 size=cpus:3 rack=none", false},
-		"OfAnotherRole":             {4, "role=u count=1 size=cpus:3", false},
+		"AVictimAnswers":            {5, 2, true},
+		"ANeededVictimPreventsThat": {6, 2, false},
+		"OnlyOtherWorkAnswers":      {5, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := stage(t, fmt.Sprintf(`slave size=cpus:6,mem:4
-				role name=p weight=50 guarantee=cpus:5 preempt=guarantee
+			r := stage(t, fmt.Sprintf(`slave size=cpus:6,mem:4 rack=r1
+				slave size=cpus:2,mem:4 rack=r2
+				role name=p weight=50 guarantee=cpus:%[1]d preempt=guarantee
 				role name=p/x weight=50 preempt=share
-				role name=u guarantee=cpus:3 preempt=guarantee
-				role name=v guarantee=cpus:3 preempt=guarantee
-				work role=p/x count=1 size=cpus:%d
-				work role=p/y count=1 size=cpus:2
-				work role=v count=1 size=cpus:4
-				work %s`, tc.needs, tc.w3), nil)
-			r.tasks = []task{{work: 1}, {work: 2}}
-			r.waiting = []int{1, 0, 0, r.w.work[3].count}
+				role name=v guarantee=cpus:%[2]d preempt=guarantee
+				work role=p/x count=1 size=cpus:%[1]d
+				work role=p/y count=1 size=cpus:1
+				work role=v count=1 size=cpus:2
+				work role=v count=1 size=cpus:3
+				work role=v count=1 size=cpus:1 rack=r1`, tc.needs, tc.guarantee), nil)
+			r.tasks = []task{{work: 1}, {work: 2}, {work: 3}}
+			r.waiting = []int{1, 0, 0, 0, 1}
 
 			owed, why := r.owed(0)
 			assert.Equal(t, !tc.excused, owed)
 			assert.Equal(t, tc.excused, why == excuseStrikeBack, why)
+		})
+	}
+}
+
+// Role a preempts b, b preempts a, and then w0 of role a needs the room of w1 once more.
+func TestException_OnlyAnAnsweredHarmEndsTheRightToHarm(t *testing.T) {
+	for name, tc := range map[string]struct {
+		left     int    // the cpus that b keeps in the first preemption; it is guaranteed 2
+		answerer string // the role that then preempts a
+		restarts bool   // the victim of a runs again
+		keeps    int    // the cpus that b would keep in the third preemption
+		excused  bool
+	}{
+		"Answered":            {answerer: "b", excused: true},
+		"TheFirstWasHarmless": {left: 2, answerer: "b"},
+		"AnotherRoleAnswered": {answerer: "c"},
+		"TheVictimRunsAgain":  {answerer: "b", restarts: true},
+		"TheThirdIsHarmless":  {answerer: "b", keeps: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := stage(t, fmt.Sprintf(`slave size=cpus:4,mem:4 rack=r1
+				slave size=cpus:2,mem:4 rack=r2
+				role name=a guarantee=cpus:3 preempt=guarantee
+				role name=b guarantee=cpus:2 preempt=guarantee
+				work role=a count=1 size=cpus:2 rack=r1
+				work role=b count=1 size=cpus:4
+				work role=b count=1 size=cpus:2
+				work role=a count=1 size=cpus:1
+				work role=%s count=1 size=cpus:1`, tc.answerer), nil)
+			preempt := func(by, work int) {
+				r.creditOf(work).tasks++
+				r.noteCauses(&preemption{work: by, role: r.roleOf[by], victims: []victim{{work: work}}})
+			}
+			rest := task{work: 2, slave: 1}
+
+			r.tasks = slices.Repeat([]task{rest}, tc.left/2)
+			preempt(0, 1)
+			preempt(4, 3)
+			if tc.restarts {
+				r.start(3)
+			}
+			r.tasks = append(slices.Repeat([]task{rest}, tc.keeps/2), task{work: 1})
+			r.waiting = []int{1, 0, 0, 0, 0}
+
+			owed, why := r.owed(0)
+			assert.Equal(t, !tc.excused, owed)
+			assert.Equal(t, tc.excused, why == excuseAnswered, why)
 		})
 	}
 }

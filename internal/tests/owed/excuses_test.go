@@ -23,12 +23,13 @@ const (
 	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt `web`."
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
 	excuseBudget     excuse = "Preemption breaks a budget only when the budget has kept a role from its guarantee for 10 minutes."
-	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if it could within its guarantee. No further task is killed to prevent this."
+	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if the victim itself could within its guarantee. No further task is killed to prevent this."
 	excuseBacklog    excuse = "Deep in a role's own backlog, only the first demand for each resource of its guarantee is owed."
 	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
 
 	excuseGlance        excuse = "A launcher takes them for a second when a demand becomes infeasible."
 	excuseOwnPriorities excuse = "The last resort also waits while work of the same role could preempt the new task by priority."
+	excuseAnswered      excuse = "If `batch` then takes room back from `web`, `web` does not push it below its guarantee again while those victims wait, or others that gave way to them, for up to a day."
 	excuseFailover      excuse = "A new leader restarts holds, the protection of preempted tasks, the time towards being overdue or `guarantee-held`, and the 10 minutes for which a budget blocks a guarantee."
 	excuseImminent      excuse = "Work that starts within 15 seconds counts against the guarantee."
 	excuseDying         excuse = "A task that is being killed still counts for its set's constraints."
@@ -37,7 +38,7 @@ const (
 )
 
 var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseTurn, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
-	excuseBacklog, excusePlain, excuseGlance, excuseOwnPriorities, excuseFailover, excuseImminent, excuseDying, excuseShortfall, excuseNoRoom}
+	excuseBacklog, excusePlain, excuseGlance, excuseOwnPriorities, excuseAnswered, excuseFailover, excuseImminent, excuseDying, excuseShortfall, excuseNoRoom}
 
 // A tally counts excuses, by the looks at which they applied to a work, and kills, by their ground.
 type tally map[any]int

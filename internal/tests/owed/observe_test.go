@@ -42,6 +42,25 @@ type creditKey struct {
 type credit struct {
 	tasks int
 	lost  time.Duration // the most that one of them has lost
+	causes
+}
+
+// causes are the roles that have pushed some victims' role below its guarantee, and those that have
+// answered such a push with them.
+type causes struct{ harmedBy, answeredBy roleSet }
+
+// waitingVictims returns the causes of those victims of a role that have not started again.
+func (r *run) waitingVictims(role int) (all causes) {
+	for key, c := range r.credits {
+		if key.role != r.names[role] {
+			continue
+		}
+		for other := range r.names {
+			all.harmedBy[other] = all.harmedBy[other] || c.harmedBy[other]
+			all.answeredBy[other] = all.answeredBy[other] || c.answeredBy[other]
+		}
+	}
+	return all
 }
 
 func newObserved() observed {
@@ -137,6 +156,9 @@ func (r *run) noteLaunch(view *mastercore.View, m *message.Launch) {
 		if c := r.creditOf(work); c.tasks > 0 {
 			c.tasks--
 			h.lost = c.lost
+			if c.tasks == 0 {
+				c.causes = causes{}
+			}
 		}
 		r.seen[t.ID] = h
 		r.waits[work] = wait{}
@@ -188,7 +210,29 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 			r.tally[kill(p.ground)]++
 		}
 	}
+	r.noteCauses(p)
 	r.checkEnd(p)
+}
+
+// noteCauses records whose guarantees a preemption breaks into, and whom it answers.
+func (r *run) noteCauses(p *preemption) {
+	by, left := r.roleOf[p.work], r.booksOf(staying)
+	earlier := r.waitingVictims(by)
+	for _, v := range p.victims {
+		c, from := r.creditOf(v.work), r.roleOf[v.work]
+		if from == by {
+			c.causes = earlier
+			continue
+		}
+
+		c.answeredBy[by] = c.answeredBy[by] || earlier.harmedBy[from]
+		for role := range r.lineage(from) {
+			for k, guarantee := range r.quotas[role].guarantee {
+				below := r.w.work[v.work].size[k] > 0 && left.consumed[role][k] < guarantee
+				c.harmedBy[by] = c.harmedBy[by] || below && !r.within(p.role, role)
+			}
+		}
+	}
 }
 
 // read takes the quotas and the tasks from a leader's view.

@@ -85,16 +85,23 @@ func (r *run) owed(work int) (bool, excuse) {
 		return false, excuseStrikeBack
 	case !possible(terms{strikeBack: true, ownPriorities: true}):
 		return false, excuseOwnPriorities
+	case !possible(r.lastingTerms(work)):
+		return false, excuseAnswered
 	case r.deepInBacklog(work):
 		return false, excuseBacklog
 	}
 
 	r.unlent = r.otherPlainTakers(work)
 	defer clear(r.unlent[:])
-	if r.unlent != (roleSet{}) && !possible(terms{strikeBack: true, ownPriorities: true}) {
+	if r.unlent != (roleSet{}) && !possible(r.lastingTerms(work)) {
 		return false, excusePlain
 	}
 	return true, ""
+}
+
+// lastingTerms are those that do not end within minutes.
+func (r *run) lastingTerms(work int) terms {
+	return terms{strikeBack: true, ownPriorities: true, answeredBy: r.waitingVictims(r.roleOf[work]).answeredBy}
 }
 
 // howToStartBesidePlainOffers is howToStart both with and without the lending of the roles that may be
@@ -121,7 +128,8 @@ func (r *run) howToStart(work int, w *wait, queue []mastercore.QueuedDemand) (st
 	}
 	r.restartHolds(w)
 
-	t := terms{strikeBack: true, ownPriorities: true, truce: true}
+	t := r.lastingTerms(work)
+	t.truce = true
 	if r.findVictims(work, t) == "" {
 		return "", excuseTruce
 	}
@@ -198,11 +206,16 @@ func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand
 		w.holders = slices.DeleteFunc(slices.Clone(queue), func(q mastercore.QueuedDemand) bool { return !holdsQuotaRoom(&q) })
 	}
 	for _, q := range queue {
-		i := slices.IndexFunc(w.holders, func(o mastercore.QueuedDemand) bool { return o.ID == q.ID && holdsQuotaRoom(&q) })
+		isHolder := func(o mastercore.QueuedDemand) bool { return o.ID == q.ID }
+		if !holdsQuotaRoom(&q) || !slices.ContainsFunc(w.holders, isHolder) {
+			continue
+		}
+
+		// What it lacks is of another kind under each obstacle.
+		i := slices.IndexFunc(w.holders, func(o mastercore.QueuedDemand) bool { return isHolder(o) && obstacleOf(&o) == obstacleOf(&q) })
 		switch {
 		case i < 0:
-		case obstacleOf(&w.holders[i]) != obstacleOf(&q): // what it lacks is of another kind now
-			w.holders[i] = q
+			w.holders = append(w.holders, q)
 		case !w.holders[i].Lacks.Fits(q.Lacks):
 			w.holders[i].Lacks = q.Lacks
 			w.gained = r.now

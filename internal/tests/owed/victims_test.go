@@ -22,9 +22,11 @@ type terms struct {
 	strikeBack bool // some claims do not apply if the victim's role could answer
 	// ownPriorities takes the last resort from work that its own role would preempt.
 	ownPriorities bool
-	truce         bool
-	protection    bool
-	budgets       bool
+	// answeredBy are the roles whose answer has ended the right to push them below their guarantees.
+	answeredBy roleSet
+	truce      bool
+	protection bool
+	budgets    bool
 	// guaranteeBudgets makes claims to a guarantee respect budgets too.
 	guaranteeBudgets bool
 	// planned are slaves that a claim by priority must leave to plans.
@@ -51,6 +53,7 @@ func (s *state) findVictims(work int, t terms) string {
 	b, fair := s.booksOf(anyTask), s.fairShares(s.activeRoles())
 	n := s.w.work[work].units()
 	for _, c := range s.claimsOf(&b, &fair, work) {
+		c.answeredBy = t.answeredBy
 		variants := []claim{c}
 		c.borrowed = s.scarceKinds(b, &c, n)
 		if c.borrowed.any() && !(t.ownPriorities && s.yieldsInRole(work)) {
@@ -212,15 +215,7 @@ func (h *search) provokes(b, room books) bool {
 
 	h.place(&b, h.claim.work, h.slaves)
 	newcomer := h.newcomer(h.claim.work, h.slaves)
-	for _, v := range h.chosen {
-		for work, waiting := range h.waiting {
-			ofItsRole := h.claim.ground == byShare && waiting > 0 && h.roleOf[work] == h.roleOf[v.work] && h.feasible(work)
-			if (work == v.work || ofItsRole) && h.couldStrikeBack(&b, h.fair, &h.claim, victim{work: work}, newcomer, true) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, &h.claim, v, newcomer, true) })
 }
 
 func (h *search) describe() string {
