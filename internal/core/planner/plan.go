@@ -319,7 +319,7 @@ func (p *Planner) servePlan(pl *plan) {
 			return
 		}
 		pl.lack = p.planLack(pl)
-		if len(pl.lack) == 0 && p.cluster.State().Quotas { // an unlent guarantee may keep what has come free
+		if p.cluster.State().Quotas && p.hasItsSlaves(pl) { // an unlent guarantee may keep what has come free
 			pl.doubted = true
 		}
 		p.secure(pl)
@@ -336,6 +336,14 @@ func (p *Planner) servePlan(pl *plan) {
 	case pl.kind == planTimed:
 		p.waitsFor(pl.start)
 	}
+}
+
+// hasItsSlaves reports whether no task and no other plan keeps a plan from starting now.
+func (p *Planner) hasItsSlaves(pl *plan) bool {
+	isFree := func(sl slot) bool {
+		return p.exactRoomNow(sl.slave, p.inOffers(sl.slave, isPlain), p.until(pl.demand), pl).Contains(sl.got.NonShared())
+	}
+	return len(pl.lack) == 0 && prefix(pl.slots, isFree) == len(pl.slots)
 }
 
 // awaits reports whether a plan is settled and has a slave with this presence.

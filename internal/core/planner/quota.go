@@ -249,8 +249,10 @@ func (p *Planner) GuaranteeRaised() {
 // waitsInVain reports whether a timed plan lacks headroom that time limits no longer free. It would keep
 // other work from its slaves until its start, and then expire.
 func (p *Planner) waitsInVain(pl *plan) bool {
-	mayLack := pl.short || pl.doubted
-	if !mayLack || p.waitsFor(pl.recheckAt) || p.awaitsGlance() {
+	if !pl.short && !pl.doubted || p.waitsFor(pl.recheckAt) {
+		return false
+	}
+	if p.awaitsGlance() || p.cluster.State().Recovering { // guarantees seem to keep more than they will
 		return false
 	}
 
