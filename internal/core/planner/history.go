@@ -136,3 +136,24 @@ func (m *preemption) answeredBy(role string, now moment) (roles []string) {
 	}
 	return roles
 }
+
+// forgetCancelled forgets the answers to a role whose victims have not come back to the queue.
+func (p *Planner) forgetCancelled(role string) {
+	for i := range p.preemption.credits {
+		c := &p.preemption.credits[i]
+		hadTimeToQueue := c.at+preemptTruce <= p.now
+		if c.answered && c.waitsIn(role, p.now) && hadTimeToQueue {
+			c.answered = p.isQueued(c)
+		}
+	}
+}
+
+// isQueued reports whether a task like those of a credit waits.
+func (p *Planner) isQueued(c *credit) (found bool) {
+	alike := func(u unit) bool { return u.amounts == c.amounts && u.waiting() > 0 }
+	p.eachClient(func(cl *client) bool {
+		found = cl.Role == c.role && slices.ContainsFunc(skim(&p.work, cl.queue), func(d *demand) bool { return slices.ContainsFunc(d.units, alike) })
+		return !found
+	})
+	return found
+}

@@ -39,6 +39,7 @@ func (p *Planner) preemptFor(d *demand) bool {
 		return false
 	}
 	before := p.work
+	p.forgetCancelled(d.client.Role)
 	h := inTrial(func(t *trial) *search {
 		if slow := d.preemptPlan(); slow != nil {
 			t.ignore(slow)

@@ -305,14 +305,12 @@ func (h *search) judgeRole(w *warrant, role string, held resource.Resources, may
 	return v
 }
 
-// harms reports whether the search leaves a victim's role below its guarantee of something that the victim holds.
+// harms reports whether the search takes more of a victim's role than is beyond its guarantee.
 func (h *search) harms(t *Task) bool {
-	lost := chargeOf(t.Resources)
 	return slices.ContainsFunc(h.foreign(t.Role), func(role string) bool {
-		below := func(g resource.Quantity) bool {
-			return lost.Get(g.Name) > 0 && h.usageOf(role).consumed.Get(g.Name) < g.Amount
-		}
-		return slices.ContainsFunc(h.p.cluster.Role(role).Guarantee, below)
+		u := h.usageOf(role)
+		before := usage{consumed: u.unharmed}
+		return !before.aboveGuarantee(h.p.cluster.Role(role).Guarantee, u.unharmed.Sub(u.consumed), false)
 	})
 }
 

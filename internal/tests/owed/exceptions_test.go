@@ -238,7 +238,7 @@ func TestException_OnlyAnAnsweredHarmEndsTheRightToHarm(t *testing.T) {
 				work role=%s count=1 size=cpus:1`, tc.answerer), nil)
 			preempt := func(by, work int) {
 				r.creditOf(work).tasks++
-				r.noteCauses(&preemption{work: by, role: r.roleOf[by], victims: []victim{{work: work}}})
+				r.noteCauses(&preemption{work: by, role: r.roleOf[by], victims: []victim{{work: work, tasks: []*task{{work: work}}}}})
 			}
 			rest := task{work: 2, slave: 1}
 

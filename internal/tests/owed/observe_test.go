@@ -217,7 +217,13 @@ func (r *run) notePreemption(view *mastercore.View, kills []mastercore.Note) {
 // noteCauses records whose guarantees a preemption breaks into, and whom it answers.
 func (r *run) noteCauses(p *preemption) {
 	by, left := r.roleOf[p.work], r.booksOf(staying)
-	earlier := r.waitingVictims(by)
+	before, earlier := left, r.waitingVictims(by)
+	for _, v := range p.victims {
+		for _, t := range v.tasks {
+			r.enter(&before, t, allKinds, 1)
+		}
+	}
+
 	for _, v := range p.victims {
 		c, from := r.creditOf(v.work), r.roleOf[v.work]
 		if from == by {
@@ -227,10 +233,9 @@ func (r *run) noteCauses(p *preemption) {
 
 		c.answeredBy[by] = c.answeredBy[by] || earlier.harmedBy[from]
 		for role := range r.lineage(from) {
-			for k, guarantee := range r.quotas[role].guarantee {
-				below := r.w.work[v.work].size[k] > 0 && left.consumed[role][k] < guarantee
-				c.harmedBy[by] = c.harmedBy[by] || below && !r.within(p.role, role)
-			}
+			had := before.consumed[role]
+			harmless := r.within(p.role, role) || mayLose(r.quotas[role].guarantee, had, had, had.plus(left.consumed[role], -1), false)
+			c.harmedBy[by] = c.harmedBy[by] || !harmless
 		}
 	}
 }
