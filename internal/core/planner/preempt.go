@@ -69,7 +69,8 @@ func (p *Planner) preemptFor(d *demand) bool {
 func (p *Planner) searchVictims(d *demand) *search {
 	retry := d.victimRetry
 	budgeted, guarded := false, false
-	for _, t := range p.titles(d.client.Role, d.preempts) {
+	titles := p.titles(d.client.Role, d.preempts)
+	for _, t := range titles {
 		if t.claim == claimScarce && (!guarded || p.yieldsInRole(d)) { // unguarded, it reaches no more than the others
 			break
 		}
@@ -92,7 +93,12 @@ func (p *Planner) searchVictims(d *demand) *search {
 	}
 	// The search has left out the slaves of other preemptions, where the budgets may be.
 	hides := func(pl *plan) bool { return pl.kind == planPreempt && p.competes(pl, d) }
-	undecided := retry.budgeted != 0 && slices.ContainsFunc(p.plans, hides) && p.owedTo(d) != nil
+	covers := func(t title) bool {
+		h := p.newSearch(d, t)
+		h.wait = promptly
+		return t.claim.forGuarantee() && h.entitle(d.next())
+	}
+	undecided := retry.budgeted != 0 && slices.ContainsFunc(p.plans, hides) && slices.ContainsFunc(titles, covers)
 	if !budgeted && !undecided {
 		retry.budgeted = 0
 	}
