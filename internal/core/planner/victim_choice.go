@@ -142,28 +142,49 @@ func (h *search) findTogether() *search {
 
 	size := func(c candidate) float64 { return h.p.dominantShare(scalarsOf(heldBy(c.tasks))) }
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(size(b), size(a)) })
-	var victims []victim
-	for _, c := range candidates {
-		if v := fresh.judgeInTurn(victims, c.tasks); v.allowed() {
-			victims = append(victims, victim{c.tasks, v.only})
-		}
-	}
 	domains := [][]uint32{slaves}
 	if len(h.d.colocate) > 0 {
 		domains = h.p.domains(h.d, among(slaves))
 		domains = domains[:min(len(domains), maxDomains)]
 	}
-	if len(victims) == 0 || slices.ContainsFunc(domains, h.fitsWithoutVictims) {
+	if len(candidates) == 0 || slices.ContainsFunc(domains, h.fitsWithoutVictims) {
 		return nil
 	}
 
-	slices.SortStableFunc(victims, func(a, b victim) int { return fresh.costOf(a.tasks).compare(fresh.costOf(b.tasks)) })
-	for _, domain := range domains {
-		if found := h.placeWithFewest(victims, domain); found != nil {
-			return found
+	// Where not all may be killed, each that no set has had yet goes first once.
+	tried := map[*Task]bool{}
+	for _, first := range candidates {
+		if tried[first.tasks[0]] {
+			continue
+		}
+		victims := fresh.allAllowed(first, candidates)
+		for _, v := range victims {
+			tried[v.tasks[0]] = true
+		}
+		for _, domain := range domains {
+			if found := h.placeWithFewest(victims, domain); found != nil {
+				return found
+			}
 		}
 	}
 	return nil
+}
+
+// allAllowed takes one candidate, and then each other that may still be killed. The cheapest come first
+// in the result.
+func (h *search) allAllowed(first candidate, candidates []candidate) []victim {
+	victims := []victim{{first.tasks, h.judge(nil, first.tasks).only}}
+	for _, c := range candidates {
+		if c.tasks[0] == first.tasks[0] {
+			continue
+		}
+		if v := h.judgeInTurn(victims, c.tasks); v.allowed() {
+			victims = append(victims, victim{c.tasks, v.only})
+		}
+	}
+
+	slices.SortStableFunc(victims, func(a, b victim) int { return h.costOf(a.tasks).compare(h.costOf(b.tasks)) })
+	return victims
 }
 
 // placeWithFewest places a gang on some slaves with those of the victims that it needs, or returns nil.
