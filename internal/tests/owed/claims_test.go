@@ -248,6 +248,9 @@ func (s *state) couldStrikeBack(b *books, fair *shares, first *claim, v victim, 
 		if first.ground == byShare && (c.ground != byGuarantee || c.beyond.any()) {
 			return false
 		}
+		if c.beyond.any() && s.w.work[newcomer.work].size.only(c.covered) == (vec{}) {
+			return false // each victim must be needed for a kind in which the claim is within its guarantee
+		}
 		if lastResort && first.ground != byShare {
 			c.borrowed = c.covered
 		}

@@ -211,6 +211,21 @@ func TestException_OnlyAVictimsOwnAnswerExcusesAFairShare(t *testing.T) {
 	}
 }
 
+// Role b has used up its cpus, so w1 could strike back only for a GPU.
+func TestException_OnlyATaskWithoutTheReclaimedResourceIsSafeFromAnAnswer(t *testing.T) {
+	for gpus, answered := range map[int]bool{0: false, 1: true} {
+		r := stage(t, fmt.Sprintf(`slave size=cpus:4,mem:4,gpus:1
+			role name=b guarantee=cpus:1,gpus:1 preempt=guarantee
+			work role=a count=1 size=cpus:1,gpus:%d
+			work role=b count=1 size=cpus:2,gpus:1`, gpus), nil)
+		r.tasks = []task{{work: 0}}
+
+		b := r.booksOf(anyTask)
+		got := r.couldStrikeBack(&b, &shares{}, &claim{}, victim{work: 1}, r.newcomer(0, []int{0}), false)
+		assert.Equal(t, answered, got, "the new task has %d gpus", gpus)
+	}
+}
+
 // Role a preempts b, b preempts a, and then w0 of role a needs the room of w1 once more.
 func TestException_OnlyAnAnsweredHarmEndsTheRightToHarm(t *testing.T) {
 	for name, tc := range map[string]struct {
