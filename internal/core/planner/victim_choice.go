@@ -139,6 +139,7 @@ func (h *search) findTogether() *search {
 	fresh := h.again()
 	fresh.warrant = h.warrant
 	candidates, slaves := fresh.allCandidates()
+	h.learn(fresh)
 
 	size := func(c candidate) float64 { return h.p.dominantShare(scalarsOf(heldBy(c.tasks))) }
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(size(b), size(a)) })
@@ -225,7 +226,7 @@ func (h *search) allCandidates() (list []candidate, slaves []uint32) {
 		for _, c := range h.candidatesOn(n, nil) {
 			gang := c.tasks[0].Gang
 			listed := gang != 0 && slices.ContainsFunc(list, func(o candidate) bool { return o.tasks[0].Gang == gang })
-			if !listed && h.judge(nil, c.tasks).allowed() {
+			if !listed && h.note(h.judge(nil, c.tasks)).allowed() {
 				list = append(list, c)
 			}
 		}
