@@ -94,8 +94,7 @@ func (s story) run(t *testing.T, faulty string, f fault) *host {
 		h.T = t
 		h.network = memtransport.New()
 		h.ctx, h.stop = context.WithTimeout(t.Context(), 10*time.Minute)
-		defer h.searchNow()
-		defer h.runs.Wait()
+		defer h.searchAtEnd()
 		defer h.stop()
 
 		s.play(h)

@@ -176,6 +176,15 @@ func (h *host) search() {
 	}
 }
 
+// searchAtEnd waits for every Run, and for the goroutines that their contexts have started by ending.
+func (h *host) searchAtEnd() {
+	h.runs.Wait()
+	if !h.realTime {
+		synctest.Wait()
+	}
+	h.searchNow()
+}
+
 func (h *host) searchNow() {
 	if h.faulty == "" {
 		search{map[place]bool{}, h.foundPoison}.visit(reflect.ValueOf(h.handles), "")
