@@ -38,6 +38,7 @@ type credit struct {
 	tasks     int
 	lost      time.Duration // by one of them, over all its attempts
 	at        moment
+	checkAt   moment // when to look whether they are in the queue
 	eviction
 }
 
@@ -96,10 +97,11 @@ func (m *preemption) record(by string, t *Task, harmed bool, now moment) {
 	}
 
 	lost := min(max(t.Lost+now-t.Started, time.Second), horizon)
-	c := credit{t.Framework, t.Role, amountsOf(t.Resources), 1, lost, now, m.evictionOf(by, t, harmed, now)}
+	c := credit{t.Framework, t.Role, amountsOf(t.Resources), 1, lost, now, now + min(t.Grace, horizon) + preemptTruce, m.evictionOf(by, t, harmed, now)}
 	if n := len(m.credits) - 1; n >= 0 && m.credits[n].mergesWith(&c) {
 		m.credits[n].tasks++
 		m.credits[n].lost = max(m.credits[n].lost, c.lost)
+		m.credits[n].checkAt = max(m.credits[n].checkAt, c.checkAt)
 		return
 	}
 	m.credits = append(m.credits[max(0, len(m.credits)-maxCredits):], c)
@@ -141,16 +143,16 @@ func (m *preemption) answeredBy(role string, now moment) (roles []string) {
 func (p *Planner) forgetCancelled(role string) {
 	for i := range p.preemption.credits {
 		c := &p.preemption.credits[i]
-		hadTimeToQueue := c.at+preemptTruce <= p.now
-		if c.answered && c.waitsIn(role, p.now) && hadTimeToQueue {
+		if c.answered && c.waitsIn(role, p.now) && c.checkAt <= p.now {
 			c.answered = p.isQueued(c)
+			c.checkAt = p.now + preemptTruce
 		}
 	}
 }
 
-// isQueued reports whether a task like those of a credit waits.
+// isQueued reports whether a task of a credit may be waiting. Its unit may also include an executor.
 func (p *Planner) isQueued(c *credit) (found bool) {
-	alike := func(u unit) bool { return u.amounts == c.amounts && u.waiting() > 0 }
+	alike := func(u unit) bool { return u.amounts.covers(&c.amounts) && u.waiting() > 0 }
 	p.eachClient(func(cl *client) bool {
 		found = cl.Role == c.role && slices.ContainsFunc(skim(&p.work, cl.queue), func(d *demand) bool { return slices.ContainsFunc(d.units, alike) })
 		return !found

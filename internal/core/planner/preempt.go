@@ -38,8 +38,8 @@ func (p *Planner) preemptFor(d *demand) bool {
 	if !p.mayPreemptNow(d) || !p.checkFeasible(d) {
 		return false
 	}
-	before := p.work
 	p.forgetCancelled(d.client.Role)
+	before := p.work
 	h := inTrial(func(t *trial) *search {
 		if slow := d.preemptPlan(); slow != nil {
 			t.ignore(slow)

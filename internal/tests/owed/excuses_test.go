@@ -29,7 +29,7 @@ const (
 
 	excuseGlance        excuse = "A launcher takes them for a second when a demand becomes infeasible."
 	excuseOwnPriorities excuse = "The last resort also waits while work of the same role could preempt the new task by priority."
-	excuseAnswered      excuse = "If `batch` then takes room back from `web`, `web` does not push it below its guarantee again for up to a day, while its own preempted tasks wait, or tasks that gave way to them."
+	excuseAnswered      excuse = "If `batch` then takes room back from `web`, `web` does not push it below its guarantee again while the preempted tasks of `web` wait, for at most a day. Tasks that give way to them by priority count too."
 	excuseFailover      excuse = "A new leader restarts holds, the protection of preempted tasks, the time towards being overdue or `guarantee-held`, and the 10 minutes for which a budget blocks a guarantee."
 	excuseImminent      excuse = "Work that starts within 15 seconds counts against the guarantee."
 	excuseDying         excuse = "A task that is being killed still counts for its set's constraints."
