@@ -129,7 +129,8 @@ func (p *Planner) mayPreemptNow(d *demand) bool {
 // noteGlance must see each framework that asks for plain offers. A launcher does so for a second when a
 // demand becomes infeasible. That stops its role's lending, and no task must die for such headroom.
 func (p *Planner) noteGlance(framework offer.FrameworkID) {
-	if p.now < p.preemption.glanceEnds+preemptRetry { // or a series of them could put off all preemption
+	last := p.preemption.glanceEnds
+	if last != 0 && p.now < last+preemptRetry { // or a series of them could put off all preemption
 		return
 	}
 	stopsLending := func(d *demand) bool {
