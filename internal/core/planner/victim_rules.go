@@ -154,7 +154,7 @@ const (
 	refusedOutOfReach
 	refusedByShare
 	refusedByGuarantee
-	refusedAsGang // it straddles its role's guarantee, and other victims have not been ruled out
+	refusedAsGang
 	refusedByBudget
 )
 
@@ -163,6 +163,7 @@ type verdict struct {
 	refusal    refusal
 	only       []string // see victim.only
 	lastResort bool     // its role falls below its guarantee of another scalar
+	straddles  bool     // it is a gang that straddles that guarantee, and other victims have not been ruled out
 }
 
 func (v verdict) allowed() bool { return v.refusal == notRefused }
@@ -227,7 +228,7 @@ func (h *search) judgeInTurn(before []victim, tasks []*Task) verdict {
 // note remembers the refusals that a later search may overrule.
 func (h *search) note(v verdict) verdict {
 	h.budgets = h.budgets || v.refusal == refusedByBudget
-	h.spared = h.spared || v.refusal == refusedAsGang
+	h.spared = h.spared || v.straddles
 	h.guarded = h.guarded || v.refusal == refusedByGuarantee
 	return v
 }
@@ -292,12 +293,14 @@ func (h *search) judgeRole(w *warrant, role string, held resource.Resources, may
 		}
 
 		borrowed = borrowedOf(borrowed, guarantee, u.consumed, lost)
+		straddles := w.claim.forGuarantee() && !answered && u.aboveGuarantee(guarantee, lost, true)
 		switch {
 		case len(borrowed) > 0:
 			v.lastResort = true
 			v.only = borrowed
-		case w.claim.forGuarantee() && !answered && u.aboveGuarantee(guarantee, lost, true):
-			return verdict{refusal: refusedAsGang}
+			v.straddles = v.straddles || straddles
+		case straddles:
+			return verdict{refusal: refusedAsGang, straddles: true}
 		default:
 			return verdict{refusal: refusedByGuarantee}
 		}
