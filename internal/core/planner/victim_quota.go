@@ -310,6 +310,11 @@ func (p *Planner) planShortages(pl *plan, slots []slot) []shortage {
 	for _, k := range skim(&p.work, p.kept.rooms) {
 		l.post(k.who.Role, k.resources, starts)
 	}
+	for _, other := range skim(&p.work, p.plans) { // a start ahead of time leaves them what is theirs
+		if other.kind == planPreempt && other.start < pl.start && p.waitsFor(pl.start) {
+			l.setAside(other.need.Sub(other.reserved).Sub(p.planLack(other)))
+		}
+	}
 	return l.shortages(heldIn(slots))
 }
 
