@@ -200,7 +200,10 @@ func (s *state) mayKill(b *books, fair *shares, c *claim, v victim) bool {
 			return false
 		}
 		guarantee := s.quotas[r].guarantee
-		if !mayLose(guarantee, c.unharmed[r], b.consumed[r], lost, mayStraddle) && !hasBorrowed(guarantee, b.consumed[r], lost, borrowed) {
+		if mayLose(guarantee, c.unharmed[r], b.consumed[r], lost, mayStraddle) {
+			continue
+		}
+		if borrowed = borrowedOf(guarantee, b.consumed[r], lost, borrowed); !borrowed.any() {
 			return false
 		}
 	}
@@ -227,14 +230,12 @@ func mayLose(guarantee, unharmed, consumed, lost vec, mayStraddle bool) bool {
 	return above || !named
 }
 
-// hasBorrowed reports whether what a role would lose of one of some kinds is beyond its guarantee.
-func hasBorrowed(guarantee, consumed, lost vec, which kindSet) bool {
+// borrowedOf returns those of some kinds in which what a role would lose is beyond its guarantee.
+func borrowedOf(guarantee, consumed, lost vec, which kindSet) kindSet {
 	for k := range kinds {
-		if which[k] && lost[k] > 0 && consumed[k]-lost[k] >= guarantee[k] {
-			return true
-		}
+		which[k] = which[k] && lost[k] > 0 && consumed[k]-lost[k] >= guarantee[k]
 	}
-	return false
+	return which
 }
 
 // mustLast reports whether a claim fails if the victim's role could answer it.

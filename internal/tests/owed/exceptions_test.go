@@ -226,6 +226,23 @@ func TestException_OnlyATaskWithoutTheReclaimedResourceIsSafeFromAnAnswer(t *tes
 	}
 }
 
+// Role b/y has borrowed the GPU of w1. Its parent has too, unless it is guaranteed one.
+func TestException_OnlyAResourceThatAParentIsGuaranteedIsNotBorrowed(t *testing.T) {
+	for guarantee, want := range map[string]bool{"cpus:1": true, "cpus:1,gpus:1": false} {
+		r := stage(t, fmt.Sprintf(`slave size=cpus:3,mem:4,gpus:1
+			role name=a guarantee=cpus:2,gpus:1 preempt=guarantee
+			role name=b guarantee=%s preempt=guarantee
+			role name=b/y guarantee=cpus:1 preempt=guarantee
+			work role=a count=1 size=cpus:1,gpus:1
+			work role=b/y count=1 size=cpus:1,gpus:1
+			work role=b/x count=1 size=cpus:2`, guarantee), nil)
+		r.tasks = []task{{work: 1}, {work: 2}}
+		r.waiting = []int{1, 0, 0}
+
+		assert.Equal(t, want, r.findVictims(0, terms{}) != "", "b is guaranteed %s", guarantee)
+	}
+}
+
 // Role a preempts b, b preempts a, and then w0 of role a needs the room of w1 once more.
 func TestException_OnlyAnAnsweredHarmEndsTheRightToHarm(t *testing.T) {
 	for name, tc := range map[string]struct {
