@@ -107,10 +107,28 @@ func (c *Core) displacedBy(d *demand, l *line) *demand {
 	if last := l.lastDeclared(); last != nil && d.before(last) {
 		return last
 	}
-	if l.ledBy(d) { // the line's part is taken by less urgent demands that have plans
+	if !l.ledBy(d) {
+		return nil
+	}
+
+	// The line's part is taken by less urgent demands that have plans, and perhaps the role's part too.
+	if last != nil {
 		return last
 	}
-	return nil
+	return c.lastOfAnyRole(kept)
+}
+
+// lastOfAnyRole returns a demand that may be displaced, of the role that has most in the window, or nil.
+func (c *Core) lastOfAnyRole(kept int) (last *demand) {
+	for _, r := range c.order {
+		if last != nil && r.declared <= last.role.declared {
+			continue
+		}
+		if d := r.lastDeclared(kept); d != nil {
+			last = d
+		}
+	}
+	return last
 }
 
 // ledBy reports whether no declared demand of the line is more urgent than d.
