@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -203,7 +204,8 @@ func (p *Planner) customLack(d *demand) (lack resource.Quantities) {
 // limitText names the limit that a demand waits for, and says who has the rest of it.
 func (p *Planner) limitText(d *demand, name string) string {
 	l := p.newLedger(d)
-	role, room := l.tightestLimit(name)
+	role, _ := cmp.Or(p.afterPreemptions(d), l).tightestLimit(name)
+	room := l.roomAt(role, name)
 	text := "waits for room under the quota limit of role " + role
 	switch {
 	case room >= p.nextCharge(d).Get(name) && len(p.plans)+len(p.kept.rooms) > len(d.plans):
@@ -394,7 +396,7 @@ func startText(pl *plan, start time.Time) string {
 		return "by " + start.Format(time.RFC3339)
 	case pl.kind == planHold:
 		return "when tasks without a deadline have ended"
-	case pl.short:
+	case pl.isShort():
 		return "when enough is free beside the guarantees of other roles"
 	}
 	return "when the frameworks that use plain offers have had their turn"

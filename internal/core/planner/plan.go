@@ -46,6 +46,7 @@ type plan struct {
 	lack   resource.Quantities // the part of need that is not free
 
 	reserved resource.Quantities // the part of need that reservations provide
+	shortOf  resource.Quantities // the headroom that it needs other slaves to free
 
 	start   moment // by time limits, or expected if it is a hold
 	promise moment // up to when small work may push start back; zero if it may not
@@ -66,7 +67,6 @@ type plan struct {
 	renews    bool // it waits for tasks of its own role, so it adds nothing to that role's share
 	contested bool // frameworks with plain offers may get their turn first; see yields
 	goesAhead bool // it would be contested, and is a promise instead; see contest
-	short     bool // it also needs other slaves to free what guarantees keep
 	doubted   bool // guarantees may keep more than when waitsInVain last looked
 	exposed   bool // it needs what plain offers hold
 	ignored   bool // by the current trial
@@ -114,6 +114,8 @@ func (d *demand) roomPlan() *plan {
 	}
 	return nil
 }
+
+func (pl *plan) isShort() bool { return len(pl.shortOf) > 0 }
 
 // ordinary reports whether a plan counts among those that compete for slaves.
 func (pl *plan) ordinary() bool { return pl.kind <= planHold && !pl.growth && !pl.light && !pl.ahead }
@@ -283,7 +285,7 @@ func (p *Planner) servePlan(pl *plan) {
 		p.dropPlan(pl) // a new limit has made it infeasible
 		return
 	}
-	if pl.short && d.memo.feasible != p.epoch.shape && !p.headroomPossible(d) {
+	if pl.isShort() && d.memo.feasible != p.epoch.shape && !p.headroomPossible(d) {
 		p.dropPlan(pl) // a new guarantee leaves it no room
 		return
 	}
@@ -324,9 +326,10 @@ func (p *Planner) servePlan(pl *plan) {
 		}
 		p.secure(pl)
 	}
-	if pl.short && !p.lacksHeadroom(pl, pl) {
-		pl.short = false
-		p.showPlan(d)
+	if pl.isShort() {
+		if pl.shortOf = p.headroomLack(pl, pl); !pl.isShort() {
+			p.showPlan(d)
+		}
 	}
 	switch {
 	case pl.kind == planPreempt && p.lostQuotaRoom(pl), pl.kind == planTimed && p.waitsInVain(pl):
@@ -492,7 +495,7 @@ func (p *Planner) improvePlans() (changed bool) {
 
 // expire gives up a plan that has not started in time.
 func (p *Planner) expire(pl *plan) {
-	if pl.promise > p.now && !pl.contested && !pl.short { // work that has passed it may hold its quota room
+	if pl.promise > p.now && !pl.contested && !pl.isShort() { // work that has passed it may hold its quota room
 		p.postpone(pl)
 		pl.improveAt = pl.promise
 		return

@@ -62,7 +62,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 					withheld := min(besides(nil)-free, unfreed)
 					unfreed -= withheld
 					need = free + withheld
-				case pl.kind == planHeadroom || pl.short:
+				case pl.kind == planHeadroom || pl.shortOf.Get(e.Name) > 0:
 					need = besides(nil)
 				default: // several plans may count on the same free room
 					need = min(besides(pl.lack), booked)
@@ -179,7 +179,16 @@ func (p *Planner) withoutPreemptions(r allocator.Room, d *demand, name string) a
 	if r.Limit == allocator.Unlimited {
 		return r
 	}
-	var l *ledger
+	if l := p.afterPreemptions(d); l != nil {
+		_, room := l.tightestLimit(name)
+		r.Limit = min(r.Limit, room)
+	}
+	return r
+}
+
+// afterPreemptions returns a demand's accounts with the preempting plans of other roles started, or nil
+// if there are none.
+func (p *Planner) afterPreemptions(d *demand) (l *ledger) {
 	for _, pl := range p.plans {
 		if pl.kind != planPreempt || pl.ignored || pl.who.Role == d.client.Role {
 			continue
@@ -189,11 +198,7 @@ func (p *Planner) withoutPreemptions(r allocator.Room, d *demand, name string) a
 		}
 		l.post(pl.who.Role, heldIn(pl.slots), starts)
 	}
-	if l != nil {
-		_, room := l.tightestLimit(name)
-		r.Limit = min(r.Limit, room)
-	}
-	return r
+	return l
 }
 
 // withoutKept counts kept rooms as if their tasks still ran.
@@ -228,15 +233,15 @@ func (p *Planner) keepsRoom(pl *plan, d *demand, own *plan, preempting bool) boo
 	return pl.serial < own.serial || pl.kind == planTimed && (own.kind != planTimed || pl.start < own.start)
 }
 
-// lacksHeadroom reports whether a plan counts on more of what is free than the guarantees of other roles
+// headroomLack returns how much more of what is free a plan counts on than the guarantees of other roles
 // leave. own is the plan itself, or the one that it would replace.
-func (p *Planner) lacksHeadroom(pl, own *plan) bool {
+func (p *Planner) headroomLack(pl, own *plan) resource.Quantities {
 	rooms := p.rooms(pl.demand, own)
 	if rooms == nil {
-		return false
+		return nil
 	}
 	_, lack := quotaLack(rooms, chargeOfSlots(pl.slots).Sub(p.planLack(pl)))
-	return len(lack) > 0
+	return lack
 }
 
 // GuaranteeRaised has the plans check once more that they will have their headroom.
@@ -249,7 +254,7 @@ func (p *Planner) GuaranteeRaised() {
 // waitsInVain reports whether a timed plan lacks headroom that time limits no longer free. It would keep
 // other work from its slaves until its start, and then expire.
 func (p *Planner) waitsInVain(pl *plan) bool {
-	if !pl.short && !pl.doubted || p.waitsFor(pl.recheckAt) {
+	if !pl.isShort() && !pl.doubted || p.waitsFor(pl.recheckAt) {
 		return false
 	}
 	if p.awaitsGlance() || p.cluster.State().Recovering { // guarantees seem to keep more than they will
@@ -258,7 +263,7 @@ func (p *Planner) waitsInVain(pl *plan) bool {
 
 	pl.doubted = false
 	pl.recheckAt = p.now + recheckEvery
-	return p.lacksHeadroom(pl, pl) && p.headroomFreedAt(pl, pl) == never
+	return len(p.headroomLack(pl, pl)) > 0 && p.headroomFreedAt(pl, pl) == never
 }
 
 // headroomFreedAt returns when time limits will have freed the headroom for a plan and for those before

@@ -239,7 +239,7 @@ func (p *Planner) stillSays(q *Entry, d *demand, st *offer.DemandStatus) bool {
 // describePlan fills in start, slaves and victims. Without preemption, the victims are the tasks
 // on the slaves that the plan waits for.
 func (p *Planner) describePlan(pl *plan, st *offer.DemandStatus) {
-	if pl.kind != planHold && !pl.exposed && !pl.contested && !pl.short {
+	if pl.kind != planHold && !pl.exposed && !pl.contested && !pl.isShort() {
 		st.Start = p.timeOf(pl.latest())
 	}
 	st.Victims = pl.victims

@@ -32,7 +32,7 @@ func (s planSearch) run(guess bool) *plan {
 	if best == nil && guess {
 		if best = s.best(groups, true); best != nil {
 			best.kind = planHold
-			best.short = s.p.lacksHeadroom(best, s.own)
+			best.shortOf = s.p.headroomLack(best, s.own)
 		}
 	}
 	return best
@@ -42,7 +42,11 @@ func (s planSearch) run(guess bool) *plan {
 // unlent guarantees. Without that room it would keep other work waiting, and never start.
 func (s planSearch) timed(groups [][]uint32) *plan {
 	best := s.best(groups, false)
-	if best == nil || !s.p.lacksHeadroom(best, s.own) {
+	if best == nil {
+		return nil
+	}
+	lack := s.p.headroomLack(best, s.own)
+	if len(lack) == 0 {
 		return best
 	}
 
@@ -54,7 +58,7 @@ func (s planSearch) timed(groups [][]uint32) *plan {
 		best = s.best(groups, false)
 	}
 	if best != nil {
-		best.short = true
+		best.shortOf = lack
 	}
 	return best
 }
