@@ -151,6 +151,7 @@ func TestException_OnlyAGainRenewsAHold(t *testing.T) {
 			r := stage(t, `slave size=cpus:4,mem:4
 				work role=a count=1 size=cpus:2
 				work role=b count=1 size=cpus:4`, nil)
+			r.lastEnd = 10 * time.Second // too early for any step
 			assert.Equal(t, tc.want, r.reportsAfter(func() []mastercore.QueuedDemand {
 				step := tc.steps[min(int((r.now-lookEvery)/(20*time.Second)), len(tc.steps)-1)]
 				lacks := r.w.quantities(vec{cpus: step.lacks})

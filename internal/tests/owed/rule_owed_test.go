@@ -216,6 +216,9 @@ func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand
 		switch {
 		case i < 0:
 			w.holders = append(w.holders, q)
+			if r.now < r.lastEnd+2*lookEvery { // that room has removed the old obstacle
+				w.gained = r.now
+			}
 		case !w.holders[i].Lacks.Fits(q.Lacks):
 			w.holders[i].Lacks = q.Lacks
 			w.gained = r.now
