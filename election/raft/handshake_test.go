@@ -200,7 +200,7 @@ func TestDataDir_ForeignOrLocked(t *testing.T) {
 		w.leader(m)
 		err := runOnce(t, dir, "m0:1")
 		require.ErrorIs(t, err, election.ErrFolderInUse)
-		require.Equal(t, 2, strings.Count(err.Error(), fmt.Sprint(os.Getpid())), err)
+		require.ErrorContains(t, err, fmt.Sprintf("held by process %[1]d, this is process %[1]d", os.Getpid()))
 		m.stop()
 		err = runOnce(t, dir, "m0:1", func(c *Config) { c.Cluster = "west" })
 		require.ErrorIs(t, err, election.ErrFolderForeign)
