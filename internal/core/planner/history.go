@@ -97,7 +97,7 @@ func (m *preemption) record(by string, t *Task, harmed bool, now moment) {
 	}
 
 	lost := min(max(t.Lost+now-t.Started, time.Second), horizon)
-	c := credit{t.Framework, t.Role, amountsOf(t.Resources), 1, lost, now, now + min(t.Grace, horizon) + preemptTruce, m.evictionOf(by, t, harmed, now)}
+	c := credit{t.Framework, t.Role, amountsOf(t.Resources), 1, lost, now, now + preemptTruce, m.evictionOf(by, t, harmed, now)}
 	if n := len(m.credits) - 1; n >= 0 && m.credits[n].mergesWith(&c) {
 		m.credits[n].tasks++
 		m.credits[n].lost = max(m.credits[n].lost, c.lost)
@@ -150,8 +150,14 @@ func (p *Planner) forgetCancelled(role string) {
 	}
 }
 
-// isQueued reports whether a task of a credit may be waiting. Its unit may also include an executor.
+// isQueued reports whether a task of a credit may be waiting, or still stopping. Its unit may also
+// include an executor.
 func (p *Planner) isQueued(c *credit) (found bool) {
+	stops := func(t Task) bool { return t.Role == c.role && amountsOf(t.Resources) == c.amounts }
+	if slices.ContainsFunc(p.listTasks(Evicted, 0, nil), stops) {
+		return true
+	}
+
 	alike := func(u unit) bool { return u.amounts.covers(&c.amounts) && u.waiting() > 0 }
 	p.eachClient(func(cl *client) bool {
 		found = cl.Role == c.role && slices.ContainsFunc(skim(&p.work, cl.queue), func(d *demand) bool { return slices.ContainsFunc(d.units, alike) })
