@@ -172,16 +172,31 @@ func (h *search) strikesBack() *Task {
 	for _, v := range h.groups {
 		other := v.tasks[0].Role
 		for _, t := range h.p.titles(other, false) {
-			if h.claim == claimShare && t.claim != claimGuarantee { // or unused guarantees would shield all tasks
+			w, ok := h.p.warrantFor(t, h.usageOf(t.role), scalarsOf(heldBy(v.tasks)), spare)
+			if h.claim == claimShare && !h.barsShare(&w) {
 				continue
 			}
-			w, ok := h.p.warrantFor(t, h.usageOf(t.role), scalarsOf(heldBy(v.tasks)), spare)
 			if ok && !within(role, t.role) && h.couldTake(&w, placed) {
 				return v.tasks[0]
 			}
 		}
 	}
 	return nil
+}
+
+// barsShare reports whether a victim's warrant is within its guarantee in what the new tasks take from
+// victims. Other warrants do not count, or unused guarantees would shield all tasks.
+func (h *search) barsShare(w *warrant) bool {
+	if w.claim != claimPartial {
+		return w.claim == claimGuarantee
+	}
+
+	var taken resource.Quantities
+	for _, sl := range h.fit.slots {
+		taken = taken.Add(h.usable(h.freed[sl.slave]).Sub(h.usable(h.fit.leftOn(sl.slave))))
+	}
+	isTaken := func(q resource.Quantity) bool { return taken.Get(q.Name) > 0 }
+	return len(pick(taken, w.covered)) > 0 && !slices.ContainsFunc(w.excess, isTaken)
 }
 
 // couldTake reports whether another role's warrant reaches one of the demand's new tasks, or its gang.

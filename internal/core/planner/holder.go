@@ -109,6 +109,7 @@ func (p *Planner) owedTo(d *demand) *search {
 		}
 		h := p.newSearch(d, t)
 		h.wait = promptly
+		h.listing = true
 		if h.entitle(d.next()) && !slices.ContainsFunc(h.nextShortages(), h.ownLimit) {
 			return h
 		}

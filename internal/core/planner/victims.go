@@ -19,6 +19,7 @@ type search struct {
 	guarded bool  // the guarantee of its role has kept one from that
 	gangs   bool  // a gang that straddles its role's guarantee may be a victim
 	spared  bool  // such a gang was passed over
+	listing bool  // it only asks whether the demand is owed, and counts no plan without victims
 	own     *plan // the demand's slow preemption, which a result would replace
 	// wait is how long its victims may take, and tooSlow the shortest wait of a task that it has
 	// passed over for that; zero if there was none.
@@ -117,7 +118,8 @@ func (h *search) usageOf(role string) *usage {
 		}
 	}
 	for _, pl := range p.plans {
-		if pl.kind == planPreempt && pl != h.own && within(pl.who.Role, role) && within(h.d.client.Role, role) {
+		isCounted := pl.kind == planPreempt && pl != h.own && (pl.killed > 0 || !h.listing)
+		if isCounted && within(pl.who.Role, role) && within(h.d.client.Role, role) {
 			more := h.addedBy(pl, role)
 			u.held, u.consumed = u.held.Add(more), u.consumed.Add(more.Sub(pl.reserved))
 		}
@@ -351,11 +353,11 @@ func (h *search) place(slaves slaveSource, most int) bool {
 		takesOver := slices.ContainsFunc(p.slaves.at(sl.slave).bookings, func(b booking) bool { return b.plan.demand != d })
 		return keepsEnding || takesOver || h.waitsForSlowTask(sl.slave)
 	}
-	if h.own != nil {
-		return true
-	}
 	if h.robsPreemption(p.now + promptly) { // the search's ledger has left slow ones out
 		return false
+	}
+	if h.own != nil {
+		return true
 	}
 	if h.claim.byResource() { // what is beyond the guarantee waits for its turn
 		return len(h.excess) == 0 && slices.ContainsFunc(h.fit.slots, useful)
@@ -395,7 +397,8 @@ func (h *search) takesQuotaOver() bool {
 // time, and that would then kill again. Another role's guarantee may take it.
 func (h *search) robsPreemption(after moment) bool {
 	killsAgain := func(pl *plan) bool {
-		return pl.kind == planPreempt && pl.start > after && (!h.claim.forGuarantee() || within(pl.who.Role, h.role))
+		mustYield := !h.claim.forGuarantee() || within(pl.who.Role, h.role)
+		return pl.kind == planPreempt && pl != h.own && pl.start > after && mustYield
 	}
 	if !slices.ContainsFunc(h.p.plans, killsAgain) {
 		return false

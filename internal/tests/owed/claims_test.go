@@ -26,6 +26,8 @@ type claim struct {
 	covered, beyond kindSet
 	// borrowed are the kinds for which a borrower may be pushed below its other guarantees.
 	borrowed kindSet
+	// lacked are the kinds that the new tasks take from victims on their slaves.
+	lacked kindSet
 	// unharmed is what the roles consumed before the claim's first victim.
 	unharmed *[maxRoles]vec
 	// answeredBy are the roles that it must not push below their guarantees.
@@ -241,12 +243,24 @@ func borrowedOf(guarantee, consumed, lost vec, which kindSet) kindSet {
 // mustLast reports whether a claim fails if the victim's role could answer it.
 func (c *claim) mustLast() bool { return c.beyond.any() || c.borrowed.any() || c.ground == byShare }
 
+// coversLack reports whether a claim is within its guarantee in all kinds, or in those that another lacks.
+func (c *claim) coversLack(lacked kindSet) bool {
+	some := false
+	for k := range kinds {
+		if lacked[k] && c.beyond[k] {
+			return false
+		}
+		some = some || lacked[k] && c.covered[k]
+	}
+	return some || !c.beyond.any()
+}
+
 // couldStrikeBack reports whether a victim, once it is queued again, has a claim that reaches the tasks
 // that replace it. The books are those after the exchange. lastResort adds the claim to a borrowed
 // resource, which other work may have made scarce by then.
 func (s *state) couldStrikeBack(b *books, fair *shares, first *claim, v victim, newcomer victim, lastResort bool) bool {
 	return slices.ContainsFunc(s.claimsOf(b, fair, v.work), func(c claim) bool {
-		if first.ground == byShare && (c.ground != byGuarantee || c.beyond.any()) {
+		if first.ground == byShare && (c.ground != byGuarantee || !c.coversLack(first.lacked)) {
 			return false
 		}
 		if c.beyond.any() && s.w.work[newcomer.work].size.only(c.covered) == (vec{}) {

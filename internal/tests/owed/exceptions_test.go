@@ -151,7 +151,8 @@ func TestException_OnlyAGainRenewsAHold(t *testing.T) {
 			r := stage(t, `slave size=cpus:4,mem:4
 				work role=a count=1 size=cpus:2
 				work role=b count=1 size=cpus:4`, nil)
-			r.lastEnd = 10 * time.Second // too early for any step
+			r.lastEnd[cpus] = 10 * time.Second // too early for any step
+			r.lastEnd[mem] = 22 * time.Second  // and not what the hold lacks
 			assert.Equal(t, tc.want, r.reportsAfter(func() []mastercore.QueuedDemand {
 				step := tc.steps[min(int((r.now-lookEvery)/(20*time.Second)), len(tc.steps)-1)]
 				lacks := r.w.quantities(vec{cpus: step.lacks})
@@ -209,6 +210,24 @@ func TestException_OnlyAVictimsOwnAnswerExcusesAFairShare(t *testing.T) {
 			assert.Equal(t, !tc.excused, owed)
 			assert.Equal(t, tc.excused, why == excuseStrikeBack, why)
 		})
+	}
+}
+
+// Role v has exceeded its guarantee of memory, and w0 lacks cpus for its fair share, or memory too.
+func TestException_OnlyAGuaranteeOfWhatIsLackingBarsAFairShare(t *testing.T) {
+	for memory, barred := range map[int]bool{8: true, 2: false} {
+		r := stage(t, fmt.Sprintf(`slave size=cpus:2,mem:%d
+			role name=p preempt=share weight=2
+			role name=v guarantee=cpus:2,mem:1 preempt=guarantee
+			work role=p count=1 size=cpus:1,mem:1
+			work role=v count=1 size=cpus:1,mem:2
+			work role=u count=1 size=cpus:1`, memory), nil)
+		r.tasks = []task{{work: 1}, {work: 2}}
+		r.waiting = []int{1, 0, 0}
+		r.truces[r.number("p")][r.number("u")] = truce
+
+		assert.NotEmpty(t, r.findVictims(0, terms{truce: true}))
+		assert.Equal(t, barred, r.findVictims(0, terms{truce: true, strikeBack: true}) == "", "the slave has %d of memory", memory)
 	}
 }
 

@@ -23,7 +23,7 @@ const (
 	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt `web`."
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
 	excuseBudget     excuse = "Preemption breaks a budget only when the budget has kept a role from its guarantee for 10 minutes."
-	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if the victim itself could within its guarantee. No further task is killed to prevent this."
+	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if the victim itself could within its guarantee of what the new task lacks. No further task is killed to prevent this."
 	excuseBacklog    excuse = "Deep in a role's own backlog, only the first demand for each resource of its guarantee is owed."
 	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
 

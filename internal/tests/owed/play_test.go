@@ -54,7 +54,7 @@ type run struct {
 	lateRoles  []role        // that are not set yet
 	lastQuota  time.Duration // when the last of those was set
 	lastChange time.Duration
-	lastEnd    time.Duration // of a task, by itself
+	lastEnd    [kinds]time.Duration // of a task that held each kind, by itself
 	observed
 	waits  []wait // by work
 	untrue map[string]time.Duration
@@ -283,7 +283,11 @@ func (r *run) noteOutcome(o *launcher.Outcome) {
 		return
 	}
 	r.ended[workOf(string(o.Task))]++
-	r.lastEnd = r.clock()
+	for k, amount := range r.w.work[workOf(string(o.Task))].size {
+		if amount > 0 {
+			r.lastEnd[k] = r.clock()
+		}
+	}
 	r.noteChange("%s ends", o.Task)
 	if o.Status.State != offer.Finished {
 		r.fail("setup", "%s has ended as %v: %s", o.Task, o.Status.State, o.Status.Message)

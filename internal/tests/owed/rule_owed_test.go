@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A wait is the time since a work was last not owed, or had a start.
@@ -215,10 +216,10 @@ func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand
 		i := slices.IndexFunc(w.holders, func(o mastercore.QueuedDemand) bool { return isHolder(o) && obstacleOf(&o) == obstacleOf(&q) })
 		switch {
 		case i < 0:
-			w.holders = append(w.holders, q)
-			if r.now < r.lastEnd+2*lookEvery { // that room has removed the old obstacle
+			if slices.ContainsFunc(w.holders, func(o mastercore.QueuedDemand) bool { return isHolder(o) && r.justFreed(o.Lacks) }) {
 				w.gained = r.now
 			}
+			w.holders = append(w.holders, q)
 		case !w.holders[i].Lacks.Fits(q.Lacks):
 			w.holders[i].Lacks = q.Lacks
 			w.gained = r.now
@@ -231,6 +232,16 @@ func (r *run) yields(b books, work int, w *wait, queue []mastercore.QueuedDemand
 		return excuseQuotaHold
 	}
 	return ""
+}
+
+// justFreed reports whether a task that held some of what was lacking has just ended.
+func (r *run) justFreed(lacks resource.Quantities) bool {
+	for k, amount := range r.w.vecOf(lacks) {
+		if amount > 0 && r.now < r.lastEnd[k]+2*lookEvery {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsTimedHeadroom reports whether a plan waits for headroom, and could start once all time limits are over.

@@ -214,8 +214,21 @@ func (h *search) provokes(b, room books) bool {
 	}
 
 	h.place(&b, h.claim.work, h.slaves)
-	newcomer := h.newcomer(h.claim.work, h.slaves)
-	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, &h.claim, v, newcomer, true) })
+	c, newcomer := h.claim, h.newcomer(h.claim.work, h.slaves)
+	c.lacked = h.lackedKinds()
+	return slices.ContainsFunc(h.chosen, func(v victim) bool { return h.couldStrikeBack(&b, h.fair, &c, v, newcomer, true) })
+}
+
+// lackedKinds returns the kinds of which the search's slaves have too little without victims.
+func (h *search) lackedKinds() (lacked kindSet) {
+	b := h.booksOf(staying)
+	h.place(&b, h.claim.work, h.slaves)
+	for _, i := range h.slaves {
+		for k := range kinds {
+			lacked[k] = lacked[k] || b.free[i][k] < 0
+		}
+	}
+	return lacked
 }
 
 func (h *search) describe() string {
