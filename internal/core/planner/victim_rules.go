@@ -134,9 +134,8 @@ func (h *search) alive(t *Task) bool { return (!t.Killed || h.canHurry(t)) && !h
 // reaches reports whether the claim is good against a task, amounts aside.
 func (h *search) reaches(t *Task) bool {
 	p := h.p
-	alike := func(o *Task) bool { return o.Role == t.Role && o.Resources.Equal(t.Resources) }
 	switch {
-	case slices.ContainsFunc(h.passOver, alike), h.avoid != nil && h.avoid.Slave == t.Slave && alike(h.avoid):
+	case h.passesOver(t), h.avoid != nil && h.avoid.Slave == t.Slave && alike(h.avoid, t):
 		return false
 	case h.claim == claimPriority:
 		return t.Role == h.role && t.Priority < h.d.priority
@@ -144,6 +143,25 @@ func (h *search) reaches(t *Task) bool {
 		return false
 	}
 	return !within(t.Role, h.role) && !p.preemption.inTruce(t.Role, h.d.client.Role, p.now)
+}
+
+func alike(a, b *Task) bool { return a.Role == b.Role && a.Resources.Equal(b.Resources) }
+
+// passesOver reports whether a task is like a victim that has spoilt an earlier search. For a fair share
+// that depends on what its slave lacks, so a few slaves are tried.
+func (h *search) passesOver(t *Task) bool {
+	const mostSlaves = 3
+	slaves := 0
+	for _, o := range h.passOver {
+		if !alike(o, t) {
+			continue
+		}
+		if h.claim != claimShare || o.Slave == t.Slave {
+			return true
+		}
+		slaves++
+	}
+	return slaves >= mostSlaves
 }
 
 // A refusal is why a task may not be a victim.

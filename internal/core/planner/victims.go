@@ -163,7 +163,7 @@ func (h *search) runWithin() *search {
 // without the tasks that are like that victim. The cheapest victims for a gang's first units may leave
 // none for the rest, so a small gang also tries without each of them.
 func (h *search) findLasting() *search {
-	const tries = 8
+	const tries, mostAvoided = 16, 8
 	last, found := h, h.find()
 	for i := 0; i < tries && found == nil && last.answers != nil; i++ {
 		next := last.again()
@@ -176,7 +176,7 @@ func (h *search) findLasting() *search {
 		h.learn(next)
 	}
 
-	for i := 0; i < len(h.inVain) && len(h.inVain) <= tries && found == nil; i++ {
+	for i := 0; i < len(h.inVain) && len(h.inVain) <= mostAvoided && found == nil; i++ {
 		next := h.again()
 		next.avoid = h.inVain[i]
 		found = next.find()
