@@ -41,8 +41,11 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 			}
 			p.work.charge(len(p.plans))
 			var planned *ledger
-			booked := p.bookedFree(e.Name)
-			for _, pl := range p.plans {
+			plans, booked := p.plans, p.bookedFree(e.Name)
+			if r.Headroom != allocator.Unlimited && booked > 0 { // what is free goes to the plan that starts first
+				plans = byStart(plans)
+			}
+			for _, pl := range plans {
 				if !p.keepsRoom(pl, d, own, preempting) {
 					continue
 				}
@@ -81,6 +84,15 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 		}
 	}
 	return p.limitReserving(d, rooms)
+}
+
+func byStart(plans []*plan) []*plan {
+	earlier := func(a, b *plan) int { return cmp.Compare(a.start, b.start) }
+	if !slices.IsSortedFunc(plans, earlier) {
+		plans = slices.Clone(plans)
+		slices.SortStableFunc(plans, earlier)
+	}
+	return plans
 }
 
 // withoutPlan takes the free room that a plan keeps off a demand's headroom, and enters it in the ledger.
