@@ -332,8 +332,11 @@ func (p *Planner) servePlan(pl *plan) {
 		}
 	}
 	switch {
-	case pl.kind == planPreempt && p.lostQuotaRoom(pl), pl.kind == planTimed && p.waitsInVain(pl):
+	case pl.kind == planPreempt && p.lostQuotaRoom(pl):
 		p.dropPlan(pl) // the demand searches again
+	case pl.kind == planTimed && p.waitsInVain(pl):
+		p.beginGap(pl, 0) // it has kept room like a hold
+		p.dropPlan(pl)
 	case !p.waitsFor(expires):
 		p.expire(pl)
 	case pl.kind == planTimed:
