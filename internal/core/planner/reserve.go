@@ -246,10 +246,10 @@ func (p *Planner) findPlan(s planSearch) (pl *plan, retry moment) {
 	case pl == nil && resting:
 		pause = min(d.retry.holdAfter-p.now, minHold/4)
 	case pl == nil:
-		if s.look.except == "" && len(p.plans) == 0 {
+		if s.look.except == "" && len(p.plans)+p.grants == 0 {
 			d.retry.blocked = true
 			d.retry.blockedIn = p.epoch.openings
-		} else if s.look.except == "" { // the plans may be all that is in its way
+		} else if s.look.except == "" { // plans and grants may be all that is in its way
 			return nil, p.now + time.Second + p.costly(before)
 		}
 		return nil, p.now + minHold/4 + p.costly(before)
