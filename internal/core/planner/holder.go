@@ -118,7 +118,7 @@ func (p *Planner) owedTo(d *demand) *search {
 }
 
 func (h *search) nextShortages() []shortage {
-	return h.quotaBefore().shortages(asResources(h.d.next()))
+	return h.quotaBefore().shortages(asResources(h.beyondReservations(h.d.next())))
 }
 
 // findHolder looks at a sample of the slaves that would have room for the demand without other roles.
