@@ -133,6 +133,72 @@ func prune(victims []victim, g goal) ([]victim, bool) {
 	return victims, true
 }
 
+// trimmed trims what a search has found. If that fails, the search learns what to try next.
+func (h *search) trimmed(found *search) *search {
+	found, h.answers = found.trim(found.slavesUsed())
+	h.together = h.together || found == nil && h.d.gang
+	return found
+}
+
+// maxTrimmed bounds the victims that are tried one by one. Each costs a placement.
+const maxTrimmed = 16
+
+// slavesUsed returns the slaves of the search's units and, unless they are colocated, of its victims.
+func (h *search) slavesUsed() (slaves []uint32) {
+	for _, sl := range h.fit.slots {
+		slaves = append(slaves, sl.slave)
+	}
+	for _, t := range h.victims {
+		if len(h.d.colocate) == 0 && !slices.Contains(slaves, t.Slave) {
+			slaves = append(slaves, t.Slave)
+		}
+	}
+	return slaves
+}
+
+// trim spares the victims of earlier units that those of later units have made needless on some slaves.
+// If one is needed only to keep another from striking back, it fails and returns that other.
+func (h *search) trim(slaves []uint32) (best *search, answers *Task) {
+	alreadyPruned := h.units < 2 && h.given == nil
+	if alreadyPruned || len(h.groups) > maxTrimmed {
+		return h, nil
+	}
+
+	best = h
+	for i := len(h.groups) - 1; i >= 0 && len(best.groups) > 1; i-- {
+		switch try := h.placeWith(without(best.groups, i), slaves, h.units); {
+		case try == nil:
+		case try.answers != nil:
+			answers = try.answers
+		default:
+			best = try
+		}
+	}
+
+	switch {
+	case answers == nil:
+		return best, nil
+	case best != h: // the one that would strike back may have been spared since
+		return best.trim(slaves)
+	}
+	return nil, answers
+}
+
+// placeWith returns a search that has placed some units with given victims, or nil. A victim may
+// still spoil it by striking back.
+func (h *search) placeWith(victims []victim, slaves []uint32, units int) *search {
+	try := h.again()
+	try.warrant, try.given = h.warrant, victims
+	return inTrial(func(t *trial) *search {
+		preserve(t, &h.p.cursor)
+		fits := try.place(among(slaves), units) || try.answers != nil
+		if !fits || try.units != units {
+			return nil
+		}
+		return try
+	})
+}
+
 // findTogether chooses the victims of a whole gang at once, if it has few candidates. Unit by unit, the
 // cheapest may use up what their role can spare, and one may be needed only for several units together.
 func (h *search) findTogether() *search {
