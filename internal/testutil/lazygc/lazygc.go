@@ -1,5 +1,9 @@
-//go:build !integration
-
+// Package lazygc makes the plain tests that import it collect garbage less often. Their heaps are
+// small and short-lived, so that at Go's default collecting takes up to a third of their time.
+// Packages testenv and fixedseed import it.
+//
+// It changes nothing if GOGC is set, nor in integration tests, benchmarks or a test's child processes,
+// whose memory may be measured or limited.
 package lazygc
 
 import (
@@ -7,11 +11,14 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+
+	"github.com/meros-project/meros/internal/testutil/buildtag"
 )
 
 func init() {
 	startedByGoTest := hasFlag("-test.paniconexit0")
-	if startedByGoTest && !hasFlag("-test.bench=") && os.Getenv("GOGC") == "" {
+	measured := hasFlag("-test.bench=") || buildtag.Integration()
+	if startedByGoTest && !measured && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
 	}
 }

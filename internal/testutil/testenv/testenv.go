@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meros-project/meros/internal/testutil/buildtag"
 	_ "github.com/meros-project/meros/internal/testutil/lazygc" // for every test that uses this package
 )
 
@@ -25,7 +26,7 @@ const howToInstall = "Run .ci/install as root. It needs micromamba on PATH for t
 // has no prerequisite, but takes long or races a real timer. Try testing/synctest first.
 func Integration(t testing.TB) {
 	t.Helper()
-	if !integrationBuild {
+	if !buildtag.Integration() {
 		t.Skip("integration test: run with -tags integration")
 	}
 }
@@ -75,8 +76,8 @@ func Eventually(t testing.TB, what string, cond func() bool) {
 // Thorough reports whether a test that runs in both tiers should try more cases. It logs the line
 // by which .ci/run selects the tests to repeat with the tag.
 func Thorough(t testing.TB) bool {
-	if !integrationBuild {
+	if !buildtag.Integration() {
 		t.Log("more cases: run with -tags integration")
 	}
-	return integrationBuild
+	return buildtag.Integration()
 }
