@@ -33,4 +33,13 @@ jobs:
         run: |
           restriction=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           [ ! -e "$restriction" ] || echo 0 > "$restriction"
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/.cache/staticcheck
+            /go/pkg/mod
+          key: go${{ matrix.tier }}.${{ hashFiles('**/go.sum') }}.${{ github.sha }}
+          restore-keys: |
+            go${{ matrix.tier }}.${{ hashFiles('**/go.sum') }}.
       - run: .ci/run ${{ matrix.tier }}
