@@ -15,7 +15,7 @@ import (
 )
 
 // With a master and a Marathon of release 3 left, work that they would mishandle is refused by name.
-func TestUpgrade_RefusesWhatOlderNodesWouldLose(t *testing.T) {
+func TestUpgrade_RefusesWhatAMiddleReleaseWouldLose(t *testing.T) {
 	t.Parallel()
 	released := buildReleased(t, "9dd233d0")
 	free := reservePorts(t, 4)

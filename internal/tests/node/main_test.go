@@ -15,7 +15,8 @@ import (
 const repository = "../../../"
 
 func TestMain(m *testing.M) {
-	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, holdRoom, releaseRoom, checkIn, chargeCard, checkOut))
+	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, holdRoom, releaseRoom, checkIn, chargeCard, checkOut,
+		stampCard, fillCard))
 	if plan := os.Getenv(crashVariable); plan != "" {
 		runCrashingReplica(plan)
 	}

@@ -92,13 +92,17 @@ func storedConfig(dir string) meros.Config {
 }
 
 func startStoredNode(t *testing.T, cfg meros.Config) *storedNode {
+	return startStoredNodeWith(t, cfg, reconcileGreeting)
+}
+
+func startStoredNodeWith(t *testing.T, cfg meros.Config, reconcile func(*greeting, *controller.Pass) error) *storedNode {
 	node, err := meros.New(cfg)
 	require.NoError(t, err)
 	const tenYears = 10 * 365 * 24 * time.Hour // the ended jobs of fixtures must not expire
 	jobs, err := launcher.New(launcher.Config{Store: store.InCluster(), KeepFor: tenYears})
 	require.NoError(t, err)
 	require.NoError(t, node.Register("jobs", jobs.Serve))
-	kind := controller.Kind[greetingSpec, greetingStatus]{Name: "greeting", Reconcile: reconcileGreeting}
+	kind := controller.Kind[greetingSpec, greetingStatus]{Name: "greeting", Reconcile: reconcile}
 	greetings, err := controller.New(kind, controller.Config{})
 	require.NoError(t, err)
 	require.NoError(t, node.Register(kind.Name, greetings.Serve))
