@@ -21,4 +21,19 @@
 // In the others, masters, slaves and frameworks are the real ones, on loopback TCP, with Raft and journals on disk and fsync on. What is simulated is said
 // in the comment of each benchmark: executors that end at once, and, where thousands of slaves are needed, light clients that speak the
 // slaves' side of the protocol.
+//
+// Machines are noisy, so compare within one run and quote ratios. Current figures go to
+// docs/performance.md and nowhere else; internal/bench/figures writes them.
+//
+// Counts are steady, so tests hold them to budgets, 5 % above what they reach:
+//
+//   - allocations and bytes of a launch: TestLaunch_Cost here, with the tag integration
+//   - the same of a warm call: TestWarmCall_Cost and TestWarmCall_CostInBatches in
+//     internal/tests/node
+//   - system calls, page faults and changes of cgroups of a start: TestStartCost_* in
+//     isolation/supervisor and isolation/cgroup
+//   - dials for each slave after all masters restart: TestLink_RestartStaysWithinItsBudgetOfDials
+//     in internal/proto/transport/uplink
+//   - growth of Marathon's requests with their lists: framework/marathon/core/growth_test.go, to
+//     which each new request is added
 package main

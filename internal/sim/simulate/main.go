@@ -1,5 +1,15 @@
 // Command simulate runs seeds of the simulated world and prints progress. For each seed that fails it prints the rule, the last lines of the
 // trace, and a scenario file of the smallest run it could find that fails for the same reason.
+//
+//	go run ./internal/sim/simulate -seeds 100 -hours 3            # a campaign
+//	go run ./internal/sim/simulate -seeds 1 -seed 42 -trace 1000  # one seed, with its trace if it fails
+//	go run ./internal/sim/simulate -scenario FILE -trace 400      # a scenario that a campaign printed
+//	go run ./internal/sim/simulate -seeds 20 -crowded -slow       # with slow links, disks and look-ups
+//	go run ./internal/sim/simulate -bank -seed 1                  # find each planted bug; -rewrite stores the seeds
+//
+// The same seed always gives the same run. Commit a failing scenario to
+// internal/sim/testdata/regress; the integration tier replays all of those. internal/sim/RULES.md
+// lists the invariants.
 package main
 
 import (

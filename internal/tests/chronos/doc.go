@@ -5,6 +5,6 @@
 // framework answers no offer.
 //
 //	go test ./internal/tests/chronos -seed 1 -seeds 100    # a campaign: 15 minutes of virtual time for each seed
-//	go test ./internal/tests/chronos -meros.seed=42        # one seed; if it fails, with its history
+//	go test ./internal/tests/chronos -meros.seed=7         # one seed; if it fails, with its history
 //	go test ./internal/tests/chronos -kind pair -seeds 100 # only worlds in which two instances stand by for each other
 package chronos

@@ -83,7 +83,19 @@ func there(paths ...string) func(*testing.T, string) {
 	}
 }
 
-const hardClusterTest = "internal/testutil/hardcluster/cluster_test.go"
+const (
+	hardClusterTest = "internal/testutil/hardcluster/cluster_test.go"
+	hardClusterPage = "internal/testutil/hardcluster/README.md"
+)
+
+// suiteComments returns the package comments that CONTRIBUTING.md links as the suites' instructions.
+func suiteComments(t *testing.T) (comments string) {
+	for _, link := range regexp.MustCompile(`\]\((\S+\.go)\)`).FindAllStringSubmatch(manualText(t, "CONTRIBUTING.md"), -1) {
+		comment, _, _ := strings.Cut(manualText(t, link[1]), "\npackage ")
+		comments += comment + "\n"
+	}
+	return comments
+}
 
 // TestEveryCommandOfTheDocumentationRuns fails for a command that is not in this table, and for an entry of the table that no page has.
 func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
@@ -107,7 +119,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		},
 		"git diff internal/core/mastercore/testdata": there("internal/core/mastercore/testdata/*.txt"),
 		".ci/run": func(t *testing.T, line string) {
-			shell(t, "test -x .ci/run && bash -n .ci/run")
+			shell(t, "test -x .ci/run && bash -n .ci/run && .ci/run no-stage 2>&1 | grep -w 'lint api'")
 		},
 		".ci/soak 10": func(t *testing.T, line string) {
 			shell(t, "bash -n .ci/soak; .ci/soak 0; test $? = 2")
@@ -189,7 +201,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	}
 	real := &hosts{t: t}
 	seen := map[string]bool{}
-	for _, page := range []string{"README.md", "CONTRIBUTING.md", ownCertificatesSection} {
+	for _, page := range []string{"README.md", "CONTRIBUTING.md", hardClusterPage, ownCertificatesSection} {
 		for _, line := range commandsOf(t, page) {
 			if seen[line] = true; strings.HasPrefix(line, "meros ") {
 				real.run(line)
@@ -206,8 +218,12 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 			table[line](t, line)
 		}
 	}
-	for line := range table {
-		require.True(t, seen[line], "no page says %q", line)
+	instructions := suiteComments(t)
+	for line, run := range table {
+		if !seen[line] {
+			require.True(t, strings.Contains(instructions, "//\t"+line), "no page or suite says %q", line)
+			run(t, line)
+		}
 	}
 	require.Equal(t, []string{"master", "slave", "run", "run", "run", "exec", "attach", "members", "explain"}, real.ran)
 }

@@ -17,4 +17,10 @@
 // It needs Linux, root, iproute2 and nftables. Nothing of it touches the machine's own network: the bridge has a namespace too, and whoever
 // wants to talk to a node does so from inside. What it makes (namespaces, processes, cgroups, mounts, one folder in /tmp) has the process id in
 // its name, is removed at the end, and if that was prevented, by the next lab.
+//
+// To play another seed, or a single fault:
+//
+//	go run ./internal/tests/multihost/run -seed 7 -time 10m
+//	go run ./internal/tests/multihost/run -embedded -only kill
+//	go run ./internal/tests/multihost/run -partial -only link
 package multihost

@@ -6,6 +6,10 @@
 //
 // A survivor is either missed by the tests that run its line, or uncovered. It exits with 0 even
 // then, because some mutants change no behaviour.
+//
+// A mutant negates a condition, shifts a boundary, swaps && and ||, drops a statement or returns
+// nil for an error. White-box tests run too. Write a test of behaviour for each survivor that
+// matters, and pass its name to -only to see it caught.
 package main
 
 import (

@@ -22,4 +22,13 @@
 //   - rule_*_test.go, excuses_test.go: the rules, and the manual's exceptions to them.
 //   - exceptions_test.go: where an exception ends, with the nearest case that is still reported.
 //   - owed_test.go, plants_test.go: the campaign, the worlds in testdata, and the planted bugs.
+//
+// To play other seeds, or one world with its log:
+//
+//	go test ./internal/tests/owed -run TestWorlds -owed.seed 1000 -owed.seeds 500
+//	go test ./internal/tests/owed -run Saved -v -owed.world FILE
+//
+// With -v a campaign counts its excuses. A failure prints the smallest world that it found to break
+// the same rule; commit that text to testdata. Shrinking can take minutes, and -owed.shrink 0 turns
+// it off.
 package owed

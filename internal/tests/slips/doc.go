@@ -1,4 +1,8 @@
 // Package slips sends every mutating route of every API the mistakes that people and their scripts
 // make. A slip must be refused, or change no more than the valid request; a dry run must change
 // nothing. The nodes are real, and run in virtual time.
+//
+// A slip empties, misspells, doubles or moves a part of a valid request. Give each new route a line
+// in testdata, where exceptions.txt lists the slips that compatibility lets through. The flag
+// -request TEXT selects requests.
 package slips

@@ -3,6 +3,9 @@
 // round trips, queues and drops, which a proxy would hide.
 //
 // Package netns puts a line into the cable of a host.
+//
+// To slow a link in a test, call Shape of a netns.Network, or use a Stream within one process.
+// SlowFlushes slows a disk, and SlowNames of a shopcluster.Cluster the name server.
 package delayline
 
 import (

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The steps are those of CONTRIBUTING.md.
+// The steps are those of README.md.
 func TestCluster_EmbeddedRestore(t *testing.T) {
 	u := newTester(t, true)
 	key := u.path("backup.key")

@@ -4,6 +4,15 @@
 //
 // A test calls [New], which limits how many clusters run at once on the machine. Other programs
 // call [With] or [Open].
+//
+// Call New after t.Parallel, and get the command from [BuildMeros]. Give each node a work directory
+// from the cluster's Path, and each slave the cluster's Name as --cgroup-root: the harness finds
+// their tasks by those. It prints the logs after a failure. A killed test's nodes run until the
+// next cluster starts.
+//
+// Three clusters for each core run at once, and TEST_CLUSTERS sets another total. A test waits at
+// most two minutes for its turn. Do not raise -parallel for tests outside the harness: tests that
+// starve each other miss real timers.
 package harness
 
 import (

@@ -3,7 +3,39 @@
 // Plain `go test` runs the tests whose result depends neither on the user nor on the machine's load.
 // The build tag `integration` adds those that a stall could fail, that take long, or that need root or
 // other programs. There a missing prerequisite fails the test, so that CI cannot pass by skipping it.
-// CONTRIBUTING.md says how to choose a tier.
+//
+// # Choosing a tier
+//
+// A test is plain if it has no clock or a virtual one, or if it runs real nodes under one master
+// and only waits for conditions. It is an integration test if it:
+//
+//   - could fail if the machine stalls, through real elections, gossip, leases or short timeouts,
+//     and cannot use virtual time;
+//   - needs root, or a program other than Go and the base system's, which .ci/install then
+//     installs;
+//   - builds programs other than meros, tests a benchmark, or takes more than a few seconds;
+//   - tests an example of a controller, other than the tutorial's;
+//   - is one of a few in a suite that would link a whole node for them.
+//
+// Even so, the plain tier keeps samples of the main campaigns and of the simulator's planted bugs
+// and regressions, the tests that the manual quotes, and a test of each guarantee, including a real
+// cluster whose leader is killed. Root may lack the right to mount or unshare, so a plain test
+// probes for what it needs; ".ci/container go test ./slave" runs tests with Docker's defaults.
+//
+// Begin an integration test with [Root], [Programs], [Require] or [Integration]. A test that tries
+// more cases under the tag asks [Thorough]. A package that has only integration tests puts the tag
+// on every test file, which saves linking it otherwise. .ci/run repeats no other test with the tag,
+// except under the race detector.
+//
+// A single test file inside a package makes Go compile that package twice, so prefer package
+// p_test. If a few tests need the private names of a large package, give them the constraint
+// "integration || whitebox". internal/tests/archtest reports a package that needs this.
+//
+// # Leaving nothing behind
+//
+// Give a slave outside the harness a work directory from [WorkDir]: with a long path it keeps its
+// sockets in a directory in /tmp that outlives the test. Start the test binary as a child with
+// [Child], and call [ExitWithParent] in the child.
 package testenv
 
 import (
