@@ -27,5 +27,45 @@
 // A pass does no I/O. Measurements reach it as a [Value] and requests as an [Event], from clients or
 // from Kind.Lead.
 //
-// docs/controllers.md is the reference, with all limits.
+// docs/controllers.md is the guide. The rules below add to it, and to the comments of the types.
+//
+// # Specs
+//
+// The letter case of fields does not matter, and 3.0 is a whole number. A time.Duration may be
+// written "30s"; a bare number is nanoseconds. A definition for meros apply may be the output of
+// meros get --json. If it has a generation or a uid, the object must have the same. A count such as
+// "3 of 4 ready" leaves out the tasks that have succeeded.
+//
+// A Go client can apply specs only if it has the leader's Kind.Version. Passes and ApplyIf keep
+// stored fields that this build does not know, except inside types with their own JSON methods. A
+// PUT with a generation keeps those that it repeats. Apply and other PUTs drop them from the spec.
+//
+// The client repeats a change whose answer is lost in a failover. It takes effect once, unless the
+// object was removed or changed eight times meanwhile. Objects and tasks are kept however long no
+// instance runs, unless Config.Framework.FailoverTimeout is set.
+//
+// # Tasks
+//
+// A task's ID is KIND~NAME~KEY~SERIAL, and its Name defaults to NAME.KEY. A Set that the task names
+// spans the objects of one owner. Pass.Start refuses the fields After, Start, Limit, Array, Headers,
+// Heartbeat, Home, Attempts and Discovery.AwaitReady. A result above 1 KiB that would exceed the
+// owner's store_mib is dropped, and the task's message says so.
+//
+// # Routes for volumes
+//
+// POST /v1/objects/NAME/adopt/ID gives one of the object's orphans to the waiting task of its key.
+//
+// POST /v1/objects/NAME/hold/ID, with a "token", keeps the task off those volumes for 30 s. Repeat
+// it to extend the hold, and add "release" to end it. The answer has "stopped" once the task has
+// left the volumes, and "filled" lists the numbers of the volumes that have their data.
+//
+// # Further limits
+//
+//   - A kind may not be named marathon or chronos.
+//   - A spec has up to 100 levels and 65,536 entries of lists.
+//   - A task or a gang has up to 1 MiB of JSON, and 1 MiB of results.
+//   - An object gets 20 passes at once, and then 10 a second.
+//   - Running tasks follow a change of Pass.Protect in up to 10,000 objects.
+//   - Wiped volumes are destroyed if their slave answers within 90 days.
+//   - An instance serves 256 requests and 256 watches at once. A request has 1 MiB and 20 s.
 package controller
