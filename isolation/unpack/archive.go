@@ -19,6 +19,9 @@ import (
 // maxDirectory bounds the bytes of a zip archive's list of entries, which is read into memory as a whole.
 const maxDirectory = 32 << 20
 
+// firstZipYear is where the dates of zip begin. An entry without a date reads as an earlier one.
+const firstZipYear = 1980
+
 // Tar unpacks a tar archive.
 func Tar(ctx context.Context, root *os.Root, r io.Reader, o Options) error {
 	m := newMeter(ctx, o.withDefaults(), r)
@@ -164,7 +167,10 @@ func (t *tree) zipEntry(f *zip.File) error {
 		return err
 	}
 	mode := f.Mode()
-	a := attributes{mode: mode, changed: f.Modified}
+	a := attributes{mode: mode}
+	if f.Modified.Year() >= firstZipYear {
+		a.changed = f.Modified
+	}
 	switch {
 	case f.Flags&1 != 0:
 		return errors.New("is encrypted")

@@ -28,7 +28,7 @@ type Options struct {
 	AbsoluteLinks bool
 	// Rootfs says that the folder becomes the root folder of a container: links may point anywhere, because they are followed only there;
 	// devices, fifos and sockets are left out instead of refused, because a container gets its own; owners are kept where this process is
-	// root, sticky bits and times of change always.
+	// root, sticky bits always.
 	Rootfs bool
 	// Setuid keeps setuid and setgid bits of a Rootfs.
 	Setuid bool

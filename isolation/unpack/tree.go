@@ -216,13 +216,25 @@ func (t *tree) file(name string, a attributes, content io.Reader) error {
 	if err == nil {
 		err = f.Chmod(t.bits(a.mode))
 	}
-	if err = errors.Join(err, f.Close()); err == nil && t.o.Rootfs && !a.changed.IsZero() {
-		err = t.root.Chtimes(name, a.changed, a.changed)
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = t.setTime(name, a.changed)
 	}
 	if err != nil {
 		_ = t.root.Remove(name)
 	}
 	return plain(err)
+}
+
+// setTime gives a file or a directory its time from the archive, if that has one.
+func (t *tree) setTime(name string, changed time.Time) error {
+	if changed.IsZero() {
+		return nil
+	}
+	if t.o.Rootfs {
+		return t.root.Chtimes(name, changed, changed)
+	}
+	_ = t.root.Chtimes(name, time.Time{}, changed) // a file system that refuses must not fail the task
+	return nil
 }
 
 // Copies go through the meter and the buffer, whatever else the two sides could do.
@@ -322,8 +334,8 @@ func (t *tree) finish() error {
 		if err == nil {
 			err = t.root.Chmod(d.name, d.mode)
 		}
-		if err == nil && t.o.Volume {
-			err = t.root.Chtimes(d.name, d.changed, d.changed)
+		if isLayer := t.o.Rootfs && !t.o.Volume; err == nil && !isLayer {
+			err = t.setTime(d.name, d.changed)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", shown(d.name), plain(err))

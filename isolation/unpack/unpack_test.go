@@ -414,3 +414,32 @@ func FuzzArchive(f *testing.F) {
 }
 
 const tarBz2 = "QlpoOTFBWSZTWWjq5o4AAG37gMmQAADAAE0AAADxAB4QBAggAFRXqNAAAeoJKnkhtGkAH3EQ6EFc0IRM1JvGiBGQetbpmokt3RZ70RGLaOnXCfGIAUr4u5IpwoSDR1c0cA=="
+
+func TestUnpack_KeepsTimes(t *testing.T) {
+	var zipped bytes.Buffer
+	w := zip.NewWriter(&zipped)
+	for _, h := range []zip.FileHeader{{Name: "zip/", Modified: when}, {Name: "zip/file", Modified: when}, {Name: "undated"}} {
+		_, err := w.CreateHeader(&h)
+		require.NoError(t, err)
+	}
+	require.NoError(t, w.Close())
+	tarred := tarOf(tar.Header{Name: "./", Typeflag: tar.TypeDir}, tar.Header{Name: "tar/", Typeflag: tar.TypeDir},
+		file("tar/file", "x"), link("link", "undated"))
+
+	root, err := os.OpenRoot(t.TempDir())
+	require.NoError(t, err)
+	defer root.Close()
+	require.NoError(t, unpack.Zip(t.Context(), root, bytes.NewReader(zipped.Bytes()), int64(zipped.Len()), unpack.Options{}))
+	require.NoError(t, unpack.Tar(t.Context(), root, bytes.NewReader(tarred), unpack.Options{}))
+
+	timeOf := func(name string) time.Time {
+		info, err := root.Stat(name)
+		require.NoError(t, err)
+		return info.ModTime()
+	}
+	for _, name := range []string{"zip", "zip/file", "tar", "tar/file"} {
+		require.WithinDuration(t, when, timeOf(name), 0, name)
+	}
+	require.True(t, timeOf("undated").After(when), "a link does not date its target")
+	require.True(t, timeOf(".").After(when), "the age of a sandbox decides when it is deleted")
+}
