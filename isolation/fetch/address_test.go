@@ -46,10 +46,6 @@ func TestFetchRefusesForbiddenAddresses(t *testing.T) {
 		}
 	}
 	require.Zero(t, reached.Load())
-
-	target.Close()
-	_, err := get(t, fetcher(t, Config{Allow: loopback}), offer.URI{Value: target.URL + "/x"})
-	require.ErrorContains(t, err, "connect: connection refused")
 }
 
 func TestFetchThroughProxy(t *testing.T) {

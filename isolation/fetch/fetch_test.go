@@ -330,9 +330,13 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 			dir, err := get(t, fetcher(t, cfg), offer.URI{Value: uri, Extract: true})
 			require.ErrorContains(t, err, want)
 			require.NotContains(t, err.Error(), "hunter2", "secrets stay out of messages")
+			failure := err.Error()
 			names, err := os.ReadDir(dir)
 			require.NoError(t, err)
 			require.Empty(t, names, "nothing is left of what failed")
+			if strings.Contains(failure, "(tried ") { // slow, and TestRetry_AfterATransientFailure has the cache
+				return
+			}
 			// The same by way of the cache.
 			cached := cfg
 			cached.Cache = filepath.Join(base(t), "cache")

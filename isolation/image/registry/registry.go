@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -18,6 +17,8 @@ import (
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 	"oras.land/oras-go/v2/registry/remote/retry"
+
+	"github.com/meros-project/meros/internal/base/httpclient"
 )
 
 const (
@@ -43,30 +44,11 @@ func isTransient(resp *http.Response, err error) (bool, error) {
 
 func backoff(attempt int, resp *http.Response) time.Duration {
 	if resp != nil {
-		if wait := retryAfter(resp.Header); wait > 0 {
+		if wait := httpclient.RetryAfter(resp.Header, maxWait); wait > 0 {
 			return wait
 		}
 	}
 	return retry.DefaultBackoff(attempt, nil)
-}
-
-// retryAfter parses seconds or a date, which counts by the server's clock if the answer shows that.
-// It returns at most zero if there is no time to wait for.
-func retryAfter(header http.Header) time.Duration {
-	text := header.Get("Retry-After")
-	if seconds, err := strconv.ParseUint(text, 10, 64); err == nil {
-		return time.Duration(min(seconds, uint64(maxWait/time.Second))) * time.Second
-	}
-
-	at, err := http.ParseTime(text)
-	if err != nil {
-		return 0
-	}
-	now, err := http.ParseTime(header.Get("Date"))
-	if err != nil {
-		now = time.Now()
-	}
-	return at.Sub(now)
 }
 
 // explainRefusal adds advice if the registry wants a login, as some also do for a misspelled name.
