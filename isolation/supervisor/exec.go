@@ -45,6 +45,8 @@ type execCommand struct {
 	outputs  []execOutput
 	terminal *os.File // if not nil, it is also stdin and the only output
 	closed   atomic.Bool
+	// abandoned is set if the session has ended before the command, as at a check's timeout.
+	abandoned atomic.Bool
 }
 
 type execOutput struct {
@@ -78,11 +80,19 @@ func (s *supervised) exec(conn *stream.Conn, spec *isolation.ExecSpec) error {
 		go x.forwardInput(input)
 	}
 	var readers sync.WaitGroup
-	for _, out := range x.outputs {
-		readers.Go(func() { x.forwardOutput(out) })
+	var checkOutput []byte
+	linger := outputTimeout
+	if spec.Quiet {
+		linger = 0 // a check's result never waits for its output
+		readers.Go(func() { checkOutput = s.streams.readCheckOutput(x.outputs[0].file) })
+	} else {
+		for _, out := range x.outputs {
+			readers.Go(func() { x.forwardOutput(out) })
+		}
 	}
+
 	<-x.proc.done
-	if spec.Quiet && x.proc.exit.Signal == int(syscall.SIGKILL) {
+	if spec.Quiet && x.proc.exit.Signal == int(syscall.SIGKILL) && !x.abandoned.Load() {
 		select { // a health check that died with its container has not failed
 		case <-s.task.done:
 			return errEnded
@@ -91,9 +101,10 @@ func (s *supervised) exec(conn *stream.Conn, spec *isolation.ExecSpec) error {
 	}
 	x.kill()
 	for _, out := range x.outputs {
-		_ = out.file.SetReadDeadline(time.Now().Add(outputTimeout))
+		_ = out.file.SetReadDeadline(time.Now().Add(linger))
 	}
 	readers.Wait()
+	s.streams.reportCheck(x.proc.exit, checkOutput)
 	_ = conn.SendJSON(stream.Exit, x.proc.exit)
 	return nil
 }
@@ -173,13 +184,13 @@ func (x *execCommand) openStreams(spec *isolation.ExecSpec, user *isolation.User
 		return files, err
 	}
 	for i, kind := range outputKinds {
-		if spec.Quiet {
-			files[1+i], err = os.OpenFile(os.DevNull, os.O_WRONLY, 0)
-		} else {
-			out := execOutput{kind: kind}
-			out.file, files[1+i], err = openPipe(user)
-			x.outputs = append(x.outputs, out)
+		if spec.Quiet && kind == stream.Stderr { // one pipe keeps the order of a check's lines
+			files[2] = files[1]
+			break
 		}
+		out := execOutput{kind: kind}
+		out.file, files[1+i], err = openPipe(user)
+		x.outputs = append(x.outputs, out)
 		if err != nil {
 			return files, err
 		}
@@ -203,6 +214,7 @@ func (x *execCommand) receive(input *stream.Input) {
 		}
 		if err != nil {
 			if !x.closed.Load() {
+				x.abandoned.Store(true)
 				x.kill()
 			}
 			return

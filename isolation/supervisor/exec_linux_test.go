@@ -498,3 +498,42 @@ func TestACheckThatTheEndOfItsContainerKillsHasNoExitStatus(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, offer.Exit{Signal: 9}, exit, "its own doing")
 }
+
+func TestCheck_FailureLeavesItsOutputInStderr(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.r.Start(b.spec("a", "exec sleep 1000 2>&-"), false)
+	b.started("a")
+	start := func(line string) isolation.Session {
+		spec := shell(line)
+		spec.Quiet = true
+		s, err := b.r.Exec(t.Context(), "a", spec)
+		require.NoError(t, err)
+		return s
+	}
+	adds := func(line string) string {
+		before := b.output("a", "stderr")
+		_, err := start(line).Wait()
+		require.NoError(t, err)
+		return strings.TrimPrefix(b.output("a", "stderr"), before)
+	}
+
+	require.Empty(t, adds("echo healthy"))
+	require.Empty(t, adds("false"))
+	require.Regexp(t, `^meros: a check .*127.*\nfirst\n.*not found\n$`, adds("echo first; probe-tool"))
+	require.Empty(t, adds("echo first; probe-tool"), "a repeat")
+
+	long := adds("seq 200000; false")
+	require.Regexp(t, `\n199999\n200000\n$`, long)
+	require.Less(t, len(long), 2200)
+
+	hanging := start("echo connecting; >printed; sleep 1000")
+	testenv.Eventually(t, "the check has printed", func() bool {
+		_, err := os.Stat(filepath.Join(b.base, "sandbox-a", "printed"))
+		return err == nil
+	})
+	require.NoError(t, hanging.Close())
+	_, _ = hanging.Wait()
+	testenv.Eventually(t, "a check that timed out is reported", func() bool { return strings.HasSuffix(b.output("a", "stderr"), "\nconnecting\n") })
+	require.Empty(t, b.output("a", "stdout"))
+}

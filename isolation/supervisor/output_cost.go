@@ -65,6 +65,12 @@ func (o *outputCost) charge(used time.Duration, began time.Time) time.Duration {
 	return time.Until(o.paidAt)
 }
 
+func (o *outputCost) sum() time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.total
+}
+
 // An outputMeter measures the goroutine that copies one stream.
 type outputMeter struct {
 	cost   *outputCost
