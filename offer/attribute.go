@@ -11,6 +11,10 @@ import (
 // MaxAttributes bounds the attributes of one slave.
 const MaxAttributes = 256
 
+// PartitionAttribute is the one attribute that a slave may repeat to good effect: Equals and Matches
+// accept any of its values. All other tests see only the first value of an attribute.
+const PartitionAttribute = "partition"
+
 // ParseAttributes reads the text form `rack:r1;level:10;ports:[1-2,5-6]`: a value that is a number becomes a scalar, one in brackets becomes
 // ranges, everything else is text, colons included. Text that begins with '[' is read as a JSON array of
 // Mesos' Attribute messages.

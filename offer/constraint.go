@@ -28,7 +28,8 @@ type ConstraintSubject uint8
 
 // The subjects. All but the first are strings, and an empty one counts as missing.
 const (
-	// OfAttribute is the first attribute of the slave with the constraint's name.
+	// OfAttribute is the first attribute of the slave with the constraint's name; but see
+	// PartitionAttribute.
 	OfAttribute ConstraintSubject = iota
 	// OfHostname is the slave's hostname.
 	OfHostname
@@ -256,7 +257,16 @@ func (c *compiled) subject(s *Slave) (text string, exists, isText bool) {
 }
 
 func (c *compiled) holds(s *Slave) bool {
-	text, exists, isText := c.subject(s)
+	asksForValue := c.Op == Equals || c.Op == Matches
+	if !asksForValue || c.Attribute != PartitionAttribute {
+		return c.accepts(c.subject(s))
+	}
+	return slices.ContainsFunc(s.Attributes, func(a Attribute) bool {
+		return a.Name == c.Attribute && c.accepts(a.Text, true, a.Scalar == nil && len(a.Ranges) == 0)
+	})
+}
+
+func (c *compiled) accepts(text string, exists, isText bool) bool {
 	switch c.Op {
 	case Exists:
 		return exists

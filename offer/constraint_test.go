@@ -155,3 +155,20 @@ func TestTheNearestMiss(t *testing.T) {
 	_, missed := f.Nearest(s)
 	require.False(t, missed)
 }
+
+func TestConstraints_AnyPartitionCanBeAskedFor(t *testing.T) {
+	attributes, err := offer.ParseAttributes("partition:long;rack:gpu;partition:debug")
+	require.NoError(t, err)
+	passes := func(op offer.ConstraintOp, value string) bool {
+		rules, err := offer.CompileConstraints([]offer.ConstraintGroup{{{Attribute: "partition", Op: op, Value: value}}})
+		require.NoError(t, err)
+		return rules.Pass(&offer.Slave{Attributes: attributes})
+	}
+
+	require.True(t, passes(offer.Equals, "long"))
+	require.True(t, passes(offer.Equals, "debug"))
+	require.True(t, passes(offer.Matches, "de.*"))
+	require.False(t, passes(offer.Matches, "gpu"))
+	require.False(t, passes(offer.NotEquals, "long"))
+	require.True(t, passes(offer.NotEquals, "debug"), "as for every other attribute")
+}

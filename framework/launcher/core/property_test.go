@@ -379,7 +379,7 @@ func TestWhatFitsIsPlaced(t *testing.T) {
 				if len(x.Constraints) > 0 {
 					r, err := x.Constraints[0].compile()
 					require.NoError(t, err)
-					if !r.passes(value{o.Attributes[0].Text, true}, 0, nil, 0) {
+					if !r.passes(value{text: o.Attributes[0].Text, known: true}, 0, nil, 0) {
 						continue
 					}
 				}

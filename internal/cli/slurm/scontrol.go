@@ -276,7 +276,7 @@ func (c *call) showSlaves(nodes bool, name string) error {
 				c.printRecord("NodeName="+s.Hostname, fmt.Sprintf("CPUAlloc=%d CPUTot=%d", one.cpus()[0], one.cpus()[3]),
 					"AvailableFeatures="+one.features(), "Gres="+one.gres(), "NodeHostName="+s.Hostname,
 					"RealMemory="+one.amount(resource.Mem)+fmt.Sprintf(" AllocMem=%.0f", s.Used.Scalar(resource.Mem)),
-					"State="+strings.ToUpper(one.state().long), "Partitions="+partitionOf(s))
+					"State="+strings.ToUpper(one.state().long), "Partitions="+strings.Join(partitionsOfSlave(s), ","))
 			}
 		}
 	}

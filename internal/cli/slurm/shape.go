@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -25,7 +26,7 @@ const (
 
 const (
 	// partitionAttribute is the attribute of slaves whose values are the partitions.
-	partitionAttribute = "partition"
+	partitionAttribute = offer.PartitionAttribute
 	// everySlave is the default partition, unless all slaves are in the same one.
 	everySlave = "all"
 	// fallbackMemory is the MB for each cpu while no slave says how much there is.
@@ -122,17 +123,17 @@ func parseFeatures(text string) (all []core.Constraint, err error) {
 	return all, nil
 }
 
-func partitionOf(s *client.Slave) string {
-	if value, has := s.Attributes[partitionAttribute]; has {
-		return fmt.Sprint(value)
+func partitionsOfSlave(s *client.Slave) []string {
+	if names := jobclient.Values(s, partitionAttribute); len(names) > 0 {
+		return names
 	}
-	return everySlave
+	return []string{everySlave}
 }
 
 // partitionsOf returns the names of the partitions, the default one first.
 func partitionsOf(slaves []client.Slave) (all []string) {
 	for i := range slaves {
-		all = append(all, partitionOf(&slaves[i]))
+		all = append(all, partitionsOfSlave(&slaves[i])...)
 	}
 	slices.Sort(all)
 	if all = slices.Compact(all); len(all) == 1 {

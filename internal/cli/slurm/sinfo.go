@@ -30,7 +30,7 @@ func groupsOf(slaves []client.Slave) (groups []*nodeGroup) {
 	for i, name := range partitionsOf(slaves) {
 		g := &nodeGroup{partition: name, isDefault: i == 0}
 		for k := range slaves {
-			if g.isDefault || partitionOf(&slaves[k]) == name {
+			if g.isDefault || slices.Contains(partitionsOfSlave(&slaves[k]), name) {
 				g.slaves = append(g.slaves, &slaves[k])
 			}
 		}
@@ -156,7 +156,7 @@ func (g *nodeGroup) gres() string {
 func (g *nodeGroup) features() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(g.first().Attributes)) {
-		if name != partitionAttribute {
+		if isRepeat := strings.Contains(name, "/"); name != partitionAttribute && !isRepeat {
 			all = append(all, fmt.Sprintf("%s=%v", name, g.first().Attributes[name]))
 		}
 	}

@@ -1,6 +1,8 @@
 package mesosjson
 
 import (
+	"strconv"
+
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -40,10 +42,17 @@ func ReservedFull(rs resource.Resources) map[string]resource.Resources {
 	return out
 }
 
-// Attributes are those of a slave by name: scalars as numbers, the rest as text.
+// Attributes are those of a slave by name: scalars as numbers, the rest as text. Constraints read
+// the first value of a repeated name, so the later ones are listed as NAME/2, NAME/3 and so on.
 func Attributes(list []offer.Attribute) map[string]any {
 	out := map[string]any{}
+	seen := map[string]int{}
 	for _, a := range list {
+		seen[a.Name]++
+		if n := seen[a.Name]; n > 1 {
+			a.Name += "/" + strconv.Itoa(n)
+		}
+
 		switch {
 		case a.Scalar != nil:
 			out[a.Name] = *a.Scalar
