@@ -263,7 +263,7 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
-	if cfg.Attributes, err = parseAttributesFlag(f.attributes); err != nil {
+	if cfg.Attributes, err = parseAttributesFlag(f.attributes, log); err != nil {
 		return cfg, err
 	}
 	if cfg.Domain = f.domain; f.domain.Zone != "" && f.domain.Region == "" {
