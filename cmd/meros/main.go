@@ -24,6 +24,10 @@ func main() {
 	slave.Supervise(server.DemoFunctions(os.Args)) // does not return in the processes that watch over tasks
 	root := cli.RootFor(os.Args[1:])
 	cmd, _, _ := root.Find(os.Args[1:])
+	if cmdutil.IsServer(cmd) {
+		// A server outlives the reader of its log. Tasks would inherit signal.Ignore.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	}
 	err := root.ExecuteContext(untilSignal(cmdutil.IsServer(cmd) && cmd.Name() != "dev"))
 	var code cmdutil.ExitCode
 	switch {

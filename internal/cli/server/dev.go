@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -152,9 +150,6 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	}
 	defer closeAudit()
 	cfg.Auditor = auditor
-	// The reader of the output may exit first, as tee does at Ctrl-C, and cleanup must still run. The
-	// signal is caught, not ignored, because tasks would inherit an ignored signal.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	if cfg.Dir = f.workDir; cfg.Dir == "" {
 		if cfg.Dir, err = makeDevDir("/tmp", "/var/tmp"); err != nil {
 			return err
