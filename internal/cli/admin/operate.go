@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,12 +42,41 @@ func reactivate(cmd *cobra.Command, c *client.Client, id offer.SlaveID) error {
 
 func slaveOperation(use, short string, do func(*cobra.Command, *client.Client, offer.SlaveID) error) *cobra.Command {
 	return cmdutil.ClientCommand(use, short, func(cmd *cobra.Command, c *client.Client, args []string) error {
-		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
+		id, err := connectedSlaveID(cmd, c, args[0])
 		if err != nil {
 			return err
 		}
 		return do(cmd, c, id)
 	})
+}
+
+// connectedSlaveID resolves a slave's name. Of several slaves with that host name, as after a
+// reinstall, it takes the only one that is connected.
+func connectedSlaveID(cmd *cobra.Command, c *client.Client, name string) (offer.SlaveID, error) {
+	id, err := cmdutil.SlaveID(cmd.Context(), c, name)
+	if !errors.As(err, new(*client.AmbiguousError)) {
+		return id, err
+	}
+
+	slaves, _ := c.Slaves(cmd.Context()) // without them the name stays ambiguous
+	slaves = slices.DeleteFunc(slaves, func(s client.Slave) bool { return s.State != "connected" || !strings.EqualFold(s.Hostname, name) })
+	if len(slaves) != 1 {
+		return "", err
+	}
+	cmdutil.PrintNotice(cmd.ErrOrStderr(), "using %s, the only connected slave named %s", slaves[0].ID, name)
+	return slaves[0].ID, nil
+}
+
+// slaveToDrain makes no choice for --gone, which may well be meant for the slave that is lost.
+func slaveToDrain(cmd *cobra.Command, c *client.Client, name string, gone bool) (offer.SlaveID, error) {
+	if !gone {
+		return connectedSlaveID(cmd, c, name)
+	}
+	id, err := cmdutil.SlaveID(cmd.Context(), c, name)
+	if err != nil {
+		return "", err
+	}
+	return id, confirmGone(cmd, c, name, id)
 }
 
 func newDrain() *cobra.Command {
@@ -68,10 +99,7 @@ func newDrain() *cobra.Command {
 				return cmdutil.BadFlag("grace", grace.String(), "must not be below zero")
 			}
 		}
-		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
-		if err == nil && gone {
-			err = confirmGone(cmd, c, args[0], id)
-		}
+		id, err := slaveToDrain(cmd, c, args[0], gone)
 		if err != nil {
 			return err
 		}
