@@ -1,4 +1,5 @@
-// Package shellword quotes the words of commands that errors and logs advise.
+// Package shellword quotes the words of commands that errors and logs advise, and gets variables
+// through a shell that starts a command.
 package shellword
 
 import "strings"

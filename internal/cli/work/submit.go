@@ -225,6 +225,7 @@ func (f *submitFlags) submission(spec launcher.Task) jobapi.Submission {
 // task returns what meros run would run for the command or the script.
 func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Task, err error) {
 	var file *batchScript
+	var scriptArgs []string
 	switch {
 	case len(args) > 0 && cmd.ArgsLenAtDash() != 0:
 		if f.run.entryArgs {
@@ -238,7 +239,9 @@ func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Tas
 				cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s follows the script, so it is passed to the script; flags of submit come before it", flag)
 			}
 		}
-		f.run.name, args = cmp.Or(f.run.name, file.name), file.command(args[1:])
+		f.run.name = cmp.Or(f.run.name, file.name)
+		scriptArgs = args[1:]
+		args = file.command(scriptArgs, "")
 	case len(args) > 0 && !f.run.entryArgs && !strings.HasPrefix(args[0], "-"):
 		f.run.name = cmp.Or(f.run.name, path.Base(args[0]))
 	}
@@ -257,6 +260,7 @@ func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Tas
 	}
 	warnOfSlurmVariables(cmd, text, c.Environment)
 	if file != nil {
+		c.Arguments = file.command(scriptArgs, carryVariables(&spec.Task)) // only now are the variables known
 		c.Environment = append(c.Environment, offer.Variable{Name: jobclient.ScriptVariable, Value: file.text})
 	}
 	// No client stays to start the clock after the download. The launcher knows the caller's role.

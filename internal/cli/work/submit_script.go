@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
 )
@@ -95,12 +96,39 @@ func parseBatchScript(name string, from io.Reader) (*batchScript, error) {
 }
 
 // command writes the script to the sandbox and runs it. It calls the interpreter itself, so the sandbox
-// need not allow execution.
-func (s *batchScript) command(args []string) []string {
+// need not allow execution. Restore is the result of carryVariables.
+func (s *batchScript) command(args []string, restore string) []string {
 	const file = `"$MESOS_SANDBOX/$0"`
-	start := `printf %s "$` + jobclient.ScriptVariable + `" >` + file + ` && unset ` + jobclient.ScriptVariable + ` && exec`
+	const write = `printf %s "$` + jobclient.ScriptVariable + `" >` + file + ` && unset ` + jobclient.ScriptVariable
+	words := ""
 	for _, word := range s.interpreter {
-		start += " " + cmdutil.ShellWord(word)
+		words += cmdutil.ShellWord(word) + " "
 	}
-	return slices.Concat([]string{"/bin/sh", "-c", start + " " + file + ` "$@"`, s.name}, args)
+	words += file + ` "$@"`
+
+	start := write + " && exec " + words
+	if restore != "" {
+		start = write + " || exit; set -- " + words + "; " + restore + `exec "$@"`
+	}
+	return slices.Concat([]string{"/bin/sh", "-c", start, s.name}, args)
+}
+
+// carryVariables copies the variables and secrets that /bin/sh would drop, and returns the shell
+// commands that restore them.
+func carryVariables(t *offer.Task) (restore string) {
+	var names []string
+	for _, v := range t.Command.Environment {
+		if carrier := shellword.Carrier(v.Name); carrier != "" {
+			names = append(names, v.Name)
+			t.Command.Environment = append(t.Command.Environment, offer.Variable{Name: carrier, Value: v.Value})
+		}
+	}
+	for _, secret := range t.Secrets {
+		if carrier := shellword.Carrier(secret.Variable); carrier != "" {
+			names = append(names, secret.Variable)
+			secret.Variable = carrier
+			t.Secrets = append(t.Secrets, secret)
+		}
+	}
+	return shellword.Restore(names)
 }
