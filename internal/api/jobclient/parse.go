@@ -138,7 +138,7 @@ var tokenSyntax = lazy.Regexp(`(?i)meros_[0-9a-f]{16}_[0-9a-f]{32}`)
 // Meros and Mesos, those that have a token of Meros in them, and what cannot be stored; withheld
 // names the last two kinds.
 func Environment(environ []string) (kept []offer.Variable, withheld []string) {
-	for _, entry := range slices.Sorted(slices.Values(environ)) {
+	for _, entry := range slices.Sorted(slices.Values(WithoutDefaultThreads(environ))) {
 		name, value, _ := strings.Cut(entry, "=")
 		switch upper := strings.ToUpper(name); {
 		case name == "", strings.HasPrefix(upper, "MEROS_"), strings.HasPrefix(upper, "MESOS_"), slices.Contains(localVariables, name):

@@ -207,6 +207,7 @@ func (a *agent) join(v variables) error {
 // prepare makes the job's file and its commands, sets the variables of the node, and serves srun.
 func (a *agent) prepare(v variables, listener net.Listener) error {
 	umask(a.job.Umask)
+	a.job.SoftLimits.raise()
 	a.job.Limits = childLimits()
 	path := filepath.Join(a.directory, "job.json")
 	config, err := mpi.TLSConfig(a.job.Key)
@@ -299,6 +300,7 @@ func (a *agent) extendPath(v variables) {
 // describeJob adds the variables of the script that sbatch could not know.
 func (a *agent) describeJob(v variables) {
 	a.localize(v)
+	v.setThreads(a.job.threadsOn(0))
 	v.set("SLURM_JOB_ID SLURM_JOBID", v[jobvars.Number])
 	v.set("SLURM_ARRAY_JOB_ID", v[jobvars.ArrayNumber])
 	v.set("SLURM_ARRAY_TASK_ID", v[jobvars.ArrayIndex])

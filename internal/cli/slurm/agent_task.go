@@ -1,6 +1,7 @@
 package slurm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,7 +47,7 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 	}
 	release := a.bindGPUs(v, r.GPUs)
 	cmd := &exec.Cmd{Args: argv, Env: v.environ(), Dir: string(r.Directory), SysProcAttr: ownGroup()}
-	pipes, err := start(cmd, v["PATH"], r.Limits)
+	pipes, err := start(cmd, v["PATH"], r.Limits, *cmp.Or(r.Umask, &a.job.Umask))
 	if err != nil {
 		release()
 		_ = l.send(frame{Stream: 1, Output: fmt.Appendf(nil, "meros: cannot run %s on %s: %v\n", argv[0], a.job.Hosts[a.node], err)})
@@ -163,7 +164,7 @@ func lookPath(name, directory, path string) (string, error) {
 }
 
 // start finds a command's program by its own PATH, starts it, and returns the agent's ends of its three streams.
-func start(cmd *exec.Cmd, path string, limits []string) (pipes []*os.File, err error) {
+func start(cmd *exec.Cmd, path string, limits []string, mask int) (pipes []*os.File, err error) {
 	if cmd.Path, err = lookPath(cmd.Args[0], cmd.Dir, path); err != nil {
 		return nil, err
 	}
@@ -180,7 +181,7 @@ func start(cmd *exec.Cmd, path string, limits []string) (pipes []*os.File, err e
 	}
 	if err == nil {
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs[0], theirs[1], theirs[2]
-		err = cmd.Start()
+		err = startWithUmask(cmd, mask)
 	}
 	for i := 0; err != nil && i < len(pipes); i++ {
 		_ = pipes[i].Close()

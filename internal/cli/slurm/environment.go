@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -47,6 +48,9 @@ type spec struct {
 	// GPUs is by node. It is nil in a job of an earlier release, whose steps do not wait for GPUs.
 	GPUs    []int  `json:",omitempty"`
 	GPUType string `json:",omitempty"`
+	// Threads is by node; see threadsFor. It is nil in a job of an earlier release.
+	Threads    []int      `json:",omitempty"`
+	SoftLimits softLimits `json:",omitzero"`
 	// Ports has the submitter's values of portVariables, which the launcher replaces.
 	Ports variables `json:",omitempty"`
 	// Masters, CA and Domain lead to the cluster. Without a CA it speaks plain text.
@@ -90,6 +94,17 @@ func (v variables) environ() (all []string) {
 	return all
 }
 
+// carry copies the variables that /bin/sh would drop, and returns the shell commands that restore them.
+func (v variables) carry() (restore string) {
+	names := slices.Collect(maps.Keys(v))
+	for _, name := range names {
+		if carrier := shellword.Carrier(name); carrier != "" {
+			v[carrier] = v[name]
+		}
+	}
+	return shellword.Restore(names)
+}
+
 // exported returns what the value of --export selects from an environment, and adds to it.
 func (v variables) exported(export string) variables {
 	chosen := variables{}
@@ -118,7 +133,7 @@ var connectionVariables = sync.OnceValue(func() (all []string) {
 
 // inherited returns the variables that a new job takes from this process. None is a credential of the cluster.
 func (c *call) inherited() variables {
-	own, export := variablesOf(os.Environ()), c.options.last("export")
+	own, export := variablesOf(jobclient.WithoutDefaultThreads(os.Environ())), c.options.last("export")
 	if own[jobFileVariable]+own["SLURM_PROCID"] != "" { // those of this job would be wrong in the next
 		maps.DeleteFunc(own, func(name, _ string) bool { return strings.HasPrefix(name, "SLURM") })
 	}
@@ -162,15 +177,19 @@ func connection(own variables) variables {
 	return v
 }
 
-// environment returns the variables of a job's first node. The agent adds those that depend on where
-// and when it runs.
-func (c *call) environment(b *batchJob, l *layout, labels map[string]string, slaves []client.Slave) (all []offer.Variable, err error) {
-	o, s, v := b.options, &b.shape, c.inherited()
-	here, _ := os.Getwd() // readJob has needed it too
+func (v variables) describeSubmitter() {
+	here, _ := os.Getwd() // the caller has needed it too
 	host, _ := os.Hostname()
 	v.set("SLURM_SUBMIT_DIR", here)
 	v.set("SLURM_SUBMIT_HOST", host)
 	v.set("SLURM_CLUSTER_NAME", clusterName)
+}
+
+// environment returns the variables of a job's first node. The agent adds those that depend on where
+// and when it runs.
+func (c *call) environment(b *batchJob, l *layout, labels map[string]string, slaves []client.Slave) (all []offer.Variable, err error) {
+	o, s, v := b.options, &b.shape, c.inherited()
+	v.describeSubmitter()
 	v.set("SLURM_JOB_NAME", b.name)
 	v.set("SLURM_JOB_PARTITION", labels[labelPartition])
 	v.set("SLURM_JOB_ACCOUNT", labels[labelAccount])
@@ -206,8 +225,10 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 		v[jobvars.ArrayNumber] = ""
 	}
 	sp := spec{Tasks: l.tasks, CPUs: l.cpus, Input: o.last("input"), Output: o.last("output"), Error: o.last("error"), Append: b.appends,
-		Umask: umask(0o077), Domain: c.flags.TLS.Domain, GPUs: l.gpus(), GPUType: s.gpuType}
-	umask(sp.Umask)
+		Umask: ownUmask(), SoftLimits: c.propagatedLimits(), Domain: c.flags.TLS.Domain, GPUs: l.gpus(), GPUType: s.gpuType}
+	for _, cpus := range l.cpus {
+		sp.Threads = append(sp.Threads, threadsFor(cpus, s.cpuLimit))
+	}
 	sp.Ports = maps.Clone(v)
 	maps.DeleteFunc(sp.Ports, func(name, _ string) bool { return !slices.Contains(portVariables, name) })
 	if sp.Masters, err = c.mastersForJobs(slaves); err != nil {

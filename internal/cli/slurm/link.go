@@ -42,6 +42,7 @@ type (
 		Directory         []byte
 		GPUs              int      `json:",omitempty"` // a count, allGPUs or noGPUs
 		Limits            []string `json:",omitempty"` // as from childLimits
+		Umask             *int     `json:",omitempty"` // nil for that of the job
 	}
 	frame struct {
 		// To the agent. Each Input is answered with Taken, so that a task that does not read holds up no signal.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/shellword"
 )
 
@@ -101,7 +102,7 @@ func mpirunVariables(common variables, mpirun string) variables {
 }
 
 // rankCommand returns the shell script of a rank. The program's words are part of it, so that mpirun
-// does not take any for its own.
+// does not take any for its own. It adds to v the variables that the script reads.
 func (s *step) rankCommand(v variables, counts []int, gpus int) string {
 	var firstRanks []int
 	for i := range counts {
@@ -120,6 +121,7 @@ func (s *step) rankCommand(v variables, counts []int, gpus int) string {
 	}
 
 	script += fmt.Sprintf(programScript, shellword.Quote(s.args[0]), shellword.Join(s.args[1:]...))
+	script += v.carry()
 	if s.options.has("label") {
 		return script + labelScript
 	}
@@ -129,4 +131,4 @@ func (s *step) rankCommand(v variables, counts []int, gpus int) string {
 // stepVariables are changed by mpirunVariables, or by the step of mpirun's daemons.
 const stepVariables = `SLURM_STEP_ID SLURM_STEPID SLURM_STEP_NODELIST SLURM_STEP_NUM_NODES SLURM_STEP_NUM_TASKS SLURM_STEP_TASKS_PER_NODE
 	SLURM_NNODES SLURM_NTASKS SLURM_NPROCS SLURM_TASKS_PER_NODE SLURM_NTASKS_PER_NODE SLURM_CPUS_PER_TASK SLURM_GPUS_PER_TASK
-	SLURM_NODELIST SLURM_JOB_NODELIST SLURM_OVERLAP SLURM_GTIDS`
+	SLURM_NODELIST SLURM_JOB_NODELIST SLURM_OVERLAP SLURM_GTIDS ` + jobclient.ThreadsVariable + " " + jobclient.ThreadsMark

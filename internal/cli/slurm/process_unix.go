@@ -13,6 +13,29 @@ import (
 
 func umask(mask int) (old int) { return syscall.Umask(mask) }
 
+func ownSoftLimits() softLimits {
+	soft := func(resource int) uint64 {
+		var limit syscall.Rlimit
+		_ = syscall.Getrlimit(resource, &limit) // zero raises nothing
+		if limit.Cur >= math.MaxInt64 {         // macOS has a smaller infinity than Linux
+			return math.MaxUint64
+		}
+		return limit.Cur
+	}
+	return softLimits{Stack: soft(syscall.RLIMIT_STACK), Core: soft(syscall.RLIMIT_CORE)}
+}
+
+// raise lifts the soft limits of this process, as far as its hard limits allow.
+func (l softLimits) raise() {
+	for resource, wanted := range map[int]uint64{syscall.RLIMIT_STACK: l.Stack, syscall.RLIMIT_CORE: l.Core} {
+		var limit syscall.Rlimit
+		if syscall.Getrlimit(resource, &limit) == nil && wanted > limit.Cur {
+			limit.Cur = min(wanted, limit.Max)
+			_ = syscall.Setrlimit(resource, &limit) // the job then has the slave's limit
+		}
+	}
+}
+
 // ownGroup makes a process the leader of a new group, which signalGroup reaches.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 

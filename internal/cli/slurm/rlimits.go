@@ -1,11 +1,53 @@
 package slurm
 
 import (
+	"cmp"
+	"fmt"
+	"math"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 )
+
+// softLimits are the submitter's limits, in bytes, to which those of a job rise. Neither lowers a limit,
+// so a slave's larger default stays.
+type softLimits struct{ Stack, Core uint64 }
+
+// propagatedLimits returns the limits of this process that --propagate selects.
+func (c *call) propagatedLimits() (chosen softLimits) {
+	own := ownSoftLimits()
+	for _, name := range splitList(cmp.Or(c.options.last("propagate"), "ALL")) {
+		switch strings.ToUpper(name) {
+		case "ALL":
+			chosen = own
+		case "STACK":
+			chosen.Stack = own.Stack
+		case "CORE":
+			chosen.Core = own.Core
+		case "NONE":
+		default:
+			c.warn("--propagate: %.40q is ignored on Meros (allowed: STACK, CORE, ALL and NONE)", name)
+		}
+	}
+	return chosen
+}
+
+// raiseScript takes an option of ulimit and a value. The comparison fails for "unlimited".
+const raiseScript = `{ [ $(ulimit -S %[1]s) = unlimited ] || [ $(ulimit -S %[1]s) -ge %[2]s ] ||
+  ulimit -S %[1]s %[2]s || ulimit -S %[1]s $(ulimit -H %[1]s); } 2>/dev/null
+`
+
+// script is raise for a task that has a shell and no agent.
+func (l softLimits) script() string {
+	raise := func(option string, bytes, unit uint64) string {
+		if bytes == math.MaxUint64 {
+			return fmt.Sprintf(raiseScript, option, "unlimited")
+		}
+		return fmt.Sprintf(raiseScript, option, strconv.FormatUint(bytes/unit, 10))
+	}
+	return raise("-s", l.Stack, 1024) + raise("-c", l.Core, 512)
+}
 
 // limiterName is the argv[0] of a process that sets resource limits, and then becomes a task.
 const limiterName = "meros-slurm-limits"

@@ -30,10 +30,10 @@ const (
 		gpus-per-node= gpus-per-task= gres= input,i= job-name,J= mem= mem-per-cpu= mem-per-gpu= mincpus= nice? nodelist,w= nodes,N= ntasks,n=
 		ntasks-per-gpu= ntasks-per-node|tasks-per-node= open-mode= output,o= partition,p= priority= quiet,Q time,t= tmp= uid= verbose,v
 		clusters|cluster,M= comment= wckey= cores-per-socket= extra-node-info,B= overcommit,O sockets-per-node= threads-per-core=
-		cpu-limit= `
+		cpu-limit= propagate? `
 	ignoredJobOptions = `acctg-freq= contiguous core-spec,S= cpu-freq= delay-boot= distribution,m=
 		gpu-freq= gres-flags= hint= mail-type= mail-user= mcs-label= mem-bind= network= no-kill,k?
-		ntasks-per-core= ntasks-per-socket= oversubscribe,s prefer= profile= propagate? qos,q= spread-job switches=
+		ntasks-per-core= ntasks-per-socket= oversubscribe,s prefer= profile= qos,q= spread-job switches=
 		thread-spec= time-min= use-min-nodes `
 	refusedJobOptions = `bb= bbf= container= deadline= gid= gpus-per-socket= licenses,L= nodefile,F= reboot reservation= tres-per-task= `
 )

@@ -62,6 +62,7 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	if err != nil {
 		return err
 	}
+	threads := threadsFor(cpus, s.cpuLimit)
 	s.cpuLimit = 0 // here it is a task's, and not a node's
 	var me cmdutil.Whoami
 	err = c.connect(changeWait, func() error {
@@ -133,12 +134,16 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	c.guardMPI(v, count)
 	v["SLURM_CPUS_ON_NODE"] = strconv.Itoa(cpus)
 	v.set("SLURM_CPUS_PER_TASK", s.cpusPerTask)
+	v.describeSubmitter()
+	v.setThreads(threads)
+	setUp := aloneScript + c.propagatedLimits().script() + fmt.Sprintf("umask %03o\n", ownUmask())
+	setUp += v.carry()
 	for _, entry := range v.environ() {
 		add("env", entry)
 	}
-	script := aloneScript + `exec "$@"`
+	script := setUp + `exec "$@"`
 	if r.has("label") {
-		script = aloneScript + labelScript
+		script = setUp + labelScript
 	}
 	c.instead = append(append(args, "--", "/bin/sh", "-c", script, "srun"), c.args...)
 	return nil

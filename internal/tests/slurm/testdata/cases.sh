@@ -451,3 +451,40 @@ srun -n2 -l echo labelled 2>/dev/null | sort | sed 's/^/rank /'
 ### commands-inside-a-job
 run --wrap 'squeue -h -j $SLURM_JOB_ID -o "%i %t"; scontrol show hostnames "$SLURM_JOB_NODELIST"
   sbatch -W -o inner --wrap "echo nested" >/dev/null; cat inner'
+
+### surroundings
+# All that this case filters out is in the table under "Surroundings" in docs/slurm.md.
+cat >facts <<'END'
+#!/bin/bash
+added='_?MEROS_.*|MESOS_.*|OMP_NUM_THREADS|LOGNAME|SHELL'
+changed='PATH|TMPDIR|OLDPWD|SHLVL|SLURM_MEM_PER_CPU'
+missing='SRUN_DEBUG|SLURM_(CONF|DISTRIBUTION|JOB_QOS|LAUNCH_NODE_IPADDR|NODE_ALIASES|PRIO_PROCESS|SRUN_COMM_.*|STEP_LAUNCHER_PORT)'
+missing+='|SLURM_(TASK_PID|TOPOLOGY_.*|UMASK|WORKING_CLUSTER|.*_PACK_GROUP_0)'
+[ $1 != alone ] || missing+='|SLURMD_NODENAME|SLURM_(JOB.*|STEP.*|GTIDS|NODELIST|TASKS_PER_NODE)'
+echo "in $1"
+env -0 | tr '\n\0' ' \n' | grep -vE "^($added|$changed|$missing)=" | sed -E 's/^(SLURM_JOB_?ID)=.*/\1/' | sort
+grep -vE 'resident set|file locks|open files|processes|locked memory' /proc/self/limits
+id
+umask
+grep -E '^Sig(Blk|Ign)' /proc/self/status
+echo open files: $(ls /proc/self/fd), input: $(stat -L -c %F /dev/stdin)
+END
+mkdir rate=1
+install facts rate=1/facts
+module() { echo "loaded '$2' \${x} \\"; }
+export -f module
+ulimit -S -s 30000 -c 100
+umask 027
+trap '' HUP
+run facts script
+printf '#!/bin/bash\numask 077; srun rate=1/facts step\n' >job
+run job
+env a.b='1 2' srun rate=1/facts alone
+
+### limits-of-the-submitter
+ulimit -S -s unlimited -c 100
+limits='echo stack $(ulimit -s), core $(ulimit -c)'
+run --wrap "$limits; ulimit -S -s 8192; srun sh -c '$limits'"
+srun sh -c "$limits"
+ulimit -S -s 30000
+run --propagate=CORE --wrap '[ $(ulimit -s) = 30000 ] || echo only core $(ulimit -c)'

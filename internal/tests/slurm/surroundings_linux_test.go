@@ -1,0 +1,55 @@
+//go:build integration
+
+package slurm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/harness"
+	"github.com/meros-project/meros/internal/testutil/slurmcluster"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+const jobFunction = `job() { sbatch -Q -W -o out "${@:2}" <<<"#!/bin/bash
+$1"; cat out; }
+module() { echo loaded $2; }
+`
+
+// TestSurroundings has the cases in which Slurm is no oracle, because it binds tasks to cores or lowers limits.
+func TestSurroundings(t *testing.T) {
+	testenv.Root(t)
+	testenv.Programs(t, "mpirun.openmpi")
+	t.Parallel()
+	cluster, err := slurmcluster.StartMeros(t.Context(), harness.New(t), 1, "long", "long;partition:debug")
+	require.NoError(t, err)
+
+	for _, c := range []struct{ name, script, want string }{
+		{"threads-of-a-job", `job nproc -c1; job nproc -n2 -c3; srun -c5 nproc`, "1\n6\n5\n"},
+		{"threads-of-steps", `job 'srun nproc; srun -N1 -n1 -c5 nproc' -N2 -n3 -c3; job 'srun -n2 nproc' -c6`, "3\n3\n3\n5\n3\n3\n"},
+		{"threads-of-a-whole-node", `job 'srun -n1 nproc; srun --exact -n1 nproc' --exclusive`, "64\n1\n"},
+		{"threads-of-the-user", `OMP_NUM_THREADS=7 job 'nproc; srun nproc'; job 'OMP_NUM_THREADS=9 srun nproc' -N2
+			job 'OMP_NUM_THREADS=$SLURM_CPUS_PER_TASK srun nproc; srun -c1 --export=ALL,OMP_NUM_THREADS=3 nproc' -c3`, "7\n7\n9\n9\n3\n3\n"},
+		{"threads-of-nested-jobs", `job 'sbatch -Q -W -c5 -o inner --wrap nproc; cat inner
+			meros run --inherit-env -- printenv OMP_NUM_THREADS 2>/dev/null || echo unset' -c3`, "5\nunset\n"},
+		{"threads-under-a-cpu-limit", `job 'nproc; srun nproc' -n2 --cpu-limit 6
+			job 'srun printenv OMP_NUM_THREADS 2>/dev/null || echo ${OMP_NUM_THREADS-unset}' --cpu-limit unlimited`, "6\n3\n3\nunset\n"},
+		{"ranks", `export -f module; job 'srun --mpi=pmix bash -c "module load \$(nproc)"' -N2 -n3 -c3`, "loaded 3\nloaded 3\nloaded 3\n"},
+		{"limits-on-each-node", `ulimit -s 30000; job 'srun sh -c "echo \$(ulimit -s) \$(ulimit -H -s)"' -N2`, "30000 unlimited\n30000 unlimited\n"},
+		{"limits-never-fall", `ulimit -s 4000; job 'ulimit -s'; srun sh -c 'ulimit -s'`, "8192\n8192\n"},
+		{"partitions", `job hostname -p debug; job hostname -p long -w s2; srun -p debug hostname; sinfo -h -o '%R %N %f'`,
+			"s2\ns2\ns2\nall s[1-2] (null)\ndebug s2 (null)\nlong s[1-2] (null)\n"},
+		{"script-of-meros-submit", `export -f module; printf sesame | meros secret set word >&2
+			printf '#!/bin/bash\nmodule load $1; printenv a.b db.word; ! env | grep ^_MEROS\n' >script
+			meros submit --wait --inherit-env -e a.b=1 --secret word,env=db.word --chdir . --stdout out script solver >&2; cat out`,
+			"loaded solver\n1\nsesame\n"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			got, err := runCase(t.Context(), cluster, c.name, jobFunction+c.script)
+			assert.NoError(t, err)
+			assert.Equal(t, c.want, got)
+		})
+	}
+}
