@@ -49,6 +49,17 @@ func (u fileUser) awaitProblem(code string, listed bool) {
 	})
 }
 
+// The manual's advice for Go modules. It lists the module, since compiling with an empty cache is slow.
+func TestFiles_GoModule(t *testing.T) {
+	testenv.Programs(t, "go")
+	t.Parallel()
+	u := newFileUser(t, startCluster(t, 1, 1))
+	u.sh(true, `echo module example >go.mod; cp "$(go env GOROOT)/bin/go" .`)
+
+	out := u.sh(true, "meros run --in . --mem 256 -e TMPDIR=/tmp -e GOROOT=/usr -e GOPROXY=off -- ./go list -m")
+	require.Contains(t, out, "example\n")
+}
+
 func TestFiles(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
