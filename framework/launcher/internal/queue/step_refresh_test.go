@@ -157,6 +157,80 @@ func TestRefresh_WorksInAFullQueueAndWithAColdInput(t *testing.T) {
 	require.NotContains(t, p.inputOf("a:x.3"), "New")
 }
 
+// boundedAfterDeploy is failAfterDeploy for a step with so many retries.
+func boundedAfterDeploy(t *testing.T, retries string) *player {
+	p := newPlayer(t)
+	p.run("start\nsubmit a\nsuspend a workflow=1 " + firstStep + " retries=" + retries + "\nfail a:x")
+	p.build = newBuild
+	require.Contains(t, p.run("pass for=12s\nfail a:x.2"), "launch a.2 job=a x:restart")
+	return p
+}
+
+func TestRefresh_ReachesAStepWithBoundedRetries(t *testing.T) {
+	for retries, want := range map[string]job.State{"25": job.BackingOff, "1": job.Failed} {
+		p := boundedAfterDeploy(t, "25")
+		p.run(`suspend a.2 children=x name=step input={"N":1} max_time=1m retries=` + retries)
+		require.Equal(t, "launch a:x.3 job=a:x limit=1m0s\n", p.run("pass for=30s"))
+		require.False(t, p.q.jobs["a:x"].stuck, "it ends by itself, so it does not clog its function")
+
+		p.run("fail a:x.3")
+		require.Equal(t, want, p.job("a:x").State, "its earlier failures count")
+	}
+}
+
+func TestRefresh_StepThatEndsDuringTheReplayStaysEnded(t *testing.T) {
+	for end, shown := range map[string]string{"finish a:x.3 result=7": "x:7", "fail a:x.3": "x:TASK_FAILED"} {
+		p := boundedAfterDeploy(t, "2")
+		p.run("retry a\npass for=30s\n" + end + "\ntakeover")
+		require.Empty(t, p.q.jobs["a"].replay().Accepted, "a later run must not take another input unasked")
+		require.Equal(t, "launch a.3 job=a "+shown+"\n", p.run("suspend a.2 "+firstStep))
+
+		p = boundedAfterDeploy(t, "2")
+		p.run("hold a\n" + `suspend a.2 children=x name=step input={"N":2}` + "\npass for=30s\n" + end + "\nskip a\nrelease a")
+		require.Equal(t, "launch a.4 job=a "+shown+"\n", p.run("suspend a.3"), "it has ended while the workflow was parked")
+	}
+}
+
+// With a window of one, the step y is not in the placement core.
+func TestRefresh_RetryReachesStepsThatFitNoSlave(t *testing.T) {
+	for _, retry := range []string{"retry a", "retry a:x", "retry a\ntakeover"} {
+		p := newPlayer(t)
+		p.run("start window=1\nsubmit a\n" + `suspend a workflow=1 children=x,y name=step cpus=500 input={"N":1}`)
+		require.Contains(t, p.run(retry), "launch a.2 job=a x:restart y:restart")
+
+		p.run(`suspend a.2 children=x,y name=step input={"N":1,"New":2}` + "\ntakeover")
+		require.Equal(t, []offer.TaskID{"a:x", "a:y"}, p.runningIDs())
+		require.Equal(t, `{"N":1}`, p.inputOf("a:x"), "only a failing step takes a new input")
+	}
+}
+
+func TestRefresh_WaitingStepKeepsItsPlaceIfTheReplayParks(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start cpus=1\nsubmit a\nsuspend a workflow=1 children=x name=step cpus=2 input=1\nretry a")
+	p.run("suspend a.2 children=x name=step input=2")
+	require.Equal(t, job.ReasonParked, p.job("a").Reason)
+
+	p.cpus = 2
+	p.settle()
+	require.Equal(t, "1", p.inputOf("a:x"))
+}
+
+// The placement core launches the step before the queue has read the replay's report.
+func TestRefresh_RacingGrantWins(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start cpus=1\nsubmit a\nsuspend a workflow=1 children=x name=step cpus=2\nretry a")
+	p.play(strings.Fields("suspend a.2 children=x name=step max_time=1m"))
+	p.cpus = 2
+	p.offer()
+	p.settle()
+	p.check()
+	require.Equal(t, []offer.TaskID{"a:x"}, p.runningIDs())
+	require.Equal(t, job.Running, p.job("a:x").State)
+	require.Zero(t, p.job("a:x").Timeout)
+
+	require.Equal(t, "launch a:x.2 job=a:x limit=1m0s\n", p.run("fail a:x\npass for=2s"))
+}
+
 func (p *player) loseResult(id offer.TaskID) {
 	p.report(id, offer.Failed, envelope.Report{Kind: envelope.TooLarge, Text: "the result has 70 KiB"}.Encode())
 	p.settle()

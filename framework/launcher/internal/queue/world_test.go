@@ -153,6 +153,8 @@ func (w *world) perform(effects []Effect) {
 				}
 			}
 			w.stepCore(e.Event)
+		case CheckUnplaced:
+			defer w.checkUnplaced(offer.TaskID(e.ID))
 		case Persisted:
 			w.todo, w.observed = append(w.todo, w.observed...), nil
 		case Revoke:
@@ -191,6 +193,13 @@ func (w *world) perform(effects []Effect) {
 		case Warn:
 			w.say("warning: %s", e.Text)
 		}
+	}
+}
+
+func (w *world) checkUnplaced(id offer.TaskID) {
+	_, waits := w.c.Explain(id)
+	if waits && !slices.ContainsFunc(w.outcomes, func(o core.Outcome) bool { return o.Task == id }) {
+		w.step(Unplaced{string(id)})
 	}
 }
 
@@ -375,9 +384,7 @@ func (w *world) settle() {
 		case !w.c.Deadline().IsZero() && !w.c.Deadline().After(w.now):
 			w.stepCore(core.Tick{})
 		case !offered && w.cpus > 0:
-			w.statuses++
-			w.stepCore(core.Offered{Offers: []offer.Offer{{ID: offer.OfferID(fmt.Sprint(w.statuses)), SlaveID: "s", Hostname: "host",
-				Role: "*", Build: cmp.Or(w.build, "0123456789ab") + envelope.BuildSuffix, Resources: resource.Must(fmt.Sprint("cpus:", w.cpus))}}})
+			w.offer()
 			offered = true
 			continue
 		default:
@@ -385,6 +392,13 @@ func (w *world) settle() {
 		}
 		offered = false
 	}
+}
+
+// offer gives the placement core the free cpus.
+func (w *world) offer() {
+	w.statuses++
+	w.stepCore(core.Offered{Offers: []offer.Offer{{ID: offer.OfferID(fmt.Sprint(w.statuses)), SlaveID: "s", Hostname: "host",
+		Role: "*", Build: cmp.Or(w.build, "0123456789ab") + envelope.BuildSuffix, Resources: resource.Must(fmt.Sprint("cpus:", w.cpus))}}})
 }
 
 func (w *world) pass(d time.Duration) {
