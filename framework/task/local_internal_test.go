@@ -175,6 +175,9 @@ func TestLocal_IsScheduledInDoubt(t *testing.T) {
 		"longer grace":   stepWith(Options{Grace: time.Hour}),
 		"bounded losses": stepWith(Options{Retry: &launcher.Retry{Losses: 1}}),
 		"invalid":        stepWith(Options{Retry: &launcher.Retry{Factor: 0.5}}),
+		"limited":        func(r *localRig) { r.step = r.step.LimitBy(nil, launcher.Limit{Running: 1}) },
+		"later":          func(r *localRig) { r.step = r.step.At(time.Now().Add(time.Hour)) },
+		"overdue":        func(r *localRig) { r.step = r.step.At(time.Now().Add(-time.Hour)) },
 		"no timeout":     timeouts(time.Minute, 0),
 		"long timeout":   timeouts(time.Minute, 59*time.Second),
 		"restarted":      func(r *localRig) { r.given.Children = []envelope.Outcome{{Key: "x", Pending: true, Restart: true}} },
@@ -206,9 +209,6 @@ func TestLocal_DoesNotRunAheadOfTheHistory(t *testing.T) {
 		"a start was refused": func(r *localRig) func(context.Context) {
 			return func(ctx context.Context) { r.step.Start(ctx, "no/key", 1) }
 		},
-		"the attempt is old": func(*localRig) func(context.Context) {
-			return func(context.Context) { time.Sleep(localFor) }
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRig(t, identity[int], func(t *testing.T, r *localRig) {
@@ -222,6 +222,34 @@ func TestLocal_DoesNotRunAheadOfTheHistory(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node that stops gives its calls 3 s. A slow replay must not use up the time for local steps.
+func TestLocal_ChainEndsTwoSecondsAfterTheReplay(t *testing.T) {
+	const took = 500 * time.Millisecond
+	slow := func(_ context.Context, in int) (int, error) {
+		time.Sleep(took)
+		return in, nil
+	}
+	withRig(t, slow, func(t *testing.T, r *localRig) {
+		keys := strings.Fields("a b c d e f")
+		r.launch(func(ctx context.Context) (int, error) {
+			time.Sleep(5 * time.Second)
+			for _, key := range keys {
+				if _, err := r.step.Start(ctx, key, 1).Wait(); err != nil {
+					return 0, err
+				}
+			}
+			return 0, nil
+		})
+		defer r.worker.running.Wait()
+
+		for _, key := range keys[:4] {
+			require.Equal(t, took, r.nextStep().Took)
+			r.answer(storedStep(key, "1", "1"), r.given.Permit)
+		}
+		require.Equal(t, []string{"e"}, r.suspendedFor())
+	})
 }
 
 func TestLocal_SuspendsUnlessItsSuccessIsStored(t *testing.T) {
@@ -358,11 +386,9 @@ func TestLocal_StepThatIgnoresItsTimeoutEndsTheWorker(t *testing.T) {
 func TestLocal_RefusedCombinations(t *testing.T) {
 	f := Func("step", identity[int]).With(localOptions)
 	for want, g := range map[string]*Function[int, int]{
-		"Warm":    f.With(Options{Local: true}),
-		"Lease":   f.With(Options{Local: true, Lease: time.Minute}),
-		"Losses":  f.With(Options{Warm: true, Local: true, Retry: &launcher.Retry{Losses: core.Never}}),
-		"LimitBy": f.LimitBy(nil, launcher.Limit{Running: 1}),
-		"At":      f.At(time.Now()),
+		"Warm":   f.With(Options{Local: true}),
+		"Lease":  f.With(Options{Local: true, Lease: time.Minute}),
+		"Losses": f.With(Options{Warm: true, Local: true, Retry: &launcher.Retry{Losses: core.Never}}),
 	} {
 		_, err := g.Task("a", 1)
 		require.ErrorContains(t, err, want)

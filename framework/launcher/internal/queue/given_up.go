@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/framework/launcher/core"
@@ -15,11 +14,8 @@ const maxGivenUp = 10_000
 // their slave, and so may still run. Of a group's earlier attempt, only one slave is known.
 func (q *Queue) GivenUp() (refs []core.Ref) {
 	add := func(id string, attempt int, slave offer.SlaveID) {
-		if attempt > 1 {
-			id += "." + strconv.Itoa(attempt)
-		}
 		if slave != "" {
-			refs = append(refs, core.Ref{Task: offer.TaskID(id), Slave: slave})
+			refs = append(refs, core.Ref{Task: offer.TaskID(attemptID(id, attempt)), Slave: slave})
 		}
 	}
 	q.index.all.scan(&selector{states: allStates}, 0, false, func(j *record) bool {

@@ -109,6 +109,20 @@ func TestLocal_SuccessIsAnsweredAfterItsCommit(t *testing.T) {
 	require.Equal(t, "old", p.given("a.2").Program)
 }
 
+func TestLocal_HasItsOwnTimeAndItsWorkflowsTask(t *testing.T) {
+	for _, step := range []envelope.LocalStep{localSuccess("x", "7"), localFailure("x", envelope.Report{Kind: envelope.Error})} {
+		p := runningWorkflow(t)
+		p.run("suspend a more=1\npass for=1s")
+		step.Took = 300 * time.Millisecond
+		p.reportLocal("a.2", step)
+		require.InDelta(t, 0.3, p.q.stats.byName["step"].Run.Seconds, 1e-9)
+
+		shown := p.run("takeover\npass for=2s\ninspect a:x")
+		require.Contains(t, shown, "  a.2 on host at 700ms")
+		require.Equal(t, step.State != int(offer.Finished), strings.Contains(shown, "  a:x.2 on host"), "a retry has its own task")
+	}
+}
+
 func TestLocal_LargeResultComesInTwoStatuses(t *testing.T) {
 	p := runningWorkflow(t)
 	step := localSuccess("x", strings.Repeat("7", envelope.MaxReport))
