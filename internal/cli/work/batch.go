@@ -186,7 +186,7 @@ func newBatchRetry() *cobra.Command {
 				return fmt.Errorf("job %s has no members to select from, and its state is %s; to retry it, leave out the flags", j.ID, j.State)
 			case j.State == jobapi.Succeeded:
 				return fmt.Errorf("job %s has succeeded; to run it again, submit it with another ID", j.ID)
-			case unsuccessful == 0 && !j.State.Ended() && j.NextAttempt.IsZero() && !hasFailingStep(cmd.Context(), jobs, &j):
+			case unsuccessful == 0 && !j.State.Ended() && j.NextAttempt.IsZero() && !hasStuckStep(cmd.Context(), jobs, &j):
 				return fmt.Errorf("job %s has nothing to retry: it is %s", j.ID, j.State)
 			}
 			for _, id := range j.After {
@@ -202,7 +202,7 @@ func newBatchRetry() *cobra.Command {
 	cmd.Long = `Run failed or cancelled jobs again, under the same ID and with their full retries. Of an array, the members that
 have succeeded are not repeated. With a JOB the flags select among its members, and without one among all jobs.
 The steps of a workflow are retried with it, except those whose failure it has handled. Steps that keep failing
-get the options and the input that the code gives them now.`
+get the options and the input that the code gives them now. Steps that fit no slave get only the options.`
 	f.add(cmd)
 	cmd.Flags().BoolVar(&failed, "failed", false, "only those that have failed, and not those that were cancelled")
 	cmd.Flags().BoolVar(&withKept, "kept-steps", false, "also run the failed steps that the workflow has handled, even if it has run a fallback")

@@ -29,8 +29,8 @@ func newBatchControls() []*cobra.Command {
 		batchControl("requeue JOB...", "Kill running jobs and queue them again, without using up a retry", "requeued", (*jobclient.Client).Requeue),
 		selectingControl("skip [JOB...]", "Let workflows go on past a changed input, or past history or a wait that their code no longer has", "queued again",
 			"This skips a mismatch in every parked workflow that the flags select; a renamed step then runs again", (*jobclient.Client).Skip, isParkedOrInWait),
-		selectingControl("abandon [JOB...]", "Cancel workflows without running their clean-ups", "cancelled without its clean-ups",
-			"This cancels every job that the flags select, and its clean-ups never run", (*jobclient.Client).Abandon,
+		selectingControl("abandon [JOB...]", "Cancel workflows and any other jobs, without running their clean-ups", "cancelled without its clean-ups",
+			"This cancels every job that the flags select, also those that are not workflows, and runs no clean-ups", (*jobclient.Client).Abandon,
 			func(j jobapi.Job) bool { return j.Reason != jobapi.ReasonCancelled }),
 		newBatchPause(), newBatchResume(), newBatchChange(), newBatchSignal()}
 }

@@ -20,7 +20,7 @@ func retryBatchJob(cmd *cobra.Command, jobs *jobclient.Client, j *jobapi.Job, wi
 	}
 	kept := "has handled the failure of " + strings.Join(j.KeptSteps, ", ") + "; --kept-steps runs such steps again"
 	onlyKept := len(j.KeptSteps) > 0 && len(j.KeptSteps) == j.Children[jobapi.Failed]+j.Children[jobapi.Cancelled]
-	if onlyKept && !j.State.Ended() && j.NextAttempt.IsZero() && !hasFailingStep(cmd.Context(), jobs, j) {
+	if onlyKept && !j.State.Ended() && j.NextAttempt.IsZero() && !hasStuckStep(cmd.Context(), jobs, j) {
 		return fmt.Errorf("job %s has nothing to retry: it is %s, and %s", j.ID, j.State, kept)
 	}
 	err := batchDone(cmd, jobs.Retry(cmd.Context(), j.ID), "job %s is queued again", j.ID)
@@ -30,14 +30,20 @@ func retryBatchJob(cmd *cobra.Command, jobs *jobclient.Client, j *jobapi.Job, wi
 	return err
 }
 
-// hasFailingStep reports whether a workflow waits for a step that has failed, and is being retried.
-func hasFailingStep(ctx context.Context, jobs *jobclient.Client, j *jobapi.Job) bool {
+// hasStuckStep reports whether a workflow waits for a step that is being retried or fits no slave,
+// or the job is itself a step that fits none.
+func hasStuckStep(ctx context.Context, jobs *jobclient.Client, j *jobapi.Job) bool {
+	if j.Reason == jobapi.ReasonInfeasible && j.Parent != "" && strings.HasPrefix(j.ID, j.Parent+":") {
+		return true
+	}
 	if j.Array != nil || len(j.Children) == 0 {
 		return false
 	}
 	filter := jobapi.Filter{Parent: j.ID, States: slices.DeleteFunc(jobapi.States(), jobapi.State.Ended)}
 	steps, _, _ := jobs.Collect(ctx, jobapi.Query{Filter: filter}, 0) // without a list, none is known
-	return slices.ContainsFunc(steps, func(step jobapi.Job) bool { return step.Error != "" || step.State == jobapi.BackingOff })
+	return slices.ContainsFunc(steps, func(step jobapi.Job) bool {
+		return step.Error != "" || step.State == jobapi.BackingOff || step.Reason == jobapi.ReasonInfeasible
+	})
 }
 
 // explainSkippedSteps follows a retry by selection that has changed nothing, although steps or
