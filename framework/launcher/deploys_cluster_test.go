@@ -45,12 +45,13 @@ type deployment struct {
 	workers            []int                 // the slaves' numbers; empty while they are scaled to zero
 	real               *realWorkers          // nil if the simulator's model runs the functions
 
-	calls   []string
-	ledger  workflows.Ledger
-	applied map[string]int   // how often each effect was entered
-	crashed bool             // the function that is running has ended its process
-	down    map[string]bool  // the IDs of the statements whose steps fail
-	attempt envelope.Attempt // of the function that is running
+	lastRound int // 0 unless the calls continue
+	calls     []string
+	ledger    workflows.Ledger
+	applied   map[string]int   // how often each effect was entered
+	crashed   bool             // the function that is running has ended its process
+	down      map[string]bool  // the IDs of the statements whose steps fail
+	attempt   envelope.Attempt // of the function that is running
 	// diverged has the calls that met a breaking edit beyond their history. They have run the new code,
 	// so the old code may be unable to end them.
 	diverged map[string]workflows.Edit
@@ -95,6 +96,9 @@ func newDeployment(t *testing.T, s story) *deployment {
 	if s.hasLocalSteps() {
 		d.env.Options = func(_ workflows.Statement, o *task.Options) { o.Retry = new(launcher.Retry) } // an outage fails the step
 		d.useRealWorkers()
+		if s.seed%4 == 0 {
+			d.useRounds()
+		}
 	}
 	d.client, d.oldBuild = d.compile(s.original, "aaaaaaaaaaaa")
 	_, d.newBuild = d.compile(s.edited, "bbbbbbbbbbbb")
@@ -157,7 +161,7 @@ func runnerOf[In, Out any](t *testing.T, f *task.Function[In, Out]) inlinecall.R
 }
 
 func (d *deployment) apply(id string) error {
-	_, key, _ := strings.Cut(id, ":")
+	_, key, _ := strings.Cut(roundSegment.ReplaceAllString(id, ""), ":")
 	if d.down[key] && !d.ledger[id] {
 		return errOutage
 	}
@@ -225,8 +229,9 @@ func (d *deployment) submitCalls(n int) {
 func (d *deployment) signalAll() {
 	for _, s := range d.original.Statements {
 		for _, call := range d.calls {
-			if s.Kind == workflows.Signal {
-				d.request(queue.Admin{Op: queue.Send, ID: call, Signal: &jobs.Signal{Name: s.ID, Payload: []byte("true")}})
+			for round := 0; s.Kind == workflows.Signal && round <= d.lastRound; round++ {
+				signal := &jobs.Signal{Name: s.ID, ID: fmt.Sprint(s.ID, "-", round), Payload: []byte("true")}
+				d.request(queue.Admin{Op: queue.Send, ID: call, Signal: signal})
 			}
 		}
 	}
@@ -270,7 +275,8 @@ func (d *deployment) openJobs() []jobs.Job {
 
 // awaitRest gives every call that can end the time for that.
 func (d *deployment) awaitRest() {
-	for end := d.Now().Add(3 * time.Minute); d.Now().Before(end) && len(d.openJobs()) > 0; {
+	limit := time.Duration(d.lastRound+1) * 3 * time.Minute
+	for end := d.Now().Add(limit); d.Now().Before(end) && len(d.openJobs()) > 0; {
 		d.Run(20 * time.Second)
 	}
 	d.checkSafety()

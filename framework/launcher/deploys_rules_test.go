@@ -43,11 +43,16 @@ func (d *deployment) checkSafety() {
 		// These two edits are bugs even with a single build, where they are ordinary errors.
 		panics, misreads := d.diverged[j.ID] == workflows.Panic, d.diverged[j.ID] == workflows.ChangeResult
 		mayFail := panics || misreads || strings.Contains(j.Error, errOutage.Error())
+		doubled := func(round string) bool { return d.ledger.Doubled(d.original, round) }
+		undone := func(round string) bool { return d.ledger.Undone(d.original, round) }
+		earlier, present := d.roundsOf(j.ID)
 		switch {
-		case d.ledger.Doubled(d.original, j.ID) && !misreads:
+		case slices.ContainsFunc(earlier, undone):
+			d.report("a clean-up of a finished round has run", j)
+		case slices.ContainsFunc(append(earlier, present), doubled) && !misreads:
 			d.report("a step and its fallback have both taken effect", j)
 		case !j.State.Ended() || j.State == jobs.Failed && mayFail:
-		case d.ledger.Undone(d.original, j.ID):
+		case undone(present):
 			d.report("a clean-up has run although no step had failed", j)
 		case j.State != jobs.Succeeded:
 			d.report("a call has failed although no step had", j)
@@ -88,6 +93,7 @@ func (d *deployment) checkNothingIsParked() {
 // checkEnds holds at rest after a rollback.
 func (d *deployment) checkEnds(retried bool) {
 	for _, call := range d.calls {
+		_, present := d.roundsOf(call)
 		switch j := d.inspect(0, call); {
 		case d.diverged[call] != "":
 		case !j.State.Ended():
@@ -95,11 +101,11 @@ func (d *deployment) checkEnds(retried bool) {
 		case j.State == jobs.Succeeded:
 			var result workflows.Result
 			require.NoError(d.t, json.Unmarshal(j.Result, &result))
-			if err := d.ledger.CheckResult(d.original, call, result); err != nil {
+			if err := d.ledger.CheckResult(d.original, roundPrefix(call, d.lastRound), result); err != nil {
 				j.Error = err.Error()
 				d.report("a call has the wrong result", j)
 			}
-		case retried && !d.ledger.Undone(d.original, call):
+		case retried && !d.ledger.Undone(d.original, present):
 			d.report("a retry after the repair has not helped", j)
 		}
 	}

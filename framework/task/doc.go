@@ -20,7 +20,8 @@
 // ([SaveCheckpoint]), share a value within its process ([Setup]) and steer its retries ([Permanent],
 // [RetryAfter]). [Function.RunInline] runs it in a test.
 //
-// A [Workflow] is a function with steps, waits and clean-ups that a bad deploy cannot fail.
+// A [Workflow] is a function with steps, waits and clean-ups that a bad deploy cannot fail. With
+// [Continue] it can go on for ever.
 //
 // See docs/functions.md and docs/workflows.md.
 package task

@@ -104,7 +104,7 @@ var unencodable = task.Func("unencodable", func(context.Context, int) (chan int,
 
 func TestMain(m *testing.M) {
 	functions := append(featureFunctions(), obey, unencodable, shout, shoutInChild, repeat, fields, otherFields, redeployed, wordCount, release, totalWords, copyRows,
-		journey, journeyLeg, configured, localChain)
+		journey, journeyLeg, configured, localChain, bill, subscription, chargeFee, refundFee, countdown)
 	task.Use(pathMiddleware)
 	if isNewRelease() {
 		functions = append(functions, added)

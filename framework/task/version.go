@@ -29,7 +29,8 @@ func (f *Function[In, Out]) redefine() *Function[In, Out] {
 }
 
 // Version returns the version that the calling function had when its call first stored a child, a wait
-// or a clean-up. Until then it is the present one. It is 0 for a context that is not a function's.
+// or a clean-up. Until then it is the present one. Each round of [Continue] has its own. It is 0 for a
+// context that is not a function's.
 func Version(ctx context.Context) int {
 	switch a := attemptOf(ctx); {
 	case a == nil:

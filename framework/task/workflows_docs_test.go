@@ -94,6 +94,99 @@ var party = task.Workflow("party", func(ctx context.Context, rooms map[string]st
 	return len(rooms), nil
 })
 
+type Month struct {
+	Customer string
+	Number   int
+	Due      time.Time
+}
+
+var bill = task.Workflow("bill", func(ctx context.Context, m Month) (string, error) {
+	if err := task.Sleep(ctx, "due", time.Until(m.Due)); err != nil {
+		return "", err
+	}
+	key := fmt.Sprint(m.Customer, "/", m.Number) // the payment service's idempotency key
+	if err := refundFee.OnFailure(ctx, "fee", key); err != nil {
+		return "", err
+	}
+	return chargeFee.Start(ctx, "fee", key).Wait()
+}).With(task.Options{Warm: true})
+
+var contract = task.Workflow("contract", func(ctx context.Context, m Month) (string, error) {
+	for ; m.Number <= 24; m.Number++ {
+		if _, err := bill.Start(ctx, fmt.Sprint("month-", m.Number), m).Wait(); err != nil {
+			return "", err
+		}
+		m.Due = m.Due.AddDate(0, 1, 0)
+	}
+	return "fulfilled", nil
+}).With(task.Options{Warm: true})
+
+var subscription = task.Workflow("subscription", func(ctx context.Context, m Month) (string, error) {
+	if _, err := bill.Start(ctx, "bill", m).Wait(); err != nil {
+		return "", err
+	}
+	for i := 0; ; i++ {
+		paid, err := task.WaitSignal[int](ctx, fmt.Sprint("paid-", i), "paid", 14*24*time.Hour)
+		if errors.Is(err, task.ErrNoSignal) {
+			return fmt.Sprint("lapsed in month ", m.Number), nil
+		}
+		if err != nil {
+			return "", err
+		}
+		if paid.Payload == m.Number { // and not a late signal of an earlier month
+			break
+		}
+	}
+	m.Number++
+	m.Due = m.Due.AddDate(0, 1, 0)
+	return "", task.Continue(ctx, m)
+}).With(task.Options{Warm: true})
+
+var (
+	chargeFee = task.Func("charge-fee", func(ctx context.Context, key string) (string, error) {
+		return key + " in " + task.ID(ctx), nil
+	}).With(task.Options{Warm: true, Local: true})
+	refundFee = task.Func("refund-fee", func(_ context.Context, key string) (string, error) { return key, nil })
+)
+
+func TestDocsContract_DeclineUndoesOnlyItsMonth(t *testing.T) {
+	run := new(task.Inline)
+	chargeFee.StandIn(run, func(_ context.Context, key string) (string, error) {
+		if key == "ann/13" {
+			return "", task.Permanent(errors.New("declined"))
+		}
+		return key, nil
+	})
+	_, err := contract.RunInline(t.Context(), run, "ann", Month{Customer: "ann", Number: 1})
+	require.ErrorContains(t, err, "declined")
+	require.Contains(t, run.Calls, "ann:month-13:fee~cleanup")
+	require.NotContains(t, run.Calls, "ann:month-12:fee~cleanup")
+}
+
+func TestDocsSubscription_GoesOnFromItsSavedRound(t *testing.T) {
+	t.Parallel()
+	ctx, jobs := start(t)
+	require.NoError(t, subscription.Submit(ctx, jobs, "ann", Month{Customer: "ann", Number: 7}))
+	err := jobs.SendSignal(ctx, "ann", job.Signal{Name: "paid", ID: "paid-7", Payload: []byte("7")})
+	require.NoError(t, err)
+	testenv.Eventually(t, "the next month is billed", func() bool {
+		r, err := jobs.Lookup(ctx, "ann:@1:bill")
+		return err == nil && r.Done
+	})
+	receipt, err := bill.Wait(ctx, jobs, "ann:@1:bill")
+	require.NoError(t, err)
+	require.Equal(t, "ann/8 in ann:@1:bill:fee", receipt)
+
+	history, err := jobs.History(ctx, "ann")
+	require.NoError(t, err)
+	late, due := job.Signal{Name: "paid", Payload: []byte("7")}, job.Signal{Name: "paid", Payload: []byte("8")}
+	run := &task.Inline{History: history, Signals: map[string][]job.Signal{"ann": {late, due}}}
+	out, err := subscription.RunInline(ctx, run, "", Month{})
+	require.NoError(t, err)
+	require.Equal(t, "lapsed in month 9", out)
+	require.ElementsMatch(t, []string{"ann", "ann:@2:bill", "ann:@2:bill:fee"}, slices.Collect(maps.Keys(run.Calls)))
+}
+
 // A slow stand-in loses the race against a timer.
 func ExampleInline() {
 	ctx := context.Background()

@@ -29,6 +29,9 @@ type Call struct {
 
 	Headers    map[string]string `json:"headers,omitempty"`
 	Checkpoint []byte            `json:"checkpoint,omitempty"`
+	// Round is how often a workflow has continued. Above 0, it runs with RoundInput in place of Input.
+	Round      int    `json:"round,omitempty"`
+	RoundInput string `json:"round_input,omitempty"`
 	// Retries is the call's Retry.Failures.
 	Retries int `json:"retries,omitempty"`
 	// Wait is the wait that has no answer yet, and Signals are those that no wait has taken.

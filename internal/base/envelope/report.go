@@ -88,13 +88,20 @@ type Report struct {
 	Cleanup *Child `json:"cleanup,omitempty"`
 	// Read is set while a Running attempt waits for a Page.
 	Read *Read `json:"read,omitempty"`
+
+	// Round is that of the Attempt.
+	Round int `json:"round,omitempty"`
+	// Next makes a Suspended attempt one that ends its workflow's round. It is the next round's input.
+	Next []byte `json:"next,omitempty"`
 }
 
 // Yields reports whether the attempt has ended in order to run again later.
 func (r *Report) Yields() bool { return r.Kind == Suspended || r.Kind == Postponed }
 
-// GoesOn reports whether a suspension adds to its job's history.
-func (r *Report) GoesOn() bool { return len(r.Batch) > 0 || r.Wait != nil || r.Cleanup != nil }
+// GoesOn reports whether a suspension adds to its job's history, or ends its round.
+func (r *Report) GoesOn() bool {
+	return len(r.Batch) > 0 || r.Wait != nil || r.Cleanup != nil || len(r.Next) > 0
+}
 
 // Message is the part of Text that operators see in the task's status.
 func (r *Report) Message() string { return Truncate(r.Text, 1<<10) }
@@ -110,7 +117,7 @@ type Progress struct {
 
 // A Child is a job that a function adds.
 type Child struct {
-	// Key is unique among the parent's children. The job's ID is ChildID(parent, Key).
+	// Key is unique among the parent's children. The job's ID is made of it by ChildID.
 	Key string `json:"key"`
 	// Task is a launcher.Task as JSON, complete but for its ID. It comes from the function's process,
 	// so the queue validates it like any submission.

@@ -168,6 +168,9 @@ func (s *size) addOptions(j *record) {
 		if r := o.extra.Replay; r != nil {
 			s.add(partBytes, len(r.Steps), len(r.Accepted))
 		}
+		if r := o.extra.Round; r != nil {
+			s.add(partBytes, r.bytes())
+		}
 		if p := o.extra.Parked; p != nil {
 			s.add(partBytes, len(p.Why), len(p.Stack), p.Difference.Size())
 		}

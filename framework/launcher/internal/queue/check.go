@@ -57,6 +57,8 @@ func (c *checker) checkJob(j *record) {
 	leaving := j.refused || j.ending()
 	c.forbid(!leaving && j.wait != noWait && j.state != waits[j.wait].state, j, "has a state that does not go with its wait")
 	c.forbid(idle && !linedUp && !awaitsOperator && !leaving, j, "has nothing that will wake it")
+	c.forbid(j.wait == waitRound && !linedUp && !leaving, j, "has nothing that will begin its round")
+	c.forbid(j.wait == waitSlave && q.index.hasOldSteps(j), j, "would be given the steps of its last round")
 	if j.opts().parent == "" && !j.finished() {
 		c.compare("bytes of "+j.id, int(j.charged), int(chargeFor(j.id, j.data.len(), j.options))+q.index.familyBytes(j))
 	}

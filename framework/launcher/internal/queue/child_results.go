@@ -26,7 +26,7 @@ type pages struct {
 }
 
 // servePage answers a running function that asks for outcomes of its own children or dependencies.
-func (q *Queue) servePage(j *record, o *core.Outcome, read *envelope.Read) {
+func (q *Queue) servePage(j *record, o *core.Outcome, report *envelope.Report) {
 	if second := q.now / int64(time.Second); second != q.pages.second {
 		q.pages = pages{second: second}
 	}
@@ -34,7 +34,7 @@ func (q *Queue) servePage(j *record, o *core.Outcome, read *envelope.Read) {
 		return
 	}
 	q.pages.sent++
-	q.sendPage(pageRead{j, o.Placed, cmp.Or(o.Status.ExecutorID, offer.ExecutorID(o.Placed.Task)), read})
+	q.sendPage(pageRead{j, o.Placed, cmp.Or(o.Status.ExecutorID, offer.ExecutorID(o.Placed.Task)), report.Read, report.Round})
 }
 
 // A pageRead is a function's request for a page.
@@ -43,6 +43,7 @@ type pageRead struct {
 	at       core.Placed
 	executor offer.ExecutorID
 	read     *envelope.Read
+	round    int
 }
 
 // sendPage waits for the cold values that fit the page.
@@ -51,9 +52,9 @@ func (q *Queue) sendPage(p pageRead) {
 	page, size := envelope.Page{Task: string(p.at.Task), After: read.After, Inputs: read.Inputs}, 0
 	for _, key := range read.Keys {
 		var other *record
-		if !read.After {
+		if !read.After && p.round == j.round().Number {
 			other = q.jobs.childByKey(j, key)
-		} else if slices.Contains(j.opts().after, key) {
+		} else if read.After && slices.Contains(j.opts().after, key) {
 			other = q.jobs.dependency(j, key)
 		}
 		outcome := envelope.Outcome{Key: key, Omitted: true}
@@ -102,12 +103,12 @@ func (q *Queue) chargeParent(child *record, sign int) {
 	}
 }
 
-// familyBytes is what signals, clean-ups and settled children add to the bytes of a job.
+// familyBytes is what signals, clean-ups, a round and settled children add to the bytes of a job.
 func (x *index) familyBytes(j *record) int {
 	if !j.template.function || j.isArray() {
 		return 0
 	}
-	n := j.signalBytes() + j.cleanupBytes()
+	n := j.signalBytes() + j.cleanupBytes() + j.round().bytes()
 	for _, child := range x.childrenIn(j, allStates&^openStates) {
 		n += child.keptBytes()
 	}

@@ -172,7 +172,7 @@ func (q *Queue) unwind(j *record) bool {
 // attempts are over, and it has one at a time.
 func (q *Queue) startNextCleanup(j *record) bool {
 	for _, c := range slices.Backward(j.cleanups()) {
-		if id := envelope.ChildID(j.id, envelope.CleanupKey(c.ID)); q.jobs[id] != nil || q.members[id] != nil {
+		if id := j.childID(envelope.CleanupKey(c.ID)); q.jobs[id] != nil || q.members[id] != nil {
 			continue
 		}
 		if it, err := q.cleanupItem(j, c); err == nil { // or else the configuration has changed

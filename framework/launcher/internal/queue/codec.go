@@ -22,6 +22,9 @@ const (
 	// groupArrayVersion has the layout of extraVersion. It makes release 4 refuse an array of groups,
 	// whose members it would launch with the same task IDs.
 	groupArrayVersion = 3
+	// roundVersion has that layout too. It makes release 9 refuse a workflow that has continued, which
+	// it would start over from its first input.
+	roundVersion = 4
 )
 
 var errMalformed = errors.New("it is cut short or malformed")
@@ -56,7 +59,7 @@ func newCoder(size int) *coder {
 }
 
 func newReader(value []byte) (*coder, error) {
-	if len(value) == 0 || value[0] < formatVersion || value[0] > groupArrayVersion {
+	if len(value) == 0 || value[0] < formatVersion || value[0] > roundVersion {
 		return nil, errors.New("its format is not known to this release")
 	}
 	return &coder{buf: value[1:], reading: true, extra: value[0] >= extraVersion}, nil

@@ -19,11 +19,14 @@ import (
 
 var writeExtraFixture = flag.String("write-extra-fixture", "", "write the records of TestExtra_OpensFixture to this new file")
 
-// withWait adds the options wait, any, signal, for, cancel, cleanup, nested, program, workflow and more to a suspension.
+// withWait adds the options wait, any, signal, for, cancel, cleanup, nested, program, workflow, round,
+// next and more to a suspension.
 func (p *player) withWait(data []byte) []byte {
 	r := envelope.ParseReport(data)
 	r.Program, r.Workflow = p.args["program"], p.args["workflow"] != ""
 	r.Cancel, r.More = p.list("cancel"), r.More || p.args["more"] != ""
+	r.Round = p.number("round")
+	r.Next = []byte(p.args["next"])
 	r.Failures = p.failuresRead()
 	if id := p.args["cleanup"]; id != "" {
 		r.Cleanup, r.More = &envelope.Child{Key: id, Task: sparse.Encode(new(p.task(id))), Workflow: p.args["nested"] != ""}, true
@@ -47,7 +50,7 @@ func (p *player) share() *Share {
 }
 
 func (p *player) read(id offer.TaskID) {
-	r := envelope.Report{Kind: envelope.Running, Read: &envelope.Read{Keys: p.list("keys"), After: p.args["after"] != ""}}
+	r := envelope.Report{Kind: envelope.Running, Round: p.number("round"), Read: &envelope.Read{Keys: p.list("keys"), After: p.args["after"] != ""}}
 	p.report(id, offer.Running, r.Encode())
 }
 

@@ -71,7 +71,7 @@ func (q *Queue) awaitsWorker(j *record, build string) bool {
 	_, served := q.stalls.served.Get(j.name())
 	named, _ := q.index.names.Get(j.name())
 	hasSucceeded := named.counts[succeeded] > 0 // perhaps under an earlier release, which stored no names
-	if served || hasSucceeded || q.index.historySize(j) > 0 {
+	if served || hasSucceeded || q.index.hasProgressed(j) {
 		q.stalls.storeServed(j.name())
 		return true
 	}

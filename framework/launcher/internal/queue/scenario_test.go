@@ -221,7 +221,7 @@ func (p *player) play(fields []string) {
 }
 
 func (p *player) reportAs(verb string, id offer.TaskID) {
-	r := envelope.Report{Kind: envelope.Error, Text: p.args["error"], Permanent: p.args["permanent"] != ""}
+	r := envelope.Report{Kind: envelope.Error, Text: p.args["error"], Permanent: p.args["permanent"] != "", Round: p.number("round")}
 	switch verb {
 	case "finish":
 		p.report(id, offer.Finished, []byte(strings.Repeat(p.args["result"], max(p.number("times"), 1))))

@@ -58,7 +58,7 @@ func (q *Queue) workflowFault(j *record, o *core.Outcome, report *envelope.Repor
 	failed := st.State != offer.Finished && counted || crashedAgain
 	ownError := report != nil && report.Kind == envelope.Error
 	refusedStep := st.State == offer.Error && q.jobs.parentOf(j).isWorkflow() // no Retry covers an invalid task
-	neverRan := st.Reason == offer.ReasonFunctionUnknown && !j.hasParent() && q.index.historySize(j) == 0
+	neverRan := st.Reason == offer.ReasonFunctionUnknown && !j.hasParent() && !q.index.hasProgressed(j)
 	mayPark := j.isWorkflow() || refusedStep
 	if !mayPark || !failed || ownError || neverRan {
 		return nil
