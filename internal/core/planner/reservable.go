@@ -92,3 +92,24 @@ func (p *Planner) reserverOfAll(d *demand) string {
 	}
 	return reserved.largest()
 }
+
+// staticReservationInTheWay returns a slave that could hold a unit which takes only unreserved resources,
+// as one with a volume does, if the slave did not reserve them for the unit's own role.
+func (p *Planner) staticReservationInTheWay(d *demand) (host string, reserved resource.Resources) {
+	i := slices.IndexFunc(d.units, func(u unit) bool { return u.waiting() > 0 && slices.Equal(u.roles, []string{resource.AnyRole}) })
+	if i < 0 || p.reserving == 0 {
+		return "", nil
+	}
+	isStatic := func(e resource.Resource) bool { return e.Reserved() && !e.DynamicallyReserved() }
+
+	for n, s := range p.knownSlaves() {
+		if !p.slaves.at(n).reserving || !p.mayUse(d, n) {
+			continue
+		}
+		reserved = s.Resources.Filter(isStatic)
+		if rest := amountsOf(minus(s.Resources, reserved)); len(reserved) > 0 && !rest.covers(&d.units[i].amounts) {
+			return s.Hostname, reserved
+		}
+	}
+	return "", nil
+}
