@@ -208,4 +208,5 @@ func (c *checker) checkStuck() {
 		}
 	}
 	c.compare("memory of stuck calls", counted, found)
+	c.compare("total memory of stuck calls", c.q.stuck.total, found)
 }

@@ -158,8 +158,13 @@ func (l *ledger) successLimit(m mark) int64 {
 func (l *ledger) failureLimit() int64 { return l.bytesAt(submitMark) / 2 }
 
 // stuckLimit is where a function gets no new calls, if its calls that need a repair take so much.
-// Failures, one such function and one tree get a half and two quarters, so any two leave others room.
-func (l *ledger) stuckLimit() int64 { return l.bytesAt(submitMark) / 4 }
+// Failures get a half, one such function three eighths and one tree a quarter, so any two leave
+// others room.
+func (l *ledger) stuckLimit() int64 { return l.bytesAt(submitMark) / 8 * 3 }
+
+// crowdedStuckLimit replaces stuckLimit once all functions together have reached that. Otherwise an
+// outage that breaks three functions would fill the room.
+func (l *ledger) crowdedStuckLimit() int64 { return l.bytesAt(submitMark) / 4 }
 
 // roomInTree is roomBelow for one job's descendants, which take so many bytes. Their reserve has no end.
 func (l *ledger) roomInTree(bytes int64, m mark) int64 {

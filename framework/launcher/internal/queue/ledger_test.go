@@ -66,7 +66,7 @@ func TestLedger_AnyTwoLimitsLeaveRoomToSubmit(t *testing.T) {
 	limits := []int64{empty.failureLimit(), empty.stuckLimit(), empty.roomInTree(0, stepMark)}
 	for i, first := range limits {
 		for _, second := range limits[:i] {
-			require.Greater(t, empty.roomToSubmit()-first-second, int64(10*percent))
+			require.Greater(t, empty.roomToSubmit()-first-second, int64(8*percent))
 		}
 	}
 }

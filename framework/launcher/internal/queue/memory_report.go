@@ -15,7 +15,7 @@ func (q *Queue) checkMemory(items []item) error {
 	}
 	for i := 0; i < len(items) && len(q.stuck.families) > 0; i++ {
 		if name := NameOf(items[i].member(0)); q.stuck.isClogged(name) && q.jobs[items[i].ID()] == nil {
-			return fmt.Errorf("%w; only %q is refused: its parked calls, endless retries and failed clean-ups take a quarter of the room",
+			return fmt.Errorf("%w; only %q is refused: its parked calls, endless retries and failed clean-ups take over a quarter of the room",
 				q.cfg.ErrMemory, name)
 		}
 	}

@@ -392,6 +392,17 @@ func (w *world) callUrgently(name string, n int, answer func(*record) []byte) {
 	}
 }
 
+func TestMemory_OnlyTheFirstBrokenFunctionGetsThreeEighths(t *testing.T) {
+	w := newSmallWorld(t)
+	for i, want := range []float64{0.375, 0.25, 0.25} {
+		name := fmt.Sprint("broken", i)
+		w.callUrgently(name, 500, park)
+		bytes, _ := w.q.stuck.bytes.Get(name)
+		require.InDelta(t, want, float64(bytes)/float64(w.q.ledger.bytesAt(submitMark)), 0.03, name)
+	}
+	require.NoError(t, w.submitAs("", function("healthy", "f", "")))
+}
+
 func TestMemory_ARefusalNamesAFunctionOnlyIfOthersPass(t *testing.T) {
 	w := newSmallWorld(t)
 	w.callUrgently("broken", 200, park)

@@ -13,6 +13,7 @@ type stuckCalls struct {
 	ledger   *ledger
 	families map[*record]*stuckFamily   // by record.workflow
 	bytes    ordered.Map[string, int64] // by its name
+	total    int64                      // the sum of bytes
 
 	retrying ordered.Map[uint64, *record] // by seq: see noteRetrying
 }
@@ -74,6 +75,7 @@ func (s *stuckCalls) add(top *record, bytes int64) {
 	if f := s.families[top]; f == nil || f.ofTenant {
 		return
 	}
+	s.total += bytes
 	if sum, _ := s.bytes.Get(top.name()); sum+bytes == 0 {
 		s.bytes.Delete(top.name())
 	} else {
@@ -91,7 +93,7 @@ func (x *index) familyFootprint(j *record) int64 {
 
 func (s *stuckCalls) isClogged(name string) bool {
 	bytes, _ := s.bytes.Get(name)
-	return bytes >= s.ledger.stuckLimit()
+	return s.total >= s.ledger.stuckLimit() && bytes >= s.ledger.crowdedStuckLimit()
 }
 
 // clogged returns those functions, and the memory of their stuck calls.
