@@ -59,6 +59,7 @@ func TestStoredLocalSteps(t *testing.T) {
 	dir := testenv.WorkDir(t)
 	if *writeFixture != "" {
 		n := startStoredNode(t, storedConfig(dir))
+		defer n.node.Leave() // or its warm worker would outlive the test
 		require.NoError(t, fillCard.Submit(n.ctx, n.jobs, "card", ""))
 		var waiting job.Job
 		testenv.Eventually(t, "the workflow waits for its signal", func() bool {
@@ -71,6 +72,7 @@ func TestStoredLocalSteps(t *testing.T) {
 	}
 	unpackFixture(t, "v9/local", dir)
 	n := startStoredNode(t, storedConfig(dir))
+	defer n.node.Leave() // or its warm worker would outlive the test
 
 	require.NoError(t, n.jobs.SendSignal(n.ctx, "card", job.Signal{Name: "returned", Payload: []byte("true")}))
 	stamps, err := fillCard.Wait(n.ctx, n.jobs, "card")
