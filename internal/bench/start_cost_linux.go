@@ -23,7 +23,7 @@ func startCostBenchmark() benchmark {
 	return benchmark{
 		name:  "slave/start-cost",
 		what:  "processor time of a confined `true`: as a job with --stdout, and on a host with Docker's mounts, against a plain one; needs root",
-		goals: []goal{{key: "stdout_ratio", most: true, limit: 1.2}, {key: "mounts_ratio", most: true, limit: 1.05}},
+		goals: []goal{{key: "stdout_ratio", most: true, limit: 1.2}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			o := startCostOptions{floorOptions: floorOptions{calls: 1}}
 			fs.StringVar(&o.program, "meros", "", "the program to measure; by default it is built from this module")

@@ -31,8 +31,7 @@ func TestContainersInVM(t *testing.T) {
 		"TestGraceHoldsBehindAShell",
 		"TestJobSetup_FIFOs",
 		"TestJobSetup_LeavesItsOwnFilesToTheStarter",
-		"TestMountTemplate_EndsWithAnyChangeOfTheHost",
-		"TestMountTemplate_KeepsPropagation",
+		"TestHostMounts_LaterOnesReachARunningTask",
 	}
 	vm.Run(t, "^("+strings.Join(tests, "|")+")$",
 		"chown", "chroot", "grep", "id", "ls", "mknod", "readlink", "sed", "setpriv", "stat", "stty", "true", "wc")
