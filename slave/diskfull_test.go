@@ -1,10 +1,13 @@
 package slave
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -52,8 +55,8 @@ func TestLaunchDeletesOldestEndedSandboxesUntilItFits(t *testing.T) {
 	s.stop()
 }
 
-// A trashSlave has a disk of 1,000 MiB with a headroom of 200. Its one entry takes 300, and each
-// sandbox 250.
+// A trashSlave has a disk of 40 MiB with a headroom of 8. Its one entry takes 12, and each
+// sandbox 10.
 type trashSlave struct {
 	*Slave
 	dir      string
@@ -69,11 +72,11 @@ func newTrashSlave(t *testing.T, sandboxes ...string) *trashSlave {
 	t.Cleanup(x.fileStore.Stop)
 	close(x.collector.recovered)
 	x.collector.space = func(string) workdir.Space {
-		used := uint64(300*len(x.entries())+250*len(l.left())) << 20
-		return workdir.Space{Total: 1000 << 20, Used: used, Free: 1000<<20 - min(used, 1000<<20)}
+		used := uint64(12*len(x.entries())+10*len(l.left())) << 20
+		return workdir.Space{Total: 40 << 20, Used: used, Free: 40<<20 - min(used, 40<<20)}
 	}
 
-	volume := resource.Resources{{Name: resource.Disk, Scalar: resource.Units(300), Reservations: []resource.Reservation{{Role: "db"}},
+	volume := resource.Resources{{Name: resource.Disk, Scalar: resource.Units(12), Reservations: []resource.Reservation{{Role: "db"}},
 		Volume: &resource.Volume{ID: "v"}}}
 	x.volumes.Apply(volume, nil)
 	require.NoError(t, os.WriteFile(x.dir+"/volumes/roles/db/v/file", []byte("data"), 0o600))
@@ -82,6 +85,8 @@ func newTrashSlave(t *testing.T, sandboxes ...string) *trashSlave {
 		path := l.sandbox("s-1/frameworks/f-1/tasks/"+name, time.Duration(len(sandboxes)-i)*time.Minute)
 		if strings.HasPrefix(name, "running") {
 			x.live.add(&isolation.Spec{Container: name, Sandbox: path})
+		} else {
+			require.NoError(t, os.WriteFile(path+"/data", bytes.Repeat([]byte("x"), 10<<20), 0o600))
 		}
 	}
 	return x
@@ -103,7 +108,7 @@ func TestTrash_GoesAfterEndedSandboxes(t *testing.T) {
 	require.Len(t, x.entries(), 1)
 	require.Equal(t, []string{"running", "young"}, x.sandboxNames())
 
-	x.makeRoom(t.Context(), spaceNeed{bytes: 500 << 20})
+	x.makeRoom(t.Context(), spaceNeed{bytes: 20 << 20, urgent: true})
 	require.Empty(t, x.entries())
 	require.Equal(t, []string{"running"}, x.sandboxNames())
 }
@@ -115,15 +120,69 @@ func TestTrash_IsNamedWhenALaunchFitsOnlyWithIt(t *testing.T) {
 		x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:" + disk)})
 	}
 
-	launch("400")
+	launch("16")
 	require.Equal(t, []string{"running"}, x.sandboxNames())
-	launch("900")
+	launch("36")
 	require.Empty(t, x.problems, "one fits, and the other would not fit without the trash either")
 
-	launch("700")
+	launch("28")
 	require.Len(t, x.entries(), 1)
 	require.NoError(t, (&sandboxes{s: x.Slave}).Cleanup(t.Context(), "c"))
 	require.Len(t, x.problems, 2)
 	require.Contains(t, x.problems[0].Problem.Advice, "meros volumes --trash")
 	require.True(t, x.problems[1].Event)
+}
+
+// 8 MiB are free. The ended sandbox would make that 18, and the trash 20.
+func TestTrash_LaunchDeletesNoSandboxInVain(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		disk           string
+		noInodes, kept bool
+	}{
+		"SandboxesSuffice":  {disk: "16"},
+		"OnlyTheTrashCould": {disk: "19", kept: true},
+		"BothAreNeeded":     {disk: "25"},
+		"InodesAreLacking":  {disk: "19", noInodes: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newTrashSlave(t, "ended", "running")
+			space := x.collector.space
+			x.collector.space = func(dir string) workdir.Space {
+				d := space(dir)
+				d.NoInodes = c.noInodes
+				return d
+			}
+
+			synctest.Test(t, func(t *testing.T) { // a stall cannot end the measuring here
+				x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:" + c.disk)})
+			})
+			require.Equal(t, c.kept, slices.Contains(x.sandboxNames(), "ended"))
+			require.Len(t, x.entries(), 1)
+		})
+	}
+}
+
+func TestTrash_GoesFirstIfSandboxesCannotSaveIt(t *testing.T) {
+	t.Parallel()
+	x := newTrashSlave(t, "ended", "running")
+	synctest.Test(t, func(t *testing.T) { x.makeRoom(t.Context(), spaceNeed{bytes: 19 << 20}) })
+	require.Empty(t, x.entries())
+	require.Equal(t, []string{"ended", "running"}, x.sandboxNames())
+}
+
+func TestTrash_WaitsForASandboxThatIsBeingErased(t *testing.T) {
+	t.Parallel()
+	x := newTrashSlave(t, "ended")
+	erased := x.deletedSandboxes() + "/1"
+	require.NoError(t, os.Mkdir(x.deletedSandboxes(), 0o700))
+	require.NoError(t, os.Rename(x.endedSandboxes(t.Context())[0], erased))
+	x.collector.space = func(string) workdir.Space {
+		free := uint64(12-10*len(globbed(erased))) << 20
+		return workdir.Space{Total: 40 << 20, Used: 40<<20 - free, Free: free}
+	}
+
+	x.volumes.PurgeForSpace(t.Context(), 0)
+	require.Len(t, x.entries(), 1)
+	require.NoDirExists(t, erased)
 }

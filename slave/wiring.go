@@ -81,8 +81,9 @@ func (s *Slave) newVolumes() *volumes.Set {
 		Now:      func() time.Time { return s.collector.now() },
 		Cutoff:   s.running.cutoff,
 
-		DeleteSandboxes: s.deleteSandboxesUntil,
-		EndedSandboxes:  s.endedSandboxes,
+		DeleteSandboxes:  s.deleteSandboxesUntil,
+		EndedSandboxes:   s.endedSandboxes,
+		DeletedSandboxes: s.deletedSandboxes,
 	})
 }
 

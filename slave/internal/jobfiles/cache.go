@@ -58,6 +58,13 @@ func (c *inputCache) remove(ref offer.FileRef) {
 	delete(c.entries, ref)
 }
 
+// CacheBytes returns about how much space EmptyCache would free.
+func (s *Store) CacheBytes() int64 {
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	return s.cache.bytes
+}
+
 // EmptyCache makes room on the disk.
 func (s *Store) EmptyCache() {
 	c := &s.cache

@@ -137,16 +137,95 @@ func TestTrash_GivesWayWhileItIsWatched(t *testing.T) {
 	})
 }
 
-// While sandboxes are being deleted, entries go only after a second below the minimum, and only up to it.
+// endedSandbox makes the only ended sandbox, with so many MiB.
+func (x *trashTest) endedSandbox(mib int) string {
+	sandbox := x.t.TempDir()
+	require.NoError(x.t, os.WriteFile(sandbox+"/stdout", bytes.Repeat([]byte("x"), mib<<20), 0o600))
+	x.env.EndedSandboxes = func(context.Context) []string { return []string{sandbox} }
+	return sandbox
+}
+
+// stallSandboxes makes both the count and the deletion of sandboxes last for ever.
+func (x *trashTest) stallSandboxes() {
+	x.env.EndedSandboxes = func(ctx context.Context) []string {
+		<-ctx.Done()
+		return nil
+	}
+	x.env.DeleteSandboxes = func(ctx context.Context, _ func() bool) bool {
+		<-ctx.Done()
+		return false
+	}
+}
+
+// The headroom lacks 5 MiB, and each of three entries takes 2.
+func TestTrash_GivesUpOnlyWhatSandboxesCannotCover(t *testing.T) {
+	for name, c := range map[string]struct{ mib, depth, left int }{
+		"All":          {mib: 5, left: 3},
+		"Most":         {mib: 4, left: 2},
+		"Some":         {mib: 2, left: 1},
+		"Unmeasurable": {depth: maxVolumeDepth + 2, left: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newTrashTest(t)
+			for range 3 {
+				x.destroy("db", "old")
+			}
+			require.NoError(t, os.MkdirAll(x.endedSandbox(c.mib)+strings.Repeat("/d", c.depth), 0o700))
+			x.space = func() workdir.Space { return withFree(uint64(201 - 2*len(x.entries()))) }
+			x.env.DeleteSandboxes = func(context.Context, func() bool) bool { return false }
+
+			synctest.Test(t, func(t *testing.T) { x.PurgeForSpace(t.Context(), 0) })
+			require.Len(t, x.entries(), c.left)
+		})
+	}
+}
+
+// The disk is 1 MiB below its minimum.
+func TestTrash_SkipsTheWaitOnlyIfThatRestoresTheMinimum(t *testing.T) {
+	large := strings.Repeat("x", 2<<20)
+	for name, c := range map[string]struct {
+		entries        []string
+		read, noInodes bool
+		left           int
+	}{
+		"Large":         {entries: []string{large, large}, left: 1},
+		"SmallIsOldest": {entries: []string{"small", large}, left: 2},
+		"BeingRead":     {entries: []string{large}, read: true, left: 1},
+		"NoInodes":      {entries: []string{large}, noInodes: true, left: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newTrashTest(t)
+			x.stallSandboxes()
+			synctest.Test(t, func(t *testing.T) {
+				x.restart()
+				for _, text := range c.entries {
+					x.destroy("db", text)
+				}
+				if c.read {
+					x.entries()[0].readers = map[*volumeCopy]func(){{}: func() {}}
+				}
+				x.space = func() workdir.Space {
+					space := withFree(uint64(9 + 2*(len(c.entries)-len(x.entries()))))
+					space.NoInodes = c.noInodes
+					return space
+				}
+
+				go x.WatchTrash(t.Context())
+				time.Sleep(fullDiskPatience / 2)
+				synctest.Wait()
+				require.Len(t, x.entries(), c.left)
+			})
+		})
+	}
+}
+
+// While sandboxes are being deleted, small entries go only after a second below the minimum, and only up to it.
 func TestTrash_WaitsForSandboxesUnlessTheDiskIsFull(t *testing.T) {
 	x := newTrashTest(t)
 	x.destroy("db", "older")
 	x.destroy("db", "newer")
 	synctest.Test(t, func(t *testing.T) {
-		x.env.DeleteSandboxes = func(ctx context.Context, _ func() bool) bool {
-			<-ctx.Done()
-			return false
-		}
+		x.stallSandboxes()
 		x.restart()
 		full := time.Now().Add(time.Minute)
 		x.space = func() workdir.Space {
@@ -174,9 +253,7 @@ func TestTrash_RoomCountsEndedSandboxes(t *testing.T) {
 	x.space = func() workdir.Space { return withFree(199) }
 	require.Negative(t, x.trashRoom(t.Context()))
 
-	sandbox := t.TempDir()
-	require.NoError(t, os.WriteFile(sandbox+"/stdout", bytes.Repeat([]byte("x"), 2<<20), 0o600))
-	x.env.EndedSandboxes = func(context.Context) []string { return []string{sandbox} }
+	x.endedSandbox(2)
 	require.Positive(t, x.trashRoom(t.Context()))
 }
 
@@ -250,4 +327,24 @@ func TestLeftBehind_ProblemFitsItsLimit(t *testing.T) {
 	p := leftBehindProblem(slices.Repeat([]foundVolume{{Dir: strings.Repeat("d", 80)}}, 1000))
 	require.LessOrEqual(t, max(len(p.Message), len(p.Advice)), offer.MaxProblemText)
 	require.Contains(t, p.Message, fmt.Sprintf("and %d more", 1000-strings.Count(p.Message, ",")))
+}
+
+func TestSandboxBytes_WalksEachSandboxOnce(t *testing.T) {
+	x := newTrashTest(t)
+	sandbox := x.endedSandbox(2)
+	synctest.Test(t, func(t *testing.T) { // a stall cannot end a count here
+		mib := func() int64 {
+			sum, exact := x.SandboxBytes(t.Context(), 1<<30)
+			require.True(t, exact)
+			return sum >> 20
+		}
+		require.EqualValues(t, 2, mib())
+		require.NoError(t, os.Truncate(sandbox+"/stdout", 0))
+		require.EqualValues(t, 2, mib())
+
+		require.NoError(t, os.Chtimes(sandbox, time.Now(), time.Now()))
+		require.Zero(t, mib(), "another task has had the path")
+		require.NoError(t, os.RemoveAll(sandbox))
+		require.Zero(t, mib())
+	})
 }

@@ -52,8 +52,9 @@ func newTrashTest(t *testing.T) *trashTest {
 		Now:     func() time.Time { return x.now },
 		Cutoff:  func(age time.Duration) time.Time { return x.now.Add(-age) },
 
-		DeleteSandboxes: func(context.Context, func() bool) bool { return true },
-		EndedSandboxes:  func(context.Context) []string { return nil }})
+		DeleteSandboxes:  func(context.Context, func() bool) bool { return true },
+		DeletedSandboxes: func() string { return work + "/deleted" },
+		EndedSandboxes:   func(context.Context) []string { return nil }})
 	x.dir = x.create(x.volume, "live")
 	return x
 }
