@@ -210,6 +210,9 @@ func (s *Slave) deleteSandbox(ctx context.Context, path string) (bool, error) {
 		if workdir.IsDiskFull(err) { // even a rename can need a block; this is slower, but frees some
 			err = errors.Join(disk.Empty(ctx, path), os.Remove(path))
 		}
+		if err == nil {
+			s.sandboxLinks.remove(path)
+		}
 		return err
 	})
 	if errors.Is(err, fs.ErrNotExist) {

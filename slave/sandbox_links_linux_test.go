@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -17,7 +18,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// TMPDIR is a short path to the sandbox, which outlasts the slave's restart and goes with the task.
+// TMPDIR is a short path to the sandbox, which outlasts the slave's restart and goes with the sandbox.
 func TestSandboxLinks(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
@@ -52,7 +53,7 @@ func TestSandboxLinks(t *testing.T) {
 
 			require.True(t, strings.HasSuffix(filepath.Dir(link), c.want), link)
 			stale := link + "0"
-			require.NoError(t, os.Symlink(sandbox, stale))
+			require.NoError(t, os.Symlink(sandbox+"-deleted", stale))
 			s = startSlave(t, cfg)
 			<-s.Ready()
 			require.NoError(t, os.WriteFile(link+"/end.new", []byte(sandbox), 0o644), "the host has the path too")
@@ -65,10 +66,40 @@ func TestSandboxLinks(t *testing.T) {
 				require.Equal(t, []string{link + "/.", sandbox, sandbox, sandbox, sandbox}, paths)
 			}
 			require.NoFileExists(t, stale)
-			testenv.Eventually(t, "the link is removed", func() bool { return len(globbed(link)) == 0 })
+			s.stop()
+
+			s = startSlave(t, cfg)
+			<-s.Ready()
+			require.FileExists(t, link+"/a")
+			testenv.Eventually(t, "the link is removed", func() bool {
+				_, err := s.deleteSandbox(t.Context(), sandbox)
+				return err == nil && len(globbed(link)) == 0
+			})
 			s.stop()
 		})
 	}
+}
+
+func TestSandboxLinks_ParentListsOnlyTheOwnSandbox(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	dir := workDir(t)
+	s := startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network})
+	take(t, "a registration", m.register)
+
+	for _, id := range []offer.TaskID{"first", "second"} {
+		m.send(launch(command(id, `own=$(basename "$PWD"); echo kept >result && ln -s "$PWD/result" latest &&
+[ "$(ls -A ..)" = $own ] && tar -C .. -cf /dev/null $own/result && find "$PWD" -execdir true {} +`)))
+		sandbox := m.state(id, offer.Running).Container.Sandbox
+		m.state(id, offer.Finished)
+
+		text, err := os.ReadFile(sandbox + "/latest")
+		require.NoError(t, err)
+		require.Equal(t, "kept\n", string(text))
+	}
+	s.stop()
 }
 
 func TestSandboxLinks_WhichValuesAreReplaced(t *testing.T) {
@@ -100,6 +131,42 @@ func TestSandboxLinks_OfOtherSlavesStay(t *testing.T) {
 	run := t.TempDir()
 	require.NoError(t, os.Symlink("/sandbox", run+"/ours-c"))
 	require.NoError(t, os.Symlink("/sandbox", run+"/theirs-c"))
-	require.NoError(t, sandboxLinks{inRun: run + "/ours", inWorkDir: t.TempDir() + "/"}.Recover(t.Context(), nil))
+	require.NoError(t, (&sandboxLinks{inRun: run + "/ours", inWorkDir: t.TempDir() + "/"}).Recover(t.Context(), nil))
 	require.Equal(t, []string{run + "/theirs-c"}, globbed(run+"/*"))
+}
+
+// A task's ID is used twice, and a restarted slave prepares the second container again.
+func TestSandboxLinks_FollowAnArchivedSandbox(t *testing.T) {
+	l := newStillLife(t)
+	links := &l.sandboxLinks
+	links.inWorkDir = t.TempDir() + "/"
+	for _, container := range []string{"first", "second", "second"} {
+		spec := &isolation.Spec{Container: container, Sandbox: l.workDir.Path + "/slaves/s/frameworks/f/tasks/t"}
+		require.NoError(t, (&sandboxes{s: l.Slave}).create(spec))
+		require.NoError(t, links.Prepare(t.Context(), spec, &isolation.Plan{}))
+		require.NoError(t, os.WriteFile(links.paths(container)[0]+"/"+container, nil, 0o600))
+		require.FileExists(t, spec.Sandbox+"/"+container)
+	}
+	require.FileExists(t, links.paths("first")[0]+"/first")
+
+	l.now = l.now.Add(2 * l.cfg.SandboxAge)
+	l.usage = 1
+	require.Equal(t, 3, l.collectOnce(t.Context()))
+	require.Empty(t, globbed(links.inWorkDir+"*"))
+	require.Empty(t, links.bySandbox)
+}
+
+func TestSandboxLinks_InRunAreLimited(t *testing.T) {
+	links := &sandboxLinks{inRun: t.TempDir() + "/ours"}
+	running := &isolation.Spec{Container: "running", Sandbox: t.TempDir()}
+	kept := makeLink(links.inRun, running)
+	ended := makeLink(links.inRun, &isolation.Spec{Container: "ended", Sandbox: t.TempDir()})
+	require.NoError(t, links.Recover(t.Context(), []isolation.Recovered{{Spec: running}}))
+
+	for n := range maxEndedInRun - 1 {
+		require.NoError(t, links.Cleanup(t.Context(), strconv.Itoa(n)))
+	}
+	require.FileExists(t, ended)
+	require.NoError(t, links.Cleanup(t.Context(), "one more"))
+	require.Equal(t, []string{kept}, globbed(links.inRun+"*"))
 }

@@ -96,9 +96,13 @@ func (x *sandboxes) create(spec *isolation.Spec) error {
 	if err := workdir.MakeDirs(filepath.Dir(spec.Sandbox)); err != nil {
 		return err
 	}
-	if err := sandboxfiles.ArchiveOld(spec); err != nil {
+
+	archived, err := sandboxfiles.ArchiveOld(spec)
+	if err != nil {
 		return err
 	}
+	x.s.sandboxLinks.followArchive(spec, archived)
+
 	if err := os.Mkdir(spec.Sandbox, 0o700); err != nil {
 		return err
 	}

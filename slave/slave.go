@@ -249,7 +249,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		return closers, err
 	}
 	closers = append(closers, s.history.Close)
-	s.sandboxLinks = newSandboxLinks(s.workDir.Path)
+	s.sandboxLinks.init(s.workDir.Path)
 	s.fileStore = s.openFileStore()
 	closers = append(closers, s.fileStore.Close)
 	closers = append(closers, s.lending.close)

@@ -113,6 +113,7 @@ func (s *Slave) trial(ctx context.Context, runner *supervisor.Runner, chain isol
 		Resources: resource.Must("cpus:1;mem:128")}
 	_ = os.RemoveAll(spec.Sandbox) // of a run that was killed
 	defer os.RemoveAll(spec.Sandbox)
+	defer s.sandboxLinks.remove(spec.Sandbox)
 	var ev isolation.Event
 	err := workdir.MakeDirs(spec.Sandbox)
 	if err == nil {

@@ -110,16 +110,19 @@ func (s *Reader) archivedAfter(framework, executor string, after time.Time) (nam
 }
 
 // ArchiveOld moves away the sandbox of an earlier container with the same task or executor ID.
-func ArchiveOld(spec *isolation.Spec) error {
+// It returns the new path, or "" if there was nothing to keep.
+func ArchiveOld(spec *isolation.Spec) (string, error) {
 	if _, err := os.Lstat(spec.Sandbox); errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return "", nil
 	}
 	if os.Remove(spec.Sandbox) == nil {
-		return nil // it was empty
+		return "", nil // it was empty
 	}
+
 	old := filepath.Join(filepath.Dir(filepath.Dir(spec.Sandbox)), archivedSandboxes)
 	if err := workdir.MakeDirs(old); err != nil {
-		return err
+		return "", err
 	}
-	return workdir.MoveDir(spec.Sandbox, filepath.Join(old, archivedName(spec.Sandbox, time.Now())))
+	archived := filepath.Join(old, archivedName(spec.Sandbox, time.Now()))
+	return archived, workdir.MoveDir(spec.Sandbox, archived)
 }
