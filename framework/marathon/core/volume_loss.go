@@ -92,7 +92,7 @@ func awaitsOperatorProblem(h *idleVolume) offer.Problem {
 // missingVolumeAdvice begins with absent slaves, because a restored store knows nothing of later moves.
 func missingVolumeAdvice(volume string) string {
 	return fmt.Sprintf("After a restore, first start every slave that is away, also those newer than the backup: the volume may have moved. "+
-		"Otherwise try the trash with meros volumes recover %s, or meros volumes restore VOLUME FILE. "+
+		"Otherwise have an operator try meros volumes recover %s, or run meros volumes restore VOLUME FILE. "+
 		"Only if no slave has the data, start empty with meros volumes delete %[1]s", volume)
 }
 
@@ -154,10 +154,10 @@ func (c *Core) volumeWait(a *app) string {
 			return fmt.Sprintf("slave %s has yet to confirm that unused volumes are empty", a.idleVolumes[n].Slave)
 		}
 		if h := c.neededVolume(a, (*idleVolume).isPlaceholder); h != nil {
-			return fmt.Sprintf("an instance's volumes were deleted: bring the data back with meros volumes recover %s, or start empty with meros volumes delete %[1]s", h.volumeID(0))
+			return fmt.Sprintf("an instance's volumes were deleted: have an operator run meros volumes recover %s, or start empty with meros volumes delete %[1]s", h.volumeID(0))
 		}
 		if id := c.lostVolume(a); id != "" {
-			return fmt.Sprintf("an instance has lost its volumes, and needs meros volumes recover %s (from the trash), meros volumes restore %[1]s FILE or meros volumes delete %[1]s", id)
+			return fmt.Sprintf("an instance has lost its volumes, and needs meros volumes recover %s (by an operator, from the trash), meros volumes restore %[1]s FILE or meros volumes delete %[1]s", id)
 		}
 		if slices.ContainsFunc(a.idleVolumes, c.stoppedByHold) {
 			return "an instance is held by a command that copies or deletes its volumes"

@@ -1,10 +1,10 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/framework/internal/inventory"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -95,10 +95,16 @@ func (c *Core) serveFilled(o *object, ask Asked) {
 func (t *task) awaitedProblem() offer.Problem {
 	p := offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical,
 		Message: "has a task, " + t.key + ", that does not start: it waits for the data of its volumes",
-		Advice:  inventory.RecoverAdvice(launcher.VolumeID(t.ID, t.Empty[0]))}
+		Advice:  recoverAdvice(launcher.VolumeID(t.ID, t.Empty[0]))}
 	if t.Progress.Home == "" {
 		p.Message += ", which are not created yet"
 		p.Advice = "See what they wait for with meros queue."
 	}
 	return p
+}
+
+// recoverAdvice names an operator for a restore too, because a tenant may restore only its apps' volumes.
+func recoverAdvice(volume string) string {
+	return fmt.Sprintf("While the data are in the trash, an operator brings them back with meros volumes recover %s. "+
+		"Otherwise an operator can use a backup with meros volumes restore %[1]s FILE. To start empty, run meros volumes delete %[1]s", volume)
 }

@@ -268,7 +268,7 @@ func (c *Core) serveAdoption(o *object, ask Asked) {
 	}
 	contested := t != nil && !t.Ended && !t.Stopping && o.newestRival(t) != nil
 	if t == nil || !t.parked && !contested {
-		refuse(offer.ReasonInUse, "no task of its key waits for volumes; copy the data with meros volumes save VOLUME FILE and meros volumes restore VOLUME FILE")
+		refuse(offer.ReasonInUse, "no task of its key waits for volumes; an operator can copy the data with meros volumes save VOLUME FILE and meros volumes restore VOLUME FILE")
 		return
 	}
 	orphans := o.orphansOf(t)
@@ -337,5 +337,8 @@ func (o *object) volumeProblems() (list []offer.Problem) {
 			return append(list, orphans[0].Problem(true))
 		}
 	}
-	return append(list, o.orphans[0].Problem(false))
+
+	unused := o.orphans[0].Problem(false)
+	unused.Advice += " Saving it needs an operator too."
+	return append(list, unused)
 }
