@@ -59,3 +59,17 @@ func TestOverlap_WaitsForSlavesAfterAFailover(t *testing.T) {
 		return s.serves("/web", 3)
 	})
 }
+
+func TestOverlap_CommandCheckOnAChosenPort(t *testing.T) {
+	s := serve(t, frameworktest.Config{Masters: 1, Slaves: 3})
+	check := map[string]any{"protocol": "COMMAND", "intervalSeconds": 5, "timeoutSeconds": 2,
+		"command": map[string]any{"value": "curl http://127.0.0.1:$PORT0/"}}
+	for _, cmd := range []string{"v1", "v2"} {
+		app := uniqueApp(cmd)
+		app["healthChecks"] = []any{check}
+		s.put(app)
+		s.c.Until(5*time.Minute, func() bool { return s.serves("/web", 3) })
+	}
+	require.Len(t, s.f.Processes(), 6)
+	require.Equal(t, []int{0, 1, 2}, s.hosts())
+}

@@ -38,16 +38,73 @@ func TestOverlap_WhichChecksAllowIt(t *testing.T) {
 	} {
 		given, err := new(spec.Reader).App(spec.NewApp("/web"), "/", []byte(`{"cmd":"serve",`+fields+`}`))
 		require.Nil(t, err, fields)
-		assert.Equal(t, want, checksReachOnlyItself(given.App), fields)
+		assert.Equal(t, want, reachOfChecks(given.App, "") == onlyItself, fields)
 	}
 
-	for check, want := range map[string]bool{`{"tcp":{"endpoint":"api"}}`: true, `{"exec":{"command":{"shell":"true"}}}`: false} {
+	for check, want := range map[string]bool{
+		`{"tcp":{"endpoint":"api"}}`:                       true,
+		`{"exec":{"command":{"shell":"true"}}}`:            false,
+		`{"exec":{"command":{"shell":"probe $PORT_API"}}}`: true,
+	} {
 		const container = `"exec":{"command":{"shell":"serve"}},"resources":{"cpus":0.1,"mem":32}`
 		pod, err := spec.ReadPod("/pod", fmt.Appendf(nil, `{"id":"/pod","containers":[{"name":"a",%s},
 			{"name":"b",%[1]s,"endpoints":[{"name":"api","hostPort":0}],"healthCheck":%s}]}`, container, check))
 		require.Nil(t, err, check)
-		assert.Equal(t, want, checksReachOnlyItself(pod), check)
+		assert.Equal(t, want, reachOfChecks(pod, "") == onlyItself, check)
 	}
+}
+
+func TestOverlap_WhichCommandsAllowIt(t *testing.T) {
+	reach := func(command, fields, prefix string) checkReach {
+		given, err := new(spec.Reader).App(spec.NewApp("/web"), "/",
+			fmt.Appendf(nil, `{"cmd":"serve",%s,"healthChecks":[{"protocol":"COMMAND","command":{"value":%q}}]}`, fields, command))
+		require.Nil(t, err, fields)
+		return reachOfChecks(given.App, prefix)
+	}
+	const onePort = `"portDefinitions":[{"name":"api"}]`
+
+	for _, command := range []string{"curl http://127.0.0.1:$PORT0/", `curl -H 'A: b' "http://$HOST:${PORT}/"`, "probe $PORT_API >/dev/null 2>&1\n"} {
+		assert.Equal(t, onlyItself, reach(command, onePort, ""), command)
+	}
+	for _, command := range []string{"probe $HOST", "probe $PORT1", "probe $PORTAL", "probe $PORT_0", "probe $PORT_1", "probe ${PORT0:+80}",
+		"probe '$PORT0'", `probe \$PORT0`, "probe $$PORT0", "probe # $PORT0", "echo $PORT0; probe", "echo $PORT0\nprobe", "probe $PORT0 &",
+		`sh -c "probe $PORT0 || probe 80"`, "probe $(lookup $PORT0)", "probe `lookup $PORT0`"} {
+		assert.Equal(t, unknownReach, reach(command, onePort, ""), command)
+	}
+	for _, fields := range []string{`"portDefinitions":[]`, `"env":{"PORT0":"80"}`, `"requirePorts":true,"portDefinitions":[{},{"port":31000}]`,
+		`"container":{"type":"DOCKER","docker":{"image":"web","parameters":[{"key":"env","value":"PORT0=80"}]}}`} {
+		assert.Equal(t, unknownReach, reach("probe $PORT0", fields, ""), fields)
+	}
+	assert.Equal(t, unknownReach, reach("probe $PORT0", onePort, "M_"))
+	assert.Equal(t, onlyItself, reach("probe $M_PORT0", onePort, "M_"))
+}
+
+func FuzzExpandedVariables(f *testing.F) {
+	f.Add(`curl "$HOST:${PORT0}" '$A' ${ $`)
+	f.Fuzz(func(t *testing.T, command string) {
+		for _, name := range expandedVariables(command) {
+			require.Regexp(t, `\$(`+name+`\b|\{`+name+`\})`, command)
+		}
+		require.Empty(t, expandedVariables(command+"; true"))
+	})
+}
+
+func TestOverlap_AdviceForACommandKeepsInstancesUp(t *testing.T) {
+	w := newWorld(t, Config{Seed: 1})
+	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
+	w.begin()
+	do("create", `{"id":"web","cmd":"old","instances":3,"constraints":[["hostname","UNIQUE"]]}`)
+	do("place", "")
+	do("run", "web1 web2 web3")
+	w.pass(time.Minute)
+
+	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"healthChecks":[{"protocol":"COMMAND","command":{"value":"./check"}}]}`)})
+	w.pass(2 * time.Minute)
+	require.Equal(t, []string{"deployment-stuck"}, w.problemCodes())
+	require.Regexp(t, "cannot tell.*minimumHealthCapacity to 0.66,", w.c.problems[0].Advice)
+
+	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0.66}}`)})
+	require.Equal(t, 2, w.c.appOf("/web").count(available, terminating))
 }
 
 // blockUpgrade leaves the new instance of an app without a place, while the old one passes a check
@@ -81,7 +138,7 @@ func TestOverlap_AdvisesStoppingFirst(t *testing.T) {
 	w := blockUpgrade(t, `"port":8080`, 2*time.Minute)
 	require.False(t, w.c.appOf("/web").overlaps)
 	require.Equal(t, []string{"deployment-stuck"}, w.problemCodes())
-	require.Regexp(t, "could answer its checks.*minimumHealthCapacity to 0 or less", w.c.problems[0].Advice)
+	require.Regexp(t, "could answer its checks.*interrupts the service.*minimumHealthCapacity to 0,", w.c.problems[0].Advice)
 
 	w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"upgradeStrategy":{"minimumHealthCapacity":0}}`)})
 	require.True(t, w.c.instances[w.id("web1")].terminating)
