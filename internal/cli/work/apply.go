@@ -113,7 +113,7 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 
 	newOwners := a.NewVolumeOwners()
 	if !f.awaitData {
-		nameDeletedData(cmd, s, newOwners)
+		f.nameDeletedData(cmd, s, newOwners)
 	} else if waiting, err := f.adviseRecovery(cmd, s, append(newOwners, alreadyAwaiting(cmd, s, a, started)...)); waiting || err != nil {
 		return err // the deployment cannot end before the data are back
 	}

@@ -17,6 +17,13 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
+// How long an apply waits for the slaves' trash, on which it does not depend. The longer time allows
+// for a tunnel.
+const (
+	trashWait         = 2 * time.Second
+	detachedTrashWait = 300 * time.Millisecond
+)
+
 // awaitedByObject reports whether the volume exists, but its controller starts no task on it before
 // it has its data.
 func (v *volume) awaitedByObject() bool {
@@ -57,14 +64,29 @@ func deletedData(trash []*trashEntry, owner string) []*trashEntry {
 }
 
 // nameDeletedData follows a plain apply, which starts empty because scripts reset databases in that way.
-func nameDeletedData(cmd *cobra.Command, s *restSession, owners []string) {
+func (f *applyFlags) nameDeletedData(cmd *cobra.Command, s *restSession, owners []string) {
 	if len(owners) == 0 || s.master == nil {
 		return
 	}
-	trash, _ := s.lookAtVolumes(cmd).askForTrash("") // the apply does not depend on it
+
+	wait := trashWait
+	if f.detach {
+		wait = detachedTrashWait
+	}
+	inv := s.lookAtVolumes(cmd)
+	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
+	defer cancel()
+	trash, failures := inv.askForTrash(ctx, "")
+
 	for _, owner := range owners {
 		entries := deletedData(trash, owner)
 		if len(entries) == 0 {
+			const unknown = "%s starts on empty volumes; if it was deleted before, its data may be in the trash"
+			if inv.trashHidden {
+				cmdutil.PrintNotice(cmd.ErrOrStderr(), unknown+", which an operator lists with meros volumes --trash", owner)
+			} else if len(failures) > 0 {
+				cmdutil.PrintNotice(cmd.ErrOrStderr(), unknown+" of a slave that did not answer within %v; see meros volumes --trash", owner, wait)
+			}
 			continue
 		}
 		advice := fmt.Sprintf("to replace its new data with that, run: meros volumes recover %s %s", owner, entries[0].ID)

@@ -77,16 +77,16 @@ func askSlaves(ctx context.Context, slaves []client.Slave, ask func(context.Cont
 // findTrash returns the entries of all slaves, newest first, or the one with an ID. The masters know
 // nothing of them. It also sets leftBehind.
 func (inv *volumeList) findTrash(id string) []*trashEntry {
-	entries, failures := inv.askForTrash(id)
+	entries, failures := inv.askForTrash(inv.cmd.Context(), id)
 	inv.warnOfUnknownTrash(failures)
 	return entries
 }
 
 // askForTrash is findTrash without the warnings.
-func (inv *volumeList) askForTrash(id string) (entries []*trashEntry, failures []error) {
+func (inv *volumeList) askForTrash(ctx context.Context, id string) (entries []*trashEntry, failures []error) {
 	var mu sync.Mutex
 	inv.leftBehind = nil
-	failures = askSlaves(inv.cmd.Context(), inv.connected, func(ctx context.Context, s client.Slave) error {
+	failures = askSlaves(ctx, inv.connected, func(ctx context.Context, s client.Slave) error {
 		answer, err := inv.askSlave(ctx, s, url.Values{"id": {noVolume}, "trash": {id}})
 		mu.Lock()
 		defer mu.Unlock()

@@ -4,6 +4,8 @@ package command
 
 import (
 	"context"
+	"regexp"
+	"strings"
 	"sync"
 	"testing"
 
@@ -54,4 +56,55 @@ func TestTenant_OwnControllerBlocksOnlyItsRemoval(t *testing.T) {
 	serveNothing("cache", "cache", "framework")
 	c.admin.fails("cannot ask the controller of cache", "get")
 	c.admin.fails("cannot ask the controller of cache", "tenant", "remove", "shop")
+}
+
+// A tenant can list neither the controller's framework nor the trash.
+func TestTenant_GetsADeletedObjectsDataBack(t *testing.T) {
+	testenv.Root(t)
+	t.Parallel()
+	c, master := initCluster(t)
+	c.login()
+	c.join("slave")
+	c.admin.must("tenant", "allow", "store")
+	var added struct{ Token pki.Token }
+	c.admin.decode(&added, "tenant", "add", "shop", "--user", "nobody")
+	tenant := newUser(t)
+	tenant.must("login", added.Token.Token)
+
+	var token pki.Token
+	c.admin.decode(&token, "token", "create", "store", "--join", "--group", "framework")
+	address := reservePorts(t, 1)[0]
+	credentials, err := pki.Open(t.Context(), pki.Config{Dir: t.TempDir(), Token: token.Token, Hosts: []string{"127.0.0.1"}})
+	require.NoError(t, err)
+	serveStores(t, embedded.Config{Masters: []string{master}, Listen: address, Credentials: credentials})
+	await := func(u cliUser, want string, args ...string) {
+		testenv.Eventually(t, want, func() bool {
+			out, _ := u.try(args...)
+			return strings.Contains(out, want)
+		})
+	}
+	await(tenant, "NAME", "get", "store")
+
+	const db = "store/shop-db"
+	file := writeTempFile(t, "kind: store\nname: shop-db\nspec: {}")
+	wipe := func() { tenant.must("delete", "store", "shop-db", "--wipe") }
+	tenant.must("apply", file)
+	await(tenant, "serving []", "logs", db)
+	c.admin.must("exec", "-n", db, "--", "sh", "-c", "echo kept >data/rows")
+	wipe()
+	await(c.admin, "deleted", "volumes", "--trash")
+
+	advice := tenant.notices("apply", "--await-data", "--timeout", "30s", file)
+	await(tenant, "an operator can use a backup", "status")
+	c.admin.must(strings.Fields(regexp.MustCompile(`volumes recover \S+`).FindString(advice))...)
+	await(tenant, "serving [kept]", "logs", db)
+
+	wipe()
+	tenant.must("apply", "--await-data", file)
+	tenant.must("volumes", "delete", db)
+	await(tenant, "serving []", "logs", db)
+
+	wipe()
+	require.Regexp(t, db+" starts on empty volumes.*operator.*meros volumes --trash", tenant.notices("apply", file))
+	wipe()
 }

@@ -191,18 +191,16 @@ func TestTrash_BringsAnAppsDataBack(t *testing.T) {
 	logged := len(slave.said())
 	const run = "meros run --cpus 0.1 --mem 256 --disk 150 -- "
 	c.sh(0, run+"true")
+	require.NotContains(t, slave.said()[logged:], "deleted sandboxes", "they could not make room")
 	require.Contains(t, c.entries(), entry)
 	c.awaitOutput("trash-holds-space", "status")
 	c.sh(0, run+`sh -c 'for i in $(seq 140); do head -c 1M /dev/zero >>file || exit; done'`)
 	require.NotContains(t, c.entries(), entry)
-	require.Regexp(t, "(?s)deleted sandboxes of ended tasks early.*purging a trash entry.*"+entry, slave.said()[logged:])
+	require.Regexp(t, "purging a trash entry.*"+entry, slave.said()[logged:])
 }
 
-func TestTrash_BringsAnObjectsDataBack(t *testing.T) {
-	t.Parallel()
-	testenv.Integration(t)
-	host := startCluster(t, 1, 2)
-	c := &trashCluster{&appsCluster{cluster: host}, "store/db", host.dir + "/slave-*"}
+// serveStores runs a controller whose objects are databases.
+func serveStores(t *testing.T, cfg embedded.Config) {
 	type spec struct {
 		Slave offer.SlaveID `json:"slave"`
 	}
@@ -212,12 +210,23 @@ func TestTrash_BringsAnObjectsDataBack(t *testing.T) {
 		return nil
 	}}, controller.Config{})
 	require.NoError(t, err)
-	n, err := embedded.New(embedded.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{c.seeds}})
+
+	cfg.Dir = t.TempDir()
+	cfg.NoMaster, cfg.NoSlave = true, true
+	n, err := embedded.New(cfg)
 	require.NoError(t, err)
 	require.NoError(t, n.Register("store", stores.Serve))
 	ended := make(chan error, 1)
 	go func() { ended <- n.Run(t.Context()) }()
 	t.Cleanup(func() { assert.NoError(t, <-ended) })
+}
+
+func TestTrash_BringsAnObjectsDataBack(t *testing.T) {
+	t.Parallel()
+	testenv.Integration(t)
+	host := startCluster(t, 1, 2)
+	c := &trashCluster{&appsCluster{cluster: host}, "store/db", host.dir + "/slave-*"}
+	serveStores(t, embedded.Config{Masters: []string{c.seeds}})
 	c.awaitOutput("NAME", "get", "store")
 	applyOn := func(slave string) (output string) {
 		c.write("db.yaml", "kind: store\nname: db\nspec: {slave: "+slave+"}")
@@ -256,4 +265,18 @@ func TestTrash_BringsAnObjectsDataBack(t *testing.T) {
 		return len(kept)+len(erasing) == 0
 	})
 	c.sh(0, "meros delete store db --wipe")
+}
+
+func TestTrash_ApplyDoesNotWaitForASlaveThatHangs(t *testing.T) {
+	t.Parallel()
+	testenv.Integration(t)
+	host := startOneMaster(t)
+	slave := host.start("first", "--resources", "cpus:2;mem:512;disk:4")
+	c := &trashCluster{appsCluster: &appsCluster{cluster: host.cluster}}
+	c.startMarathon(8) // which does not fit, so no task is left behind
+	c.awaitOutput(" connected", "slaves")
+
+	require.NoError(t, slave.cmd.Process.Signal(syscall.SIGSTOP))
+	defer func() { require.NoError(t, slave.cmd.Process.Signal(syscall.SIGCONT)) }()
+	require.Regexp(t, "/db starts on empty volumes.*within 300ms.*meros volumes --trash", c.sh(0, "meros apply -d db.yaml"))
 }
