@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -35,6 +36,16 @@ func (w *World) RemoveSlave(i int) (killed int) {
 	killed = len(w.slaves[i].runtime.running)
 	w.PowerOff(i, forever)
 	return killed
+}
+
+// KeepOff keeps a slave from starting again once it has stopped. Otherwise the world plays an operator
+// who wipes a gone slave and brings it back, which nobody does for a pool's machine.
+func (w *World) KeepOff(id offer.SlaveID) {
+	for _, s := range w.slaves {
+		if s.sid == id {
+			s.offUntil = math.MaxInt64
+		}
+	}
 }
 
 // Reclaim gives the i-th slave notice that its machine ends after left.

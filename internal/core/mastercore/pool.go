@@ -7,6 +7,7 @@ import (
 	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/internal/core/masterevent"
 	"github.com/meros-project/meros/internal/core/planner"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -58,7 +59,13 @@ type PoolSlave struct {
 // Survey looks at the queue as it will be after d. The known slaves count as those of pools even if
 // they have lost their attributes. It must be called on Step's goroutine, and changes nothing.
 func (c *Core) Survey(d time.Duration, known map[offer.SlaveID]bool) *Survey {
-	out := &Survey{Forecast: c.planner.Forecast(d), Recovering: c.counts.recovering > 0}
+	var roles []string
+	c.roles.Scan(func(name string, _ *registry.RoleRecord) bool {
+		roles = append(roles, name)
+		return true
+	})
+
+	out := &Survey{Forecast: c.planner.Forecast(d, roles), Recovering: c.counts.recovering > 0}
 	v := c.look()
 	sampled := 0
 	for _, s := range c.slaves.all() {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // maxForecast bounds the demands of a Forecast. The others are seen as the first ones start.
@@ -21,8 +20,8 @@ type Forecast struct {
 	Demands []Waiting
 
 	slaves     []trialSlave
-	frameworks map[uint32]*offer.Framework    // looked up
-	limits     map[string]resource.Quantities // what quota limits leave, by role; looked up
+	frameworks map[uint32]*offer.Framework // looked up
+	quotas     quotaCopy
 }
 
 // A Waiting is one demand of a Forecast.
@@ -32,21 +31,31 @@ type Waiting struct {
 	ID        offer.DemandID
 	Role      string
 	Gang      bool
-	// Kept is true if the guarantees of other roles keep it from what is free, and Owed if they would
-	// take a new slave too.
-	Kept, Owed bool
+	Reserves  bool // as for a new persistent volume
 
 	demand *demand
 	booked []slot // of its plans
 }
 
 // Forecast returns the demands that wait, and the room that is free or that time limits free within
-// d. It changes nothing.
-func (p *Planner) Forecast(d time.Duration) *Forecast {
-	f := &Forecast{frameworks: map[uint32]*offer.Framework{}, limits: map[string]resource.Quantities{}}
-	if p.waitingUnits == 0 {
-		return f
+// d. It changes nothing. roles are those that have settings, sorted.
+func (p *Planner) Forecast(d time.Duration, roles []string) *Forecast {
+	work := p.work
+	defer func() { p.work = work }()
+
+	f := &Forecast{frameworks: map[uint32]*offer.Framework{}}
+	if p.waitingUnits > 0 {
+		p.copyDemands(f)
 	}
+	var ending []Task
+	if len(f.Demands) > 0 {
+		ending = p.copySlaves(f, d)
+	}
+	f.quotas = p.copyQuotas(roles, f.Demands, ending)
+	return f
+}
+
+func (p *Planner) copyDemands(f *Forecast) {
 	type turn struct {
 		demand   *demand
 		position uint
@@ -66,9 +75,10 @@ func (p *Planner) Forecast(d time.Duration) *Forecast {
 	for _, t := range turns[:min(len(turns), maxForecast)] {
 		f.Demands = append(f.Demands, p.copyDemand(f, t.demand))
 	}
-	if len(turns) == 0 {
-		return f
-	}
+}
+
+// copySlaves returns the tasks whose room it has counted as free.
+func (p *Planner) copySlaves(f *Forecast, d time.Duration) (ending []Task) {
 	var tasks []Task
 	for n := range p.cluster.Slaves {
 		s := p.cluster.Slave(n)
@@ -80,12 +90,13 @@ func (p *Planner) Forecast(d time.Duration) *Forecast {
 		for i := range tasks {
 			if t := &tasks[i]; t.End != 0 && t.End > p.now-GrantPatience && t.End <= p.now+d {
 				room = room.Add(t.Resources.NonShared())
+				ending = append(ending, *t)
 			}
 		}
 		s.Slave = new(*s.Slave)
-		f.slaves = append(f.slaves, trialSlave{Slave: s, number: n, room: room, amounts: amountsOf(room)})
+		f.slaves = append(f.slaves, trialSlave{Slave: s, number: n, room: room, amounts: amountsOf(room), reserves: len(room.Reserved()) > 0})
 	}
-	return f
+	return ending
 }
 
 func (p *Planner) copyDemand(f *Forecast, d *demand) Waiting {
@@ -95,33 +106,17 @@ func (p *Planner) copyDemand(f *Forecast, d *demand) Waiting {
 	}
 	c := &demand{client: &client{Client: d.client.Client, owner: &owner{framework: n}}, waiting: d.waiting,
 		request: request{units: slices.Clone(d.units), colocate: d.colocate, gang: d.gang}}
+	c.reserves = d.reserves
 	for _, s := range d.spread {
 		c.spread = append(c.spread, spreadCount{s.subject, maps.Clone(s.counts)})
 	}
-	w := Waiting{Number: d.number, Framework: f.frameworks[n].Name, ID: d.id, Role: d.client.Role, Gang: d.gang, demand: c}
+	w := Waiting{Number: d.number, Framework: f.frameworks[n].Name, ID: d.id, Role: d.client.Role, Gang: d.gang, Reserves: d.reserves, demand: c}
 	for i := range c.units {
 		c.units[i].planned = 0
 	}
 	for _, pl := range d.plans {
 		for _, sl := range pl.slots {
 			w.booked = append(w.booked, slot{slave: sl.slave, got: sl.got})
-		}
-	}
-	if !p.cluster.State().Quotas {
-		return w
-	}
-	for _, role := range lineage(w.Role) {
-		if limit := p.cluster.Role(role).Limit; len(limit) > 0 && f.limits[role] == nil {
-			left, consumed := slices.Clone(limit), p.alloc.Usage(role).Consumed
-			for i := range left {
-				left[i].Amount = max(0, left[i].Amount-consumed.Get(left[i].Name))
-			}
-			f.limits[role] = left
-		}
-	}
-	for _, need := range d.next() {
-		if r := p.alloc.Room(w.Role, need.Name); need.Amount > r.Headroom {
-			w.Kept, w.Owed = true, w.Owed || r.Deficit > 0
 		}
 	}
 	return w

@@ -19,18 +19,23 @@ type Trial struct {
 	slaves  []trialSlave
 	index   map[uint32]int // of real slaves, by number; looked up
 	demands []*demand
-	limits  map[string]resource.Quantities          // looked up
 	rules   map[allocator.Client]*offer.Constraints // looked up
 	changes trial
 	at      *trialSlave // the last one that the fit has looked up
 	current *demand
+
+	accounts map[accountKey]*account // looked up
+	// added is the size of the imagined slaves, withdrawn that of slaves to be removed, and reserved what
+	// placed demands will reserve.
+	added, withdrawn, reserved resource.Quantities
 }
 
 type trialSlave struct {
 	Slave
-	number  uint32
-	room    resource.Resources
-	amounts amounts // of room
+	number   uint32
+	room     resource.Resources
+	amounts  amounts // of room
+	reserves bool    // some of room is reserved
 }
 
 // imagined is the number of an imagined slave, less its index.
@@ -38,9 +43,12 @@ const imagined = math.MaxUint32 / 2
 
 // NewTrial begins a trial. cfg says which slaves are hidden from which frameworks.
 func NewTrial(f *Forecast, cfg allocator.Config) *Trial {
-	t := &Trial{from: f, cfg: cfg, slaves: slices.Clone(f.slaves), index: map[uint32]int{}, limits: maps.Clone(f.limits),
+	t := &Trial{from: f, cfg: cfg, slaves: slices.Clone(f.slaves), index: map[uint32]int{}, accounts: map[accountKey]*account{},
 		rules: map[allocator.Client]*offer.Constraints{}}
 	t.p = New(Config{Cluster: trialCluster{t: t}, Allocator: trialAllocator{t: t}})
+	for key, a := range f.quotas.accounts {
+		t.accounts[key] = new(*a)
+	}
 	for i := range t.slaves {
 		t.index[t.slaves[i].number] = i
 	}
@@ -125,6 +133,9 @@ func (t *Trial) Imagine(s *offer.Slave, support offer.Support, used resource.Res
 	t.slaves = append(t.slaves, trialSlave{Slave: Slave{Slave: s, Presence: Open, Registered: true, Support: support, Unlisted: true},
 		number: imagined + uint32(i), room: room, amounts: amountsOf(room)})
 	t.changes.onRollBack(func() { t.slaves = t.slaves[:i] })
+	if len(t.accounts) > 0 {
+		assume(&t.changes, &t.added, t.added.Add(chargeOf(room)))
+	}
 	return i
 }
 
@@ -149,43 +160,35 @@ func (t *Trial) Holds(demand, slave int) bool {
 	})
 }
 
-// rooms returns what quota limits leave a demand.
-func (t *Trial) rooms(d *demand) (rooms []room) {
-	if len(t.limits) == 0 {
-		return nil
-	}
-	for _, role := range lineage(d.client.Role) {
-		for _, l := range t.limits[role] {
-			if at := slices.IndexFunc(rooms, func(r room) bool { return r.name == l.Name }); at >= 0 {
-				rooms[at].Limit = min(rooms[at].Limit, l.Amount)
-			} else {
-				rooms = append(rooms, room{l.Name, allocator.Room{Limit: l.Amount, Headroom: allocator.Unlimited}})
-			}
-		}
-	}
-	return rooms
-}
-
-// OverQuota reports whether a quota limit leaves no room for a demand's gang or next unit.
-func (t *Trial) OverQuota(demand int) bool {
-	d := t.demands[demand]
-	limit, _ := quotaLack(t.rooms(d), d.next())
-	return len(limit) > 0
-}
-
 // Place puts what it can of a demand on some slaves, in their order, and a gang whole or not at all.
 // It returns the slaves that it has used and the scalars that it has taken.
 func (t *Trial) Place(demand int, on []int) (used []int, taken resource.Quantities) {
-	d, kept := t.demands[demand], t.from.Demands[demand].Kept
+	return t.place(t.demands[demand], on, t.bounds(t.demands[demand]))
+}
+
+// PlaceUnbounded is Place in a cluster that is large enough for all guarantees.
+func (t *Trial) PlaceUnbounded(demand int, on []int) (used []int) {
+	used, _ = t.place(t.demands[demand], on, nil)
+	return used
+}
+
+func (t *Trial) place(d *demand, on []int, bounds []bound) (used []int, taken resource.Quantities) {
 	if d.waiting == 0 {
 		return nil, nil
 	}
 	f := t.newFit(d)
-	f.rooms = t.rooms(d)
+	f.rooms = t.rooms(d, bounds)
+	needsReserved := false // which spares a fit on every free slave
+	if len(bounds) > 0 {
+		_, lack := quotaLack(f.rooms, d.next())
+		needsReserved = len(lack) > 0 && len(d.units) == 1
+	}
+
 	found := f.pack(func(u *unit, yield func(uint32) bool) {
 		for _, i := range on {
 			t.p.work.charge(1)
-			if s := &t.slaves[i]; s.amounts.covers(&u.amounts) && (!kept || s.number >= imagined) && !yield(s.number) {
+			s := &t.slaves[i]
+			if s.amounts.covers(&u.amounts) && (s.reserves || !needsReserved) && !yield(s.number) {
 				return
 			}
 		}
@@ -201,6 +204,7 @@ func (t *Trial) Place(demand int, on []int) (used []int, taken resource.Quantiti
 	for _, sl := range f.slots {
 		i := t.indexOf(sl.slave)
 		t.setRoom(i, sl.left)
+		t.charge(d, sl.got.NonShared())
 		used, taken = append(used, i), taken.Add(scalarsOf(sl.got))
 		for k, n := range sl.units {
 			d.units[k].granted += n
@@ -211,21 +215,7 @@ func (t *Trial) Place(demand int, on []int) (used []int, taken resource.Quantiti
 			}
 		}
 	}
-	t.charge(d.client.Role, chargeOfSlots(f.slots))
 	return used, taken
-}
-
-func (t *Trial) charge(role string, q resource.Quantities) {
-	for _, role := range lineage(role) {
-		if was := t.limits[role]; was != nil {
-			left := slices.Clone(was)
-			for i := range left {
-				left[i].Amount = max(0, left[i].Amount-q.Get(left[i].Name))
-			}
-			t.limits[role] = left
-			t.changes.onRollBack(func() { t.limits[role] = was })
-		}
-	}
 }
 
 func (t *Trial) setRoom(i int, room resource.Resources) {

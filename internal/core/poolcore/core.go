@@ -130,6 +130,7 @@ type Core struct {
 	join       Join
 	supplies   map[uint64]mastercore.Supply // as last sent, by demand
 	futile     map[pairing]time.Time        // until when a type is not added for a demand
+	bounded    map[uint64]time.Time         // since when guarantees bound each demand; looked up
 
 	save    Save
 	written map[[2]string]int // index in save.Changes, by kind and key; looked up
@@ -154,6 +155,13 @@ type group struct {
 	limit                          string    // what last kept it from adding a machine
 	atLimit                        bool      // its maximum or its cost has done so in the last survey
 	stream                         stream
+
+	refused []*machine // of joint orders whose other machines are not all answered yet
+	swapped time.Time  // when idle machines last made way for work
+	gaveUp  time.Time  // when a machine last went unconfirmed for too long
+	// These have no code while they do not apply.
+	capacityProblem, guaranteeProblem offer.Problem
+	capacityFor                       string // the record.Added of the demand that capacityProblem names
 
 	// overhead is what tasks that run on every slave take of a machine, once one has shown that to this leader.
 	overhead      resource.Resources
@@ -237,6 +245,7 @@ func (c *Core) Step(now time.Time, ev Event) []Effect {
 		for _, p := range c.pools {
 			c.updateMachines(p)
 		}
+		c.settleOrders()
 		c.grow()
 		for _, p := range slices.Clone(c.pools) {
 			c.shrink(p)
@@ -322,6 +331,7 @@ func (p *group) redefine(def pool.Pool) {
 	p.def, p.Failures, p.Sizes, p.Deleting, p.rejected = def, 0, nil, false, failure{}
 	p.avoided = map[string]avoidance{}
 	p.supports = nil
+	p.Suspensions = nil
 	p.listings.retryAt, p.creations.retryAt, p.deletions.retryAt = time.Time{}, time.Time{}, time.Time{}
 }
 

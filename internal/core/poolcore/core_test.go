@@ -3,6 +3,8 @@
 package poolcore
 
 import (
+	"encoding/json"
+	"os"
 	"testing"
 	"time"
 
@@ -122,4 +124,22 @@ func TestCore_AdoptedMachineOfUnknownTypeHasTheHighestPrice(t *testing.T) {
 		costs = append(costs, m.Cost)
 	}
 	assert.Equal(t, []float64{5, 2, 0}, costs)
+}
+
+func TestStore_ReadsARefusedOrder(t *testing.T) {
+	text, err := os.ReadFile("testdata/refused-order.json")
+	require.NoError(t, err)
+	var stored struct {
+		State   state
+		Machine record
+	}
+	require.NoError(t, json.Unmarshal(text, &stored))
+	again, err := json.Marshal(stored)
+	require.NoError(t, err)
+	assert.JSONEq(t, string(text), string(again))
+
+	p, now := group{state: stored.State}, stored.Machine.Created
+	assert.Equal(t, 20*time.Minute, p.suspended(now, "a").Wait)
+	assert.Zero(t, p.suspended(now.Add(time.Hour), "a"))
+	assert.Zero(t, p.suspended(now.AddDate(-1, 0, 0), "a"), "the clock that stored it was ahead")
 }

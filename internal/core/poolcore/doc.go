@@ -9,6 +9,10 @@
 //   - core.go: events, effects, and an operator's changes.
 //   - store.go: the stored format, and how a restore is noticed.
 //   - grow.go: which machines are added for which demands.
+//   - order.go: machines that are of use only together, and the wait after some were refused.
+//   - guarantee.go: machines that are added and kept for the guarantees of other roles.
+//   - minimum.go: filling the minimum, and making way in it for work.
+//   - unserved.go: the problems about demands that get no machines.
 //   - size.go: what a machine that does not exist yet is expected to have.
 //   - surplus.go: machines beyond a limit that was lowered.
 //   - spare.go: machines that are added ahead of work, and how long idle ones stay.

@@ -49,16 +49,37 @@ type budget struct {
 	p        *group
 	machines int
 	booting  int // of the machines, those that have no slave yet
+	leaving  int // of the machines, those on their way out
 	cost     float64
 	stop     string // why it adds nothing at all
 	refused  bool   // a limit has kept the search from adding a machine
 	backlog
+
+	swapping bool       // the search is trying it without some idle machines
+	yielding []*machine // idle machines that make way for work
 }
 
 // order is machines that are added together.
 type order struct {
 	options []*option
 	reason  string
+	size    int  // see jointOrder
+	bounded bool // see record
+}
+
+func (o order) price() (sum float64) {
+	for _, kind := range o.options {
+		sum += kind.Price
+	}
+	return sum
+}
+
+// cheaperThan ranks an empty order last, and among equal prices the fewest machines first.
+func (o order) cheaperThan(other order) bool {
+	if len(o.options) == 0 || len(other.options) == 0 {
+		return len(o.options) > 0
+	}
+	return cmp.Or(compareRates(o.price(), other.price()), len(o.options)-len(other.options)) < 0
 }
 
 // search finds the machines to add for one survey. It changes no pool.
@@ -78,12 +99,26 @@ type search struct {
 	coming []map[int]bool // the imagined slaves of each demand
 	users  map[int]int    // the first demand on each slave; looked up
 	limits []string       // why each demand gets no more
+
+	open            map[string][]*machine // see jointOrders; looked up
+	bounded         []bool                // by demand: the guarantees of other roles bound it
+	placed          []int                 // bounded demands that have found room, one for each set of bounds
+	awaitsShortfall bool                  // one of those needs a machine that boots for a guarantee
+	// By demand, a type that the provider has refused, and one that guarantees would take.
+	refusedBy, owedBy []*option
 }
 
 func (c *Core) newSearch(pools []*group) *search {
 	s := &search{c: c, demands: c.survey.Demands, trial: planner.NewTrial(c.survey.Forecast, c.cfg.Allocation), owners: map[int]*machine{},
 		types: map[int]*option{}, users: map[int]int{}}
 	s.real, s.coming, s.limits = s.trial.Slaves(), make([]map[int]bool, len(s.demands)), make([]string, len(s.demands))
+	s.open = c.jointOrders()
+	s.refusedBy = make([]*option, len(s.demands))
+	s.owedBy = make([]*option, len(s.demands))
+	for d := range s.demands {
+		s.bounded = append(s.bounded, s.trial.Bounded(d))
+	}
+
 	bySlave := map[offer.SlaveID]*machine{} // looked up
 	for _, p := range pools {
 		b := &budget{p: p, stop: c.stopped(p)}
@@ -95,6 +130,9 @@ func (c *Core) newSearch(pools []*group) *search {
 		s.leaveRoom(p, s.options[first:])
 		for _, m := range slices.Concat(p.machines, p.unclaimed) {
 			b.machines, b.cost, bySlave[m.slave().ID] = b.machines+1, b.cost+m.Price, m
+			if !m.stays() {
+				b.leaving++
+			}
 			if i := slices.IndexFunc(p.def.Types, func(t pool.Type) bool { return t.Name == m.Type }); i >= 0 && (m.Phase == creating || m.Phase == booting) {
 				s.owners[s.imagine(s.options[first+i])] = m
 				b.booting++
@@ -110,6 +148,9 @@ func (c *Core) newSearch(pools []*group) *search {
 		switch {
 		case m == nil:
 		case !m.stays():
+			if m.idle() {
+				s.trial.Withdraw(m.unreserved())
+			}
 			continue
 		case m.idle():
 			s.owners[i], s.idle = m, append(s.idle, i)
@@ -175,6 +216,9 @@ func (b *budget) refusal(machines int, price float64) string {
 
 // obstacle says why one more machine of a type cannot be added; empty if it can.
 func (s *search) obstacle(o *option) string {
+	if o.swapping && o.p.suspended(s.c.now, o.Name).Swaps {
+		return "has made way for type " + o.Name + " in vain"
+	}
 	if why := o.refusal(1, o.Price); why != "" || !s.c.now.Before(o.p.avoided[o.Name].until) {
 		return why
 	}
@@ -193,23 +237,38 @@ func (s *search) place(d int, on []int) {
 		o.backlog.add(o, before-s.trial.Waiting(d), taken)
 	}
 	for _, i := range used {
-		if _, taken := s.users[i]; !taken {
-			s.users[i] = d
-		}
-		if i >= s.real {
-			if s.coming[d] == nil {
-				s.coming[d] = map[int]bool{}
-			}
-			s.coming[d][i] = true
-		}
+		s.use(d, i)
 	}
+
+	alike := func(e int) bool { return s.trial.SameBounds(d, e) }
+	if len(used) > 0 && s.bounded[d] && !slices.ContainsFunc(s.placed, alike) {
+		s.placed = append(s.placed, d)
+	}
+}
+
+func (s *search) use(d, slave int) {
+	if _, taken := s.users[slave]; !taken {
+		s.users[slave] = d
+	}
+	if slave >= s.real {
+		if s.coming[d] == nil {
+			s.coming[d] = map[int]bool{}
+		}
+		s.coming[d][slave] = true
+	}
+}
+
+// placeOnNew places a demand on slaves that were just added. Those may also let it use older ones that
+// guarantees kept free.
+func (s *search) placeOnNew(d int, slaves []int) {
+	if len(slaves) > 0 && (s.bounded[d] || s.demands[d].Gang) {
+		slaves = s.all
+	}
+	s.place(d, slaves)
 }
 
 // run places each demand on the slaves that exist or boot, and adds machines for the rest.
 func (s *search) run() {
-	for _, b := range s.budgets {
-		s.reachMinimum(b)
-	}
 	for d := range s.demands {
 		s.place(d, s.all)
 		if s.trial.Waiting(d) > 0 && !s.mayHelp(d) {
@@ -220,9 +279,17 @@ func (s *search) run() {
 		if s.trial.Waiting(d) == 0 {
 			continue
 		}
-		s.place(d, s.all[len(s.all)-s.added():])
+		s.placeOnNew(d, s.all[len(s.all)-s.added():])
 		for s.trial.Waiting(d) > 0 && s.trial.Work() < maxWork && s.addFor(d) {
 		}
+	}
+
+	s.claimShortfall()
+	for _, b := range s.budgets {
+		if !slices.ContainsFunc(s.budgets, func(o *budget) bool { return len(o.yielding) > 0 }) {
+			s.makeWay(b)
+		}
+		s.reachMinimum(b)
 	}
 }
 
@@ -237,33 +304,12 @@ func (s *search) added() (n int) {
 // mayHelp reports whether a new machine could take some of a demand that has not found room.
 func (s *search) mayHelp(d int) bool { return s.trial.Work() > maxWork || len(s.candidates(d)) > 0 }
 
-func (s *search) reachMinimum(b *budget) {
-	n := 0
-	for _, m := range b.p.machines {
-		if m.stays() {
-			n++
-		}
-	}
-	for n += len(b.p.unclaimed); n < b.p.def.Min; n++ {
-		var cheapest *option
-		for _, o := range s.options {
-			if o.budget == b && s.obstacle(o) == "" && (cheapest == nil || o.Price < cheapest.Price) {
-				cheapest = o
-			}
-		}
-		if cheapest == nil {
-			return
-		}
-		s.order([]*option{cheapest}, "for the minimum of "+plural(b.p.def.Min, "machine"))
-	}
-}
-
-func (s *search) order(options []*option, reason string) (slaves []int) {
-	for _, o := range options {
+func (s *search) order(next order) (slaves []int) {
+	for _, o := range next.options {
 		o.machines, o.booting, o.cost = o.machines+1, o.booting+1, o.cost+o.Price
 		slaves = append(slaves, s.imagine(o))
 	}
-	s.orders, s.all = append(s.orders, order{options, reason}), append(s.all, slaves...)
+	s.orders, s.all = append(s.orders, next), append(s.all, slaves...)
 	return slaves
 }
 
@@ -282,11 +328,11 @@ func (s *search) candidates(d int) (list []*option) {
 		holds := s.trial.Holds(d, s.imagine(o))
 		s.trial.Undo(mark)
 		why := s.obstacle(o)
-		switch {
-		case !holds:
+		if !holds {
 			continue
-		case w.Owed:
-			why = "adds nothing while the guarantees of other roles would take it"
+		}
+		s.noteRefusal(d, o)
+		switch {
 		case s.isFutile(d, o):
 			why = "has had an idle machine of type " + o.Name + " that this demand did not use"
 		case why == "":
@@ -321,26 +367,60 @@ func (s *search) isFutile(d int, o *option) bool {
 	return s.c.now.Before(s.c.futile[key])
 }
 
-// addFor orders the next machine for a demand, or all those of a gang, and reports whether it could.
-func (s *search) addFor(d int) bool {
-	w, options := &s.demands[d], s.candidates(d)
+func (s *search) reason(d int) string {
+	w := &s.demands[d]
+	return fmt.Sprintf("for demand %.64q of %.64q in role %.64s", w.ID, w.Framework, w.Role)
+}
+
+// choose returns the next order for a demand, which may be empty. Pools below their minimum come first,
+// since they would add machines anyway.
+func (s *search) choose(d int) order {
+	options := s.candidates(d)
+	wanting := slices.DeleteFunc(slices.Clone(options), func(o *option) bool { return !o.belowMinimum() })
+	if o := s.chooseAmong(d, wanting); len(o.options) > 0 {
+		return o
+	}
+	return s.chooseAmong(d, options)
+}
+
+func (s *search) chooseAmong(d int, options []*option) (best order) {
 	if len(options) == 0 {
+		return order{}
+	}
+	switch _, owed := s.trial.Shortfall(d); {
+	case owed && s.c.now.Sub(s.c.bounded[s.demands[d].Number]) < boundedFor:
+	case s.demands[d].Gang:
+		best = s.cheapestSet(d, options)
+	case owed:
+		for _, o := range options {
+			if whole := s.withShortfall(d, order{options: []*option{o}, size: 1}, o); whole.cheaperThan(best) {
+				best = whole
+			}
+		}
+	default:
+		if o := s.cheapest(d, options); o != nil {
+			best.options = []*option{o}
+		}
+	}
+	return best
+}
+
+// addFor places the next order for a demand, and reports whether it could.
+func (s *search) addFor(d int) bool {
+	o := s.choose(d)
+	if len(o.options) == 0 {
 		return false
 	}
-	reason := fmt.Sprintf("for demand %.64q of %.64q in role %.64s", w.ID, w.Framework, w.Role)
+	o.reason = s.reason(d)
+	o.bounded = s.bounded[d]
+
 	before := s.trial.Waiting(d)
-	if w.Gang {
-		if set := s.cheapestSet(d, options); len(set) > 0 {
-			s.order(set, reason)
-			s.place(d, s.all)
-		}
-	} else if o := s.cheapest(d, options); o != nil {
-		s.place(d, s.order([]*option{o}, reason))
-	}
+	s.placeOnNew(d, s.order(o))
 	if s.trial.Waiting(d) == before {
 		return false
 	}
 	s.limits[d] = ""
+	s.owedBy[d] = nil
 	return true
 }
 
@@ -376,8 +456,7 @@ func compareRates(a, b float64) int {
 
 // cheapestSet returns the cheapest machines that complete a gang within the limits: of one type, or of
 // all. It is empty if there are none.
-func (s *search) cheapestSet(d int, options []*option) (best []*option) {
-	least := 0.0
+func (s *search) cheapestSet(d int, options []*option) (best order) {
 	for k := range len(options) + 1 {
 		kinds := options
 		if k < len(options) {
@@ -385,25 +464,29 @@ func (s *search) cheapestSet(d int, options []*option) (best []*option) {
 		}
 		mark, first := s.trial.Mark(), s.trial.Slaves()
 		on := slices.Clip(s.all)
-		each := min(s.trial.Waiting(d), pool.MaxMachines)
 		for _, o := range kinds {
+			each := min(s.trial.Waiting(d), pool.MaxMachines)
+			if len(kinds) > 1 { // so that the next pool gets the rest
+				each = min(each, o.p.def.Max-o.machines)
+			}
 			for range each {
 				on = append(on, s.imagine(o))
 			}
 		}
-		used, _ := s.trial.Place(d, on)
+		used := s.trial.PlaceUnbounded(d, on)
 		s.trial.Undo(mark)
-		var set []*option
-		price := 0.0
+		if len(used) == 0 {
+			continue
+		}
+
+		own := order{size: len(used)}
 		for _, i := range used {
 			if i >= first {
-				set, price = append(set, kinds[(i-first)/each]), price+kinds[(i-first)/each].Price
+				own.options = append(own.options, s.types[i])
 			}
 		}
-		if why := refusalOf(set); why != "" {
-			s.limits[d] = why + ", and a gang gets all its machines or none"
-		} else if len(set) > 0 && (best == nil || cmp.Or(compareRates(price, least), len(set)-len(best)) < 0) {
-			best, least = set, price
+		if whole := s.withShortfall(d, own, kinds[0]); whole.cheaperThan(best) {
+			best = whole
 		}
 	}
 	return best
@@ -426,6 +509,14 @@ func refusalOf(set []*option) string {
 func (c *Core) grow() {
 	maps.DeleteFunc(c.futile, func(_ pairing, until time.Time) bool { return !c.now.Before(until) })
 	s := c.newSearch(c.pools)
+	bounded := map[uint64]time.Time{}
+	for d, w := range s.demands {
+		if s.bounded[d] {
+			bounded[w.Number] = cmp.Or(c.bounded[w.Number], c.now)
+		}
+	}
+	c.bounded = bounded
+
 	if len(c.pools) > 0 {
 		s.run()
 	}
@@ -433,13 +524,19 @@ func (c *Core) grow() {
 	for _, p := range c.pools {
 		p.limit = ""
 		for _, m := range p.machines {
-			if m.wantedFor = ""; m.Phase == creating {
+			m.wantedFor = ""
+			m.yields = false
+			if m.unconfirmed() {
 				pending[p]++
 			}
 		}
 	}
 	for _, b := range s.budgets {
 		b.p.atLimit = b.refused
+		for _, m := range b.yielding {
+			m.yields = true
+			b.p.swapped = c.now
+		}
 		if len(s.demands) > 0 && b.stop == "" && slices.ContainsFunc(s.limits, func(why string) bool { return why != "" }) {
 			b.p.limit = b.refusal(1, slices.MinFunc(b.p.def.Types, byPrice).Price)
 		}
@@ -449,22 +546,29 @@ func (c *Core) grow() {
 		if pending[order.options[0].p] < maxCreating {
 			for _, o := range order.options {
 				pending[o.p]++
-				c.create(o.p, o.Type, order.reason)
 			}
+			c.buy(order, s.open[order.reason])
+			delete(s.open, order.reason)
 		}
 	}
+	for _, p := range c.pools {
+		s.reportUnserved(p)
+	}
+	s.keepForRetries()
 	s.keepWanted()
+	s.keepForGuarantees()
 	c.supply(s)
 }
 
-func (c *Core) create(p *group, t pool.Type, reason string) {
+// create adds a machine. why has the fields that say what it is for.
+func (c *Core) create(p *group, t pool.Type, why record) {
 	m := &machine{key: c.newKey(p), record: record{Pool: p.def.Name, Type: t.Name, Digest: digest(t), Phase: creating, Created: c.now, Since: c.now,
-		Price: t.Price, Added: reason, Join: c.join}}
+		Price: t.Price, Added: why.Added, Order: why.Order, Bounded: why.Bounded, Join: c.join}}
 	p.add(m)
 	c.saveMachine(m)
 	// It has one timeout to be confirmed and one to boot, and elections may prolong both.
 	c.save.Tokens = append(c.save.Tokens, Token{m.Pool, m.key, c.now.Add(2*p.bootTimeout() + time.Hour)})
-	c.emit(Note{"machine creating", m.Pool, m.key, t.Name + " " + reason})
+	c.emit(Note{"machine creating", m.Pool, m.key, t.Name + " " + m.Added})
 }
 
 // keepWanted keeps the idle machines that waiting work will use, unless it could have long since.
@@ -473,7 +577,8 @@ func (s *search) keepWanted() {
 	for _, i := range s.idle {
 		m := s.owners[i]
 		d, used := s.users[i]
-		if !used || len(s.coming[d]) > 0 || m.wantedSince.Before(m.idleSince) {
+		awaitsBoot := used && (len(s.coming[d]) > 0 || s.bounded[d] && s.awaitsShortfall)
+		if !used || awaitsBoot || m.wantedSince.Before(m.idleSince) {
 			m.wantedSince = c.now
 		}
 		if !used {

@@ -38,6 +38,9 @@ type machine struct {
 	idleSince           time.Time // zero while it is not idle
 	wantedFor           string    // the waiting demand that will use it
 	wantedSince         time.Time // since when that demand could have started
+	forGuarantee        bool      // it is kept for a guarantee; see keepForGuarantees
+	leftOver            bool      // its joint order has failed, and it has had no work since
+	yields              bool      // waiting work needs its place
 }
 
 // slave returns the slave that stands for the machine, or the zero one.
@@ -60,6 +63,8 @@ func (m *machine) exists() bool {
 func (m *machine) is(t pool.Type) bool {
 	return m.Type == t.Name && (m.Digest == 0 || m.Digest == digest(t))
 }
+
+func (m *machine) unconfirmed() bool { return m.Phase == creating }
 
 func (m *machine) present() bool { return m.slave().Present }
 
@@ -153,6 +158,7 @@ func (c *Core) updateMachines(p *group) {
 			m.Slave = id
 			c.saveMachine(m)
 		}
+		m.leftOver = m.leftOver && m.slave().Work == 0
 		switch m.Phase {
 		case creating, booting:
 			c.awaitSlave(p, m)
@@ -190,7 +196,8 @@ func (c *Core) awaitSlave(p *group, m *machine) {
 		c.failBoot(p, m, fmt.Sprintf("its slave did not register within %v", p.bootTimeout()))
 	case late:
 		why := fmt.Sprintf("the provider did not confirm a machine within %v", p.bootTimeout())
-		p.avoided[m.Type] = avoidance{until: c.now.Add(avoidFor), why: why}
+		p.gaveUp = c.now
+		c.refuse(p, m, why, "")
 		c.enter(m, deleting, why)
 	}
 }
@@ -237,14 +244,21 @@ func isScalar(e resource.Resource) bool { return e.Type == resource.ScalarType }
 // due returns the running machines to remove, those that have been idle for longest first.
 func (c *Core) due(p *group) (list []*machine) {
 	surplus := p.surplus()
-	staying, _ := p.staying()
-	staying -= len(surplus)
+	staying := 0
+	for _, m := range p.machines {
+		if m.stays() && !surplus[m] && !m.unconfirmed() { // the provider may yet refuse it
+			staying++
+		}
+	}
+
 	idle := p.idleMachines()
 	for i, m := range idle {
+		needed := staying <= p.def.Min || m.wantedFor != "" || m.forGuarantee
+		expired := m.leftOver || c.now.Sub(m.idleSince) >= p.idleTime(len(idle)-i)
 		switch {
 		case !m.stays(), surplus[m]:
 			list = append(list, m)
-		case p.Deleting, staying > p.def.Min && m.wantedFor == "" && c.now.Sub(m.idleSince) >= p.idleTime(len(idle)-i):
+		case p.Deleting, m.yields, expired && !needed:
 			list = append(list, m)
 			staying--
 		}
@@ -263,6 +277,10 @@ func (c *Core) shrink(p *group) {
 			why = "its pool was deleted"
 		} else if surplus[m] {
 			why = overLimit
+		} else if m.yields {
+			why = "makes way for a machine that waiting work needs"
+		} else if m.leftOver {
+			why = "the provider has refused the rest of its order"
 		}
 		m.Deactivated = m.Deactivated || !m.slave().Inactive
 		c.enter(m, removing, why)

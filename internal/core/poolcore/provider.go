@@ -149,7 +149,7 @@ func (c *Core) created(p *group, ev Created) {
 			why = "the provider has rejected the request"
 			p.rejected.set(c.now, ev.Err)
 		}
-		p.avoided[m.Type] = avoidance{c.now.Add(avoidFor), why, said}
+		c.refuse(p, m, why, said)
 		c.emit(Note{"machine not available", m.Pool, m.key, m.Type + ": " + said})
 		m.Created = c.now // it has cost nothing
 		c.forget(p, m)
@@ -218,6 +218,12 @@ func (c *Core) listed(p *group, ev Listed) {
 		}
 	}
 	p.unclaimed = slices.DeleteFunc(p.unclaimed, func(m *machine) bool { return m.ended || c.now.Sub(m.Since) > listingLag })
+
+	// Creations whose answers were lost are not repeated once their machines appear, so no success follows.
+	pending := p.creations.inFlight > 0 || slices.ContainsFunc(p.machines, (*machine).unconfirmed)
+	if !pending && c.now.Sub(p.gaveUp) > shortestRetry {
+		p.creations = calls{}
+	}
 }
 
 func validKey(key string) bool {

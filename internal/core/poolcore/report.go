@@ -74,6 +74,8 @@ func (c *Core) describe(p *group, m *machine, idleTime time.Duration) (pool.Stat
 		return pool.Idle, "has a persistent volume or a reservation"
 	case m.wantedFor != "":
 		return pool.Idle, "is needed for demand " + m.wantedFor
+	case m.forGuarantee:
+		return pool.Idle, "is kept free for an unlent guarantee while the machines added with it are busy"
 	case left(m.idleSince, idleTime) > 0:
 		return pool.Idle, fmt.Sprintf("has %v of its idle time left", left(m.idleSince, idleTime))
 	}
@@ -151,6 +153,11 @@ func (c *Core) Problems() (list []offer.Problem) {
 		} else if since := p.silentSince(c.now); !since.IsZero() {
 			add(name, offer.Problem{Code: "pool-provider", Since: since, Message: "gets no answer from its provider",
 				Advice: "Check the leader's link to the provider."})
+		} else if p.capacityProblem.Code != "" {
+			add(name, p.capacityProblem)
+		}
+		if p.guaranteeProblem.Code != "" {
+			add(name, p.guaranteeProblem)
 		}
 		lost := slices.DeleteFunc(slices.Clone(p.machines), func(m *machine) bool { return m.Phase == deleting || !m.slave().Lost })
 		if vanished := c.vanished(p); len(vanished) > 0 {
@@ -192,6 +199,7 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 	p.redefine(def)
 	p.known = true
 	dry := *c
+	dry.bounded = nil
 	dry.futile = map[pairing]time.Time{}
 	s := dry.newSearch(append(slices.DeleteFunc(slices.Clone(c.pools), func(o *group) bool { return o.def.Name == def.Name }), &p))
 	s.run()
@@ -208,7 +216,10 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 			plan.Add[i].Count++
 		}
 	}
-	for _, m := range c.due(&p) {
+	for _, m := range append(c.due(&p), s.budgets[len(s.budgets)-1].yielding...) {
+		if slices.Contains(plan.Remove, m.key) {
+			continue
+		}
 		plan.Remove, plan.CostPerHour = append(plan.Remove, m.key), max(0, plan.CostPerHour-m.Price)
 	}
 	surplus := p.surplus()

@@ -90,6 +90,6 @@ func (s *search) orderAhead(b *budget) {
 		return
 	}
 	for b.booting < min(bootingPerTask*b.tasks, int(math.Ceil(b.load+more))) && s.obstacle(b.last) == "" {
-		s.order([]*option{b.last}, "ahead of work that keeps arriving")
+		s.order(order{options: []*option{b.last}, reason: "ahead of work that keeps arriving"})
 	}
 }

@@ -40,6 +40,8 @@ type state struct {
 	Deleting bool    `json:"deleting,omitempty"`
 	// Doubt is when a machine was last deleted that the provider may not have found. It may yet appear.
 	Doubt time.Time `json:"doubt,omitzero"`
+	// Suspensions are by type. One that has ended stays, so that the next is longer.
+	Suspensions map[string]suspension `json:"suspensions,omitempty"`
 }
 
 type phase string
@@ -66,8 +68,11 @@ type record struct {
 	Added   string        `json:"added"`
 	Removed string        `json:"removed,omitempty"` // why it is removing or deleting
 	// Deactivated is true if the pool has taken its slave out of use, and not an operator.
-	Deactivated bool `json:"deactivated,omitempty"`
-	Join        Join `json:"join,omitzero"` // while it is creating
+	Deactivated bool       `json:"deactivated,omitempty"`
+	Join        Join       `json:"join,omitzero"` // while it is creating
+	Order       jointOrder `json:"order,omitzero"`
+	// Bounded is true if the guarantees of other roles bounded the demand that it was added for.
+	Bounded bool `json:"bounded,omitempty"`
 }
 
 // digest stands for all of a type that shapes its machines.

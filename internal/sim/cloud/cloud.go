@@ -32,6 +32,8 @@ type Cloud struct {
 	// and Duds never start a slave.
 	Sizes      map[string]string
 	Full, Duds map[string]bool
+	// Capacity is how many instances of a type may run at once, for the types that have a limit.
+	Capacity map[string]int
 	// Support is what its slaves can run.
 	Support offer.Support
 	// Down fails every call. Mute carries out creations and deletions, and fails them all the same.
@@ -46,12 +48,16 @@ type Cloud struct {
 	// Calls counts all calls, Peak is the most instances that have run at once, and Killed counts the
 	// tasks that ran on instances when Delete ended them.
 	Calls, Peak, Killed int
+	// Refused counts the requests that found no capacity, by type.
+	Refused map[string]int
 
 	world *sim.World
 }
 
 // New returns a cloud with boots of a minute.
-func New(w *sim.World) *Cloud { return &Cloud{Boot: time.Minute, world: w} }
+func New(w *sim.World) *Cloud {
+	return &Cloud{Boot: time.Minute, Refused: map[string]int{}, world: w}
+}
 
 // Running returns the instances that have not ended.
 func (c *Cloud) Running() (list []*Instance) {
@@ -82,7 +88,8 @@ func (c *Cloud) Create(r pool.Request) (pool.Machine, error) {
 	}
 	in := c.find(r.Key)
 	if in == nil {
-		if c.Full[r.Type.Name] {
+		if !c.hasCapacity(r.Type.Name) {
+			c.Refused[r.Type.Name]++
 			return pool.Machine{}, fmt.Errorf("%s: %w", r.Type.Name, pool.ErrNoCapacity)
 		}
 		attributes, err := offer.ParseAttributes(r.Attributes)
@@ -95,6 +102,16 @@ func (c *Cloud) Create(r pool.Request) (pool.Machine, error) {
 		return pool.Machine{}, ErrThrottled
 	}
 	return in.Machine, nil
+}
+
+func (c *Cloud) hasCapacity(kind string) bool {
+	left, limited := c.Capacity[kind]
+	for _, in := range c.Running() {
+		if in.Type == kind {
+			left--
+		}
+	}
+	return !c.Full[kind] && (!limited || left > 0)
 }
 
 func (c *Cloud) find(key string) *Instance {

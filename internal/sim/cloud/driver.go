@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/sim"
@@ -19,6 +20,8 @@ const latency = 100 * time.Millisecond
 type Driver struct {
 	// Before, if set, is called before each effect. If it returns false, the leader has died there.
 	Before func(poolcore.Effect) bool
+	// Every is the time between surveys. A test of many hours may raise it.
+	Every time.Duration
 	// Core is nil while nobody leads.
 	Core *poolcore.Core
 	// Tokens are the keys of the machines that have a join token.
@@ -34,14 +37,14 @@ type Driver struct {
 
 // Drive starts the pools of a world.
 func Drive(w *sim.World, c *Cloud) *Driver {
-	d := &Driver{world: w, cloud: c}
+	d := &Driver{Every: poolcore.SurveyEvery, world: w, cloud: c}
 	d.replay(nil)
 	d.tick()
 	return d
 }
 
 func (d *Driver) tick() {
-	d.world.After(poolcore.SurveyEvery, d.tick)
+	d.world.After(d.Every, d.tick)
 	var horizon time.Duration
 	var known map[offer.SlaveID]bool
 	if d.Core != nil {
@@ -170,6 +173,9 @@ func (d *Driver) perform(effects []poolcore.Effect) {
 		case poolcore.Release:
 			call(func() poolcore.Event { return poolcore.Released{Pool: e.Pool, Key: e.Key} })
 		case poolcore.Operate:
+			if e.Call.Verb == message.VerbMarkGone {
+				d.world.KeepOff(e.Call.Slave)
+			}
 			d.world.Ask(e.Call)
 		case poolcore.Supply:
 			d.world.Supply(e.Event)

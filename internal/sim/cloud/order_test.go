@@ -1,0 +1,239 @@
+package cloud_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/poolcore"
+	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/master/pool"
+)
+
+// newSlowRig is a rig in which hours are cheap.
+func newSlowRig(t *testing.T, p pool.Pool, fixed ...sim.Machine) *rig {
+	r := newRigWith(t, func(cfg *sim.Config) { cfg.PingInterval = mastercore.MesosPingInterval }, p, fixed...)
+	r.driver.Every = 4 * time.Second
+	return r
+}
+
+// newShortRig has a gang that needs four machines of which the cloud gives three.
+func newShortRig(t *testing.T, change func(*pool.Pool)) *rig {
+	p := poolOf(10, small)
+	p.BootTimeout = 10 * time.Minute
+	change(&p)
+	r := newSlowRig(t, p)
+	r.cloud.Capacity = map[string]int{"small": 3}
+	r.gang(4, 4, time.Hour)
+	r.pass(20 * time.Second)
+	return r
+}
+
+func TestGang_IsRefusedInPart(t *testing.T) {
+	unchanged := func(*pool.Pool) {}
+	t.Run("WaitDoublesAndOutlastsFailovers", func(t *testing.T) {
+		r := newShortRig(t, func(p *pool.Pool) { p.IdleTime = 0 })
+		require.Equal(t, []string{"pool-capacity"}, r.problems())
+		assert.Contains(t, r.driver.Core.Problems()[0].Message, "small: no capacity")
+		assert.NotContains(t, r.queue(), "small: no capacity", "tenants read the queue")
+
+		for i, wait := range []float64{10, 20, 40, 80, 160, 240, 240} {
+			r.pass(5 * time.Minute)
+			r.driver.KillLeader()
+			r.pass(7 * time.Minute)
+			require.Empty(t, r.cloud.Running())
+			r.driver.KillLeader()
+			r.pass(time.Minute)
+			require.Equal(t, []string{"pool-capacity"}, r.problems())
+
+			r.until("it orders again", 5*time.Hour, func() bool { return len(r.cloud.Running()) == 3 })
+			require.InDelta(t, wait, r.world.Now().Sub(r.cloud.Instances[3*i].Ended).Minutes(), 1)
+		}
+	})
+	for _, timeout := range []time.Duration{2 * time.Minute, 10 * time.Minute} {
+		t.Run("RetryCompletesIt/"+timeout.String(), func(t *testing.T) {
+			r := newShortRig(t, func(p *pool.Pool) { p.BootTimeout = timeout })
+			r.cloud.Capacity = nil
+			r.runs(4)
+			assert.Len(t, r.cloud.Instances, 4)
+			assert.Empty(t, r.problems())
+			r.gang(4, 4, time.Hour)
+			r.runs(8)
+		})
+	}
+	t.Run("LongBootTimeout", func(t *testing.T) {
+		r := newShortRig(t, func(p *pool.Pool) { p.BootTimeout = 24 * time.Hour })
+		r.pass(32 * time.Minute)
+		assert.Empty(t, r.cloud.Running())
+	})
+	t.Run("AnotherTypeCompletesIt", func(t *testing.T) {
+		r := newShortRig(t, func(p *pool.Pool) {
+			p.Types = append(p.Types, pool.Type{Name: "dear", Resources: small.Resources, Price: 2})
+		})
+		r.runs(4)
+		assert.Equal(t, []string{"small", "small", "small", "dear"}, r.made())
+		assert.Empty(t, r.problems())
+	})
+	t.Run("OnlySmallerOrdersGoOn", func(t *testing.T) {
+		r := newShortRig(t, func(p *pool.Pool) { p.Min = 1 })
+		r.pass(13 * time.Minute)
+		r.gang(4, 4, time.Hour)
+		r.pass(time.Minute)
+		assert.Len(t, r.cloud.Instances, 3)
+		assert.Len(t, r.cloud.Running(), 1)
+		r.gang(3, 4, time.Hour)
+		r.runs(3)
+	})
+	t.Run("SettingThePoolEndsTheWait", func(t *testing.T) {
+		r := newShortRig(t, unchanged)
+		r.pass(12 * time.Minute)
+		r.cloud.Capacity = nil
+		require.NoError(t, r.driver.Set(r.status().Pool))
+		r.runs(4)
+	})
+	t.Run("BusyMachineStays", func(t *testing.T) {
+		r := newShortRig(t, unchanged)
+		r.submit(1, 1, time.Hour)
+		r.pass(12 * time.Minute)
+		assert.Len(t, r.cloud.Running(), 1)
+		assert.Equal(t, 1, r.world.Running())
+		assert.Zero(t, r.cloud.Killed)
+	})
+}
+
+// An order that is refused whole has cost nothing, so no wait follows.
+func TestGang_IsRefusedWhole(t *testing.T) {
+	r := newSlowRig(t, poolOf(20, small))
+	r.cloud.Full = map[string]bool{"small": true}
+	r.gang(20, 4, time.Hour)
+	r.pass(20 * time.Minute)
+	assert.Equal(t, []string{"pool-capacity"}, r.problems())
+	r.cloud.Full = nil
+	r.runs(20)
+}
+
+func TestMinimum_MakesWayForWork(t *testing.T) {
+	full := func(t *testing.T, machines int, cost float64) *rig {
+		p := poolOf(machines, small, large)
+		p.Min = machines
+		p.MaxCostPerHour = cost
+		r := newSlowRig(t, p)
+		r.pass(3 * time.Minute)
+		return r
+	}
+	t.Run("Job", func(t *testing.T) {
+		r := full(t, 2, 0)
+		r.submit(1, 16, time.Hour)
+		r.runs(1)
+		assert.Equal(t, []string{"small", "small", "large"}, r.made())
+	})
+	t.Run("Gang", func(t *testing.T) {
+		r := full(t, 12, 0)
+		r.gang(11, 16, time.Hour)
+		r.runs(11)
+		assert.Len(t, r.cloud.Instances, 12+11)
+		assert.Equal(t, 12, r.cloud.Peak)
+	})
+	t.Run("NotIfTheOrderCostsTooMuch", func(t *testing.T) {
+		r := full(t, 2, 5)
+		r.gang(2, 16, time.Hour)
+		r.pass(10 * time.Minute)
+		assert.Len(t, r.cloud.Instances, 2)
+		assert.Len(t, r.cloud.Running(), 2)
+	})
+	t.Run("EverLessOftenForATypeThatIsRefused", func(t *testing.T) {
+		r := full(t, 1, 0)
+		r.cloud.Full = map[string]bool{"large": true}
+		r.submit(1, 16, time.Hour)
+		r.pass(time.Hour)
+		assert.Len(t, r.cloud.Instances, 1+3)
+		assert.Equal(t, []string{"pool-capacity"}, r.problems())
+	})
+	t.Run("WaitingWorkFillsItFirst", func(t *testing.T) {
+		r := full(t, 0, 0)
+		r.submit(1, 16, time.Hour)
+		r.pass(10 * time.Second)
+		p := poolOf(2, small, large)
+		p.Min = 1
+		require.NoError(t, r.driver.Set(p))
+		r.runs(1)
+		assert.Equal(t, []string{"large"}, r.made())
+	})
+}
+
+func TestProviderProblem_EndsAfterLostAnswers(t *testing.T) {
+	r := newSlowRig(t, poolOf(10, small))
+	r.cloud.Mute = true
+	r.cloud.Lag = time.Minute
+	r.submit(1, 4, time.Hour)
+	r.pass(40 * time.Second)
+	require.Equal(t, []string{"pool-provider"}, r.problems())
+	r.pass(80 * time.Second)
+	r.cloud.Mute = false
+	r.pass(30 * time.Second)
+	assert.Empty(t, r.problems())
+}
+
+// Listings work all along, which says nothing about creations.
+func TestProviderProblem_StaysWhileCreationsFail(t *testing.T) {
+	r := newSlowRig(t, poolOf(10, small))
+	r.cloud.Duds = map[string]bool{"small": true}
+	r.cloud.Lag = time.Hour
+	r.submit(1, 4, time.Hour)
+	r.driver.Before = r.muteCreations
+	for range 30 {
+		r.pass(30 * time.Second)
+		require.Equal(t, []string{"pool-provider"}, r.problems())
+	}
+}
+
+func (r *rig) muteCreations(e poolcore.Effect) bool {
+	switch e.(type) {
+	case poolcore.Create:
+		r.cloud.Mute = true
+	case poolcore.Delete:
+		r.cloud.Mute = false
+	}
+	return true
+}
+
+// A machine that the provider may yet refuse cannot stand in for an idle one.
+func TestMinimum_IsNotReplacedByRefusedMachines(t *testing.T) {
+	p := poolOf(2, small, large)
+	p.Min = 1
+	r := newSlowRig(t, p)
+	r.cloud.Full = map[string]bool{"large": true}
+	r.submit(1, 16, time.Hour)
+	r.pass(15 * time.Minute)
+	assert.Equal(t, []string{"small"}, r.made())
+}
+
+func TestGang_LargeOrderIsRefusedInPart(t *testing.T) {
+	testenv.Integration(t)
+	r := newSlowRig(t, poolOf(pool.MaxMachines, small))
+	r.guarantee("web", 4*200)
+	r.cloud.Capacity = map[string]int{"small": 350}
+	r.gang(200, 4, time.Hour)
+	r.pass(8 * time.Minute)
+	assert.Equal(t, 350, len(r.cloud.Instances))
+	assert.Zero(t, len(r.cloud.Running()))
+	assert.Equal(t, []string{"pool-capacity"}, r.problems())
+}
+
+func TestGang_SpansPools(t *testing.T) {
+	p := poolOf(2, small)
+	r := newSlowRig(t, p)
+	p.Name = "q"
+	require.NoError(t, r.driver.Set(p))
+	r.cloud.Capacity = map[string]int{"small": 3}
+	r.gang(4, 4, time.Hour)
+	r.pass(12 * time.Minute)
+	assert.Len(t, r.cloud.Instances, 3)
+	assert.Empty(t, r.cloud.Running())
+	r.cloud.Capacity = nil
+	r.runs(4)
+}
