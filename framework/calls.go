@@ -47,19 +47,23 @@ func (s *Session) Accept(offers []offer.OfferID, ops []offer.Operation, opts ...
 
 func (s *Session) accept(offers []offer.OfferID, ops []offer.Operation, filter offer.Filter) error {
 	if err := validateOffers("accept", offers); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	for i := range ops {
 		if err := validateOperation(fmt.Sprintf("accept: operations[%d]", i), &ops[i]); err != nil {
-			return err
+			return s.invalid(err)
 		}
+		s.checkUnits(ops[i].Tasks)
 	}
 	return s.call(&message.Accept{Last: true, Offers: plain.Clone(offers), Operations: ops, Filter: filter})
 }
 
 // Launch starts independent tasks on one offer, and declines the rest of it for offer.DefaultRefuse.
-// See Accept.
+// Without tasks it declines the whole offer. See Accept.
 func (s *Session) Launch(o offer.Offer, tasks ...offer.Task) error {
+	if len(tasks) == 0 {
+		return s.Decline([]offer.OfferID{o.ID})
+	}
 	return s.Accept([]offer.OfferID{o.ID}, []offer.Operation{offer.Launch(tasks...)})
 }
 
@@ -70,7 +74,7 @@ func (s *Session) Decline(offers []offer.OfferID, opts ...Option) error {
 		return nil
 	}
 	if err := validateOffers("decline", offers); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	return s.call(&message.Decline{Offers: plain.Clone(offers), Filter: options(opts).filter})
 }
@@ -89,7 +93,7 @@ func (s *Session) Suppress(roles ...string) error {
 // a kill is harmless.
 func (s *Session) Kill(task offer.TaskID, slave offer.SlaveID, opts ...Option) error {
 	if err := validateID("kill: task", string(task)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	return s.call(&message.KillTask{Task: task, Slave: slave, Policy: options(opts).policy})
 }
@@ -124,10 +128,10 @@ func (s *Session) Reconcile(tasks ...TaskRef) error {
 	refs := make([]message.TaskRef, len(tasks))
 	for i, t := range tasks {
 		if err := validateID(fmt.Sprintf("reconcile: tasks[%d]", i), string(t.Task)); err != nil {
-			return err
+			return s.invalid(err)
 		}
 		if err := offer.ValidateLease(t.Lease); err != nil {
-			return fmt.Errorf("framework: reconcile: tasks[%d]: %w", i, err)
+			return s.invalid(fmt.Errorf("framework: reconcile: tasks[%d]: %w", i, err))
 		}
 		refs[i] = message.TaskRef{Task: t.Task, Slave: t.Slave, Lease: t.Lease}
 	}
@@ -137,7 +141,7 @@ func (s *Session) Reconcile(tasks ...TaskRef) error {
 // ReconcileOperation asks for the outcome of an operation on the slave that it was for. The answer comes by OperationReceiver.
 func (s *Session) ReconcileOperation(operation offer.OperationID, slave offer.SlaveID) error {
 	if err := validateID("reconcile operation: operation", string(operation)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	return s.call(&message.ReconcileOperations{Operations: []message.OperationRef{{Operation: operation, Slave: slave}}})
 }
@@ -145,13 +149,13 @@ func (s *Session) ReconcileOperation(operation offer.OperationID, slave offer.Sl
 // Message sends bytes, at most 1 MiB, to an executor. They may be lost.
 func (s *Session) Message(slave offer.SlaveID, executor offer.ExecutorID, data []byte) error {
 	if err := validateID("message: slave", string(slave)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	if err := validateID("message: executor", string(executor)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	if len(data) > message.MaxDataBytes {
-		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("message: data has %d bytes (allowed: at most %d)", len(data), message.MaxDataBytes))
+		return s.invalid(offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("message: data has %d bytes (allowed: at most %d)", len(data), message.MaxDataBytes)))
 	}
 	return s.call(&message.ToExecutor{Slave: slave, Executor: executor, Data: plain.Clone(data)})
 }
@@ -160,10 +164,10 @@ func (s *Session) Message(slave offer.SlaveID, executor offer.ExecutorID, data [
 // report on the tasks, and FailureReceiver on the executor.
 func (s *Session) ShutdownExecutor(slave offer.SlaveID, executor offer.ExecutorID) error {
 	if err := validateID("shutdown executor: slave", string(slave)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	if err := validateID("shutdown executor: executor", string(executor)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	return s.call(&message.ShutdownExecutor{Slave: slave, Executor: executor})
 }
@@ -171,7 +175,7 @@ func (s *Session) ShutdownExecutor(slave offer.SlaveID, executor offer.ExecutorI
 // Request tells the allocator what the framework needs in a role, as a hint.
 func (s *Session) Request(role string, needs ...resource.Quantities) error {
 	if err := resource.ValidateRole(role); err != nil {
-		return offer.Refuse(offer.ReasonInvalidField, "request: "+err.Error())
+		return s.invalid(offer.Refuse(offer.ReasonInvalidField, "request: "+err.Error()))
 	}
 	return s.call(&message.Request{Role: role, Needs: plain.Clone(needs)})
 }
@@ -186,7 +190,7 @@ func (s *Session) UpdateFramework(c Config) error {
 		c.ID = s.ID()
 	}
 	if err := c.Validate(); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	was, is := s.cfg.framework(), c.framework()
 	stands := was.Capabilities.Has(offer.StandBy)
@@ -203,7 +207,7 @@ func (s *Session) UpdateFramework(c Config) error {
 		{"Name", was.Name, is.Name, !stands, offer.ReasonInvalidField},
 	} {
 		if f.is != f.was && !f.canChange {
-			return offer.Refuse(f.reason, fmt.Sprintf("framework: update framework: Config.%s %#v: cannot change (allowed: %#v)", f.field, f.is, f.was))
+			return s.invalid(offer.Refuse(f.reason, fmt.Sprintf("framework: update framework: Config.%s %#v: cannot change (allowed: %#v)", f.field, f.is, f.was)))
 		}
 	}
 	s.link.noFailover.Store(c.FailoverTimeout < 0)

@@ -35,10 +35,10 @@ func (s *Session) Declare(demands ...offer.Demand) error {
 	for i := range demands {
 		d := &demands[i]
 		if r := offer.ValidateDemand(d); r != nil {
-			return offer.Refuse(r.Reason, fmt.Sprintf("declare: demands[%d].%s", i, r.Message))
+			return s.invalid(offer.Refuse(r.Reason, fmt.Sprintf("declare: demands[%d].%s", i, r.Message)))
 		}
 		if seen[d.ID] {
-			return offer.Refuse(offer.ReasonDuplicateID, fmt.Sprintf("declare: demands[%d].ID %q is named twice", i, d.ID))
+			return s.invalid(offer.Refuse(offer.ReasonDuplicateID, fmt.Sprintf("declare: demands[%d].ID %q is named twice", i, d.ID)))
 		}
 		seen[d.ID] = true
 	}
@@ -53,7 +53,7 @@ func (s *Session) Declare(demands ...offer.Demand) error {
 func (s *Session) Withdraw(ids ...offer.DemandID) error {
 	for i, id := range ids {
 		if err := validateID(fmt.Sprintf("withdraw: ids[%d]", i), string(id)); err != nil {
-			return err
+			return s.invalid(err)
 		}
 	}
 	if len(ids) == 0 {
@@ -66,10 +66,10 @@ func (s *Session) Withdraw(ids ...offer.DemandID) error {
 // Task.Budget. The session sends it again after a failover. A MinRunning of zero lifts the budget.
 func (s *Session) SetBudget(b offer.Budget) error {
 	if b.Name == "" {
-		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("set budget: name is empty (allowed: 1 to %d bytes)", offer.MaxText))
+		return s.invalid(offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("set budget: name is empty (allowed: 1 to %d bytes)", offer.MaxText)))
 	}
 	if err := b.Validate(); err != nil {
-		return offer.Refuse(offer.ReasonInvalidField, "set budget: "+err.Error())
+		return s.invalid(offer.Refuse(offer.ReasonInvalidField, "set budget: "+err.Error()))
 	}
 	return s.call(&message.Demands{Budgets: []offer.Budget{b}})
 }

@@ -3,6 +3,7 @@ package framework
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/election"
@@ -39,7 +40,7 @@ func NewDriver(ctx context.Context, cfg Config, scheduler Scheduler) (*Driver, e
 	if scheduler == nil {
 		return nil, offer.Refuse(offer.ReasonInvalidField, "framework: scheduler is nil")
 	}
-	s := &Session{cfg: cfg, scheduler: scheduler, log: cfg.Logger, ready: make(chan struct{}), link: &link{leader: election.Peer{Address: simulated}}}
+	s := &Session{cfg: cfg, scheduler: scheduler, log: cfg.Logger, refusals: new(sync.Map), ready: make(chan struct{}), link: &link{leader: election.Peer{Address: simulated}}}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}

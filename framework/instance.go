@@ -33,8 +33,8 @@ type InstanceReceiver interface {
 // either side is not connected, and by masters that are too old to forward it.
 func (s *Session) MessageInstance(to Instance, data []byte) error {
 	if len(data) > MaxInstanceMessage {
-		return offer.Refuse(offer.ReasonTooLarge,
-			fmt.Sprintf("message to an instance: data has %d bytes (allowed: at most %d)", len(data), MaxInstanceMessage))
+		return s.invalid(offer.Refuse(offer.ReasonTooLarge,
+			fmt.Sprintf("message to an instance: data has %d bytes (allowed: at most %d)", len(data), MaxInstanceMessage)))
 	}
 	return s.call(&message.Relay{Instance: uint64(to), Data: plain.Clone(data)})
 }

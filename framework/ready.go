@@ -12,7 +12,7 @@ import (
 // service discovery is not sent any. Slave may be empty if the session has seen a status of the task.
 func (s *Session) SetReady(task offer.TaskID, slave offer.SlaveID, ready bool) error {
 	if err := validateID("set ready: task", string(task)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	return s.call(&message.SetReady{Task: task, Slave: slave, Ready: ready})
 }

@@ -52,7 +52,8 @@ type lastPanic struct {
 
 type lastPanicKey struct{}
 
-// RestartOnPanic calls run, and calls it again whenever its error comes from a panic in a handler. It
+// RestartOnPanic calls run, and calls it again whenever its error comes from a panic in a handler, or
+// from a handler that has returned the error of a Session method for invalid arguments. It
 // waits 1 s first, doubling up to a minute. It returns any other result, and nil if ctx ends meanwhile.
 //
 // Run should make a new scheduler, and must pass its context to the session, which then reports the
@@ -64,22 +65,32 @@ func RestartOnPanic(ctx context.Context, log *slog.Logger, run func(context.Cont
 	for {
 		began := time.Now()
 		err := run(next)
-		cause, panicked := errors.AsType[*panicError](err)
-		if !panicked {
+		reason := restartReason(err)
+		if reason == "" {
 			return err
 		}
 		if time.Since(began) > offer.ProblemEventTime {
 			backoff.Reset()
 		}
 		if log != nil {
-			log.Error("restarting the scheduler after a panic", "delay", backoff.Peek(), "panic", cause.value)
+			log.Error("restarting the scheduler after "+reason, "delay", backoff.Peek())
 		}
-		text := fmt.Sprintf("was restarted after a panic: %.150s; in %.300s", cause.value, cause.site())
-		next = context.WithValue(ctx, lastPanicKey{}, lastPanic{text, time.Now()})
+		next = context.WithValue(ctx, lastPanicKey{}, lastPanic{"was restarted after " + reason, time.Now()})
 		if !backoff.Wait(ctx) {
 			return nil
 		}
 	}
+}
+
+// restartReason is empty for an error that RestartOnPanic returns.
+func restartReason(err error) string {
+	if cause, panicked := errors.AsType[*panicError](err); panicked {
+		return fmt.Sprintf("a panic: %.150s; in %.300s", cause.value, cause.site())
+	}
+	if errors.As(err, new(*handlerError)) && errors.As(err, new(invalidCallError)) {
+		return fmt.Sprintf("an invalid call: %.450s", err)
+	}
+	return ""
 }
 
 // report is a handler. The master lists only the leading instance's problems.
@@ -116,7 +127,7 @@ func (s *Session) showPanic(p lastPanic) (recent bool) {
 	s.shownPanic = p.At
 	// SetProblems fails only when the session has ended.
 	_ = s.SetProblems(source, []offer.Problem{{Kind: "framework", Subject: s.cfg.Name, Code: "scheduler-panicked", Message: p.Message, Since: p.At,
-		Advice: "Fix the program. Its log has the whole stack."}})
+		Advice: "Fix the program. After a panic, its log has the whole stack."}})
 	s.After(left, func(context.Context, *Session) error {
 		if s.shownPanic.Equal(p.At) {
 			_ = s.SetProblems(source, nil)

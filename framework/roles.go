@@ -29,7 +29,7 @@ func (s *Session) JoinRoles(roles, suppressed []string) error {
 		}
 	}
 	if bad := offer.ValidateRoles(f.Roles); bad != nil {
-		return bad
+		return s.invalid(bad)
 	}
 	return s.call(&message.UpdateFramework{Framework: f, Suppressed: plain.Clone(suppressed)})
 }

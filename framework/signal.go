@@ -10,13 +10,13 @@ import (
 // older.
 func (s *Session) Signal(task offer.TaskID, slave offer.SlaveID, signal offer.Signal) error {
 	if err := validateID("signal: task", string(task)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	if err := validateID("signal: slave", string(slave)); err != nil {
-		return err
+		return s.invalid(err)
 	}
 	if err := signal.Validate(); err != nil {
-		return offer.Refuse(offer.ReasonInvalidField, err.Error())
+		return s.invalid(offer.Refuse(offer.ReasonInvalidField, err.Error()))
 	}
 	return s.call(&message.ToExecutor{Slave: slave, Task: task, Signal: signal})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/taskcheck"
+	"github.com/meros-project/meros/internal/host/unitcheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -99,4 +100,17 @@ func refuseTask(path string, f *taskcheck.Fault) error {
 		text = field + ": " + text
 	}
 	return offer.Refuse(offer.ReasonInvalidField, path+"."+text)
+}
+
+// checkUnits warns of the session's first task with a forgotten unit.
+func (s *Session) checkUnits(tasks []offer.Task) {
+	for i := 0; i < len(tasks) && !s.warnedUnit.Load(); i++ {
+		t := &tasks[i]
+		warned := unitcheck.Duration(s.log, "Task.MaxCompletion", t.MaxCompletion) ||
+			unitcheck.Duration(s.log, "Task.Kill.Grace", t.Kill.Grace) ||
+			unitcheck.Amount(s.log, "mem of Task.Resources", t.Resources.Scalar(resource.Mem), resource.Units(1))
+		if warned {
+			s.warnedUnit.Store(true)
+		}
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/isolation/supervisor"
 )
 
@@ -80,7 +81,7 @@ func (s *server) serve(ctx context.Context, env service.Env) (err error) {
 	if !s.client.attach(in) {
 		return errors.New("controller: Serve is already running; make a Controller for each node")
 	}
-	defer func() { s.client.detach(ctx.Err() != nil) }()
+	defer func() { s.client.detach(ctx.Err() != nil || hosted.CauseOf(err) == hosted.Removed) }()
 	defer in.checks.Wait()
 	if env.Handle != nil {
 		env.Handle(newHandler(s.client, in, s.cfg.Access))

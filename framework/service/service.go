@@ -61,7 +61,11 @@ func (e Env) Merge(own framework.Config) framework.Config {
 
 // A Func runs one instance of a framework until ctx ends. If it returns because another instance
 // has taken over (offer.ReasonFrameworkConflict or [store.ErrFenced]), the node calls it again with
-// a new Env. Any other error stops the node. Nil ends the framework on this node only.
+// a new Env. Nil ends the framework on this node only. The program's own errors stop the node.
+//
+// A node with a master outlasts the errors that the cluster causes, if the Func returns or wraps them.
+// After a refusal by the policy, or with a full or unreadable store, it calls the Func again after 1 s,
+// doubling up to a minute. After a teardown, only a restart of the node does.
 type Func func(ctx context.Context, env Env) error
 
 // Scheduler returns a Func that runs the scheduler which create returns. It calls create for each
@@ -77,8 +81,9 @@ func Scheduler(create func(env Env) (framework.Scheduler, error)) Func {
 	}
 }
 
-// RestartOnPanic returns a Func that calls run again after a panic in a handler, which would otherwise
-// stop the node. See [framework.RestartOnPanic] for the delays and the problem that is reported.
+// RestartOnPanic returns a Func that calls run again after a panic in a handler, or after a handler has
+// returned the error of an invalid call to its session. Either would otherwise stop the node.
+// See [framework.RestartOnPanic] for the delays and the problem that is reported.
 func RestartOnPanic(run Func) Func {
 	return func(ctx context.Context, env Env) error {
 		return framework.RestartOnPanic(ctx, env.Framework.Logger, func(ctx context.Context) error {

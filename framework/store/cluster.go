@@ -7,6 +7,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/host/startwatch"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -19,11 +20,14 @@ type cluster struct {
 	early   []func(*framework.Session) // calls before there was one
 	doubts  []func(error)              // of those who have called Confirm since the last list was asked for
 	asking  bool                       // such a list is on its way
+
+	stopWarning func() bool // set by the first early call
 }
 
 // InCluster returns the framework's store in the masters' replicated log. It survives the loss of
 // any machine. It is deleted with the framework, by a teardown or after the failover timeout. Calls
-// wait for the first [Bind], and callbacks are handlers of the session.
+// wait for the first [Bind]; after 10 s of that, slog.Default gets one warning. Callbacks are handlers
+// of the session.
 //
 // Only the leading instance can use it. After a takeover, commits of the old instance fail with
 // ErrFenced, including those in flight. Watch therefore reports only the commits made through this
@@ -34,6 +38,9 @@ func (c *cluster) bind(s *framework.Session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.session = s
+	if c.stopWarning != nil {
+		c.stopWarning()
+	}
 	for _, call := range c.early {
 		call(s)
 	}
@@ -44,6 +51,9 @@ func (c *cluster) call(f func(*framework.Session)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.session == nil {
+		if c.stopWarning == nil {
+			c.stopWarning = startwatch.WarnLater("a call to a Meros store waits until its scheduler leads, and calls store.Bind in Subscribed")
+		}
 		c.early = append(c.early, f)
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -66,9 +67,9 @@ var (
 	// ErrTooLarge is a commit with more than MaxChanges changes or MaxCommit bytes.
 	ErrTooLarge = fmt.Errorf("store: a commit has at most %d changes and %d bytes", MaxChanges, MaxCommit)
 	// ErrFull means that the commit would exceed the store's size limit.
-	ErrFull = errors.New("store: the store is full")
+	ErrFull = hosted.Mark(hosted.StoreFails, errors.New("store: the store is full"))
 	// ErrBusy means that too many commits are waiting to be written.
-	ErrBusy = errors.New("store: too many commits are waiting; retry when some have completed")
+	ErrBusy = hosted.Mark(hosted.StoreFails, errors.New("store: too many commits are waiting; retry when some have completed"))
 	// ErrFenced means that another instance of the framework has taken over.
 	ErrFenced = errors.New("store: another instance of the framework leads")
 	// ErrClosed means that the store was closed or its session ended, before or during the call.

@@ -1,5 +1,5 @@
-// Package startwatch has a slave or a framework say why it has not started working, even without a
-// logger. Both keep trying for ever, so a wrong address would otherwise leave no trace.
+// Package startwatch has a master, slave or framework say why it has not started working, even without a
+// logger. They keep trying for ever, so a wrong address would otherwise leave no trace.
 package startwatch
 
 import (
@@ -26,6 +26,26 @@ type unset struct{ slog.Handler }
 
 func (h unset) WithAttrs([]slog.Attr) slog.Handler { return h }
 func (h unset) WithGroup(string) slog.Handler      { return h }
+
+// OrDefault returns log, or slog.Default if that is nil or from NoLogger.
+func OrDefault(log *slog.Logger) *slog.Logger {
+	if log == nil || IsUnset(log) {
+		return slog.Default()
+	}
+	return log
+}
+
+// IsUnset reports whether log is from NoLogger.
+func IsUnset(log *slog.Logger) bool {
+	_, none := log.Handler().(unset)
+	return none
+}
+
+// WarnLater warns through slog.Default unless it is stopped in time. It is for calls that wait for a
+// start, before any logger is known.
+func WarnLater(warning string) (stop func() bool) {
+	return time.AfterFunc(warnAfter, func() { slog.Default().Warn(warning, "after", warnAfter) }).Stop
+}
 
 // A Watch observes one start.
 type Watch struct {
@@ -54,11 +74,7 @@ func (w *Watch) Run(ctx context.Context, detector election.Detector, warning str
 		return
 	}
 
-	log := w.log
-	if _, none := log.Handler().(unset); none {
-		log = slog.Default()
-	}
-	log.Warn(warning, append(args, "after", warnAfter, "err", w.cause(ctx, detector))...)
+	OrDefault(w.log).Warn(warning, append(args, "after", warnAfter, "err", w.cause(ctx, detector))...)
 }
 
 func (w *Watch) cause(ctx context.Context, detector election.Detector) string {
@@ -79,6 +95,10 @@ func (w *Watch) cause(ctx context.Context, detector election.Detector) string {
 type recorder struct {
 	slog.Handler
 	w *Watch
+}
+
+func (r recorder) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return recorder{r.Handler.WithAttrs(attrs), r.w}
 }
 
 func (r recorder) Enabled(ctx context.Context, level slog.Level) bool {

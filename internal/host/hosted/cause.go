@@ -1,0 +1,44 @@
+package hosted
+
+// A Cause says why a framework has ended.
+type Cause int
+
+// The causes. All but Program lie in the cluster, and their repair needs its masters.
+const (
+	Program    Cause = iota // any error without a mark
+	Denied                  // by the policy, or by a limit of the masters
+	StoreFails              // the store is full, or refuses a call
+	Unreadable              // the store's content cannot be decoded
+	Removed                 // by a teardown
+)
+
+type marked struct {
+	error
+	cause Cause
+}
+
+func (m *marked) Unwrap() error { return m.error }
+
+// Mark returns an error that reads like err, and has the cause.
+func Mark(cause Cause, err error) error { return &marked{err, cause} }
+
+// CauseOf returns the mark of err. Joined errors are the program's if any one of them is.
+func CauseOf(err error) Cause {
+	switch err := err.(type) {
+	case *marked:
+		return err.cause
+	case interface{ Unwrap() error }:
+		return CauseOf(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		gravest := Program
+		for _, part := range err.Unwrap() {
+			cause := CauseOf(part)
+			if cause == Program {
+				return Program
+			}
+			gravest = max(gravest, cause)
+		}
+		return gravest
+	}
+	return Program
+}
