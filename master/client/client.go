@@ -97,6 +97,9 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg}
 	for _, m := range cfg.Masters {
+		if strings.HasPrefix(m, "zk://") {
+			return nil, errors.New("client: Config.Masters has a zk:// address (allowed: HOST:PORT or a URL; for ZooKeeper, set Detector from zookeeper.NewDetector)")
+		}
 		e, err := c.parseEndpoint(m)
 		if err != nil {
 			return nil, fmt.Errorf("client: Config.Masters: %w", err)

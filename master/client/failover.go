@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/dial"
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -44,10 +45,11 @@ func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
 		}
 		c.leader.Store(nil)
 	}
-	endpoints, err := c.discover(ctx)
-	if err != nil {
-		return err
+	if c.cfg.Detector != nil {
+		return c.followDetector(ctx, try)
 	}
+
+	endpoints := c.endpoints
 	probe := func(ctx context.Context, e endpoint) error {
 		if c.direct {
 			return nil
@@ -86,6 +88,32 @@ func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
 			return failed[0]
 		}
 		return fmt.Errorf("no master answers: %w", failed)
+	}
+}
+
+// followDetector asks the Detector before each attempt. It names a dead leader until that one's
+// session has expired.
+func (c *Client) followDetector(ctx context.Context, try func(endpoint) error) error {
+	for begun := time.Now(); ; {
+		named, err := c.discover(ctx)
+		if err != nil {
+			return err
+		}
+
+		switch err = c.probe(ctx, named[0], "/health", probeTimeout); {
+		case final(err):
+			err = try(named[0])
+		case !errors.As(err, new(*SecurityError)):
+			err = fmt.Errorf("%w: the elected master does not answer: %w", ErrNoLeader, err)
+		}
+		if final(err) {
+			return err
+		}
+
+		again := c.mayPass(err) && time.Since(begun) < c.cfg.LeaderWait
+		if !again || !retry.Sleep(ctx, retryPause) {
+			return fmt.Errorf("no master answers: %w", err)
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/isolation"
 )
 
@@ -120,4 +121,31 @@ func TestAwaitRestartOutlastsRefusedConnections(t *testing.T) {
 	require.NoError(t, restarting(Config{LeaderWait: time.Minute, AwaitRestart: true}, 2))
 	require.ErrorIs(t, restarting(Config{LeaderWait: time.Minute}, 2), syscall.ECONNREFUSED)
 	require.ErrorIs(t, restarting(Config{LeaderWait: time.Millisecond, AwaitRestart: true}, 1000), syscall.ECONNREFUSED)
+}
+
+// A lateDetector names a dead leader for its first calls.
+type lateDetector struct {
+	calls       int
+	dead, alive string
+}
+
+func (d *lateDetector) Detect(context.Context, election.Peer) (election.Peer, error) {
+	d.calls++
+	if d.calls <= 2 {
+		return election.Peer{Address: d.dead}, nil
+	}
+	return election.Peer{Address: d.alive}, nil
+}
+
+func TestFailover_AsksTheDetectorAgain(t *testing.T) {
+	dead := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer dead.Close()
+	alive := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer alive.Close()
+	ask := func(wait time.Duration) error {
+		detector := &lateDetector{dead: dead.Listener.Addr().String(), alive: alive.Listener.Addr().String()}
+		return newClient(t, Config{Detector: detector, LeaderWait: wait}).Do(t.Context(), http.MethodGet, "/state", nil, nil)
+	}
+	require.NoError(t, ask(time.Minute))
+	require.ErrorIs(t, ask(time.Millisecond), ErrNoLeader)
 }
