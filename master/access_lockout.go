@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -53,13 +54,16 @@ func (m *Master) deniedFramework(ctx context.Context, p *peer) (name string, den
 	if !known {
 		return "", false
 	}
+	return r.Framework.Name, deniesFramework(ctx, &r.Framework)
+}
 
+func deniesFramework(ctx context.Context, f *offer.Framework) bool {
 	terms, err := access.TermsOf(ctx)
-	losesName := err == nil && terms.CheckFramework(ctx, &r.Framework) != nil
-	losesRole := slices.ContainsFunc(r.Framework.Roles, func(role string) bool {
+	losesName := err == nil && terms.CheckFramework(ctx, f) != nil
+	losesRole := slices.ContainsFunc(f.Roles, func(role string) bool {
 		return !access.Can(ctx, access.Subscribe, access.Object{Role: role})
 	})
-	return r.Framework.Name, losesName || losesRole
+	return losesName || losesRole
 }
 
 // explainNoRule tells a caller that no rule of an enforced policy applies to it. It is empty if one does.

@@ -164,7 +164,7 @@ func ExampleMaster_SetQuota() {
 	defer stop()
 
 	ctx := context.Background()
-	limit, err := resource.ParseQuantities("cpus:1.5")
+	limit, err := resource.ParseLimit("cpus:1.5;gpus:0") // ParseQuantities would drop the zero
 	if err == nil {
 		err = m.SetQuota(ctx, "web", resource.Quantities{}, limit)
 	}

@@ -266,6 +266,7 @@ func (ep *epoch) operate(ctx context.Context, principal string, call message.Ope
 		release()
 		if refusal == nil {
 			ep.m.logDestruction(ctx, call)
+			ep.m.checkUnits(&call)
 		}
 		answer(refusal)
 	}

@@ -79,7 +79,7 @@ func (m *Master) figures() []metrics.Figure {
 	out = append(out, m.limits.Figures(ep != nil)...)
 	out = append(out, m.backups.Figures()...)
 	out = append(out, metrics.Of(m.batch)...)
-	out = append(out, metrics.Of(m.cfg.Services)...)
+	out = append(out, m.serviceFigures()...)
 	out = append(out, metrics.Certificate(m.cfg.TLS)...)
 	return append(out, metrics.Start("master", m.made)...)
 }

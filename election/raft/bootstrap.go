@@ -161,5 +161,6 @@ func (e *Elector) writeFirstConfiguration(n *node, conf *hraft.Config, snaps hra
 }
 
 func notListedError(id, address string) error {
-	return fmt.Errorf("raft: Config.Bootstrap does not list this master, %q at %s", id, address)
+	return fmt.Errorf("raft: Config.Bootstrap does not list this master, %q at %s; addresses are compared as text, so if Bootstrap "+
+		"has a name such as localhost, set master.Config.Advertise to the same host:port", id, address)
 }
