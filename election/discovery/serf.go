@@ -31,7 +31,7 @@ var serfIntent = []rule{{"LTime", true, between(0, 1<<62)}, {"Node", true, name}
 
 // A serfPeer implements the part of Serf's protocol that concerns membership. Serf tells
 // a member that left from one that failed by an intent that the member broadcasts, ordered by a
-// Lamport clock. Events and queries are passed on but not handled.
+// Lamport clock. Events and queries are passed on; only the query of serf reachability is answered.
 type serfPeer struct {
 	name   string
 	table  *table
@@ -73,6 +73,9 @@ func (s *serfPeer) NotifyMsg(msg []byte) {
 			return
 		}
 		s.table.intent(time.Now(), member, at, msg[0] == serfLeave)
+	}
+	if msg[0] == serfQuery {
+		s.acknowledgePing(msg)
 	}
 	s.broadcast(bytes.Clone(msg))
 }

@@ -15,21 +15,25 @@ type relay struct {
 	payload []byte
 }
 
-// queueRelay accepts a message that consists of a destination and the answer to forward. Only
-// members are valid destinations, so that nobody can aim this node at another host.
+// queueRelay accepts a message that consists of a destination and the answer to forward.
 func (s *serfPeer) queueRelay(msg []byte) {
 	c := &cursor{buf: msg, pos: 1, max: len(msg)}
 	to, ok := readRelayDestination(c)
 	if !ok || c.pos == len(msg) || msg[c.pos] != serfResponse {
 		return
 	}
+	s.queueAnswer(to, bytes.Clone(msg[c.pos:]))
+}
+
+// queueAnswer sends only to members, so that nobody can aim this node at another host.
+func (s *serfPeer) queueAnswer(to netip.AddrPort, answer []byte) {
 	member, ok := s.table.nameAt(to.String())
 	if !ok {
 		return
 	}
 	select {
-	case s.relays <- relay{memberlist.Address{Addr: to.String(), Name: member}, bytes.Clone(msg[c.pos:])}:
-	default: // it is only a copy
+	case s.relays <- relay{memberlist.Address{Addr: to.String(), Name: member}, answer}:
+	default: // like a lost packet
 	}
 }
 

@@ -87,6 +87,7 @@ func FuzzSerfMessages(f *testing.F) {
 	f.Add(msgpack(f, serfTagsMark, map[string]string{"role": "web", "long": strings.Repeat("x", 40)}))
 	f.Add(msgpack(f, serfPushPull, map[string]any{"Events": []any{nil, []int{1}}, "LTime": 3}))
 	f.Add(msgpack(f, serfLeave, map[string]any{"LTime": 3, "Node": "self"}))
+	f.Add(queryFrom(f, serfPingName, 1))
 	f.Add(relayTo(f, []byte{127, 0, 0, 1}, 1, serfResponse))
 	f.Add([]byte{serfPushPull, map32, 0xff, 0xff, 0xff, 0xff, 0xa0, array32, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -227,5 +228,32 @@ func TestSerfRelay_RealAgent(t *testing.T) {
 		_, err := agent.run("query", "-relay-factor", "1", "-timeout", "200ms", "ping")
 		require.NoError(t, err)
 		return strings.Count(agent.log.String(), "messageQueryResponseType: serf") > queries
+	})
+}
+
+func queryFrom(t testing.TB, name string, port int) []byte {
+	return msgpack(t, serfQuery, map[string]any{"LTime": 3, "ID": 7, "Addr": []byte{127, 0, 0, 1}, "Port": port, "Flags": 1, "Name": name, "Filters": nil})
+}
+
+func TestSerfPing_OnlyThatQueryOfMembers(t *testing.T) {
+	t.Parallel()
+	members := newTable(time.Hour)
+	members.put(time.Now(), "agent", "127.0.0.1:1", nil)
+	s := newSerfPeer("self", members)
+	s.NotifyMsg(queryFrom(t, serfPingName, 2))
+	s.NotifyMsg(queryFrom(t, "deploy", 1))
+	require.Empty(t, s.relays)
+	s.NotifyMsg(queryFrom(t, serfPingName, 1))
+	require.Len(t, s.relays, 1)
+}
+
+func TestSerfPing_RealAgent(t *testing.T) {
+	testenv.Programs(t, "serf")
+	t.Parallel()
+	a := start(t, "a", serfMode, func(c *Config) { c.Key = nil })
+	agent := startSerf(t, "serf", nil, "-join", a.Address())
+	testenv.Eventually(t, "the agent reaches both members", func() bool {
+		out, err := agent.run("reachability")
+		return err == nil && strings.Contains(string(out), "live members: 2")
 	})
 }
