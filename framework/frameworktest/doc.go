@@ -12,7 +12,7 @@
 //
 // For each of the twenty seeds, [Run] starts a cluster, injects faults for five minutes, heals
 // everything, and waits for the expectations to hold. A failure prints the seed, the broken
-// expectation, the last events, and the command that repeats the run:
+// expectation, the last events, the injected faults, and the command that repeats the run:
 //
 //	go test -run '^TestMine$' example.com/mine -meros.seed=7
 //

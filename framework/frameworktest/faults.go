@@ -1,6 +1,8 @@
 package frameworktest
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/meros-project/meros/internal/sim"
@@ -125,4 +127,25 @@ func (f Faults) classes() (out sim.Fault, draw bool) {
 		out = sim.NoFaults
 	}
 	return out, draw
+}
+
+// describeFaults has a line for each kind that was on, with its latest strikes on the trace's clock.
+func (c *Cluster) describeFaults() string {
+	const maxShown = 10
+	var b strings.Builder
+	for _, kind := range faults {
+		strikes, on := c.world.Injected(kind.sim)
+		if !on {
+			continue
+		}
+
+		fmt.Fprintf(&b, "\n%s was on", kind.name)
+		if len(strikes) > 0 {
+			fmt.Fprintf(&b, "; strikes: %d, the latest at", len(strikes))
+		}
+		for _, at := range strikes[max(0, len(strikes)-maxShown):] {
+			fmt.Fprintf(&b, " %.3f", at.Seconds())
+		}
+	}
+	return cmp.Or(b.String(), " none")
 }

@@ -153,7 +153,7 @@ func (l *link) arriveUp(e message.Envelope) {
 }
 
 func (l *link) handUp(e message.Envelope) {
-	if l.w.trace.keep > 0 {
+	if l.w.trace.keep > 0 && !isKeepAlive(e.Message) {
 		l.w.trace.add(traceLine{l.w.ns, l.server.id, l.client.name(), describe(e.Message)})
 	}
 	l.server.receive(l, e)
@@ -171,10 +171,19 @@ func (l *link) arriveDown(e message.Envelope) {
 }
 
 func (l *link) handDown(e message.Envelope) {
-	if l.w.trace.keep > 0 {
+	if l.w.trace.keep > 0 && !isKeepAlive(e.Message) {
 		l.w.trace.add(traceLine{l.w.ns, l.client.name(), l.server.id, describe(e.Message)})
 	}
 	l.client.receive(l, e)
+}
+
+// isKeepAlive reports whether a message would only crowd the events out of the trace.
+func isKeepAlive(m message.Message) bool {
+	switch m.(type) {
+	case *message.Ping, *message.Pong, *message.Heartbeat:
+		return true
+	}
+	return false
 }
 
 // describe is a message in a few words.
@@ -216,7 +225,7 @@ func describe(m message.Message) string {
 			}
 		}
 		return text
-	case *message.Pong, *message.Heartbeat, *message.ToExecutor, *message.SlaveRegister:
+	case *message.ToExecutor, *message.SlaveRegister:
 		return name
 	}
 	return fmt.Sprintf("%s %.600v", name, fmt.Sprintf("%+v", m))

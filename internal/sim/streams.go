@@ -101,7 +101,7 @@ func (w *World) bites(f Fault, p float64) bool {
 	if w.swarm.on&f == 0 || w.calm || !w.dice(f).chance(p*w.strength(f)) {
 		return false
 	}
-	w.Faults++
+	w.countFault(f)
 	return true
 }
 
@@ -126,7 +126,7 @@ func (w *World) ownFaults() {
 			if w.calm || w.round != round {
 				return
 			}
-			w.Faults++
+			w.countFault(f)
 			strike(w, d)
 			w.after(d.between(mean/20, 2*mean), next)
 		}

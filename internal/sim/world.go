@@ -23,6 +23,8 @@ type World struct {
 	steps   int
 
 	trace  trace
+	struck map[Fault][]time.Duration // see Injected
+	everOn Fault
 	failed *Violation
 	writer wire.Writer
 	head   head
@@ -194,7 +196,7 @@ type trace struct {
 	last []traceLine
 }
 
-// A traceLine is laid out only when it is read. In a long run nearly all are pings that nobody reads.
+// A traceLine is laid out only when it is read.
 type traceLine struct {
 	ns              int64
 	who, from, text string // from is the sender of a message, or empty
