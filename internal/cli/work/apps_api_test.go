@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/api/serviceapi"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -35,7 +36,7 @@ func TestRestAPI_FollowsAFailover(t *testing.T) {
 	leader.Store(first)
 	routes := http.NewServeMux()
 	routes.HandleFunc("/access/services/chronos", func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(serviceAddress{URL: leader.Load().URL})
+		_ = json.NewEncoder(w).Encode(serviceapi.Address{URL: leader.Load().URL})
 	})
 	master := httptest.NewServer(routes)
 	defer master.Close()

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/api/serviceapi"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/apply"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -58,7 +59,7 @@ func (s *restSession) findKind(ctx context.Context, kind string) (*restAPI, erro
 	}
 	kinds, _ := s.kinds(ctx) // without them, only a reserved name counts
 	if err == nil {
-		if f, _ := s.lookUp(ctx, kind); f.Verified || slices.Contains(kinds, kind) {
+		if f, _ := serviceapi.LookUp(ctx, s.master, kind); f.Verified || slices.Contains(kinds, kind) {
 			return api, nil
 		}
 	}
