@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/host/unitcheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -68,6 +69,8 @@ const (
 // A Marathon keeps apps running while it is the leader. It is a framework.Scheduler, but programs
 // normally call Run. Its other methods are safe for concurrent use. In a simulated cluster, call
 // them only from handlers and the test's own goroutine.
+//
+// Its requests and views are for the leading instance and for simulations. A [Client] works anywhere.
 type Marathon struct {
 	cfg               Config
 	log               *slog.Logger
@@ -129,6 +132,7 @@ func New(cfg Config) (*Marathon, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	unitcheck.Durations(cfg.Logger, "marathon.Config.Core", cfg.Core)
 	m := &Marathon{cfg: cfg, log: cfg.Logger, requests: access.Slots{Requests: true}}
 	if m.log == nil {
 		m.log = slog.New(slog.DiscardHandler)
@@ -383,7 +387,7 @@ func (m *Marathon) Apps(tasks bool) (apps []App) {
 func (m *Marathon) App(id string) (app App, ok bool) {
 	if r := m.leading(); r != nil {
 		r.view(func(c *core.Core) {
-			app, ok = c.App(id, true)
+			app, ok = c.App(withSlash(id), true)
 			app = plain.Clone(app)
 		})
 	}

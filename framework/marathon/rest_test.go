@@ -34,6 +34,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	slave.Supervise(nil)
 	goleak.VerifyTestMain(m)
 }
 

@@ -19,9 +19,9 @@ type App struct {
 	User                       string                    `json:"user,omitempty"`
 	Env                        map[string]Value          `json:"env"`
 	Instances                  int                       `json:"instances"`
-	CPUs                       resource.Scalar           `json:"cpus"`
-	Mem                        resource.Scalar           `json:"mem"`  // MiB
-	Disk                       resource.Scalar           `json:"disk"` // MiB
+	CPUs                       resource.Scalar           `json:"cpus"` // thousandths: resource.Units(2) is 2 cpus
+	Mem                        resource.Scalar           `json:"mem"`  // thousandths of a MiB: resource.Units(256) is 256 MiB
+	Disk                       resource.Scalar           `json:"disk"` // like Mem
 	GPUs                       int                       `json:"gpus"`
 	GPUShare                   bool                      `json:"gpuShare,omitempty"` // one share of a GPU, instead of GPUs
 	Executor                   string                    `json:"executor"`
@@ -167,7 +167,7 @@ func (u Unreachable) MarshalJSON() ([]byte, error) {
 
 // A ResourceAmount is an upper bound; Unlimited is none.
 type ResourceAmount struct {
-	Amount    resource.Scalar
+	Amount    resource.Scalar // thousandths of a cpu or a MiB; see resource.Units
 	Unlimited bool
 }
 

@@ -107,9 +107,9 @@ type Exec struct {
 
 // PodResources are those of one container.
 type PodResources struct {
-	CPUs resource.Scalar `json:"cpus"`
-	Mem  resource.Scalar `json:"mem"`
-	Disk resource.Scalar `json:"disk"`
+	CPUs resource.Scalar `json:"cpus"` // thousandths: resource.Units(2) is 2 cpus
+	Mem  resource.Scalar `json:"mem"`  // thousandths of a MiB: resource.Units(256) is 256 MiB
+	Disk resource.Scalar `json:"disk"` // like Mem
 	GPUs int             `json:"gpus"`
 
 	GPUShare bool `json:"gpuShare,omitempty"`
