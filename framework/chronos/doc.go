@@ -27,9 +27,11 @@
 //     for that, each run has a rising RUN_TOKEN to use as a fencing token.
 //   - A job that an operator has disabled stays disabled.
 //
-// # Use without HTTP
+// # Use from Go
 //
-// The handler only calls methods such as [Chronos.AddJob]. A [Chronos] is a framework.Scheduler
+// A [Client] manages jobs from any node, whichever instance leads.
+//
+// Methods such as [Chronos.AddJob] need no HTTP. A [Chronos] is a framework.Scheduler
 // that uses its session's clock, so it also runs in a simulated cluster (framework/frameworktest).
 //
 // docs/chronos.md is the user manual.

@@ -59,3 +59,14 @@ func TestWebhook_TemporaryStatuses(t *testing.T) {
 		require.Equal(t, want, temporary, status)
 	}
 }
+
+func TestNotifier_SuccessesLeaveRoomForFailures(t *testing.T) {
+	n := newNotifier([]Notifier{Slack{}}, slog.New(slog.DiscardHandler))
+	for _, succeeded := range []bool{true, false} {
+		before := len(n.queue)
+		for range maxNotices + 1 {
+			n.add(Notice{Succeeded: succeeded})
+		}
+		require.Len(t, n.queue, before+maxNotices/2)
+	}
+}

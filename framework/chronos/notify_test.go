@@ -42,4 +42,12 @@ func TestOwnersAreToldByMailAndWebhooks(t *testing.T) {
 	require.Contains(t, slack["text"], "[east] [Chronos] job 'bad' failed!: Job bad: after 1 attempts")
 	all := <-posts
 	require.Equal(t, []string{"/hook", "me", "bad", "1", "ann@example.org,bob@example.org"}, []string{all["path"], all["user"], all["job"], all["errorCount"], all["to"]})
+	require.NotContains(t, all, "succeeded")
+
+	x.ok("POST", "/scheduler/iso8601", `{"name": "quiet", "command": "true", "schedule": "R/2100-01-01T00:00:00Z/P1D", "owner": "ann@example.org"}`)
+	x.ok("POST", "/scheduler/dependency", `{"name": "good", "command": "true", "parents": ["quiet"], "owner": "ann@example.org", "notifyOnSuccess": true}`)
+	x.ok("PUT", "/scheduler/job/quiet", "")
+	require.Contains(t, <-said, "job 'good' succeeded")
+	require.Contains(t, (<-posts)["text"], "job 'good' succeeded")
+	require.Equal(t, "true", (<-posts)["succeeded"])
 }

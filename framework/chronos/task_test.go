@@ -65,3 +65,12 @@ func TestTask_StoredJobWithCPULimit(t *testing.T) {
 	_, bad := task(&j, core.Run{})
 	require.ErrorContains(t, bad, "at least cpus")
 }
+
+// The fixture is a job as encodeSpec wrote it when NotifyOnSuccess was introduced.
+func TestTask_StoredJobWithNotifyOnSuccess(t *testing.T) {
+	j, _ := storedTask(t, "testdata/stored-notify.jsonl")
+	require.True(t, j.NotifyOnSuccess)
+
+	var earlier struct{ Name, Command, CPUs, Mem, Disk any }
+	require.NoError(t, strict(encodeSpec(j), &earlier), "as a release without the field reads it")
+}
