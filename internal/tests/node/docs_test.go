@@ -37,3 +37,15 @@ func TestDocsQuoteCompiledCode(t *testing.T) {
 		}
 	}
 }
+
+func TestDocsQuoteTheClientsExamples(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"marathon", "chronos"} {
+		page, err := os.ReadFile(repository + "docs/" + name + ".md")
+		require.NoError(t, err)
+		example, err := os.ReadFile(repository + "framework/" + name + "/example_client_test.go")
+		require.NoError(t, err)
+		first := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(string(page))[1]
+		assert.Contains(t, strings.ReplaceAll(string(example), "\t", ""), first)
+	}
+}
