@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/internal/host/startwatch"
+	"github.com/meros-project/meros/internal/host/unitcheck"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/uplink"
 	"github.com/meros-project/meros/isolation/cgroup"
@@ -114,6 +115,7 @@ func New(cfg Config) (*Slave, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	unitcheck.Durations(cfg.Logger, "slave.Config", cfg)
 	s := &Slave{cfg: cfg.withDefaults(), ready: make(chan struct{}), instruments: newInstruments(), queries: make(chan func(), 1)}
 	s.id.Store(offer.SlaveID(""))
 	s.report = func(events ...slavecore.Event) { s.loop.Complete(events...) }

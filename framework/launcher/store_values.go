@@ -8,6 +8,7 @@ import (
 	leadership "github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -50,7 +51,7 @@ func (r *storeReader) loadOutline(limit int64) {
 		case errors.Is(err, store.ErrBusy):
 			r.ld.after(retryOutline, r.load)
 		case err != nil:
-			r.ld.fail("load the stored tasks", err)
+			r.ld.fail("load the stored tasks", hosted.Mark(hosted.StoreFails, err))
 		case len(places) == 0:
 			r.ld.restore(outline, limit)
 		default:
@@ -69,7 +70,7 @@ func (r *storeReader) fetch(e queue.Fetch) {
 	r.store.Fetch(e.Places, func(found []keyvalue.Excerpt, err error) {
 		r.ld.fromStore(func(err error) {
 			if leadership.Classify(err) == leadership.Uncertain {
-				r.ld.fail("read stored tasks", err)
+				r.ld.fail("read stored tasks", hosted.Mark(hosted.StoreFails, err))
 				return
 			}
 			r.ld.step(queue.Fetched{Values: found})
