@@ -4,7 +4,6 @@ package slips
 
 import (
 	"archive/tar"
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
@@ -76,11 +75,7 @@ var apis = []*api{
 }
 
 func (w *world) register(name string, run service.Func) {
-	require.NoError(w.t, w.nodes[0].Register(name, func(ctx context.Context, env service.Env) error {
-		_ = run(ctx, env) // the node must outlast a teardown
-		<-ctx.Done()
-		return nil
-	}))
+	require.NoError(w.t, w.nodes[0].Register(name, run))
 	settle()
 }
 

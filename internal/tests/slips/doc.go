@@ -5,4 +5,7 @@
 // A slip empties, misspells, doubles or moves a part of a valid request. Give each new route a line
 // in testdata, where exceptions.txt lists the slips that compatibility lets through. The flag
 // -request TEXT selects requests.
+//
+// The same mistakes go through the Go methods and clients of three embedded nodes, which must also
+// outlast the failures of their frameworks.
 package slips
