@@ -20,6 +20,7 @@ type blockers struct {
 	// Only in shownBlockers: who keeps the demand from a guarantee, and whether its last search has failed.
 	holder    Holder
 	noVictims bool
+	cutShort  bool // that search has not seen all victims
 }
 
 // sampleBlockers looks at the slaves that a demand could use.
@@ -86,6 +87,7 @@ func (d *demand) shownBlockers(why cause) (b blockers) {
 	lacksQuota := why == causeLimit || why == causeHeadroom || why == causeHeadroomHeld
 	lacksRoom := noStart || lacksQuota || why == causeServices
 	b.noVictims = owed && lacksRoom && d.victimRetry.failures > 0
+	b.cutShort = b.noVictims && d.victimRetry.cutShort
 	if d.service && (noStart || why == causePlanned || why == causeServices) {
 		b.role = cmp.Or(d.status.blockers.reserver, d.status.blockers.role)
 	}
@@ -110,6 +112,8 @@ func (b blockers) advice() string {
 		return "; " + b.holder.String()
 	case b.reserver != "":
 		return "; role " + b.reserver + " has reserved room that it would fit"
+	case b.cutShort:
+		return "; its search has found no victims so far"
 	case b.noVictims:
 		return "; no tasks that it may preempt would make room"
 	case b.hasDefault:

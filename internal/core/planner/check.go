@@ -7,8 +7,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// Check verifies invariant D0: counts, queues and plans agree with demands and offers. frameworks
-// has the roles of every framework, which are nil while it is not connected.
+// Check verifies invariant D0: counts, queues and plans agree with demands and offers, and passes end.
+// frameworks has the roles of every framework, which are nil while it is not connected.
 func (p *Planner) Check(frameworks func(yield func(offer.FrameworkID, []string) bool)) error {
 	var demands, queued, waiting, grants, attached int
 	granted := map[*demand][]int{}
@@ -54,6 +54,9 @@ func (p *Planner) Check(frameworks func(yield func(offer.FrameworkID, []string) 
 	if demands != p.demands || demands != p.report.shown.Len() || queued != p.queued || waiting != p.waitingUnits || grants != p.grants {
 		return invariant.Violated("D0", "there are %d demands, %d queued clients, %d waiting units and %d grants; counted are %d, %d, %d and %d",
 			demands, queued, waiting, grants, p.demands, p.queued, p.waitingUnits, p.grants)
+	}
+	if p.pass.quiet > maxQuietRuns {
+		return invariant.Violated("D0", "a pass has not ended in %d runs without input", p.pass.quiet)
 	}
 	return p.checkPlans(attached)
 }

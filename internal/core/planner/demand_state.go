@@ -70,10 +70,29 @@ type victimRetry struct {
 	budgeted moment // since when disruption budgets keep it from its role's guarantee
 	failures int    // in a row, up to maxDoublings
 	holder   Holder // as of the last search
+
+	owedUnits int              // that have waited since holder.Since
+	earlyAt   moment           // from when free room ends the pause of a demand that waits for slow victims
+	cutShort  bool             // a bound has kept the last search from some victims
+	resumeAt  map[title]uint32 // see sweep.next; looked up
+}
+
+// swept records how far a failed search has come.
+func (r *victimRetry) swept(t title, s *sweep) {
+	r.cutShort = r.cutShort || s.cutShort
+	if s.next == 0 {
+		delete(r.resumeAt, t)
+		return
+	}
+	if r.resumeAt == nil {
+		r.resumeAt = map[title]uint32{}
+	}
+	r.resumeAt[t] = s.next
 }
 
 // failed schedules the next search for some time after earliest, with a doubling pause.
 func (r *victimRetry) failed(earliest moment) {
+	r.earlyAt = earliest
 	r.at = nextMultiple(earliest, backoff(preemptRetry, r.failures, maxPreemptRetry))
 	r.failures = min(r.failures+1, maxDoublings)
 }
@@ -81,6 +100,7 @@ func (r *victimRetry) failed(earliest moment) {
 func (r *victimRetry) succeeded(now moment) {
 	r.at = now + preemptRetry/10
 	r.failures = 0
+	r.earlyAt = now
 }
 
 // status is what a demand's Entry is made of, and when it was sent.

@@ -210,7 +210,7 @@ func (p *Planner) offerLoans(d *demand, slots []slot) {
 	}
 	p.grants += len(slots)
 	p.cluster.Offer(list)
-	p.afterGrant(d)
+	p.afterGrant(d, slots)
 }
 
 // countLoan enters a grant into the ledger, or takes it off, if it is a loan.

@@ -42,7 +42,7 @@ func (p *Planner) serveSkipped() bool {
 	}
 	for _, d := range firsts {
 		due := int(d.retry.skipped) >= p.pass.roles-1 && len(d.plans) == 0 && !p.minimal(d)
-		if !due || p.work.used > maxWork/2 || p.crowded(d) {
+		if !due || p.work.used > maxWork/2+p.work.extra || p.crowded(d) {
 			continue
 		}
 		d.retry.skipped = 0

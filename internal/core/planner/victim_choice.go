@@ -117,9 +117,11 @@ func (h *search) chooseInOrder(given []victim, candidates [][]*Task, g goal, las
 // prune spares the victims that turn out not to be needed, the most costly first. It fails if one is
 // left that is not needed for what it may be killed for.
 func prune(victims []victim, g goal) ([]victim, bool) {
+	var fewer []victim
 	for i := len(victims) - 2; i >= 0; i-- {
-		if _, met := g(without(victims, i)); met {
-			victims = without(victims, i)
+		fewer = slices.Delete(append(fewer[:0], victims...), i, i+1)
+		if _, met := g(fewer); met {
+			victims = slices.Clone(fewer)
 		}
 	}
 	for i, v := range victims {
@@ -160,8 +162,11 @@ func (h *search) slavesUsed() (slaves []uint32) {
 // If one is needed only to keep another from striking back, it fails and returns that other.
 func (h *search) trim(slaves []uint32) (best *search, answers *Task) {
 	alreadyPruned := h.units < 2 && h.given == nil
-	if alreadyPruned || len(h.groups) > maxTrimmed {
+	if alreadyPruned {
 		return h, nil
+	}
+	if len(h.groups) > maxTrimmed {
+		return h.withGangsFirst(slaves), nil
 	}
 
 	best = h
@@ -182,6 +187,21 @@ func (h *search) trim(slaves []uint32) (best *search, answers *Task) {
 		return best.trim(slaves)
 	}
 	return nil, answers
+}
+
+// withGangsFirst spares the tasks that a search has chosen before it had to take a gang after all.
+func (h *search) withGangsFirst(slaves []uint32) *search {
+	gangs := slices.DeleteFunc(slices.Clone(h.groups), func(v victim) bool { return len(v.tasks) == 1 })
+	if len(gangs) == 0 || len(gangs) == len(h.groups) || h.claim.byResource() {
+		return h
+	}
+
+	try := h.again()
+	try.warrant, try.first = h.warrant, gangs
+	if try.place(among(slaves), h.units) && try.units == h.units && len(try.victims) < len(h.victims) {
+		return try
+	}
+	return h
 }
 
 // placeWith returns a search that has placed some units with given victims, or nil. A victim may
@@ -298,6 +318,7 @@ func (h *search) allCandidates() (list []candidate, slaves []uint32) {
 		}
 		return len(list) <= maxTrimmed && len(slaves) < maxPreemptLook
 	})
+	h.sweep.cutShort = h.sweep.cutShort || len(list) > maxTrimmed || len(slaves) == maxPreemptLook
 	if len(list) > maxTrimmed {
 		return nil, nil
 	}

@@ -85,13 +85,13 @@ func (h *search) leavesAnyway(t *Task) bool {
 
 // shortagesAfter lists the quota room that a unit lacks once some victims have ended.
 func (h *search) shortagesAfter(victims []victim, got resource.Resources) []shortage {
-	l, tasks := h.quota(), tasksOf(victims)
-	for _, t := range tasks {
-		l.post(t.Role, t.Resources, ends)
+	l, losses := h.quota(), h.sum.of(victims)
+	for _, lost := range losses {
+		l.post(lost.role, lost.resources, ends)
 	}
 	list := l.shortages(got)
-	for _, t := range tasks {
-		l.post(t.Role, t.Resources, starts)
+	for _, lost := range losses {
+		l.post(lost.role, lost.resources, starts)
 	}
 	return list
 }
@@ -222,6 +222,9 @@ func (h *search) scanFor(short []shortage, first uint32, visit func(n uint32) (u
 	sameAccount := func(a, b shortage) bool { return a.accountKey == b.accountKey }
 	if !slices.EqualFunc(short, scan.short, sameAccount) {
 		*scan = quotaScan{short: short, seen: map[uint32]bool{}, last: first - 1}
+		if h.sweep.resumed {
+			scan.last = h.sweep.from
+		}
 	}
 	for _, n := range scan.useful {
 		if _, more := visit(n); !more {
@@ -230,7 +233,11 @@ func (h *search) scanFor(short []shortage, first uint32, visit func(n uint32) (u
 	}
 
 	h.p.eachSlave(&unit{}, scan.last, func(n uint32) bool {
-		if scan.seen[n] || len(scan.seen) >= maxQuotaLook {
+		if scan.seen[n] {
+			return false
+		}
+		if len(scan.seen) >= maxQuotaLook {
+			h.sweep.stopAt(n)
 			return false
 		}
 		scan.seen[n] = true

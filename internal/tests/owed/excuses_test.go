@@ -20,7 +20,7 @@ const (
 	excuseHeadroom   excuse = "A plan that also waits for room beside unlent guarantees shows no start, though time limits bound it."
 	excuseTurn       excuse = "Time limits bound them, so other demands yield as to a planned start."
 	excuseFragments  excuse = "Fragmentation, lost slaves and tasks older than the guarantee excuse a wait."
-	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt `web`."
+	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt the tasks of `web` that are younger than 5 minutes."
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
 	excuseBudget     excuse = "Preemption breaks a budget only when the budget has kept a role from its guarantee for 10 minutes."
 	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if the victim itself could within its guarantee of what the new task lacks. No further task is killed to prevent this."
