@@ -15,7 +15,7 @@
 // The allocator's benchmarks (alloc/...) run the workloads of package workload, which check every result, and compare with the plain allocator
 // of package refalloc in the same process, one after the other. They print the time of each phase in milliseconds.
 //
-// The benchmarks sched/trace, sched/gpu and pool/trace play workloads in the simulator; see package
+// The benchmarks sched/trace, sched/gpu, sched/busy and pool/trace play workloads in the simulator; see package
 // sched. Their figures do not depend on the machine.
 //
 // In the others, masters, slaves and frameworks are the real ones, on loopback TCP, with Raft and journals on disk and fsync on. What is simulated is said

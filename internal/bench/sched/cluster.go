@@ -44,21 +44,28 @@ func clusterOf(ctx context.Context, cfg sim.Config, roles ...string) (*cluster, 
 	c := &cluster{ctx: ctx, world: sim.New(cfg)}
 	c.world.Calm()
 	for _, role := range roles {
-		l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{role}}, OnOutcome: c.count})
-		if err != nil {
+		if err := c.addLauncher(role, 0); err != nil {
 			return nil, err
 		}
-		d, err := framework.NewDriver(ctx, framework.Config{Name: role, Roles: []string{role},
-			Capabilities: offer.PartitionAware | offer.KillingState | offer.GPUResources}, l)
-		if err != nil {
-			return nil, err
-		}
-		g := c.world.Attach(d)
-		d.BindClock(g.Now, g.After)
-		c.launchers, c.guests = append(c.launchers, l), append(c.guests, g)
 	}
 	c.began = c.world.Now().Add(time.Minute)
 	return c, c.advance(0)
+}
+
+func (c *cluster) addLauncher(role string, failoverTimeout time.Duration) error {
+	l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{role}}, OnOutcome: c.count})
+	if err != nil {
+		return err
+	}
+	d, err := framework.NewDriver(c.ctx, framework.Config{Name: role, Roles: []string{role}, FailoverTimeout: failoverTimeout,
+		Capabilities: offer.PartitionAware | offer.KillingState | offer.GPUResources}, l)
+	if err != nil {
+		return err
+	}
+	g := c.world.Attach(d)
+	d.BindClock(g.Now, g.After)
+	c.launchers, c.guests = append(c.launchers, l), append(c.guests, g)
+	return nil
 }
 
 func (c *cluster) count(_ context.Context, _ *launcher.Launcher, o launcher.Outcome) error {

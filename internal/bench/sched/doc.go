@@ -4,5 +4,6 @@
 // Parallel jobs come from a trace in the Standard Workload Format ([ParseSWF]) or from
 // [GenerateJobs], and [Compare] sets the result against EASY backfilling ([EASY]). GPU tasks come
 // from the tables of a production trace ([ParseNodes], [ParsePods]) or from [GeneratePods], and
-// [PlayPods] reports utilization, waits and lost work.
+// [PlayPods] reports utilization, waits and lost work. [GenerateDay] makes a large, overloaded
+// cluster, and [PlayDay] checks that it keeps the promises of docs/scheduling.md.
 package sched
