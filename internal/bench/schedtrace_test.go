@@ -20,6 +20,13 @@ func TestSchedTrace_File(t *testing.T) {
 	}
 }
 
+func TestSchedBusy_Small(t *testing.T) {
+	f := figures(t, "sched/busy", "-slaves", "20", "-roles", "4", "-minutes", "2")
+	require.Zero(t, f["broken"])
+	require.Positive(t, f["utilization"])
+	require.Positive(t, f["step_max_ms"])
+}
+
 func TestSchedGPU_Generated(t *testing.T) {
 	f := figures(t, "sched/gpu", "-machines", "2", "-tasks", "30", "-fill-machines", "4", "-queue-machines", "0")
 	for _, key := range []string{"gpu_utilization", "wait_ls_s", "wait_be_s", "preempt_gpu_utilization", "preempt_wait_ls_s", "fill_gpus_held"} {

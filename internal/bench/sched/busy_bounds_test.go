@@ -3,6 +3,7 @@ package sched
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -132,5 +133,41 @@ func TestBounds_PlanUnderABacklog(t *testing.T) {
 		d.add(dayJob{role: "batch", at: 110 * time.Second, size: cpus(1), rack: "b"}) // any change begins a pass
 
 		assert.Contains(t, d.play(t).progress[gang].status, "starts by")
+	})
+}
+
+// A wait is listed even if the role that holds the room is beyond the sample of slaves.
+func TestBounds_Holder(t *testing.T) {
+	around(t, 15, 16, func(t *testing.T, d *Day, n int) {
+		d.guarantee("prod", cpus(n))
+		d.fill(n, cpus(1), "old", "prod")
+		slow := d.fill(1, cpus(1), "new", "batch")
+		d.jobs[slow].grace = time.Hour
+		d.registerLast(1)
+		d.guarantee("web", cpus(1))
+		job := d.add(dayJob{role: "web", at: later, size: cpus(1)})
+
+		r := d.play(t)
+		assert.True(t, r.lists("guarantee-held"))
+		assert.Equal(t, n < 16, strings.Contains(r.progress[job].status, "role batch holds the room"))
+	})
+}
+
+// Past the slaves that a search compares, it may miss the youngest task, but kills no more than one.
+func TestBounds_ComparedSlaves(t *testing.T) {
+	around(t, 65, 200, func(t *testing.T, d *Day, n int) {
+		d.fill(n, cpus(1), "old", "batch")
+		young := d.fill(1, cpus(1), "new", "batch")
+		d.jobs[young].at = later / 2
+		d.registerLast(1)
+		d.guarantee("web", cpus(1))
+		job := d.add(dayJob{role: "web", at: later, size: cpus(1)})
+
+		r := d.play(t)
+		assert.Less(t, r.waitOf(job), soon)
+		assert.Equal(t, 1, r.Kills)
+		if n == 65 {
+			assert.Equal(t, 1, r.progress[young].kills)
+		}
 	})
 }

@@ -18,15 +18,26 @@ func TestVictims_OneCPUDoesNotCostALargeGang(t *testing.T) {
 	assert.Equal(t, 1, d.play(t).Kills)
 }
 
+func TestVictims_AGangThatMustDieSparesOthers(t *testing.T) {
+	d := newDay()
+	d.addSlaves(10, cpus(8), "a")
+	d.add(dayJob{role: "hpc", size: cpus(8), count: 6, gang: true})
+	singles := d.add(dayJob{role: "batch", at: later / 2, size: cpus(1), count: 32})
+	d.guarantee("web", cpus(50))
+	d.add(dayJob{role: "web", at: later, size: cpus(1), count: 50})
+
+	assert.Equal(t, 2, d.play(t).progress[singles].kills)
+}
+
 func TestVictims_PriorityCountsForAGang(t *testing.T) {
 	d := newDay()
 	d.addSlaves(4, cpus(4), "a")
-	gang := d.add(dayJob{role: "batch", size: cpus(1), count: 2, gang: true})
-	d.add(dayJob{role: "batch", at: later / 2, size: cpus(1), count: 14, priority: 5})
+	gang := d.add(dayJob{role: "batch", size: cpus(1), count: 12, gang: true})
+	d.add(dayJob{role: "batch", at: later / 2, size: cpus(1), count: 4, priority: 5})
 	d.guarantee("web", cpus(1))
 	d.add(dayJob{role: "web", at: later, size: cpus(1)})
 
-	assert.Equal(t, 2, d.play(t).progress[gang].kills)
+	assert.Equal(t, 12, d.play(t).progress[gang].kills)
 }
 
 func TestVictims_TheRoleFurthestAboveItsSharePays(t *testing.T) {
