@@ -59,7 +59,10 @@ type Watch struct {
 func New(log *slog.Logger) *Watch { return &Watch{log: log} }
 
 // Logger returns the logger for the code that connects. The Watch keeps its latest attribute "err".
-func (w *Watch) Logger() *slog.Logger { return slog.New(recorder{w.log.Handler(), w}) }
+func (w *Watch) Logger() *slog.Logger { return w.Wrap(w.log) }
+
+// Wrap is Logger on top of another logger.
+func (w *Watch) Wrap(log *slog.Logger) *slog.Logger { return slog.New(recorder{log.Handler(), w}) }
 
 // Refused records why the node and a master did not accept each other. That outranks the errors of the
 // connection, which then just ends.

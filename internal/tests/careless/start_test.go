@@ -5,6 +5,7 @@ package careless
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -18,8 +19,13 @@ import (
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/controller"
+	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
@@ -50,6 +56,15 @@ type leaderlessDetector struct{}
 func (leaderlessDetector) Detect(ctx context.Context, _ election.Peer) (election.Peer, error) {
 	<-ctx.Done()
 	return election.Peer{}, fmt.Errorf("%w: nothing at /typo", ctx.Err())
+}
+
+// A stuckElector logs why it elects nobody, as ZooKeeper's does.
+type stuckElector struct{ election.Elector }
+
+func (stuckElector) Run(ctx context.Context, env election.Env) error {
+	env.Logger.With("elector", "stuck").Warn("no server answers", "err", "the ensemble is down")
+	<-ctx.Done()
+	return nil
 }
 
 // A distantNetwork is in memory, but its peers seem to be on another host.
@@ -111,6 +126,22 @@ func TestStartWarning(t *testing.T) {
 		"framework whose detector waits": {"framework has not.*/typo", func(h *host) {
 			h.runFramework(func(c *framework.Config) { c.Detector = leaderlessDetector{} })
 		}},
+		"master whose elector waits": {"master knows no leader.*ensemble is down", func(h *host) {
+			m, err := master.New(master.Config{Election: stuckElector{election.Standalone()}, Listen: "master:5052", Network: network{h: h}, Insecure: true})
+			require.NoError(h, err)
+			h.run(m.Run)
+		}},
+		"store that is not bound": {"store.Bind", func(*host) { store.InCluster().List("", func([]store.Entry, error) {}) }},
+		"controller that does not run": {"Node.Run must come first", func(h *host) {
+			c, err := controller.New(controller.Kind[int, int]{Name: "a",
+				Reconcile: func(*controller.Object[int, int], *controller.Pass) error { return nil }}, controller.Config{})
+			require.NoError(h, err)
+			h.run(func(ctx context.Context) error {
+				_, err := c.Apply(ctx, "x", 1)
+				assert.ErrorContains(h, err, "Node.Run must come first")
+				return nil
+			})
+		}},
 		"framework with a logger": {"", func(h *host) {
 			h.runFramework(func(c *framework.Config) { c.Masters, c.Logger = wrongPort, slog.New(slog.DiscardHandler) })
 		}},
@@ -153,4 +184,31 @@ func TestMaster_AddrAndLeadership(t *testing.T) {
 
 	require.NoError(t, h.failure)
 	require.ErrorContains(t, m.AwaitLeadership(t.Context()), "Run has returned")
+}
+
+func TestConfig_NamesCommonMistakes(t *testing.T) {
+	for _, masters := range [][]string{{"zk://me:secret@a:2181/x"}, {"zk://a/x"}} {
+		_, ofClient := client.New(client.Config{Masters: masters})
+		for _, err := range []error{ofClient, meros.Config{Masters: masters}.Validate(), framework.Config{Name: "a", Masters: masters}.Validate(),
+			slave.Config{WorkDir: "a", Masters: masters}.Validate()} {
+			require.ErrorContains(t, err, "zookeeper.NewDetector")
+			assert.NotContains(t, err.Error(), "secret")
+		}
+	}
+
+	log := captureDefaultLog(t)
+	_, err := framework.New(framework.Config{Name: "a", Masters: []string{"master:5050"}, FailoverTimeout: 3600}, framework.Funcs{})
+	require.NoError(t, err)
+	assert.Regexp(t, "lack its unit.*framework.Config.FailoverTimeout", log.String())
+}
+
+func TestNode_StopsForTheProgramsOwnErrors(t *testing.T) {
+	for _, own := range []error{offer.Refuse(offer.ReasonFrameworkCompleted, "mine"), errors.Join(store.ErrFull, errors.New("mine"))} {
+		n, err := meros.New(meros.Config{NoSlave: true})
+		require.NoError(t, err)
+		require.NoError(t, n.Register("a", func(context.Context, service.Env) error { return own }))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		assert.ErrorIs(t, n.Run(ctx), own)
+		cancel()
+	}
 }
