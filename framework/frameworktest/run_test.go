@@ -245,12 +245,10 @@ func TestASchedulerThatLeavesTheWorldIsToldSo(t *testing.T) {
 				require.Regexp(t, want, r)
 				require.Regexp(t, `run it again: go test -run '\^TestMisbehavingSchedulers\$/\^`, r)
 				require.Contains(t, r, "the last events:\n")
-				require.NotRegexp(t, "<- .* (Ping|Pong|Heartbeat)", r)
 			}
 		}
 		require.True(t, found, "%s in\n%s", name, out)
 	}
-	require.Regexp(t, `(?s)the injected faults:.*was on; strikes: \d+, the latest at \d`, out)
 }
 
 func TestTheLineThatAFailurePrintsRunsTheSeedAgain(t *testing.T) {

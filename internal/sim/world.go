@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/bits"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/proto/wire"
@@ -287,7 +289,18 @@ func (w *World) show(who, format string, args ...any) {
 	}
 }
 
+// maxIdleLines is how many offers and declines in a row are kept. An idle scheduler makes them for ever.
+const maxIdleLines = 10
+
+func (l traceLine) isEvent() bool {
+	return !strings.HasPrefix(l.text, "Offers ") && !strings.HasPrefix(l.text, "Decline ")
+}
+
 func (t *trace) add(l traceLine) {
+	oldest := len(t.last) - maxIdleLines
+	if !l.isEvent() && oldest >= 0 && !slices.ContainsFunc(t.last[oldest:], traceLine.isEvent) {
+		t.last = slices.Delete(t.last, oldest, oldest+1)
+	}
 	if len(t.last) >= 2*t.keep {
 		t.last = append(t.last[:0], t.last[t.keep:]...)
 	}
