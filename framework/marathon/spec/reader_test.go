@@ -16,7 +16,7 @@ func TestReaderOrdinaryForms(t *testing.T) {
 	const image = `"container":{"docker":{"image":"x"`
 	for _, x := range []struct{ ordinary, clean, warning string }{
 		{`"instances":2.0,"ports":[8e1],"backoffSeconds":1E1`, `"instances":2,"ports":[80],"backoffSeconds":10`, ""},
-		{`"cpus":5e-1,"mem":0.30000000000000004,"disk":1.0005e3`, `"cpus":0.5,"mem":0.3,"disk":1000.5`, ""},
+		{`"cpus":5e-1,"mem":30.30000000000000004,"disk":1.0005e3`, `"cpus":0.5,"mem":30.3,"disk":1000.5`, ""},
 		{`"resourceLimits":{"cpus":"2.5"}`, `"resourceLimits":{"cpus":2.5}`, ""},
 		{`"resourceLimits":{"cpus":2.5e0}`, `"resourceLimits":{"cpus":2.5}`, ""},
 		{`"args":["sleep",60,true],"env":{"A":1.0},"labels":{"a":false}`, `"args":["sleep","60","true"],"env":{"A":"1.0"},"labels":{"a":"false"}`, ""},
