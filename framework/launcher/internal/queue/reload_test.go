@@ -107,7 +107,16 @@ func TestHistories_PlayEveryOp(t *testing.T) {
 
 // Whenever all is written, a queue that is loaded from the store equals the live one. In the end
 // every job can be ended. A failure prints the shortest scenario that it finds.
-func TestHistories_ReloadedEqualsLive(t *testing.T) {
+func TestHistories_ReloadedEqualsLive(t *testing.T) { playHistories(t, moves) }
+
+// The same holds if most jobs are workflows that continue, and are retried while their steps wait.
+func TestHistories_Rounds(t *testing.T) {
+	often := []string{"suspend ATTEMPT workflow=1 next=1", "suspend ATTEMPT workflow=1 next=2", "suspend ATTEMPT workflow=1 SUSPENSION OPTION",
+		"suspend ATTEMPT workflow=1 children=x,y max_time=TIME", "finish ATTEMPT", "retry JOB", "pass for=1s", "submit NEW"}
+	playHistories(t, slices.Concat(moves, slices.Repeat(often, 8)))
+}
+
+func playHistories(t *testing.T, moves []string) {
 	failures := 0
 	eachSeed(t, 20, 180, func(seed uint64, random *rand.Rand) {
 		lines := []string{fmt.Sprintf("start cpus=%d window=%d", 2+random.IntN(3), 1+random.IntN(3))}
@@ -170,7 +179,7 @@ func playHistory(t *testing.T, length int, line func(p *player, n int) string) (
 	p.t = panicking{t}
 	for n := range length {
 		if text := line(p, n); p.canPlay(strings.Fields(text)) {
-			p.run(text)
+			p.run(p.withRound(text))
 			p.checkReload()
 		}
 	}
@@ -190,6 +199,16 @@ func playHistory(t *testing.T, length int, line func(p *player, n int) string) (
 		p.run("pass for=5s")
 	}
 	return nil
+}
+
+// withRound adds its round to a line that names a running attempt.
+func (p *player) withRound(line string) string {
+	for _, field := range strings.Fields(line) {
+		if _, runs := p.running[offer.TaskID(field)]; runs {
+			return fmt.Sprint(line, " round=", p.given(offer.TaskID(field)).Round)
+		}
+	}
+	return line
 }
 
 func (p *player) canPlay(fields []string) bool {
