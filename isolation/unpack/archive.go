@@ -12,15 +12,13 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/storage/volumetar"
 )
 
 // maxDirectory bounds the bytes of a zip archive's list of entries, which is read into memory as a whole.
 const maxDirectory = 32 << 20
-
-// firstZipYear is where the dates of zip begin. An entry without a date reads as an earlier one.
-const firstZipYear = 1980
 
 // Tar unpacks a tar archive.
 func Tar(ctx context.Context, root *os.Root, r io.Reader, o Options) error {
@@ -136,8 +134,9 @@ func Zip(ctx context.Context, root *os.Root, r io.ReaderAt, size int64, o Option
 	}
 	list.left = -1
 	t := newTree(m, root)
+	zoneOffset := guessZoneOffset(z.File, time.Now())
 	for _, f := range z.File {
-		if err := t.zipEntry(f); err != nil {
+		if err := t.zipEntry(f, zoneOffset); err != nil {
 			return fmt.Errorf("entry %s: %w", shown(f.Name), err)
 		}
 	}
@@ -161,16 +160,13 @@ func (d *directory) ReadAt(b []byte, off int64) (int, error) {
 	return d.r.ReadAt(b, off)
 }
 
-func (t *tree) zipEntry(f *zip.File) error {
+func (t *tree) zipEntry(f *zip.File, zoneOffset time.Duration) error {
 	name, skip, err := t.begin(f.Name)
 	if err != nil || skip {
 		return err
 	}
 	mode := f.Mode()
-	a := attributes{mode: mode}
-	if f.Modified.Year() >= firstZipYear {
-		a.changed = f.Modified
-	}
+	a := attributes{mode: mode, changed: zipTime(f, zoneOffset)}
 	switch {
 	case f.Flags&1 != 0:
 		return errors.New("is encrypted")

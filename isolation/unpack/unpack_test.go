@@ -443,3 +443,38 @@ func TestUnpack_KeepsTimes(t *testing.T) {
 	require.True(t, timeOf("undated").After(when), "a link does not date its target")
 	require.True(t, timeOf(".").After(when), "the age of a sandbox decides when it is deleted")
 }
+
+// zonelessZip returns an archive whose entries have only a local time, as Python's zipfile writes them.
+func zonelessZip(t *testing.T, times map[string]time.Time) *bytes.Reader {
+	var zipped bytes.Buffer
+	w := zip.NewWriter(&zipped)
+	for name, at := range times {
+		h := zip.FileHeader{Name: name, Modified: at}
+		_, err := zip.NewWriter(new(bytes.Buffer)).CreateHeader(&h) // fills in the local time
+		require.NoError(t, err)
+
+		h.Modified, h.Extra = time.Time{}, nil
+		_, err = w.CreateHeader(&h)
+		require.NoError(t, err)
+	}
+	require.NoError(t, w.Close())
+	return bytes.NewReader(zipped.Bytes())
+}
+
+func TestZip_LocalTimesAreNotInTheFuture(t *testing.T) {
+	edited := time.Now().Add(-time.Minute).Truncate(2 * time.Second)
+	for _, hours := range []int{0, 9, 14} {
+		local := edited.In(time.FixedZone("", hours*3600))
+		archive := zonelessZip(t, map[string]time.Time{"source": local, "result": local.Add(-time.Minute), "misdated": local.AddDate(1, 0, 0)})
+		root, err := os.OpenRoot(t.TempDir())
+		require.NoError(t, err)
+		defer root.Close()
+		require.NoError(t, unpack.Zip(t.Context(), root, archive, archive.Size(), unpack.Options{}))
+
+		for name, want := range map[string]time.Time{"source": edited, "result": edited.Add(-time.Minute)} {
+			info, err := root.Stat(name)
+			require.NoError(t, err)
+			require.WithinDuration(t, want, info.ModTime(), 0, "%s at UTC+%d", name, hours)
+		}
+	}
+}
