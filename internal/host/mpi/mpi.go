@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/shellword"
 )
 
 // Program is the first argument of a member's command. The MPI program and its arguments follow.
@@ -132,12 +134,30 @@ func (m *member) rankScript(argv []string, device string) (string, error) {
 	if device != "" && mayChoose("OMPI_MCA_btl_tcp_if_") {
 		lines = append(lines, "export OMPI_MCA_btl_tcp_if_include="+quote(device))
 	}
+	names, _ := carriedVariables()
+	lines = append(lines, "set -- "+strings.Join(words, " "), shellword.Restore(names))
+
 	// The trap lets the shell wait for a program that mpirun stops. That rank is not the cause, so
 	// the shell's own "Terminated" is dropped too.
-	lines = append(lines, "stopped=; trap stopped=1 TERM", "exec 9>&2 2>/dev/null", "(exec "+strings.Join(words, " ")+" 2>&9 9>&-)", "status=$?",
+	lines = append(lines, "stopped=; trap stopped=1 TERM", "exec 9>&2 2>/dev/null", `(exec "$@" 2>&9 9>&-)`, "status=$?",
 		`[ $status = 0 ] || [ "$stopped" ] || printf '%s exited with status %s\n' `+quote("meros: MPI: "+m.name(m.rank))+" $status >&9",
 		"exit $status\n")
 	return strings.Join(lines, "\n"), nil
+}
+
+// carriedVariables returns the names of the variables that the shells before a rank would drop, and
+// copies that get through. A variable that has such a copy already is restored by the program itself,
+// as by the wrapper of a submitted script.
+func carriedVariables() (names, copies []string) {
+	for _, entry := range os.Environ() {
+		name, value, _ := strings.Cut(entry, "=")
+		carrier := shellword.Carrier(name)
+		if _, hasCopy := os.LookupEnv(carrier); carrier != "" && !hasCopy {
+			names = append(names, name)
+			copies = append(copies, carrier+"="+value)
+		}
+	}
+	return names, copies
 }
 
 func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
@@ -183,6 +203,8 @@ func (m *member) startDaemon(argv []string, device string, command ...string) (*
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = m.dir, os.Stdin, os.Stdout, os.Stderr
 	// Daemons on one host must not share a session directory. Root is the user of many images.
 	cmd.Env = append(os.Environ(), "MEROS_MPI_DIR="+m.dir, "TMPDIR="+m.dir, "OMPI_ALLOW_RUN_AS_ROOT=1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1")
+	_, copies := carriedVariables()
+	cmd.Env = append(cmd.Env, copies...)
 	if m.dialect.canUse(device) && mayChoose(m.dialect.devices) {
 		cmd.Env = append(cmd.Env, m.dialect.devices+"include="+device)
 	}

@@ -37,6 +37,8 @@ func TestSurroundings(t *testing.T) {
 		{"threads-under-a-cpu-limit", `job 'nproc; srun nproc' -n2 --cpu-limit 6
 			job 'srun printenv OMP_NUM_THREADS 2>/dev/null || echo ${OMP_NUM_THREADS-unset}' --cpu-limit unlimited`, "6\n3\n3\nunset\n"},
 		{"ranks", `export -f module; job 'srun --mpi=pmix bash -c "module load \$(nproc)"' -N2 -n3 -c3`, "loaded 3\nloaded 3\nloaded 3\n"},
+		{"ranks-of-the-scripts-mpirun", `job 'export OMP_NUM_THREADS=${SLURM_CPUS_PER_TASK:-1}
+			mpirun.openmpi --bind-to none nproc' -N2 -n3 -c3`, "3\n3\n3\n"},
 		{"limits-on-each-node", `ulimit -s 30000; job 'srun sh -c "echo \$(ulimit -s) \$(ulimit -H -s)"' -N2`, "30000 unlimited\n30000 unlimited\n"},
 		{"limits-never-fall", `ulimit -s 4000; job 'ulimit -s'; srun sh -c 'ulimit -s'`, "8192\n8192\n"},
 		{"partitions", `job hostname -p debug; job hostname -p long -w s2; srun -p debug hostname; sinfo -h -o '%R %N %f'`,
@@ -45,6 +47,9 @@ func TestSurroundings(t *testing.T) {
 			printf '#!/bin/bash\nmodule load $1; printenv a.b db.word; ! env | grep ^_MEROS\n' >script
 			meros submit --wait --inherit-env -e a.b=1 --secret word,env=db.word --chdir . --stdout out script solver >&2; cat out`,
 			"loaded solver\n1\nsesame\n"},
+		{"ranks-of-meros-run", `meros run --mpi --count 2 -e a.b=1 -- env | grep -e ^a.b= -e ^_MEROS`, "a.b=1\na.b=1\n"},
+		{"ranks-of-a-script", `printf '#!/bin/bash\nprintenv a.b >>out\n' >script
+			meros submit --wait --mpi --count 2 -e a.b=1 --chdir . script >&2; cat out`, "1\n1\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := runCase(t.Context(), cluster, c.name, jobFunction+c.script)
