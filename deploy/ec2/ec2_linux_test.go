@@ -83,6 +83,8 @@ type fake struct {
 	refuse    string // the error code of each launch
 	loseReply bool   // of the next launch
 	launches  int
+	tagPolicy bool   // only an instance with the cluster's tag may be terminated
+	blind     string // the error code of each listing
 }
 
 type instance struct {
@@ -121,11 +123,25 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "RunInstances":
 		body, code = f.run(r.Form)
 	case "DescribeInstances":
-		body = f.describe(r.Form)
+		n, known := f.named(r.Form)
+		switch {
+		case f.blind != "":
+			code = f.blind
+		case known:
+			body = "<reservationSet><item><instancesSet>" + f.xml(n) + "</instancesSet></item></reservationSet>"
+		case r.Form.Has("InstanceId.1"):
+			code = "InvalidInstanceID.NotFound"
+		default:
+			body = f.describe(r.Form)
+		}
 	case "TerminateInstances":
-		if n, err := strconv.Atoi(strings.TrimPrefix(r.Form.Get("InstanceId.1"), "i-")); err == nil && n < len(f.instances) {
+		n, known := f.named(r.Form)
+		switch {
+		case f.tagPolicy && (!known || f.instances[n].tags[tagCluster] == ""):
+			code = "UnauthorizedOperation"
+		case known:
 			f.instances[n].state = "terminated"
-		} else {
+		default:
 			code = "InvalidInstanceID.NotFound"
 		}
 	}
@@ -134,6 +150,11 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	fmt.Fprintf(w, "<%sResponse><requestId>r</requestId>%s</%[1]sResponse>", r.Form.Get("Action"), body)
+}
+
+func (f *fake) named(form url.Values) (n int, known bool) {
+	n, err := strconv.Atoi(strings.TrimPrefix(form.Get("InstanceId.1"), "i-"))
+	return n, err == nil && n < len(f.instances)
 }
 
 func (f *fake) run(form url.Values) (body, code string) {
@@ -224,12 +245,37 @@ func TestCreate_ALostReplyMakesNoSecondMachine(t *testing.T) {
 
 func TestCreate_TellsErrorsApartAndDoesNotRetry(t *testing.T) {
 	for code, want := range map[string]error{"InsufficientInstanceCapacity": pool.ErrNoCapacity, "VcpuLimitExceeded": pool.ErrNoCapacity,
+		"AuthFailure.ServiceLinkedRoleCreationNotPermitted": pool.ErrRejected, "AuthFailure": nil,
 		"InvalidAMIID.NotFound": pool.ErrRejected, "UnauthorizedOperation": pool.ErrRejected, "RequestLimitExceeded": nil, "InternalError": nil} {
 		f := &fake{refuse: code}
 		_, err := providerAt(f.start(t)).Create(t.Context(), request("a"))
 		require.ErrorContains(t, err, code)
 		require.True(t, errors.Is(err, want) || want == nil && !certain(err), code)
 		f.change(func() { require.Equal(t, 1, f.launches) })
+	}
+}
+
+func TestDelete_UnderAPolicyThatNeedsTags(t *testing.T) {
+	for name, c := range map[string]struct {
+		instances []*instance
+		blind     string
+		gone      bool
+	}{
+		"Forgotten":             {gone: true},
+		"TerminatedWithoutTags": {instances: []*instance{{state: "terminated"}}, gone: true},
+		"RunningWithoutTags":    {instances: []*instance{{state: "running"}}},
+		"StoppedWithoutTags":    {instances: []*instance{{state: "stopped"}}},
+		"LookupFails":           {blind: "RequestLimitExceeded"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &fake{tagPolicy: true, instances: c.instances, blind: c.blind}
+			err := providerAt(f.start(t)).Delete(t.Context(), request("a").Scope, pool.Machine{Key: "a", ID: "i-0"})
+			if c.gone {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, "UnauthorizedOperation")
+			}
+		})
 	}
 }
 
