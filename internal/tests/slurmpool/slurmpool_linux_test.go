@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/harness"
@@ -84,4 +85,17 @@ func TestSlurmProvider(t *testing.T) {
 	await(`"machines": []`, "meros pool --json")
 	await("none", `[ -n "$(squeue -h)" ] || echo none`)
 	await("from ", "meros logs job")
+
+	// The members of a gang are on two slaves of one node.
+	await("set", `echo '{name: hpc, provider: slurm, max: 2, types: [{name: part, resources: "cpus:2;mem:512"}]}' | meros pool set -`)
+	shell := func(script string) string {
+		out, err := c.Shell(ctx, "", "export MEROS_MASTER="+master+" MEROS_INSECURE=true; "+script)
+		require.NoError(t, err, out)
+		return out
+	}
+	out := shell(`timeout 120 meros run --count 2 --cpus 2 --mem 64 -- sh -c 'echo "$MEROS_HOST_COUNT slaves on $MEROS_HOSTS."'`)
+	assert.Contains(t, out, "2 slaves on s1,s1.")
+	out = shell("meros slaves --json")
+	assert.Contains(t, out, "31000-32000")
+	assert.Contains(t, out, "30900-30999")
 }
