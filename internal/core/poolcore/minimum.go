@@ -31,9 +31,11 @@ func (s *search) reachMinimum(b *budget) {
 func (s *search) makeWay(b *budget) {
 	p := b.p
 	providerFails := p.creations.failures+p.deletions.failures+p.listings.failures > 0
-	if !b.refused || b.leaving > 0 || providerFails {
+	awaitsAnswer := b.machines > len(p.machines)+len(p.unclaimed) || slices.ContainsFunc(p.machines, (*machine).unconfirmed)
+	if !b.refused || b.leaving > 0 || awaitsAnswer || providerFails {
 		return
 	}
+
 	var kept []int
 	for _, i := range s.idle {
 		m := s.owners[i]

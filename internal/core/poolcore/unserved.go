@@ -30,10 +30,11 @@ func (s *search) reportUnserved(p *group) {
 	retries := func(other *group) bool {
 		return slices.ContainsFunc(other.machines, func(m *machine) bool { return m.unconfirmed() && m.Added == p.capacityFor })
 	}
+	makesWay := p.atLimit && s.c.now.Sub(p.swapped) < avoidFor // a retry follows
 	if d := first(s.refusedBy); d >= 0 {
 		p.capacityFor = s.reason(d)
 		p.capacityProblem = s.capacityProblem(d)
-	} else if !slices.ContainsFunc(s.c.pools, retries) {
+	} else if !makesWay && !slices.ContainsFunc(s.c.pools, retries) {
 		p.capacityProblem = offer.Problem{}
 	}
 
