@@ -389,7 +389,7 @@ func TestTheVagrantfileIsSound(t *testing.T) {
 	for _, a := range addresses {
 		require.Contains(t, string(quickstart), a, "the page names the same addresses")
 	}
-	require.Contains(t, text, `deploy/install kit init #{address} > kit/commands`)
+	require.Contains(t, text, `"deploy/vagrant-init #{address} `)
 	require.Contains(t, text, `sed -n 's/.* #{role} ADDRESS //p' kit/commands`)
 	require.Contains(t, text, `config.vm.synced_folder "..", "/meros"`)
 }
