@@ -163,6 +163,33 @@ func TestTrash_LaunchDeletesNoSandboxInVain(t *testing.T) {
 	}
 }
 
+// The entry is nearly empty, but counts at its declared size until it is measured.
+func TestTrash_UnmeasuredEntryDoesNotHideSandboxes(t *testing.T) {
+	t.Parallel()
+	x := newTrashSlave(t, "ended")
+	x.collector.space = func(string) workdir.Space {
+		used := uint64(10*len(x.sandboxNames())) << 20
+		return workdir.Space{Total: 40 << 20, Used: used, Free: 40<<20 - used}
+	}
+
+	x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:35")})
+	require.Empty(t, x.sandboxNames())
+}
+
+// A sandbox with very many files cannot be measured in time. This one is nested too deeply instead.
+func TestTrash_LaunchSparesSandboxesThatCannotBeLargeEnough(t *testing.T) {
+	t.Parallel()
+	x := newTrashSlave(t, "ended")
+	require.NoError(t, os.MkdirAll(x.endedSandboxes(t.Context())[0]+strings.Repeat("/d", 130), 0o700))
+	_, exact := x.volumes.SandboxBytes(t.Context(), 1<<30)
+	require.False(t, exact)
+	require.NoError(t, os.WriteFile(x.entries()[0]+"/file", bytes.Repeat([]byte("x"), 12<<20), 0o600))
+	x.volumes.SweepTrash(t.Context())
+
+	x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:28")})
+	require.Equal(t, []string{"ended"}, x.sandboxNames())
+}
+
 func TestTrash_GoesFirstIfSandboxesCannotSaveIt(t *testing.T) {
 	t.Parallel()
 	x := newTrashSlave(t, "ended", "running")

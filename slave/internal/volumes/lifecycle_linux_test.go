@@ -219,6 +219,18 @@ func TestTrash_SkipsTheWaitOnlyIfThatRestoresTheMinimum(t *testing.T) {
 	}
 }
 
+// An entry that cannot be walked counts at its declared size, but may free nothing.
+func TestTrash_UnmeasurableEntryDoesNotSkipTheWait(t *testing.T) {
+	x := newTrashTest(t)
+	require.NoError(t, os.MkdirAll(x.dir+strings.Repeat("/d", maxVolumeDepth+2), 0o700))
+	x.Apply(nil, x.volume)
+	x.SweepTrash(t.Context())
+	x.space = func() workdir.Space { return withFree(9) }
+
+	x.purgeOne(t.Context(), 0, x.trash.restoresMinimum)
+	require.Len(t, x.entries(), 1)
+}
+
 // While sandboxes are being deleted, small entries go only after a second below the minimum, and only up to it.
 func TestTrash_WaitsForSandboxesUnlessTheDiskIsFull(t *testing.T) {
 	x := newTrashTest(t)

@@ -75,7 +75,6 @@ func (c *sandboxSizes) measure(ctx context.Context, dir string) (int64, error) {
 	}
 
 	bytes, err := allocatedBelow(ctx, dir)
-	bytes += int64(workdir.AllocatedBytes(info))
 	if err == nil {
 		c.byPath[dir] = sandboxSize{bytes: bytes, modified: info.ModTime()}
 	}

@@ -46,7 +46,11 @@ type entry struct {
 	readers map[*volumeCopy]func()
 }
 
-type entryUse struct{ bytes, files int64 }
+type entryUse struct {
+	bytes, files int64
+	// measured is the part of bytes that was found on the disk. The rest is a guess from the declared size.
+	measured int64
+}
 
 func (e *entry) id() string         { return filepath.Base(e.dir) }
 func (e *entry) data() string       { return filepath.Join(e.dir, "data") }
