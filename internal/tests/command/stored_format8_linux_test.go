@@ -63,7 +63,7 @@ func TestStoredTrashAndLinks(t *testing.T) {
 
 	require.Len(t, stale, 1)
 	c.awaitRunning("linked.2")
-	require.NotContains(t, links(), stale[0], "the link of the dead task is removed")
+	require.NotContains(t, links(), stale[0], "it leads nowhere, because the fixture was written in another directory")
 	require.Contains(t, shell(t, "find '"+c.path("s")+"' -name note -exec cat {} +"), "kept")
 	c.output("", "batch", "cancel", "linked")
 
