@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -45,13 +46,26 @@ func (u *unit) fillVariables(t *offer.Task) {
 	if i := placeholderIndex(t.Command, HostsVariable); i >= 0 {
 		hosts := make([]string, len(u.members))
 		for rank, m := range u.members {
-			hosts[rank] = m.at.Hostname
+			hosts[rank] = m.at.hostFor(t.Command)
 		}
 		set(i, strings.Join(hosts, ","))
 	}
 	if i, at := placeholderIndex(t.Command, LeaderVariable), &u.members[0].at; i >= 0 && len(at.Ports) > 0 {
 		set(i, fmt.Sprint(at.reachableHost(), ":", at.Ports[0]))
 	}
+}
+
+// hostAttribute names the real host of a slave whose own host name only tells it from others there.
+const hostAttribute = "meros.host"
+
+// hostFor returns a member's entry in HostsVariable. A job of sbatch needs a different name for each slave.
+func (p *Placed) hostFor(c *offer.Command) string {
+	for _, a := range p.Attributes {
+		if a.Name == hostAttribute && a.Text != "" && c.Value != jobvars.SlurmAgent {
+			return a.Text
+		}
+	}
+	return p.Hostname
 }
 
 // appendKeyRequest adds the request of a task that asks for its group's key.
