@@ -40,7 +40,7 @@ func TestBounds_Plans(t *testing.T) {
 
 // Separate jobs preempt in waves of 256.
 func TestBounds_SeparateJobs(t *testing.T) {
-	around(t, 256, 300, func(t *testing.T, d *Day, n int) {
+	around(t, 250, 300, func(t *testing.T, d *Day, n int) {
 		d.addSlaves(50, cpus(8), "a")
 		d.add(dayJob{role: "batch", size: cpus(1), count: 400, grace: promptGrace})
 		d.guarantee("web", cpus(n))
@@ -50,7 +50,7 @@ func TestBounds_SeparateJobs(t *testing.T) {
 
 		r := d.play(t)
 		waves := time.Duration((n + 255) / 256)
-		assert.Less(t, slices.Max(r.Waits), waves*promptGrace+soon)
+		assert.InDelta(t, waves*promptGrace, slices.Max(r.Waits), float64(soon))
 		assert.Equal(t, n, r.Kills)
 	})
 }

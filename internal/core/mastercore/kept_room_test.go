@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -45,4 +46,14 @@ func TestProblems_ServiceWaitingAfterAdvice(t *testing.T) {
 	w.step(Called{Token: 1, Call: message.Operate{Verb: message.VerbSetTimeLimits, Role: "batch", Times: offer.TimeLimits{Default: time.Hour}}})
 	w.line("idle 10s")
 	require.Contains(t, w.line("queue"), "started before role batch had a time limit")
+}
+
+func TestKeptRoom_BeyondTheBoundGoesToOthers(t *testing.T) {
+	const instances = 1025
+	w := newWorld(t, Config{})
+	w.play(fmt.Sprint("c1 register h1 cpus:", instances), "c11 subscribe f roles=batch,shop timeout=1h suppressed=batch,shop",
+		fmt.Sprintf("c11 demand web cpus:1*%d endless=1 role=shop", instances), "c11 use")
+	w.report(func(Task) bool { return true }, offer.Failed)
+
+	require.Contains(t, w.line("c11 demand job cpus:1*2 role=batch"), "for job[1]")
 }
