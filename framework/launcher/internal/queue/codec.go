@@ -27,7 +27,10 @@ const (
 	roundVersion = 4
 )
 
-var errMalformed = errors.New("it is cut short or malformed")
+var (
+	errMalformed   = errors.New("it is cut short or malformed")
+	errNewerFormat = errors.New("its format is not known to this release")
+)
 
 // A coder writes or reads fields, so that one function defines both directions of a format.
 type coder struct {
@@ -59,8 +62,11 @@ func newCoder(size int) *coder {
 }
 
 func newReader(value []byte) (*coder, error) {
-	if len(value) == 0 || value[0] < formatVersion || value[0] > roundVersion {
-		return nil, errors.New("its format is not known to this release")
+	if len(value) == 0 || value[0] < formatVersion {
+		return nil, errMalformed
+	}
+	if value[0] > roundVersion {
+		return nil, errNewerFormat
 	}
 	return &coder{buf: value[1:], reading: true, extra: value[0] >= extraVersion}, nil
 }

@@ -86,6 +86,9 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 }
 
 func damaged(key string, err error) error {
+	if errors.Is(err, errNewerFormat) {
+		return fmt.Errorf("entry %.80q is of a later release, or is damaged (%w): upgrade this instance before you restore or delete anything", key, err)
+	}
 	return fmt.Errorf("entry %.80q is damaged (%w): restore the store from a backup, or delete the entry to give that task up", key, err)
 }
 
