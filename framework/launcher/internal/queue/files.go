@@ -51,8 +51,19 @@ func (s Spec) validateInputJobs() error {
 	return nil
 }
 
-// readsOutputsOf reports whether a job needs the record of a dependency after that has succeeded.
+// noteInputJobs spares a job that takes no outputs the decoding of its spec for each dependency.
+func (j *record) noteInputJobs() {
+	if len(j.opts().after) > 0 {
+		s, err := j.template.shared()
+		j.options.hasInputJobs = err == nil && len(s.inputJobs()) > 0
+	}
+}
+
+// readsOutputsOf reports whether a job takes the outputs of one of its dependencies.
 func (j *record) readsOutputsOf(id string) bool {
+	if !j.options.hasInputJobs {
+		return false
+	}
 	s, err := j.template.shared()
 	return err == nil && slices.Contains(s.inputJobs(), id)
 }
