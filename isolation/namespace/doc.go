@@ -26,10 +26,8 @@
 // and /etc/hosts are the host's; /etc/hostname and /etc/hosts name the task's own host name, if any.
 //
 // Volumes are host paths below Config.HostPaths, paths in the sandbox, persistent volumes, and
-// secrets. A secret is a file in memory with mode 0400. Like a command's environment it is part of
-// the task's description, so it is stored as plain text in the slave's journal, in the supervisor's
-// directory and in a master's recording, if there is one. Only the slave's or the master's user can
-// read those files, and it is stored nowhere else.
+// secrets. A secret is a file in memory, with mode 0400 unless its volume sets another. The slave
+// does not write its content to disk.
 //
 // Without root, tasks have the slave's user, and only mounts keep them from its files: see
 // Config.Hidden. The mounts are then made in a user namespace that the supervisor runs in.
