@@ -161,7 +161,7 @@ type group struct {
 	gaveUp  time.Time  // when a machine last went unconfirmed for too long
 	// These have no code while they do not apply.
 	capacityProblem, guaranteeProblem offer.Problem
-	capacityFor                       string // the record.Added of the demand that capacityProblem names
+	capacityFor, capacityType         string // the record.Added and the type that capacityProblem names
 
 	// overhead is what tasks that run on every slave take of a machine, once one has shown that to this leader.
 	overhead      resource.Resources

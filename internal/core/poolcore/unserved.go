@@ -28,11 +28,15 @@ func (s *search) reportUnserved(p *group) {
 	}
 
 	retries := func(other *group) bool {
-		return slices.ContainsFunc(other.machines, func(m *machine) bool { return m.unconfirmed() && m.Added == p.capacityFor })
+		return slices.ContainsFunc(other.machines, func(m *machine) bool {
+			sameType := other == p && m.Type == p.capacityType
+			return m.unconfirmed() && (sameType || m.Added == p.capacityFor)
+		})
 	}
 	makesWay := p.atLimit && s.c.now.Sub(p.swapped) < avoidFor // a retry follows
 	if d := first(s.refusedBy); d >= 0 {
 		p.capacityFor = s.reason(d)
+		p.capacityType = s.refusedBy[d].Name
 		p.capacityProblem = s.capacityProblem(d)
 	} else if !makesWay && !slices.ContainsFunc(s.c.pools, retries) {
 		p.capacityProblem = offer.Problem{}
