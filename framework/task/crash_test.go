@@ -13,7 +13,9 @@ import (
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -123,9 +125,14 @@ func TestWorker_PausedWorkerStartsNoOldAttempt(t *testing.T) {
 	worker, err := f.Call(ctx, l, "first", order{})
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(worker.PID, syscall.SIGSTOP))
+	testenv.Eventually(t, "the worker has stopped", func() bool { return proc.Stopped(worker.PID) })
+
+	once := obey.With(task.Options{Warm: true, Retry: &launcher.Retry{Losses: launcher.Never}})
+	require.NoError(t, once.Submit(ctx, l, "queued", order{}))
+	await(ctx, t, l, "queued", in(job.Running)) // the call ages from its launch
 	resume := time.AfterFunc(8*time.Second, func() { _ = syscall.Kill(worker.PID, syscall.SIGCONT) })
 	defer resume.Stop()
-	once := obey.With(task.Options{Warm: true, Retry: &launcher.Retry{Losses: launcher.Never}})
+
 	out, err := once.Call(ctx, l, "queued", order{})
 	require.NoError(t, err)
 	require.EqualValues(t, "queued.2", out.Attempt)

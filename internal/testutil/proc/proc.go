@@ -142,3 +142,16 @@ func Where(matches func(dir string) bool) (pids []int) {
 	}
 	return pids
 }
+
+// Stopped reports whether each thread of a process has stopped, which happens some time after SIGSTOP
+// was sent. Without /proc it is always true.
+func Stopped(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	for _, path := range threads {
+		stat, _ := os.ReadFile(path)
+		if i := bytes.LastIndexByte(stat, ')'); i > 0 && !bytes.HasPrefix(stat[i:], []byte(") T")) {
+			return false
+		}
+	}
+	return true
+}
