@@ -245,8 +245,8 @@ func (c *Core) Step(now time.Time, ev Event) []Effect {
 		for _, p := range c.pools {
 			c.updateMachines(p)
 		}
-		c.settleOrders()
-		c.grow()
+		failed := c.settleOrders()
+		c.grow(failed)
 		for _, p := range slices.Clone(c.pools) {
 			c.shrink(p)
 			c.list(p)

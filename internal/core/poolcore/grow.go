@@ -101,6 +101,7 @@ type search struct {
 	limits []string       // why each demand gets no more
 
 	open            map[string][]*machine // see jointOrders; looked up
+	failed          []string              // see settleOrders
 	bounded         []bool                // by demand: the guarantees of other roles bound it
 	placed          []int                 // bounded demands that have found room, one for each set of bounds
 	awaitsShortfall bool                  // one of those needs a machine that boots for a guarantee
@@ -372,12 +373,16 @@ func (s *search) reason(d int) string {
 	return fmt.Sprintf("for demand %.64q of %.64q in role %.64s", w.ID, w.Framework, w.Role)
 }
 
-// choose returns the next order for a demand, which may be empty. Pools below their minimum come first,
-// since they would add machines anyway.
+// choose returns the next order for a demand, which may be empty. Machines that a minimum lacks come first,
+// since they would be added anyway.
 func (s *search) choose(d int) order {
+	if len(s.failed) > 0 && slices.Contains(s.failed, s.reason(d)) {
+		return order{} // one more try would keep the machines that are to be returned now
+	}
+
 	options := s.candidates(d)
-	wanting := slices.DeleteFunc(slices.Clone(options), func(o *option) bool { return !o.belowMinimum() })
-	if o := s.chooseAmong(d, wanting); len(o.options) > 0 {
+	wanting := slices.DeleteFunc(slices.Clone(options), func(o *option) bool { return o.lacking() == 0 })
+	if o := s.chooseAmong(d, wanting); len(o.options) > 0 && o.withinMinimum() {
 		return o
 	}
 	return s.chooseAmong(d, options)
@@ -464,11 +469,8 @@ func (s *search) cheapestSet(d int, options []*option) (best order) {
 		}
 		mark, first := s.trial.Mark(), s.trial.Slaves()
 		on := slices.Clip(s.all)
+		each := min(s.trial.Waiting(d), pool.MaxMachines)
 		for _, o := range kinds {
-			each := min(s.trial.Waiting(d), pool.MaxMachines)
-			if len(kinds) > 1 { // so that the next pool gets the rest
-				each = min(each, o.p.def.Max-o.machines)
-			}
 			for range each {
 				on = append(on, s.imagine(o))
 			}
@@ -505,10 +507,12 @@ func refusalOf(set []*option) string {
 	return ""
 }
 
-// grow adds machines, and tells the planner what is on its way.
-func (c *Core) grow() {
+// grow adds machines, and tells the planner what is on its way. failed is from settleOrders.
+func (c *Core) grow(failed []string) {
 	maps.DeleteFunc(c.futile, func(_ pairing, until time.Time) bool { return !c.now.Before(until) })
 	s := c.newSearch(c.pools)
+	s.failed = failed
+
 	bounded := map[uint64]time.Time{}
 	for d, w := range s.demands {
 		if s.bounded[d] {

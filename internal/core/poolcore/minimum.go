@@ -6,14 +6,20 @@ import (
 	"sort"
 )
 
-func (b *budget) belowMinimum() bool { return b.machines-b.leaving < b.p.def.Min }
+// lacking returns how many machines a pool lacks for its minimum.
+func (b *budget) lacking() int { return max(0, b.p.def.Min-(b.machines-b.leaving)) }
+
+// withinMinimum reports whether an order is small enough to take no pool beyond its minimum.
+func (o order) withinMinimum() bool {
+	return !slices.ContainsFunc(o.options, func(kind *option) bool { return kind.lacking() < len(o.options) })
+}
 
 // reachMinimum adds the cheapest machines that a pool lacks after the orders for waiting work.
 func (s *search) reachMinimum(b *budget) {
 	if b.refused && b.leaving > 0 { // work may need all the places that are becoming free
 		return
 	}
-	for b.belowMinimum() {
+	for b.lacking() > 0 {
 		var cheapest *option
 		for _, o := range s.options {
 			if o.budget == b && s.obstacle(o) == "" && (cheapest == nil || o.Price < cheapest.Price) {

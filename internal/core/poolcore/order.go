@@ -46,8 +46,8 @@ func (p *group) suspended(now time.Time, kind string) suspension {
 	return p.Suspensions[kind]
 }
 
-// suspend begins or prolongs the suspension of a refused type, whose wait counts from a given time.
-func (c *Core) suspend(p *group, kind string, from time.Time, scope func(*suspension)) {
+// suspend begins or prolongs the suspension of a refused type, whose wait begins after a delay.
+func (c *Core) suspend(p *group, kind string, delay time.Duration, scope func(*suspension)) {
 	refusal, avoided := p.avoided[kind]
 	if !avoided { // the pool has been set since
 		return
@@ -58,7 +58,7 @@ func (c *Core) suspend(p *group, kind string, from time.Time, scope func(*suspen
 		s.Wait = min(2*last.Wait, longestWait)
 	}
 	s.Wait = max(s.Wait, firstWait)
-	if until := from.Add(s.Wait); until.After(s.Until) {
+	if until := c.now.Add(delay + s.Wait); until.After(s.Until) {
 		s.Until = until
 	}
 	s.Error = clip(cmp.Or(refusal.said, refusal.why), maxText)
@@ -71,9 +71,10 @@ func (c *Core) suspend(p *group, kind string, from time.Time, scope func(*suspen
 	c.saveState(p)
 }
 
-func (p *group) count(kind string) (n int) {
+// given counts the machines of a type that the provider has confirmed, and that are not being deleted.
+func (p *group) given(kind string) (n int) {
 	for _, m := range p.machines {
-		if m.Type == kind {
+		if m.Type == kind && !m.unconfirmed() && m.Phase != deleting {
 			n++
 		}
 	}
@@ -105,8 +106,8 @@ func (c *Core) setOrder(machines []*machine, o jointOrder) {
 // refuse notes that the provider has not made a machine, and avoids its type.
 func (c *Core) refuse(p *group, m *machine, why, said string) {
 	p.avoided[m.Type] = avoidance{c.now.Add(avoidFor), why, said}
-	if c.now.Sub(p.swapped) < firstWait {
-		c.suspend(p, m.Type, c.now, func(s *suspension) { s.Swaps = true })
+	if m.Created.Sub(p.swapped) < firstWait {
+		c.suspend(p, m.Type, 0, func(s *suspension) { s.Swaps = true })
 	}
 	if o := m.Order; o.Size > 0 {
 		o.Incomplete = true
@@ -117,8 +118,9 @@ func (c *Core) refuse(p *group, m *machine, why, said string) {
 }
 
 // settleOrders closes the joint orders that are complete or overdue. The suspension begins as soon as an
-// order has got only some of its machines, so cancelling the demand does not evade it.
-func (c *Core) settleOrders() {
+// order has got only some of its machines, so cancelling the demand does not evade it. It returns the
+// record.Added of the orders that it has given up.
+func (c *Core) settleOrders() (failed []string) {
 	orders := c.jointOrders()
 	answered := func(machines []*machine) bool { return !slices.ContainsFunc(machines, (*machine).unconfirmed) }
 
@@ -128,9 +130,9 @@ func (c *Core) settleOrders() {
 			if others := orders[m.Added]; !answered(others) {
 				undecided = append(undecided, m)
 			} else if len(others) > 0 {
-				c.suspend(p, m.Type, m.Order.Deadline, func(s *suspension) {
+				c.suspend(p, m.Type, max(0, m.Order.Deadline.Sub(c.now)), func(s *suspension) {
 					s.Size = min(cmp.Or(s.Size, m.Order.Size), m.Order.Size)
-					s.Given = p.count(m.Type)
+					s.Given = p.given(m.Type)
 				})
 			}
 		}
@@ -145,6 +147,10 @@ func (c *Core) settleOrders() {
 		if retried || !answered(machines) {
 			continue
 		}
+
+		if o.Incomplete {
+			failed = append(failed, reason)
+		}
 		for _, m := range machines {
 			m.leftOver = o.Incomplete
 			p := c.pool(m.Pool)
@@ -155,6 +161,7 @@ func (c *Core) settleOrders() {
 		}
 		c.setOrder(machines, jointOrder{})
 	}
+	return failed
 }
 
 // buy makes the records of an order's machines. They join the open order of their demand.
@@ -194,12 +201,13 @@ func (s *search) keepForRetries() {
 
 // allows reports whether the limits and suspensions allow an order for a demand, and notes why not.
 func (s *search) allows(d int, o order) bool {
+	// A single machine either completes the demand, or is refused and costs nothing.
 	mayBeWasted := len(o.options) > 1 && len(s.open[s.reason(d)]) == 0
 	counts := map[*option]int{} // looked up
 	for _, kind := range o.options {
 		counts[kind]++
 		bar := kind.p.suspended(s.c.now, kind.Name)
-		tooLarge := bar.Size > 0 && o.size >= bar.Size && kind.p.count(kind.Name)+counts[kind] > bar.Given
+		tooLarge := bar.Size > 0 && o.size >= bar.Size && kind.p.given(kind.Name)+counts[kind] > bar.Given
 		if tooLarge && mayBeWasted {
 			s.limits[d] = "pool " + kind.p.def.Name + " got too few machines of type " + kind.Name + ", and orders them again at " +
 				bar.Until.UTC().Format("15:04 MST")

@@ -34,6 +34,8 @@ type Cloud struct {
 	Full, Duds map[string]bool
 	// Capacity is how many instances of a type may run at once, for the types that have a limit.
 	Capacity map[string]int
+	// Vague reports a lack of capacity as an ordinary error, which leaves the outcome unknown.
+	Vague bool
 	// Support is what its slaves can run.
 	Support offer.Support
 	// Down fails every call. Mute carries out creations and deletions, and fails them all the same.
@@ -90,6 +92,9 @@ func (c *Cloud) Create(r pool.Request) (pool.Machine, error) {
 	if in == nil {
 		if !c.hasCapacity(r.Type.Name) {
 			c.Refused[r.Type.Name]++
+			if c.Vague {
+				return pool.Machine{}, fmt.Errorf("%s: the request has failed", r.Type.Name)
+			}
 			return pool.Machine{}, fmt.Errorf("%s: %w", r.Type.Name, pool.ErrNoCapacity)
 		}
 		attributes, err := offer.ParseAttributes(r.Attributes)

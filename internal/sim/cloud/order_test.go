@@ -1,6 +1,7 @@
 package cloud_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/pool"
 )
+
+var dear = pool.Type{Name: "dear", Resources: small.Resources, Price: 2}
 
 // newSlowRig is a rig in which hours are cheap.
 func newSlowRig(t *testing.T, p pool.Pool, fixed ...sim.Machine) *rig {
@@ -71,9 +74,7 @@ func TestGang_IsRefusedInPart(t *testing.T) {
 		assert.Empty(t, r.cloud.Running())
 	})
 	t.Run("AnotherTypeCompletesIt", func(t *testing.T) {
-		r := newShortRig(t, func(p *pool.Pool) {
-			p.Types = append(p.Types, pool.Type{Name: "dear", Resources: small.Resources, Price: 2})
-		})
+		r := newShortRig(t, func(p *pool.Pool) { p.Types = append(p.Types, dear) })
 		r.runs(4)
 		assert.Equal(t, []string{"small", "small", "small", "dear"}, r.made())
 		assert.Empty(t, r.problems())
@@ -153,6 +154,17 @@ func TestMinimum_MakesWayForWork(t *testing.T) {
 		assert.Len(t, r.cloud.Instances, 1+3)
 		assert.Equal(t, []string{"pool-capacity"}, r.problems())
 	})
+	t.Run("EverLessOftenForATypeThatIsNeverConfirmed", func(t *testing.T) {
+		r := full(t, 1, 0)
+		p := r.status().Pool
+		p.BootTimeout = 10 * time.Minute
+		require.NoError(t, r.driver.Set(p))
+		r.cloud.Vague = true
+		r.cloud.Full = map[string]bool{"large": true}
+		r.submit(1, 16, time.Hour)
+		r.pass(90 * time.Minute)
+		assert.Equal(t, 1+3, len(r.cloud.Instances))
+	})
 	t.Run("WaitingWorkFillsItFirst", func(t *testing.T) {
 		r := full(t, 0, 0)
 		r.submit(1, 16, time.Hour)
@@ -224,16 +236,83 @@ func TestGang_LargeOrderIsRefusedInPart(t *testing.T) {
 	assert.Equal(t, []string{"pool-capacity"}, r.problems())
 }
 
-func TestGang_SpansPools(t *testing.T) {
+// A provider need not say that it has no capacity. The pool then learns it from the boot timeout.
+func TestGang_IsConfirmedInPart(t *testing.T) {
+	for name, types := range map[string][]pool.Type{"OneType": {small}, "TypesTakeTurns": {small, dear}} {
+		t.Run(name, func(t *testing.T) {
+			p := poolOf(10, types...)
+			p.BootTimeout = 5 * time.Minute
+			r := newSlowRig(t, p)
+			r.cloud.Vague = true
+			r.cloud.Capacity = map[string]int{"small": 3, "dear": 0}
+			r.gang(4, 4, time.Hour)
+
+			r.pass(19 * time.Minute)
+			assert.Zero(t, len(r.cloud.Running()))
+			r.pass(101 * time.Minute)
+			assert.Equal(t, 4*3, len(r.cloud.Instances), "after waits of 10, 20 and 40 minutes")
+		})
+	}
+}
+
+func TestGang_LastMachineNeverBoots(t *testing.T) {
+	r := newSlowRig(t, poolOf(10, small, dear))
+	r.cloud.Capacity = map[string]int{"small": 3}
+	r.cloud.Duds = map[string]bool{"dear": true}
+	r.gang(4, 4, time.Hour)
+
+	r.pass(20 * time.Minute)
+	assert.Contains(t, r.problems(), "pool-paused")
+	assert.Zero(t, len(r.cloud.Running()))
+}
+
+func TestGang_IsReturnedInAllPools(t *testing.T) {
+	r := newSlowRig(t, poolOf(4, small))
+	other := poolOf(4, dear)
+	other.Name = "q"
+	require.NoError(t, r.driver.Set(other))
+	r.cloud.Capacity = map[string]int{"small": 2, "dear": 1}
+	r.gang(4, 4, time.Hour)
+
+	r.pass(12 * time.Minute)
+	assert.Equal(t, []string{"small", "small", "dear"}, r.made())
+	assert.Empty(t, r.cloud.Running())
+
+	r.cloud.Capacity = nil
+	r.runs(4)
+}
+
+func TestGang_BeyondEachMaximumAddsNothing(t *testing.T) {
 	p := poolOf(2, small)
 	r := newSlowRig(t, p)
 	p.Name = "q"
 	require.NoError(t, r.driver.Set(p))
-	r.cloud.Capacity = map[string]int{"small": 3}
 	r.gang(4, 4, time.Hour)
-	r.pass(12 * time.Minute)
-	assert.Len(t, r.cloud.Instances, 3)
-	assert.Empty(t, r.cloud.Running())
-	r.cloud.Capacity = nil
-	r.runs(4)
+
+	r.pass(time.Minute)
+	assert.Empty(t, r.made())
+	assert.Contains(t, r.queue(), "is limited by its maximum of 2 machines")
+}
+
+func TestMinimum_DrawsNoMoreWorkThanFillsIt(t *testing.T) {
+	for least, want := range map[int][]string{
+		1: {"small", "small", "small", "dear"},
+		3: {"dear", "dear", "dear"},
+	} {
+		t.Run(fmt.Sprint(least), func(t *testing.T) {
+			r := newSlowRig(t, poolOf(0, small))
+			other := poolOf(0, dear)
+			other.Name = "q"
+			require.NoError(t, r.driver.Set(other))
+			r.gang(3, 4, time.Hour)
+			r.pass(10 * time.Second)
+
+			other.Min = least
+			other.Max = 10
+			require.NoError(t, r.driver.Set(other))
+			require.NoError(t, r.driver.Set(poolOf(10, small)))
+			r.runs(3)
+			assert.ElementsMatch(t, want, r.made())
+		})
+	}
 }
