@@ -14,7 +14,7 @@ const NoLimit resource.Scalar = -1
 // the Amount is a number of units, or "Infinity" for NoLimit.
 type Limit struct {
 	Name   string
-	Amount resource.Scalar
+	Amount resource.Scalar // thousandths of a cpu or a MiB; see resource.Units
 }
 
 const infinity = `"Infinity"`

@@ -24,7 +24,7 @@ type Slave struct {
 type Attribute struct {
 	Name   string
 	Text   string
-	Scalar *resource.Scalar
+	Scalar *resource.Scalar // in thousandths; see resource.Units
 	Ranges resource.Ranges
 }
 

@@ -28,7 +28,7 @@ type SlaveGroup struct {
 type Role struct {
 	// Name is required.
 	Name string
-	// Weight in fair sharing, such as resource.Units(2). Defaults to 1.
+	// Weight in fair sharing, such as resource.Units(2). Defaults to resource.Units(1).
 	Weight resource.Scalar
 	// Guarantee and Limit are the role's quota. They default to none.
 	Guarantee, Limit resource.Quantities

@@ -170,7 +170,7 @@ type Requested struct {
 // parent or child role, or the role already consumes more than the limit.
 type RoleSet struct {
 	Role      string
-	Weight    resource.Scalar
+	Weight    resource.Scalar // in thousandths; see resource.Units
 	Guarantee resource.Quantities
 	Limit     resource.Quantities
 	Force     bool

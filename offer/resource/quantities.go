@@ -10,7 +10,7 @@ import (
 // Quantity is an amount of one name, without identity.
 type Quantity struct {
 	Name   string
-	Amount Scalar
+	Amount Scalar // in thousandths; see Units
 }
 
 // Quantities is amounts sorted by name, each name once and each amount above zero: what quotas, limits and totals are made of.

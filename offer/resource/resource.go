@@ -113,7 +113,7 @@ type Resource struct {
 	Name string
 	// Type says which of Scalar, Ranges and Set holds the value; the other two are zero.
 	Type   Type
-	Scalar Scalar
+	Scalar Scalar // in thousandths; see Units
 	Ranges Ranges
 	Set    Set
 	// Reservations is the stack of reservations, outermost last: each role is below the one before (refinement). Empty means

@@ -8,6 +8,7 @@ import (
 )
 
 // Scalar is an amount of a divisible resource in thousandths: Scalar(1500) is 1.5 cpus. Sums and differences are exact integers.
+// Memory and disk are in MiB, so write Units(256) for 256 MiB; a bare 256 is 0.256 MiB.
 type Scalar int64
 
 // MaxScalar is the largest amount that one entry may declare: 2^53-1 thousandths, the last at which the float64 of

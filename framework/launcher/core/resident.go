@@ -22,7 +22,7 @@ const maxWipes = 100_000
 type Volume struct {
 	// Path is where the task sees it: absolute, or in its sandbox.
 	Path string
-	// Size is in MiB, in thousandths as all amounts are.
+	// Size is in thousandths of a MiB: resource.Units(1024) is 1 GiB.
 	Size resource.Scalar
 }
 
