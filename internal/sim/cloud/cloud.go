@@ -1,5 +1,7 @@
 // Package cloud is a fake cloud for the simulator, with the faults of a real one, and the driver that
 // runs the pools' core against it. Its tests have a scenario for each thing that can cost money.
+//
+// TestWorlds plays random pools, quotas and faults; -worlds.seed and -worlds.seeds choose the worlds.
 package cloud
 
 import (

@@ -17,7 +17,9 @@
 // A failure prints the fewest statements and moves that it found to break the same rule.
 //
 // Every second seed defines a task.Workflow, plays each step as local or not, and runs the real
-// worker. TestDeploys_Cures gives it a defect, and deploys the correction. Every call must then
+// worker. Every fourth also continues for three rounds.
+//
+// TestDeploys_Cures gives a workflow a defect, and deploys the correction. Every call must then
 // succeed with at most the command that its problem prints, and no parked call may cut off a
 // healthy one. TestDeploys_InlineAgreesWithTheCluster compares RunInline with the simulator.
 package deploys

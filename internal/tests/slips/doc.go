@@ -7,5 +7,5 @@
 // -request TEXT selects requests.
 //
 // The same mistakes go through the Go methods and clients of three embedded nodes, which must also
-// outlast the failures of their frameworks.
+// outlast the failures of their frameworks. Add each new mutating method to go_calls_test.go.
 package slips
