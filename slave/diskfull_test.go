@@ -163,6 +163,22 @@ func TestTrash_LaunchDeletesNoSandboxInVain(t *testing.T) {
 	}
 }
 
+// A task without disk wants 21 MiB free. The ended sandbox would add 10 MiB, and the trash 12.
+func TestTrash_LaunchWithoutDiskDeletesNoSandboxInVain(t *testing.T) {
+	t.Parallel()
+	for free, kept := range map[uint64]bool{10: true, 15: false} {
+		x := newTrashSlave(t, "ended")
+		x.collector.space = func(string) workdir.Space {
+			return workdir.Space{Total: 40 << 20, Used: (40 - free) << 20, Free: free << 20}
+		}
+
+		synctest.Test(t, func(t *testing.T) { x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c"}) })
+		require.Equal(t, kept, slices.Contains(x.sandboxNames(), "ended"), "%d MiB are free", free)
+		require.Len(t, x.entries(), 1)
+		require.Empty(t, x.problems, "the task was promised no space")
+	}
+}
+
 // The entry is nearly empty, but counts at its declared size until it is measured.
 func TestTrash_UnmeasuredEntryDoesNotHideSandboxes(t *testing.T) {
 	t.Parallel()
