@@ -309,6 +309,44 @@ func TestTrash_WarningEndsWithTheTrash(t *testing.T) {
 	})
 }
 
+func TestTrash_WarningSaysThatTheEntriesAreGone(t *testing.T) {
+	x := newTrashTest(t)
+	var last offer.Problem
+	x.env.Report = func(events ...slavecore.Event) { last = events[0].(slavecore.SetProblem).Problem }
+
+	x.WarnOfTrash("running", 300<<20, 250<<20)
+	x.endTrashWarning()
+	require.Contains(t, last.Advice, "The trash is empty now")
+
+	for age, want := range map[time.Duration]string{time.Minute: "The trash is empty now", offer.ProblemEventTime: "meros volumes save"} {
+		x.WarnOfTrash("ended", 300<<20, 250<<20)
+		x.Ended("ended")
+		x.now = x.now.Add(age)
+		x.endTrashWarning()
+		require.Contains(t, last.Advice, want, "only a problem that is still listed is reported again")
+	}
+}
+
+func TestTrash_RemembersThatAnEntryWasCopied(t *testing.T) {
+	x := newTrashTest(t)
+	x.destroy("db", "rows")
+	e := x.entries()[0]
+	list := func() string { return x.ask("ops", x.ServeList, "GET", "trash", nil).Body.String() }
+
+	x.ask("ann", x.SaveEntryHandler(), "GET", "entry="+e.id(), nil)
+	x.restart()
+	require.NotContains(t, list(), `"copied"`)
+
+	x.ask("ops", x.SaveEntryHandler(), "GET", "entry="+e.id(), nil)
+	require.Contains(t, list(), `"copied"`)
+	require.FileExists(t, e.dir+"/copied", "the name is a stored format")
+	x.restart()
+	require.Contains(t, list(), `"copied"`)
+
+	x.recover(e.id())
+	x.requireContents("rows", "live")
+}
+
 func TestLeftBehind_IsNamedUntilItIsRemoved(t *testing.T) {
 	x := newTrashTest(t)
 	_, former := volumeOf("db", "former", 1)

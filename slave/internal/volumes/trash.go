@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
@@ -40,6 +41,8 @@ type entryRecord struct {
 type entry struct {
 	entryRecord
 	dir string
+	// copied is set once the data have been sent elsewhere, where they may have changed since.
+	copied atomic.Bool
 
 	// The trash's mutex guards the rest.
 	use     *entryUse // nil until it is measured
@@ -55,6 +58,13 @@ type entryUse struct {
 func (e *entry) id() string         { return filepath.Base(e.dir) }
 func (e *entry) data() string       { return filepath.Join(e.dir, "data") }
 func (e *entry) recordFile() string { return filepath.Join(e.dir, "entry.json") }
+func (e *entry) copiedFile() string { return filepath.Join(e.dir, "copied") }
+
+// markCopied stores the mark as an empty file, which needs no block of a full disk.
+func (e *entry) markCopied() error {
+	e.copied.Store(true)
+	return osfile.Replace(e.copiedFile(), osfile.ReplaceOptions{Unique: true}, osfile.Content(nil))
+}
 
 func (e *entry) encode() []byte {
 	doc, _ := json.Marshal(e.entryRecord) // a record that is left empty counts as lost
@@ -77,7 +87,7 @@ func (e *entry) flushRecord() error {
 }
 
 // A trash indexes the entries on disk. Only the goroutine that has taken an entry out of the index
-// may change its directory.
+// may change its record or its data.
 type trash struct {
 	mu      sync.Mutex
 	entries map[string]*entry
@@ -205,6 +215,9 @@ func (s *Set) loadTrash() {
 
 func (s *Set) readEntry(dir fs.FileInfo) *entry {
 	e := &entry{dir: filepath.Join(s.trashDir(), dir.Name())}
+	_, err := os.Lstat(e.copiedFile())
+	e.copied.Store(err == nil)
+
 	doc, err := os.ReadFile(e.recordFile())
 	if err == nil {
 		doc, _, err = integrity.UnsealJSON(e.recordFile(), doc)

@@ -18,7 +18,8 @@ const maxEntriesListed = 10_000
 type entryRow struct {
 	ID string `json:"entry"`
 	entryRecord
-	Bytes *int64 `json:"used_bytes,omitempty"`
+	Bytes  *int64 `json:"used_bytes,omitempty"`
+	Copied bool   `json:"copied,omitempty"`
 }
 
 func seesTrash(ctx context.Context) bool {
@@ -33,7 +34,7 @@ func (s *Set) listTrash(ctx context.Context, only string) []entryRow {
 	}
 	for _, e := range slices.Backward(s.trash.matching(func(e *entry) bool { return only == "" || only == e.id() })) {
 		if len(rows) < maxEntriesListed && access.Can(ctx, access.Reserve, access.Object{Role: e.Role}) {
-			rows = append(rows, entryRow{e.id(), e.entryRecord, s.trash.measuredBytes(e)})
+			rows = append(rows, entryRow{e.id(), e.entryRecord, s.trash.measuredBytes(e), e.copied.Load()})
 		}
 	}
 	return rows
@@ -114,6 +115,10 @@ func (s *Set) saveEntry(w http.ResponseWriter, r *http.Request, e *entry) error 
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now())
 	})
 	defer done()
+
+	if err := e.markCopied(); err != nil { // a failing disk must not keep its data from being saved
+		s.env.Log.Warn("failed to record that a trash entry is being copied", "entry", e.id(), "err", err)
+	}
 	return s.saveVolume(w, r.WithContext(ctx), c)
 }
 

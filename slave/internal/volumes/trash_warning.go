@@ -3,6 +3,7 @@ package volumes
 import (
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/meros-project/meros/offer"
 )
@@ -10,9 +11,10 @@ import (
 // crowdedTasks are the live containers whose disk fitted only by counting the trash. The trash gives
 // way as they write, but one large allocation fails before it can.
 type crowdedTasks struct {
-	mu         sync.Mutex
-	containers map[string]bool
-	problem    offer.Problem // of the latest
+	mu          sync.Mutex
+	containers  map[string]bool
+	problem     offer.Problem // of the latest
+	listedUntil time.Time     // when the problem ends, once no container is left
 }
 
 // WarnOfTrash reports that the trash holds space that a container has been promised. The problem lasts
@@ -45,6 +47,7 @@ func (s *Set) Ended(container string) {
 
 	delete(c.containers, container)
 	if len(c.containers) == 0 {
+		c.listedUntil = s.env.Now().Add(offer.ProblemEventTime)
 		s.env.Report.PassingProblem(c.problem)
 	}
 }
@@ -54,8 +57,12 @@ func (s *Set) endTrashWarning() {
 	c := &s.crowded
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.containers) > 0 {
-		clear(c.containers)
-		s.env.Report.PassingProblem(c.problem)
+	if isListed := len(c.containers) > 0 || s.env.Now().Before(c.listedUntil); !isListed {
+		return
 	}
+
+	clear(c.containers)
+	c.listedUntil = time.Time{}
+	c.problem.Advice = `The trash is empty now. For the entries that were purged, search the slave's log for "purging a trash entry".`
+	s.env.Report.PassingProblem(c.problem)
 }

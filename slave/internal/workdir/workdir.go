@@ -34,7 +34,7 @@ import (
 //	slaves/.deleted/...                           and those that are being deleted
 //	volumes/roles/ROLE/VOLUME                     persistent volumes,
 //	volumes/incoming/...                          those that are being restored,
-//	volumes/trash/ENTRY/{entry.json,data}         their destroyed or replaced content, while it is kept
+//	volumes/trash/ENTRY/{entry.json,data,copied}  their destroyed or replaced content, while it is kept
 //	volumes/deleted/...                           and while it is erased
 //	links/...                                     short names of sandboxes, as far as they are not in /run
 //	gpus/...                                      which task has which GPU
