@@ -58,10 +58,14 @@ type volumeList struct {
 	volumes   []*volume
 	connected []client.Slave // those with an HTTP address
 	absent    []client.Slave // those that are away, but not gone
-	unasked   error          // why Marathon, which runs, did not answer
+	noAddress []client.Slave // those that are connected, but serve no HTTP
+	gone      []client.Slave
+	unasked   error // why Marathon, which runs, did not answer
 
-	trashHidden bool         // findTrash has learned that the caller is no operator
-	leftBehind  []leftVolume // what findTrash has found beside the trash
+	trash        []*trashEntry // what findTrash has found, newest first
+	trashUnknown []string      // the hosts whose trash it has not seen
+	trashHidden  bool          // findTrash has learned that the caller is no operator
+	leftBehind   []leftVolume  // what findTrash has found beside the trash
 }
 
 func newVolumes() *cobra.Command {
@@ -109,10 +113,15 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 	for _, row := range answer.Slaves {
 		_, row.Address, _ = strings.Cut(row.PID, "@")
 		hosts[row.ID] = row.Slave
-		if row.State == "connected" && row.Address != "" {
-			inv.connected = append(inv.connected, row.Slave)
-		} else if row.State != "connected" && row.State != "gone" {
+		switch {
+		case row.State == "gone":
+			inv.gone = append(inv.gone, row.Slave)
+		case row.State != "connected":
 			inv.absent = append(inv.absent, row.Slave)
+		case row.Address == "":
+			inv.noAddress = append(inv.noAddress, row.Slave)
+		default:
+			inv.connected = append(inv.connected, row.Slave)
 		}
 		for _, r := range row.Full.Volumes() {
 			if row.State == "gone" {

@@ -95,7 +95,7 @@ func (f *applyFlags) nameDeletedData(cmd *cobra.Command, s *restSession, owners 
 		} else if len(entries) > 1 {
 			advice = "meros volumes --trash lists further ones, for meros volumes recover VOLUME ENTRY"
 		}
-		cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s starts on empty volumes, while the trash has %v; %s", owner, entries[0], advice)
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s starts on empty volumes, while the trash has %s; %s", owner, inv.describeEntry(entries[0]), advice)
 	}
 }
 
@@ -138,7 +138,7 @@ func (f *applyFlags) adviseRecovery(cmd *cobra.Command, s *restSession, owners [
 	if err != nil {
 		return true, err
 	}
-	trash := inv.findTrash("")
+	trash := inv.findTrashUnlessHidden()
 	for _, owner := range owners {
 		for _, v := range inv.emptyVolumesOf(owner) {
 			entries := slices.DeleteFunc(deletedData(trash, owner), func(e *trashEntry) bool { return e.Path != v.Path })
@@ -151,6 +151,17 @@ func (f *applyFlags) adviseRecovery(cmd *cobra.Command, s *restSession, owners [
 		}
 	}
 	return true, nil
+}
+
+// findTrashUnlessHidden is findTrash, but spares a tenant the wait for silent slaves and the warnings.
+func (inv *volumeList) findTrashUnlessHidden() []*trashEntry {
+	ctx, cancel := context.WithTimeout(inv.cmd.Context(), trashWait)
+	defer cancel()
+	entries, _ := inv.askForTrash(ctx, "")
+	if inv.trashHidden || len(inv.trashUnknown) == 0 {
+		return entries
+	}
+	return inv.findTrash("")
 }
 
 func (inv *volumeList) emptyVolumesOf(owner string) []*volume {

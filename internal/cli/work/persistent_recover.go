@@ -56,7 +56,7 @@ func recoverVolume(inv *volumeList, v *volume, named string, args []string) erro
 	if !first.Target && v.Slave != e.Slave {
 		incoming = *cmp.Or(e.Bytes, new(v.sizeInBytes()))
 	}
-	what := fmt.Sprintf("This replaces all data of %v with %v; %s", v, e, inv.wayBack(v, incoming))
+	what := fmt.Sprintf("This replaces all data of %v with %s; %s", v, inv.describeEntry(e), inv.wayBack(v, incoming))
 	if goOn, err := confirmDestruction(inv.cmd, args[0], named, what); !goOn {
 		return err
 	}
@@ -89,7 +89,8 @@ func (inv *volumeList) printStillLost(v *volume, filled string) {
 	}
 }
 
-// chooseEntry returns the named entry. Without a name it chooses only where no data are replaced.
+// chooseEntry returns the named entry. Without a name it chooses only where no data are replaced,
+// and only an entry that shows no sign of being outdated.
 func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, error) {
 	isRival := func(l leftVolume) bool { return l.mayBeOf(v) }
 	if len(names) > 0 {
@@ -105,8 +106,7 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 			"restore those, or name an ENTRY from meros volumes --trash", v)
 	}
 	entries := slices.DeleteFunc(slices.Clone(all), func(e *trashEntry) bool {
-		sameOwner := e.Owner != "" && e.Owner == ownerOfVolume(v.ID) && e.Path == v.Path
-		return e.Role != v.Role || e.Volume != v.ID && !sameOwner
+		return e.Role != v.Role || e.Volume != v.ID && !e.sharesOwner(v.ID, v.Role, v.Path)
 	})
 	deleted := slices.DeleteFunc(slices.Clone(entries), func(e *trashEntry) bool { return e.Reason != "deleted" })
 	own := slices.IndexFunc(deleted, func(e *trashEntry) bool { return e.Volume == v.ID })
@@ -117,11 +117,15 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 	hasReplica := slices.ContainsFunc(inv.volumes, func(w *volume) bool {
 		return w != v && w.ownerName() == v.ownerName() && w.Path == v.Path && w.State != "deleting"
 	})
+	var candidate *trashEntry
 	switch {
 	case v.State == "lost" && own >= 0:
-		return deleted[own], nil
+		candidate = deleted[own]
 	case revived && !hasReplica && len(deleted) == 1:
-		return deleted[0], nil
+		candidate = deleted[0]
+	}
+	if candidate != nil && inv.whyOutdated(candidate) == "" {
+		return candidate, nil
 	}
 
 	if len(entries) == 0 { // its owner may have had another ID
@@ -131,6 +135,10 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 		return nil, fmt.Errorf("found no entry for %v; only operators see the trash, and meros volumes lists all of it", v)
 	}
 	inv.offerEntries(entries, v.ID)
+	if len(inv.trashUnknown) > 0 {
+		return nil, cmdutil.Usagef("recover: nothing was changed: try again when every slave answers, or name the ENTRY for %v "+
+			"if its time is that of the last deletion", v)
+	}
 	return nil, cmdutil.Usagef("recover: nothing was changed: name the ENTRY for %v", v)
 }
 
@@ -140,7 +148,7 @@ func (inv *volumeList) hasVolumes(owner string) bool {
 
 func (inv *volumeList) offerEntries(entries []*trashEntry, target string) {
 	for _, e := range entries[:min(len(entries), maxEntriesOffered)] {
-		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "for %v, run: meros volumes recover %s %s", e, target, e.ID)
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "for %s, run: meros volumes recover %s %s", inv.describeEntry(e), target, e.ID)
 	}
 }
 

@@ -40,6 +40,7 @@ type trashEntry struct {
 	Bytes    *int64            `json:"used_bytes,omitempty"`
 	Reason   string            `json:"reason"`
 	Time     time.Time         `json:"time"`
+	Copied   bool              `json:"copied,omitempty"` // it was saved, or recovered to another slave
 
 	host client.Slave
 }
@@ -84,13 +85,21 @@ func (inv *volumeList) findTrash(id string) []*trashEntry {
 
 // askForTrash is findTrash without the warnings.
 func (inv *volumeList) askForTrash(ctx context.Context, id string) (entries []*trashEntry, failures []error) {
-	var mu sync.Mutex
 	inv.leftBehind = nil
+	inv.trashUnknown = nil
+	for _, s := range slices.Concat(inv.absent, inv.noAddress) {
+		inv.trashUnknown = append(inv.trashUnknown, s.Hostname)
+	}
+
+	var mu sync.Mutex
 	failures = askSlaves(ctx, inv.connected, func(ctx context.Context, s client.Slave) error {
 		answer, err := inv.askSlave(ctx, s, url.Values{"id": {noVolume}, "trash": {id}})
 		mu.Lock()
 		defer mu.Unlock()
 		inv.trashHidden = inv.trashHidden || answer.TrashHidden
+		if err != nil || answer.TrashHidden {
+			inv.trashUnknown = append(inv.trashUnknown, s.Hostname)
+		}
 		for _, e := range answer.Trash {
 			e.host, e.Slave, e.Hostname = s, s.ID, s.Hostname
 			e.Owner = ownerOfVolume(e.Volume)
@@ -108,6 +117,7 @@ func (inv *volumeList) askForTrash(ctx context.Context, id string) (entries []*t
 		return cmp.Or(cmp.Compare(a.hostname, b.hostname), cmp.Compare(a.Directory, b.Directory))
 	})
 	slices.SortFunc(entries, func(a, b *trashEntry) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.ID, b.ID)) })
+	inv.trash = slices.Clone(entries)
 	return entries, failures
 }
 

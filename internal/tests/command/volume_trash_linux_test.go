@@ -267,6 +267,45 @@ func TestTrash_BringsAnObjectsDataBack(t *testing.T) {
 	c.sh(0, "meros delete store db --wipe")
 }
 
+// A recovery to another slave leaves its entry behind. That entry must not pass for the newest one.
+func TestTrash_RecoverDoesNotFallBackToAnOutdatedEntry(t *testing.T) {
+	t.Parallel()
+	testenv.Integration(t)
+	host := startCluster(t, 1, 2)
+	c := &trashCluster{&appsCluster{cluster: host}, "store/db", host.dir + "/slave-*"}
+	serveStores(t, embedded.Config{Masters: []string{c.seeds}})
+	c.awaitOutput("NAME", "get", "store")
+	c.write("first.yaml", "kind: store\nname: db\nspec: {slave: s-1}")
+	c.write("second.yaml", "kind: store\nname: db\nspec: {slave: s-2}")
+	const wipe, recoverData = "meros delete store db --wipe", "meros volumes recover store/db"
+
+	c.sh(0, "meros apply first.yaml")
+	c.insert("old")
+	outdated, _ := c.slip(wipe)
+	c.sh(0, "meros apply --await-data second.yaml && "+recoverData)
+	c.awaitServing("old")
+
+	c.insert("new")
+	second := host.slaves[0]
+	if strings.Contains(c.volume(), "/slave-2/") {
+		second = host.slaves[1]
+	}
+	newest, _ := c.slip(wipe)
+	c.sh(0, "meros apply --await-data first.yaml")
+
+	second.kill()
+	require.Contains(t, c.sh(2, recoverData), "could not be asked")
+	second.start()
+	c.awaitOutput(newest, "volumes", "--trash")
+
+	c.sh(0, "meros volumes purge "+newest)
+	require.Contains(t, c.sh(2, recoverData), "recovered or saved before")
+
+	c.sh(0, recoverData+" "+outdated)
+	c.awaitServing("old")
+	c.sh(0, wipe)
+}
+
 func TestTrash_ApplyDoesNotWaitForASlaveThatHangs(t *testing.T) {
 	t.Parallel()
 	testenv.Integration(t)
