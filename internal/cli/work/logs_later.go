@@ -46,7 +46,7 @@ func (feed taskFeed) await(ctx context.Context, warn func(error)) ([]client.Task
 // printAttempt copies the output of a task, and returns the next tasks as await does.
 func (feed taskFeed) printAttempt(ctx context.Context, c *client.Client, task client.Task, w io.Writer, opts client.OutputOptions) ([]client.Task, error) {
 	if feed == nil {
-		return nil, c.Output(ctx, task, w, opts)
+		return nil, copyOutput(ctx, c, task, w, opts)
 	}
 
 	var next []client.Task
@@ -90,9 +90,19 @@ func copyUnlessLeftBehind(ctx context.Context, c *client.Client, task client.Tas
 		}
 	})
 
-	err := c.Output(reading, task, w, opts)
+	err := copyOutput(reading, c, task, w, opts)
 	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(reading), errLeftBehind) {
 		return fmt.Errorf("the rest of the output of task %q is missing: %w", task.ID, errLeftBehind)
+	}
+	return err
+}
+
+// copyOutput explains a refusal for an ended task. A slave forgets who owns a framework when it deletes
+// the framework's last sandbox, and then refuses the task's owner too.
+func copyOutput(ctx context.Context, c *client.Client, task client.Task, w io.Writer, opts client.OutputOptions) error {
+	err := c.Output(ctx, task, w, opts)
+	if refusal, refused := errors.AsType[*client.Error](err); refused && refusal.Status == http.StatusForbidden && task.State.Terminal() {
+		return fmt.Errorf("%w; if you could read this output before, the slave has probably deleted the task's sandbox", err)
 	}
 	return err
 }

@@ -81,3 +81,21 @@ func TestLogs_EndsWithAnArrayThatHadAMemberOnADeadSlave(t *testing.T) {
 	require.ErrorIs(t, notice, errLeftBehind)
 	require.Empty(t, logs.read)
 }
+
+func TestLogs_ExplainsARefusalForAnEndedTask(t *testing.T) {
+	t.Parallel()
+	slave := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "not allowed", http.StatusForbidden)
+	}))
+	defer slave.Close()
+	ctx, c, task := onDeadSlave(t)
+	task.SlaveAddress = slave.Listener.Addr().String()
+
+	_, err := taskFeed(nil).printAttempt(ctx, c, task, io.Discard, client.OutputOptions{})
+	require.ErrorContains(t, err, "not allowed")
+	require.NotContains(t, err.Error(), "deleted")
+
+	task.State = offer.Finished
+	_, err = taskFeed(nil).printAttempt(ctx, c, task, io.Discard, client.OutputOptions{})
+	require.ErrorContains(t, err, "deleted the task's sandbox")
+}
