@@ -273,10 +273,14 @@ func (c *call) showSlaves(nodes bool, name string) error {
 			if nodes && !seen[string(s.ID)+s.Hostname] && (name == "" || slices.Contains(wanted, s.Hostname)) {
 				shown, seen[string(s.ID)+s.Hostname] = shown+1, true
 				one := &nodeGroup{slaves: []*client.Slave{s}}
+				partitions := partitionsOfSlave(s)
+				if !slices.Contains(partitions, g.partition) { // the default one, which comes first and has every slave
+					partitions = append([]string{g.partition}, partitions...)
+				}
 				c.printRecord("NodeName="+s.Hostname, fmt.Sprintf("CPUAlloc=%d CPUTot=%d", one.cpus()[0], one.cpus()[3]),
 					"AvailableFeatures="+one.features(), "Gres="+one.gres(), "NodeHostName="+s.Hostname,
 					"RealMemory="+one.amount(resource.Mem)+fmt.Sprintf(" AllocMem=%.0f", s.Used.Scalar(resource.Mem)),
-					"State="+strings.ToUpper(one.state().long), "Partitions="+strings.Join(partitionsOfSlave(s), ","))
+					"State="+strings.ToUpper(one.state().long), "Partitions="+strings.Join(partitions, ","))
 			}
 		}
 	}

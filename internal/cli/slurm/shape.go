@@ -142,8 +142,23 @@ func partitionsOf(slaves []client.Slave) (all []string) {
 	return append([]string{everySlave}, slices.DeleteFunc(all, func(name string) bool { return name == everySlave })...)
 }
 
-// slaves lists those that are not gone, and those that pools would add.
-func (c *call) slaves() ([]client.Slave, error) { return jobclient.Nodes(c.ctx, c.master, "") }
+// slaves lists those that are not gone, and those that pools would add. Slurm's users know a node by
+// its name, so the unreachable slave that a reinstalled host has left is not listed.
+func (c *call) slaves() ([]client.Slave, error) {
+	slaves, err := jobclient.Nodes(c.ctx, c.master, "")
+	if err != nil {
+		return nil, err
+	}
+
+	connected := map[string]bool{}
+	for _, s := range slaves {
+		if s.State == "connected" {
+			connected[s.Hostname] = true
+		}
+	}
+	isReplaced := func(s client.Slave) bool { return s.State == "unreachable" && connected[s.Hostname] }
+	return slices.DeleteFunc(slaves, isReplaced), nil
+}
 
 // slavesFor is slaves, without the pools that add nothing for a job's account. The slaves are
 // exact only in what arrange reads for the shape.
