@@ -36,7 +36,7 @@ func (v *viewData) workProblems(add func(*offer.Framework, offer.Problem)) {
 			if f := v.frameworks.get(t.framework); hasRoom(f) {
 				task := v.task(t)
 				add(&f.info, offer.Problem{Code: "task-unhealthy", Severity: offer.SeverityWarning, Kind: "task", Subject: string(task.ID), Since: task.Status.Time,
-					Message: "fails its health check", Advice: "Read its output with meros logs TASK."})
+					Message: "fails its health check", Advice: "Read its output with meros logs TASK. Add --stderr for the output of a failed command check."})
 			}
 		}
 	}
