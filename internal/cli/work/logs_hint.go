@@ -40,9 +40,10 @@ func (h *stderrHint) Write(b []byte) (int, error) {
 	return h.out.Write(b)
 }
 
-// wanted is false for a failed batch job, whose standard error is shown anyway.
+// wanted is false for a failed batch command, whose standard error is shown anyway.
 func (h *stderrHint) wanted(s *subject) bool {
-	return !h.needless.Load() && s.batch.State != jobapi.Failed
+	failedCommand := s.batch.State == jobapi.Failed && s.batch.Function == ""
+	return !h.needless.Load() && !failedCommand
 }
 
 func (h *stderrHint) print(s *subject) {
