@@ -98,6 +98,7 @@ type Month struct {
 	Customer string
 	Number   int
 	Due      time.Time
+	Paid     []int // months that were paid in advance
 }
 
 var bill = task.Workflow("bill", func(ctx context.Context, m Month) (string, error) {
@@ -125,7 +126,7 @@ var subscription = task.Workflow("subscription", func(ctx context.Context, m Mon
 	if _, err := bill.Start(ctx, "bill", m).Wait(); err != nil {
 		return "", err
 	}
-	for i := 0; ; i++ {
+	for i := 0; !slices.Contains(m.Paid, m.Number); i++ {
 		paid, err := task.WaitSignal[int](ctx, fmt.Sprint("paid-", i), "paid", 14*24*time.Hour)
 		if errors.Is(err, task.ErrNoSignal) {
 			return fmt.Sprint("lapsed in month ", m.Number), nil
@@ -133,11 +134,10 @@ var subscription = task.Workflow("subscription", func(ctx context.Context, m Mon
 		if err != nil {
 			return "", err
 		}
-		if paid.Payload == m.Number { // and not a late signal of an earlier month
-			break
-		}
+		m.Paid = append(m.Paid, paid.Payload) // it may be for another month
 	}
 	m.Number++
+	m.Paid = slices.DeleteFunc(m.Paid, func(month int) bool { return month < m.Number })
 	m.Due = m.Due.AddDate(0, 1, 0)
 	return "", task.Continue(ctx, m)
 }).With(task.Options{Warm: true})
@@ -161,6 +161,17 @@ func TestDocsContract_DeclineUndoesOnlyItsMonth(t *testing.T) {
 	require.ErrorContains(t, err, "declined")
 	require.Contains(t, run.Calls, "ann:month-13:fee~cleanup")
 	require.NotContains(t, run.Calls, "ann:month-12:fee~cleanup")
+}
+
+func TestDocsSubscription_KeepsAnEarlyPayment(t *testing.T) {
+	var payments []job.Signal
+	for _, month := range []string{"3", "1", "2"} {
+		payments = append(payments, job.Signal{Name: "paid", ID: "paid-" + month, Payload: []byte(month)})
+	}
+	run := &task.Inline{Signals: map[string][]job.Signal{"ann": payments}}
+	out, err := subscription.RunInline(t.Context(), run, "ann", Month{Customer: "ann", Number: 1})
+	require.NoError(t, err)
+	require.Equal(t, "lapsed in month 4", out)
 }
 
 func TestDocsSubscription_GoesOnFromItsSavedRound(t *testing.T) {
