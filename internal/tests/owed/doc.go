@@ -31,4 +31,7 @@
 // With -v a campaign counts its excuses. A failure prints the smallest world that it found to break
 // the same rule; commit that text to testdata. Shrinking can take minutes, and -owed.shrink 0 turns
 // it off.
+//
+// The search for victims is greedy, so a campaign tolerates one world in 500 that misses a set of
+// several victims.
 package owed
