@@ -1,3 +1,5 @@
+//go:build integration || whitebox
+
 package work
 
 import (
