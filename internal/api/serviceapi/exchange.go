@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -74,11 +75,14 @@ func exchange(ctx context.Context, to *client.Client, method, path string, body 
 
 func outcomeOfError(err error) outcome {
 	op, isOp := errors.AsType[*net.OpError](err)
+	_, fromRequest := err.(*url.Error) // errors in finding the leader are wrapped
 	switch {
 	case errors.Is(err, client.ErrNoLeader), isOp && op.Op == "dial":
 		return unavailable
 	case errors.As(err, new(*client.SecurityError)):
 		return failed
+	case !fromRequest:
+		return unavailable
 	}
 	return interrupted
 }

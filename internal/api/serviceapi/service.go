@@ -71,13 +71,14 @@ func (s Service) Do(ctx context.Context, q Request) (http.Header, error) {
 func (s Service) attempt(ctx context.Context, q Request, body []byte) answer {
 	name := url.PathEscape(s.Name)
 	first := exchange(ctx, s.Masters, q.Method, "/service/"+name+q.Path, body)
-	if first.outcome != absent && first.outcome != failed {
+	failedOnNode := first.outcome == failed && first.status != 0 // without an answer, sentToken says nothing
+	if first.outcome != absent && !failedOnNode {
 		return first
 	}
 
 	address, err := LookUp(ctx, s.Masters, name)
 	switch {
-	case err != nil && first.outcome == failed:
+	case err != nil && failedOnNode:
 		return first
 	case errors.Is(err, client.ErrNotFound):
 		return answer{outcome: absent, err: errors.New("no framework of that name is connected to the masters")}

@@ -1,6 +1,8 @@
 package serviceapi_test
 
 import (
+	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -26,6 +28,10 @@ func connect(t *testing.T, token string, registered serviceapi.Address, serve ht
 	c, err := client.New(client.Config{Masters: []string{master.URL}, Token: token})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
+	return serviceOf(c)
+}
+
+func serviceOf(c *client.Client) serviceapi.Service {
 	return serviceapi.Service{Masters: c, Name: "x", NewError: func(status int, body []byte) error { return fmt.Errorf("%d %s", status, body) }}
 }
 
@@ -96,4 +102,46 @@ func TestDo_FindsAnotherNodeAndGuardsTheToken(t *testing.T) {
 			assert.Equal(t, c.sent, reached.Swap(false), "%v", c)
 		}
 	}
+}
+
+func TestDo_GuardsTheTokenAfterAFailedHandshake(t *testing.T) {
+	impostor := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		assert.Empty(t, r.Header.Get("Authorization"))
+	}))
+	defer impostor.Close()
+	master := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(serviceapi.Address{URL: impostor.URL})
+	}))
+	defer master.Close()
+
+	var refused atomic.Bool
+	secure := master.Client().Transport.(*http.Transport).TLSClientConfig
+	secure.VerifyConnection = func(tls.ConnectionState) error {
+		if refused.Swap(true) {
+			return nil
+		}
+		return &client.SecurityError{Problem: client.WrongRole, Err: assert.AnError}
+	}
+	c, err := client.New(client.Config{Masters: []string{master.URL}, TLS: secure, Token: "secret"})
+	require.NoError(t, err)
+	defer c.Close()
+
+	_, err = serviceOf(c).Do(t.Context(), serviceapi.Request{Method: "GET", Path: "/apps"})
+	require.ErrorAs(t, err, new(*client.SecurityError))
+}
+
+func TestDo_NothingIsInDoubtBeforeALeaderIsFound(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	hung := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	}))
+	defer hung.Close()
+	c, err := client.New(client.Config{Masters: []string{hung.URL}})
+	require.NoError(t, err)
+	defer c.Close()
+
+	_, err = serviceOf(c).Do(ctx, serviceapi.Request{Method: "PUT", Path: "/"})
+	require.Regexp(t, "^503", err.Error())
 }
