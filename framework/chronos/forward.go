@@ -75,6 +75,7 @@ func (c *Chronos) forwards() bool {
 
 // route takes a change of the program to the leader.
 func (c *Chronos) route(ch change, done func(error)) {
+	done = c.orLog(ch.Name, done)
 	f := &c.forward
 	c.mu.Lock()
 	local := !c.mustWait()

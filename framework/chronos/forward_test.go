@@ -92,3 +92,20 @@ func FuzzForwardMessage(f *testing.F) {
 		cluster.Until(time.Minute, func() bool { return answered })
 	})
 }
+
+func TestChanges_NeedNoCallback(t *testing.T) {
+	c := newInstance(t)
+	change := func(name string) {
+		c.AddJob(NewJob(name, "true"), nil)
+		c.AddJob(NewJob("not valid", "true"), nil)
+		c.RunNow(name, "", nil)
+	}
+	require.NotPanics(t, func() { change("standby") })
+	cluster := lead(t, c)
+	change("leader")
+	cluster.Until(time.Minute, func() bool { return len(c.Jobs()) == 3 })
+
+	change("interrupted")
+	require.NoError(t, c.forget(true))
+	change("stopped")
+}

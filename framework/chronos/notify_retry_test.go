@@ -6,11 +6,14 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/store"
 )
 
 type notifierFunc func(Notice) error
@@ -68,5 +71,28 @@ func TestNotifier_SuccessesLeaveRoomForFailures(t *testing.T) {
 			n.add(Notice{Succeeded: succeeded})
 		}
 		require.Len(t, n.queue, before+maxNotices/2)
+	}
+}
+
+func TestNotifier_NamesMistakesWithoutALogger(t *testing.T) {
+	defer slog.SetDefault(slog.Default())
+	for want, to := range map[string][]Notifier{
+		"no notifier is configured": nil,
+		"a notifier has no URL":     {Webhook{}},
+		"a notifier panicked":       {notifierFunc(func(Notice) error { panic("bug") })},
+	} {
+		t.Run(want, func(t *testing.T) {
+			var log strings.Builder
+			slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+			c, err := New(Config{Store: store.Memory(), Notify: to})
+			require.NoError(t, err)
+
+			c.tell.add(Notice{Succeeded: true})
+			c.tell.add(Notice{Succeeded: true})
+			for _, n := range to {
+				require.NotPanics(t, func() { c.tell.send(t.Context(), delivery{to: n}) })
+			}
+			require.Equal(t, 1, strings.Count(log.String(), want))
+		})
 	}
 }
