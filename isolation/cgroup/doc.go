@@ -40,4 +40,26 @@
 //
 // A limit that a task does not set is what it has requested. The bound on memory is never below 32 MiB, and is only raised while a
 // container runs: lowering it would end what was within its rights a moment ago.
+//
+// # The parent cgroup
+//
+// The parent cgroup keeps tasks from starving the slave and an embedded master. Its memory limit,
+// --total-task-mem, by default leaves what the slave does not offer, from 256 MiB to 1 GiB. At that
+// limit the kernel kills one task. Processor time is kept by weight and not by a quota: all tasks
+// together weigh as much as one cgroup beside their parent, whatever they request. With
+// meros-tasks.service, the slave's system.slice can thus use as much as all tasks; in a delegated
+// cgroup, the slave itself can. The slave shares that time with its supervisors. Slaves on one host
+// share the parent, unless each has its own --cgroup-root.
+//
+// The slave does not raise the limit of a --cgroup-root that exists, because its administrator may
+// have set it. It logs the file to write to instead. Without running tasks, a restart makes that
+// cgroup anew. The one exception is the margin that a slave with --lend adds while it has
+// borrowers.
+//
+// When the parent changes, as in an upgrade, running tasks stay where they are. The slave still
+// measures, limits and kills them, and removes the old parent with its last task.
+// meros-tasks.service refuses a manual stop, which would end every task.
+//
+// With version 2, a slave without root can only cover the host's mount of /sys/fs/cgroup, which
+// stays in a task's mountinfo.
 package cgroup

@@ -33,4 +33,23 @@
 // exceeds its size, the least recently used images are removed with the layers that only they need.
 // If all are in use, the new image is refused. A failed pull leaves only its complete layers, which
 // the next attempt reuses.
+//
+// # Registries and mirrors
+//
+// From a multi-platform image the slave takes its architecture's baseline (amd64/v1, arm64/v8,
+// arm/v7) or lower, unless it is given a platform.
+//
+// A refusal, such as 401 or 404, fails the task even if the image is cached. A request that times
+// out or gets 429 or 5xx is retried five times, with Retry-After honoured up to 30 s. So is a
+// refused connection, unless a cached image or another source will do.
+//
+// The lookup of a cached tag is a HEAD request, which Docker Hub does not count as a pull. Tasks
+// that start together on a slave share lookups and one pull.
+//
+// A download that is cut off, or silent for a minute, is resumed up to three times.
+//
+// Mirrors are tried in order, and then the registry. The slave goes on to the next source after any
+// failure, if a manifest takes over 30 s (10 s where a cached image would do), or if a layer stalls
+// for 15 s. Requests name the registry in the query, as in ?ns=docker.io, so one mirror can serve
+// several registries.
 package image

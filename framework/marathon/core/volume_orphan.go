@@ -11,6 +11,26 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
+// The lineage is the same for a volume and all copies that moves have made of it. A copy's
+// generation counts only once its slave has stored that the move is finished, which the slave does
+// before it starts a task on the copy.
+//
+// Marathon and controllers ask the master which volumes exist before they create one, and every 30
+// s after that. They ignore the volumes of another live framework, and of another owner's object.
+//
+// Adoption is automatic only right after a restore, and only for volumes that this framework made
+// for this owner and for this creation of the app or object. The reservation's labels say so. If
+// there are more orphans than waiting instances, the choice is left to you.
+//
+// Before it creates new volumes, a framework waits for the slaves: 15 s after a restore, and up to
+// a minute for a missing slave after any election. If a slave returns with an orphan later than
+// that, the orphan is never swapped in. It is listed as volume-orphaned. You can adopt it, but an
+// object takes it only for a task that waits.
+//
+// The volumes of a controller's object never move, but a key gets new volumes after Wipe. The rules
+// for generations apply there too: the key is the lineage, and later volumes have the higher
+// generation. "meros volumes" shows no generation for them; "meros status" names a conflict.
+
 // findUnrecorded returns the volumes that have an app's name and role, but no record. Ownerless are
 // those that this Marathon has made for an app that it does not have.
 func (c *Core) findUnrecorded(list *inventory.List) (byApp map[*app][]*inventory.Set, ownerless []*inventory.Set) {

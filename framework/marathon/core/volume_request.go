@@ -10,7 +10,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A volumeRequest is the body of ChangeVolumes. docs/volumes.md describes it.
+// A volumeRequest is the body of ChangeVolumes. marathonapi.VolumeRequest describes it.
 type volumeRequest struct {
 	Action string
 	ID     string // as Volumes.ID

@@ -7,6 +7,16 @@ import (
 
 // A leader that hears few of its slaves may be at fault itself, so it waits before it marks them
 // unreachable. Its witnesses are the slaves on other machines than its own.
+//
+// When the first slave returns, the other slaves get 15 s more. In a cluster of fewer than five, a
+// slave is not counted if it is the only slave that advertises the leader's host.
+//
+// Silent ephemeral slaves do not count while most permanent slaves answer, and at least two besides
+// the leader's own. Slaves that you have taken down never count.
+//
+// With over 100 slaves, each slave that registers late in a leader's first 10 minutes restarts the
+// leader's wait for the others. No slave is marked unreachable meanwhile. An explicit
+// --reregister-timeout is not extended.
 
 // returnGrace is how long the other slaves get when one returns during a hold.
 const returnGrace = 15 * time.Second

@@ -1,5 +1,20 @@
 // Package reach compares how many masters and slaves each master reaches, and has the leader hand
 // over to a better connected follower.
+//
+// # An example
+//
+// Suppose that the leader m1 loses its link to half of the slaves, and the follower m2 still
+// reaches them all. A slave that has missed a ping reports to every master in its --master, or to
+// all masters with gossip or ZooKeeper. So m2 is known to reach more slaves than m1, and m1 hands
+// over. The follower must have reached, for 5 s:
+//
+//   - a tenth more slaves than the leader (at least one more), and a majority of the masters; or
+//   - with Raft, more masters than the leader, unless the leader reaches a tenth more slaves.
+//
+// Above 100 slaves, reports come less often: every 8 s at 10,000. A slave that has never registered
+// is not counted. A follower whose disk stalled in the last minute is passed over. The next
+// hand-over waits a minute, and twice as long with each repeat, up to about an hour. The wait
+// returns to a minute once no hand-over was needed for 10 minutes after the last wait.
 package reach
 
 import (

@@ -1,6 +1,19 @@
 // Package tasknet connects a slave's tasks to the cluster's services. It serves their names, filters
 // connections to private tasks, finds who listens on the slave's ports, and repairs or reports what
 // the host does to resolv.conf and the firewall.
+//
+// # Changes on the host
+//
+// With service names on, the slave copes with these events:
+//
+//   - nft flush ruleset: The slave checks its rules every 2 s, and restores them.
+//   - The host replaces /etc/resolv.conf: Tasks without an image see the host's file until the
+//     slave mounts its own again. It checks twice a second while it runs.
+//   - A resolver is silent for 2 s: It is asked last, until it answers a query in the background.
+//     One slow name does not count.
+//
+// With service names off, a bridge task without an image keeps seeing the host's new
+// /etc/resolv.conf until it is restarted.
 package tasknet
 
 import (
