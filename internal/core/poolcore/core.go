@@ -131,6 +131,7 @@ type Core struct {
 	supplies   map[uint64]mastercore.Supply // as last sent, by demand
 	futile     map[pairing]time.Time        // until when a type is not added for a demand
 	bounded    map[uint64]time.Time         // since when guarantees bound each demand; looked up
+	owed       map[uint64]bool              // search.owed in the last survey, by demand; looked up
 
 	save    Save
 	written map[[2]string]int // index in save.Changes, by kind and key; looked up

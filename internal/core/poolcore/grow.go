@@ -103,6 +103,7 @@ type search struct {
 	open            map[string][]*machine // see jointOrders; looked up
 	failed          []string              // see settleOrders
 	bounded         []bool                // by demand: the guarantees of other roles bound it
+	owed            []bool                // by demand: the slaves that exist do not cover those guarantees
 	placed          []int                 // bounded demands that have found room, one for each set of bounds
 	awaitsShortfall bool                  // one of those needs a machine that boots for a guarantee
 	// By demand, a type that the provider has refused, and one that guarantees would take.
@@ -117,6 +118,8 @@ func (c *Core) newSearch(pools []*group) *search {
 	s.refusedBy = make([]*option, len(s.demands))
 	s.owedBy = make([]*option, len(s.demands))
 	for d := range s.demands {
+		_, owed := s.trial.Shortfall(d)
+		s.owed = append(s.owed, owed)
 		s.bounded = append(s.bounded, s.trial.Bounded(d))
 	}
 
@@ -162,6 +165,11 @@ func (c *Core) newSearch(pools []*group) *search {
 	// Idle machines come after the other real ones, as they do for the planner.
 	at, _ := slices.BinarySearch(s.all, s.real)
 	s.all = slices.Insert(s.all, at, s.idle...)
+
+	// A role may lend its guarantee only while a machine seems to be coming for it.
+	for d, w := range s.demands {
+		s.owed[d] = s.owed[d] || c.owed[w.Number] && s.retriesForAnother(d)
+	}
 	return s
 }
 
@@ -407,6 +415,10 @@ func (s *search) chooseAmong(d int, options []*option) (best order) {
 			best.options = []*option{o}
 		}
 	}
+
+	if len(best.options) > 0 && s.owed[d] && s.retriesForAnother(d) {
+		return order{} // it may count on those machines to cover the guarantees
+	}
 	return best
 }
 
@@ -514,7 +526,9 @@ func (c *Core) grow(failed []string) {
 	s.failed = failed
 
 	bounded := map[uint64]time.Time{}
+	c.owed = map[uint64]bool{}
 	for d, w := range s.demands {
+		c.owed[w.Number] = s.owed[d]
 		if s.bounded[d] {
 			bounded[w.Number] = cmp.Or(c.bounded[w.Number], c.now)
 		}

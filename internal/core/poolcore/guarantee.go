@@ -13,6 +13,9 @@ import (
 // guarantee looks unlent for up to three seconds when its role asks for plain offers.
 const boundedFor = 5 * time.Second
 
+// refusalLag is how long a framework may still act as if a refused machine were coming.
+const refusalLag = 15 * time.Second
+
 // machinesFor returns how many machines of a size add up to lack.
 func machinesFor(lack, size resource.Quantities) (n int) {
 	for _, q := range lack {
@@ -64,6 +67,30 @@ func (s *search) withShortfall(d int, own order, asked *option) (best order) {
 		s.owedBy[d] = asked
 	}
 	return best
+}
+
+// retriesForAnother reports whether a refused type is on order again, or was until a moment ago, and not
+// for demand d. Such machines will probably never come.
+func (s *search) retriesForAnother(d int) bool {
+	own := s.reason(d)
+	isRetry := func(o *option, ordered time.Time) bool { return ordered.Sub(o.p.avoided[o.Name].until) < avoidFor }
+
+	for _, o := range s.options {
+		if refusal := o.p.avoided[o.Name]; refusal.added != own && refusal.until.Sub(s.c.now) > avoidFor-refusalLag {
+			return true
+		}
+	}
+	for i := s.real; i < s.trial.Slaves(); i++ {
+		if m := s.owners[i]; m != nil && m.unconfirmed() && m.Added != own && isRetry(s.types[i], m.Created) {
+			return true
+		}
+	}
+	for _, next := range s.orders {
+		if next.reason != own && slices.ContainsFunc(next.options, func(o *option) bool { return isRetry(o, s.c.now) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // slavesUsed returns on how many slaves a demand would start with an order.

@@ -105,7 +105,7 @@ func (c *Core) setOrder(machines []*machine, o jointOrder) {
 
 // refuse notes that the provider has not made a machine, and avoids its type.
 func (c *Core) refuse(p *group, m *machine, why, said string) {
-	p.avoided[m.Type] = avoidance{c.now.Add(avoidFor), why, said}
+	p.avoided[m.Type] = avoidance{c.now.Add(avoidFor), why, said, m.Added}
 	if m.Created.Sub(p.swapped) < firstWait {
 		c.suspend(p, m.Type, 0, func(s *suspension) { s.Swaps = true })
 	}

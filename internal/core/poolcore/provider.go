@@ -40,6 +40,7 @@ type avoidance struct {
 	until time.Time
 	why   string // for the queue, which tenants read
 	said  string // the provider's error, which may name accounts and is for admins; may be empty
+	added string // the record.Added of the refused machine
 }
 
 // clip makes a provider's text one short line.

@@ -42,9 +42,18 @@ func TestWorlds(t *testing.T) {
 
 // These seeds found faults.
 func TestWorlds_Regressions(t *testing.T) {
-	for _, seed := range []uint64{27, 339, 608, 779, 1798861293, 1798861384} {
+	for _, seed := range []uint64{27, 339, 608, 779, 1798861293, 1798861384, 1798863026} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { play(t, generate(seed)) })
 	}
+}
+
+// In this world, web's volume needs a type that is refused. Its launcher takes plain offers, and so lends
+// nothing, except during each retry. A machine that was bought for another role then would stay unused.
+func TestWorlds_GuaranteeIsLentOnlyDuringRetries(t *testing.T) {
+	r := begin(t, generate(1798862846))
+	r.pass(20 * time.Minute)
+	require.NotEmpty(t, r.cloud.Refused)
+	require.Empty(t, r.made())
 }
 
 func TestWorlds_Saved(t *testing.T) {
@@ -97,6 +106,14 @@ type run struct {
 }
 
 func play(t *testing.T, w *world) {
+	r := begin(t, w)
+	for over := false; !over; {
+		r.pass(time.Minute)
+		over = r.driver.Core != nil && r.observe().check()
+	}
+}
+
+func begin(t *testing.T, w *world) *run {
 	r := &run{rig: &rig{T: t}, w: w, launchers: map[string]*launcher.Launcher{}}
 	r.startCluster()
 	for _, k := range w.Work {
@@ -114,11 +131,7 @@ func play(t *testing.T, w *world) {
 	for _, f := range w.Faults {
 		r.world.After(f.At, func() { r.inject(f) })
 	}
-
-	for over := false; !over; {
-		r.pass(time.Minute)
-		over = r.driver.Core != nil && r.observe().check()
-	}
+	return r
 }
 
 func workOf(t *offer.Task) int { return int(t.Data[0]) }
