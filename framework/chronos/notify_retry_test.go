@@ -45,7 +45,7 @@ func TestNotifier_RetriesTemporaryFailuresForADay(t *testing.T) {
 		n.add(Notice{Subject: "refused", To: []string{"cy"}})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*retryFor)
 		defer cancel()
-		n.run(ctx)
+		require.NoError(t, n.run(ctx))
 		require.Equal(t, []int{1, 3, 1}, []int{attempts["ann"], attempts["bob"], attempts["cy"]})
 		require.WithinDuration(t, began.Add(retryFor), last, longestRetry)
 		require.Empty(t, n.retries)
@@ -79,7 +79,6 @@ func TestNotifier_NamesMistakesWithoutALogger(t *testing.T) {
 	for want, to := range map[string][]Notifier{
 		"no notifier is configured": nil,
 		"a notifier has no URL":     {Webhook{}},
-		"a notifier panicked":       {notifierFunc(func(Notice) error { panic("bug") })},
 	} {
 		t.Run(want, func(t *testing.T) {
 			var log strings.Builder
@@ -89,10 +88,13 @@ func TestNotifier_NamesMistakesWithoutALogger(t *testing.T) {
 
 			c.tell.add(Notice{Succeeded: true})
 			c.tell.add(Notice{Succeeded: true})
-			for _, n := range to {
-				require.NotPanics(t, func() { c.tell.send(t.Context(), delivery{to: n}) })
-			}
 			require.Equal(t, 1, strings.Count(log.String(), want))
 		})
 	}
+}
+
+func TestNotifier_ReturnsAPanic(t *testing.T) {
+	n := newNotifier([]Notifier{notifierFunc(func(Notice) error { panic("bug") })}, slog.New(slog.DiscardHandler))
+	n.add(Notice{})
+	require.ErrorContains(t, n.run(t.Context()), "panic: bug")
 }
