@@ -42,7 +42,8 @@ type Config struct {
 	// Timeout is how long a request or a stream may make no progress. The look-up of a name does not
 	// count. Default: 30 s.
 	Timeout time.Duration
-	// LeaderWait is how long a request is retried while the masters elect a leader. Default: 5 s.
+	// LeaderWait is how long a request is retried while the masters elect a leader. Default: 5 s, or
+	// 25 s while the Detector names a leader that does not answer.
 	LeaderWait time.Duration
 	// AwaitRestart also retries a request for LeaderWait while the masters refuse connections, as
 	// they do during a restart. Default: false, so that a wrong address fails at once.
@@ -63,6 +64,8 @@ type Client struct {
 	leader    atomic.Pointer[knownLeader]
 	forwarded atomic.Bool // the leader was last reached through a follower
 	pacers    outputPacers
+
+	staleWait time.Duration // see followDetector
 }
 
 // An endpoint is a server and the path prefix of its routes.
@@ -86,6 +89,7 @@ func New(cfg Config) (*Client, error) {
 	case strings.ContainsFunc(cfg.Token, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return nil, errors.New("client: Config.Token is malformed (allowed: printable ASCII without spaces)")
 	}
+	staleWait := cmp.Or(cfg.LeaderWait, defaultStaleWait)
 	cfg.Timeout, cfg.LeaderWait = cmp.Or(cfg.Timeout, 30*time.Second), cmp.Or(cfg.LeaderWait, 5*time.Second)
 	for _, m := range cfg.Masters {
 		if cfg.TLS == nil && strings.HasPrefix(strings.ToLower(m), "https://") {
@@ -95,7 +99,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.TLSDomain != "" && cfg.TLS == nil {
 		return nil, fmt.Errorf("client: Config.TLSDomain %q needs Config.TLS", cfg.TLSDomain)
 	}
-	c := &Client{cfg: cfg}
+	c := &Client{cfg: cfg, staleWait: staleWait}
 	for _, m := range cfg.Masters {
 		if strings.HasPrefix(m, "zk://") {
 			return nil, errors.New("client: Config.Masters has a zk:// address (allowed: HOST:PORT or a URL; for ZooKeeper, set Detector from zookeeper.NewDetector)")

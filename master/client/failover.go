@@ -21,6 +21,8 @@ const (
 	leaderProbeTimeout = 3 * time.Second
 	// leaderTTL is how long the master that answered last is asked directly, without a probe.
 	leaderTTL = 2 * time.Second
+	// defaultStaleWait outlasts ZooKeeper's default session of 10 s, and the election after it.
+	defaultStaleWait = 25 * time.Second
 )
 
 type knownLeader struct {
@@ -110,7 +112,7 @@ func (c *Client) followDetector(ctx context.Context, try func(endpoint) error) e
 			return err
 		}
 
-		again := c.mayPass(err) && time.Since(begun) < c.cfg.LeaderWait
+		again := c.mayPass(err) && time.Since(begun) < c.staleWait
 		if !again || !retry.Sleep(ctx, retryPause) {
 			return fmt.Errorf("no master answers: %w", err)
 		}

@@ -149,3 +149,15 @@ func TestFailover_AsksTheDetectorAgain(t *testing.T) {
 	require.NoError(t, ask(time.Minute))
 	require.ErrorIs(t, ask(time.Millisecond), ErrNoLeader)
 }
+
+// ZooKeeper names a dead leader for a whole session, which lasts 10 s by default.
+func TestFailover_OutlastsTheSessionOfADeadLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for configured, want := range map[time.Duration]time.Duration{0: 25 * time.Second, time.Second: time.Second} {
+			c := newClient(t, Config{Detector: &lateDetector{dead: "127.0.0.1:1", alive: "127.0.0.1:1"}, LeaderWait: configured})
+			began := time.Now()
+			require.ErrorIs(t, c.Do(t.Context(), http.MethodGet, "/state", nil, nil), ErrNoLeader)
+			require.Equal(t, want, time.Since(began).Round(time.Second))
+		}
+	})
+}

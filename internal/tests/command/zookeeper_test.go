@@ -63,6 +63,7 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 		return leads >= 0
 	})
 	masters[leads].kill()
+	require.NotEmpty(t, list[server.MemberRow](t, "members", "--master", public), "ZooKeeper still names the dead leader")
 	hello("after")
 	submit("--after", "first")
 	masters[leads].start()
