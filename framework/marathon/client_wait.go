@@ -17,21 +17,19 @@ import (
 // Wait returns nil once a change has been deployed: all instances were available, or those of a deleted
 // app have ended. It fails if the change was rolled back, cancelled or replaced before that. A deployment
 // that cannot succeed lasts until ctx ends, unless the app sets UpgradeStrategy.RollbackAfterSeconds.
-func (c *Client) Wait(ctx context.Context, change Result) error {
-	var id string
+func (c *Client) Wait(ctx context.Context, change Change) error {
+	id := change.AppID
+	if id == "" {
+		return errors.New("marathon: Wait needs the Change from a successful Put, Scale, Restart or Delete")
+	}
 	poll := c.pollRollout
-	switch {
-	case change.App != nil:
-		id = change.App.ID
-	case len(change.Differences) == 1:
-		id, poll = change.Differences[0].ID, c.pollDeletion
-	default:
-		return errors.New("marathon: Wait needs the Result of a Client's Put, Scale, Restart or Delete")
+	if change.Deleted {
+		poll = c.pollDeletion
 	}
 
 	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 	for {
-		pending, err := poll(ctx, id, change)
+		pending, err := poll(ctx, change)
 		switch {
 		case err != nil:
 			return fmt.Errorf("marathon: deployment of %s: %w", id, err)
@@ -45,8 +43,8 @@ func (c *Client) Wait(ctx context.Context, change Result) error {
 
 // pollRollout says what is still pending. It goes by versions, because a repeated request changes
 // nothing, and so does not name the deployment of the first.
-func (c *Client) pollRollout(ctx context.Context, id string, change Result) (pending string, err error) {
-	app, err := c.App(ctx, id)
+func (c *Client) pollRollout(ctx context.Context, change Change) (pending string, err error) {
+	app, err := c.App(ctx, change.AppID)
 	if errors.Is(err, client.ErrNotFound) {
 		return "", fmt.Errorf("it was rolled back, or the app was deleted: %w", err)
 	}
@@ -60,10 +58,12 @@ func (c *Client) pollRollout(ctx context.Context, id string, change Result) (pen
 	}
 	switch {
 	case app.Version > change.Version:
-		if succeeded, err := c.wasAvailable(ctx, id, change.Version); succeeded || err != nil {
+		if succeeded, err := c.wasAvailable(ctx, change.AppID, change.Version); succeeded || err != nil {
 			return "", err
 		}
 		return "", errors.New("it was rolled back, or replaced by another change" + failure)
+	case len(app.Deployments) > 0 && len(app.Tasks) > app.Instances:
+		return fmt.Sprintf("%d of %d old and new instances are available%s", app.TasksAvailable, len(app.Tasks), failure), nil
 	case len(app.Deployments) > 0:
 		return fmt.Sprintf("%d of %d instances are available%s", app.TasksAvailable, app.Instances, failure), nil
 	case !app.VersionAvailable:
@@ -84,13 +84,13 @@ func (c *Client) wasAvailable(ctx context.Context, id string, at spec.Time) (boo
 	return i >= 0 && slices.Contains(available.Versions, all.Versions[i]), err
 }
 
-func (c *Client) pollDeletion(ctx context.Context, id string, _ Result) (pending string, err error) {
+func (c *Client) pollDeletion(ctx context.Context, change Change) (pending string, err error) {
 	var deployments []Deployment
 	if _, err := c.api.Do(ctx, serviceapi.Request{Method: http.MethodGet, Path: "/v2/deployments", Out: &deployments}); err != nil {
 		return "", err
 	}
 
-	_, err = c.App(ctx, id)
+	_, err = c.App(ctx, change.AppID)
 	refusal, refused := errors.AsType[*Error](err)
 	// An unusual ID is valid only while its app exists.
 	gone := refused && (refusal.Status == http.StatusNotFound || refusal.Status == http.StatusUnprocessableEntity)
@@ -99,7 +99,7 @@ func (c *Client) pollDeletion(ctx context.Context, id string, _ Result) (pending
 		return "", errors.New("the deletion was rolled back, or the app was defined again")
 	case !gone:
 		return "", err
-	case slices.ContainsFunc(deployments, func(d Deployment) bool { return slices.Contains(d.AffectedApps, id) }):
+	case slices.ContainsFunc(deployments, func(d Deployment) bool { return slices.Contains(d.AffectedApps, change.AppID) }):
 		return "its instances have not ended", nil
 	}
 	return "", nil

@@ -307,7 +307,7 @@ func (r *reign) guardAuthorize(authorize func(core.Claim) *spec.Error) func(core
 	}
 }
 
-var errNobody = spec.Errorf(503, "This instance is not the leader, and no leader is known. Try again in a moment.")
+var errNobody = spec.Errorf(503, "This instance is not the leader. Try again in a moment; in Go, a marathon.Client finds the leader.")
 
 // Call submits a request and waits for the result. If ctx ends first, the outcome is unknown. Do not
 // call it from a scheduler's handler. Unlike Do, it asks the cluster before it resizes an app with

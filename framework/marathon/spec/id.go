@@ -61,10 +61,9 @@ func checkName(part string) string {
 			return "has the name " + r + ", which the REST API reserves"
 		}
 	}
-	for i := range len(part) {
-		c := part[i]
+	for i, c := range part {
 		if !(c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || (c == '-' || c == '.') && i > 0 && i < len(part)-1) {
-			return fmt.Sprintf("has %q where that is not allowed", part[i:i+1])
+			return fmt.Sprintf("has %q where that is not allowed", string(c))
 		}
 	}
 	return ""

@@ -20,7 +20,7 @@ import (
 func TestMarathonClient_Deploys(t *testing.T) {
 	withProduct(t, func(t *testing.T, p *product) {
 		c := p.find(apps, false).apps()
-		wait := func(result marathon.Result, err error) error {
+		wait := func(result marathon.Change, err error) error {
 			t.Helper()
 			require.NoError(t, err)
 			return c.Wait(p.ctx(), result)
@@ -36,9 +36,12 @@ func TestMarathonClient_Deploys(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, 2, read.TasksAvailable)
 
-		p.find(apps, true).stop()
+		leader := p.find(apps, true)
+		leader.stop()
 		read.StopSignal = ""
-		require.NoError(t, wait(c.Put(p.ctx(), read.App, false)))
+		second, err := c.Put(p.ctx(), read.App, false)
+		p.startAgain(leader) // the deployment waits for the end of any old instance there
+		require.NoError(t, wait(second, err))
 		all, err := c.Apps(p.ctx())
 		require.NoError(t, err)
 		assert.Empty(t, all[0].StopSignal, "Put replaces")

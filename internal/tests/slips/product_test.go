@@ -109,6 +109,10 @@ func (p *product) start(n int) {
 	}
 }
 
+func (p *product) startAgain(r *replica) {
+	p.start(slices.IndexFunc(p.replicas[:], func(other replica) bool { return other.masters == r.masters }))
+}
+
 func (p *product) startAll() {
 	for n := range p.replicas {
 		p.start(n)
