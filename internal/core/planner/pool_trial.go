@@ -114,6 +114,9 @@ func (t *Trial) Slaves() int { return len(t.slaves) }
 // Slave describes one of them.
 func (t *Trial) Slave(i int) *offer.Slave { return t.slaves[i].Slave.Slave }
 
+// Free returns the unreserved scalars of a slave that no task, grant, booked plan or placement takes.
+func (t *Trial) Free(i int) resource.Quantities { return Unreserved(t.slaves[i].room, nil) }
+
 // Waiting returns how many units of a demand are not placed.
 func (t *Trial) Waiting(demand int) int { return t.demands[demand].waiting }
 

@@ -367,7 +367,10 @@ func (s *search) isFutile(d int, o *option) bool {
 				useless = false
 				break
 			}
-			useless = len(s.coming[d]) == 0
+			// A machine whose room a plan or a grant keeps says nothing about its type.
+			if s.owners[i].unreserved().Fits(s.trial.Free(i)) {
+				useless = len(s.coming[d]) == 0
+			}
 		}
 	}
 	if useless {

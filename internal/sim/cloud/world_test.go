@@ -42,7 +42,7 @@ func TestWorlds(t *testing.T) {
 
 // These seeds found faults.
 func TestWorlds_Regressions(t *testing.T) {
-	for _, seed := range []uint64{27, 339, 608, 779, 1798861293, 1798861384, 1798863026} {
+	for _, seed := range []uint64{27, 339, 608, 779, 1798861293, 1798861384, 1798863026, 1798863229} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { play(t, generate(seed)) })
 	}
 }
