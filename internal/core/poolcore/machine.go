@@ -278,7 +278,7 @@ func (c *Core) shrink(p *group) {
 		} else if surplus[m] {
 			why = overLimit
 		} else if m.yields {
-			why = "makes way for a machine that waiting work needs"
+			why = makingWay
 		} else if m.leftOver {
 			why = "the provider has refused the rest of its order"
 		}

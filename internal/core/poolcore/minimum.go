@@ -6,6 +6,9 @@ import (
 	"sort"
 )
 
+// makingWay is the record.Removed of a machine that yields its place.
+const makingWay = "makes way for a machine that waiting work needs"
+
 // lacking returns how many machines a pool lacks for its minimum.
 func (b *budget) lacking() int { return max(0, b.p.def.Min-(b.machines-b.leaving)) }
 
@@ -16,7 +19,8 @@ func (o order) withinMinimum() bool {
 
 // reachMinimum adds the cheapest machines that a pool lacks after the orders for waiting work.
 func (s *search) reachMinimum(b *budget) {
-	if b.refused && b.leaving > 0 { // work may need all the places that are becoming free
+	leavesSoon := func(m *machine) bool { return m.Removed == makingWay && s.c.now.Sub(m.Since) < firstWait }
+	if b.refused && slices.ContainsFunc(b.p.machines, leavesSoon) { // work may need all the places that are becoming free
 		return
 	}
 	for b.lacking() > 0 {

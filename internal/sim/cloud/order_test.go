@@ -316,3 +316,35 @@ func TestMinimum_DrawsNoMoreWorkThanFillsIt(t *testing.T) {
 		})
 	}
 }
+
+func TestMinimum_IsRefilledBesideAStuckDeletion(t *testing.T) {
+	for name, makesWay := range map[string]bool{"Ended": false, "MakesWay": true} {
+		t.Run(name, func(t *testing.T) {
+			p := poolOf(2, small, large)
+			p.Min = 1
+			r := newSlowRig(t, p)
+			r.pass(3 * time.Minute)
+			r.driver.Before = func(e poolcore.Effect) bool {
+				switch e.(type) {
+				case poolcore.Create:
+					r.cloud.Mute = false
+				case poolcore.Delete:
+					r.cloud.Mute = true
+				}
+				return true
+			}
+
+			if makesWay {
+				r.gang(2, 16, time.Hour)
+				r.pass(9 * time.Minute)
+				require.Equal(t, []string{"small"}, r.made(), "the gang needs both places")
+			} else {
+				r.gang(3, 16, time.Hour)
+				r.cloud.End(r.cloud.Instances[0])
+			}
+			r.pass(2 * time.Minute)
+			require.Equal(t, pool.Deleting, r.status().Machines[0].State)
+			assert.Equal(t, []string{"small", "small"}, r.made())
+		})
+	}
+}
