@@ -246,6 +246,7 @@ func (c *Core) Step(now time.Time, ev Event) []Effect {
 		for _, p := range c.pools {
 			c.updateMachines(p)
 		}
+		c.followRenumbered()
 		failed := c.settleOrders()
 		c.grow(failed)
 		for _, p := range slices.Clone(c.pools) {

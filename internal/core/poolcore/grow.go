@@ -379,8 +379,9 @@ func (s *search) isFutile(d int, o *option) bool {
 	return s.c.now.Before(s.c.futile[key])
 }
 
-func (s *search) reason(d int) string {
-	w := &s.demands[d]
+func (s *search) reason(d int) string { return reasonFor(&s.demands[d]) }
+
+func reasonFor(w *planner.Waiting) string {
 	return fmt.Sprintf("for demand %.64q of %.64q in role %.64s", w.ID, w.Framework, w.Role)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -92,6 +93,38 @@ func (c *Core) jointOrders() map[string][]*machine {
 		}
 	}
 	return orders
+}
+
+// followRenumbered passes an open order on to a demand that has come back under another number. A launcher
+// that restarts with the leader asks for "train#6" again as "train#1".
+func (c *Core) followRenumbered() {
+	orphans := c.jointOrders()
+	if len(orphans) == 0 {
+		return
+	}
+
+	heirs := map[string]string{} // the reasons of demands without an order; looked up
+	for d := range c.survey.Demands {
+		reason := reasonFor(&c.survey.Demands[d])
+		if orphans[reason] == nil {
+			heirs[withoutNumber(reason)] = reason
+		}
+		delete(orphans, reason)
+	}
+
+	for _, reason := range slices.Sorted(maps.Keys(orphans)) {
+		if heir, ok := heirs[withoutNumber(reason)]; ok {
+			for _, m := range orphans[reason] {
+				m.Added = heir
+				c.saveMachine(m)
+			}
+		}
+	}
+}
+
+func withoutNumber(reason string) string {
+	name, rest, _ := strings.Cut(reason, "#")
+	return name + strings.TrimLeft(rest, "0123456789abcdefghijklmnopqrstuvwxyz") // base 36
 }
 
 func (c *Core) setOrder(machines []*machine, o jointOrder) {

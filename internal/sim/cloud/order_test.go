@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/sim"
@@ -345,6 +346,28 @@ func TestMinimum_IsRefilledBesideAStuckDeletion(t *testing.T) {
 			r.pass(2 * time.Minute)
 			require.Equal(t, pool.Deleting, r.status().Machines[0].State)
 			assert.Equal(t, []string{"small", "small"}, r.made())
+		})
+	}
+}
+
+// A launcher gives a gang's demand another number when it restarts, or gets the gang again.
+func TestGang_KeepsItsOrderUnderANewNumber(t *testing.T) {
+	for id, kept := range map[string]int{"g0": 3, "other": 0} {
+		t.Run(id, func(t *testing.T) {
+			r := newShortRig(t, func(*pool.Pool) {})
+			require.NoError(t, r.launcher.Kill("g0", nil))
+			r.driver.KillLeader()
+			r.pass(20 * time.Second)
+			again := launcher.Group{ID: id}
+			for range 4 {
+				again.Tasks = append(again.Tasks, r.task(4, time.Hour))
+			}
+			require.NoError(t, r.launcher.SubmitGroup(again))
+
+			r.pass(8 * time.Minute)
+			assert.Equal(t, kept, len(r.cloud.Running()))
+			r.pass(3 * time.Minute)
+			assert.Zero(t, len(r.cloud.Running()), "the deadline has not moved")
 		})
 	}
 }
