@@ -347,6 +347,8 @@ func (s *search) candidates(d int) (list []*option) {
 		case why == "":
 			list = append(list, o)
 			continue
+		case o.stop == "" && why == o.refusal(1, o.Price) && s.awaitsIdleTime(o.p):
+			why += ", but may replace an idle machine after its idle time"
 		}
 		s.limits[d] = cmp.Or(s.limits[d], "pool "+o.p.def.Name+" "+why)
 	}
@@ -626,7 +628,11 @@ func (s *search) sentence(d int) string {
 	if n == 1 {
 		text = "1 machine is booting"
 	}
-	text += " in pool " + s.types[slices.Min(slices.Collect(maps.Keys(s.coming[d])))].p.def.Name
+	first := slices.Min(slices.Collect(maps.Keys(s.coming[d])))
+	text += " in pool " + s.types[first].p.def.Name
+	if m := s.owners[first]; m != nil && m.unconfirmed() {
+		text = "pool " + m.Pool + " waits for its provider to confirm " + plural(n, "machine")
+	}
 	if s.trial.Waiting(d) > 0 && s.limits[d] != "" {
 		text += "; " + s.limits[d]
 	}

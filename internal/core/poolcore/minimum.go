@@ -37,6 +37,16 @@ func (s *search) reachMinimum(b *budget) {
 	}
 }
 
+// awaitsIdleTime reports whether a pool has an unused machine that has not been idle for long enough to make way.
+func (s *search) awaitsIdleTime(p *group) bool {
+	return slices.ContainsFunc(s.idle, func(i int) bool {
+		m := s.owners[i]
+		_, used := s.users[i]
+		early := s.c.now.Sub(m.idleSince) < cmp.Or(p.def.IdleTime, shortestIdle)
+		return m.Pool == p.def.Name && early && !used && !m.reserved()
+	})
+}
+
 // makeWay finds machines that have outstayed their idle time, and whose places a demand needs.
 func (s *search) makeWay(b *budget) {
 	p := b.p

@@ -371,3 +371,27 @@ func TestGang_KeepsItsOrderUnderANewNumber(t *testing.T) {
 		})
 	}
 }
+
+func TestQueue_SaysThatAnIdleMachineMayMakeWay(t *testing.T) {
+	p := poolOf(1, small, large)
+	p.Min = 1
+	r := newSlowRig(t, p)
+	r.pass(80 * time.Second)
+	r.submit(2, 16, time.Hour)
+	r.says("maximum of 1 machine, but may replace an idle machine after its idle time")
+
+	r.runs(1)
+	r.pass(10 * time.Second)
+	assert.NotContains(t, r.queue(), "may replace")
+}
+
+func TestQueue_DoesNotCallUnconfirmedMachinesBooting(t *testing.T) {
+	r := newSlowRig(t, poolOf(2, small))
+	r.cloud.Down = true
+	r.submit(2, 4, time.Hour)
+	r.says("pool p waits for its provider to confirm 2 machines")
+
+	r.cloud.Down = false
+	r.pass(20 * time.Second)
+	r.says("2 machines are booting in pool p")
+}
