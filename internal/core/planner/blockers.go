@@ -125,7 +125,7 @@ func (b blockers) advice() string {
 	case "*":
 		role = "'*'"
 	}
-	return "; it is behind tasks without a time limit (set one with meros quota " + role + " --default-time DURATION)"
+	return "; it is behind tasks without a time limit (an operator sets one with meros quota " + role + " --default-time DURATION)"
 }
 
 // A roleTally sums amounts by role.
