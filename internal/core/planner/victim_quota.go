@@ -103,8 +103,7 @@ func (h *search) withQuota(u *unit, o option) (option, bool) {
 	}
 	h.countLeaving(o.slave)
 	got, _ := h.cutAfter(u, o.slave, o.victims)
-	reserved := h.taken.Add(chargeOf(got))
-	if over, _ := quotaLack(h.p.limitReserving(h.d, nil), reserved); len(over) > 0 {
+	if !h.mayReserve(got) {
 		return o, false
 	}
 
@@ -127,6 +126,22 @@ func (h *search) withQuota(u *unit, o option) (option, bool) {
 		return o, false
 	}
 	return h.settle(u, o.slave, victims)
+}
+
+// sufficesAlone reports whether the victims that make room on a slave also free the quota room for a unit.
+func (h *search) sufficesAlone(u *unit, n uint32) bool {
+	o, ok := h.option(u, n)
+	if !ok {
+		return false
+	}
+	got, _ := h.cutAfter(u, n, o.victims)
+	return len(h.shortagesAfter(o.victims, got)) == 0 && h.hasExcessQuota(got) && h.mayReserve(got)
+}
+
+// mayReserve reports whether the limits on reservations leave room for one more unit.
+func (h *search) mayReserve(got resource.Resources) bool {
+	over, _ := quotaLack(h.p.limitReserving(h.d, nil), h.taken.Add(chargeOf(got)))
+	return len(over) == 0
 }
 
 // startsOn is the goal of a unit that needs both a slave and quota room.
