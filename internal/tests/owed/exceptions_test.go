@@ -309,3 +309,96 @@ func TestException_OnlyAnAnsweredHarmEndsTheRightToHarm(t *testing.T) {
 		})
 	}
 }
+
+// Role ml has borrowed all cpus, and w0 needs one as a last resort.
+func TestException_OnlyABorrowerOfGPUsHasNoLastResortAgainstTheirOwner(t *testing.T) {
+	for name, tc := range map[string]struct {
+		web, ml, needs string
+		reaches        bool
+	}{
+		"BorrowsAGPU":           {"cpus:1", "gpus:1", "cpus:1,gpus:1", false},
+		"NeedsNoGPU":            {"cpus:1", "gpus:1", "cpus:1", true},
+		"IsGuaranteedItsGPU":    {"cpus:1,gpus:1", "gpus:1", "cpus:1,gpus:1", true},
+		"TheVictimBorrowsItToo": {"cpus:1", "mem:1", "cpus:1,gpus:1", true},
+		"BorrowsMemory":         {"cpus:1", "mem:1", "cpus:1,mem:1", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := stage(t, fmt.Sprintf(`slave size=cpus:2,mem:4,gpus:2
+				role name=web guarantee=%s preempt=guarantee
+				role name=ml guarantee=%s preempt=guarantee
+				work role=web count=1 size=%s
+				work role=ml count=1 size=cpus:2,mem:1,gpus:1`, tc.web, tc.ml, tc.needs), nil)
+			r.start(1)
+			r.read(r.cluster.Leading())
+			assert.Equal(t, tc.reaches, r.findVictims(0, terms{}) != "", "the checker")
+
+			r.start(0)
+			assert.Equal(t, tc.reaches, r.preempted[1] > 0, "the master")
+			assert.Nil(t, r.failed)
+		})
+	}
+}
+
+// Only the checker knows that b has preempted a, so the master acts as if it ignored truces.
+func TestException_OnlyOldTasksAndPlainBorrowersDieInATruce(t *testing.T) {
+	const whole, partial, share = "guarantee=cpus:2 preempt=guarantee", "guarantee=cpus:2,mem:1 preempt=guarantee", "preempt=share"
+	for name, tc := range map[string]struct {
+		claim    string
+		keeps    int // the cpus that b is guaranteed
+		age      time.Duration
+		reported bool
+	}{
+		"PlainBorrower":         {whole, 3, 0, false},
+		"YoungStraddler":        {whole, 4, truce - 10*time.Second, true},
+		"OldStraddler":          {whole, 4, truce, false},
+		"PartlyWithinGuarantee": {partial, 3, 0, true},
+		"YoungTaskForAShare":    {share, 3, truce - 10*time.Second, true},
+		"OldTaskForAShare":      {share, 3, truce, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := stage(t, fmt.Sprintf(`slave size=cpus:6,mem:8
+				role name=a %s
+				role name=b guarantee=cpus:%d preempt=guarantee
+				work role=a count=1 size=cpus:2,mem:2
+				work role=b count=2 size=cpus:3,mem:1`, tc.claim, tc.keeps), nil)
+			r.start(1)
+			r.cluster.Advance(tc.age)
+			r.truces[r.number("a")][r.number("b")] = r.clock() + truce
+			r.start(0)
+
+			require.Equal(t, 1, r.preempted[1])
+			require.Equal(t, tc.reported, r.failed != nil, "%v", r.failed)
+			if tc.reported {
+				assert.Contains(t, r.failed.text, "does not reach all of them")
+			}
+		})
+	}
+}
+
+func TestException_OnlyARareMissOfSeveralVictimsIsTolerated(t *testing.T) {
+	for name, tc := range map[string]struct {
+		tasks     []task
+		tolerated bool
+	}{
+		"TwoTasks":           {[]task{{work: 1}, {work: 1}, {work: 4}}, true},
+		"OneTask":            {[]task{{work: 2}, {work: 4}}, false},
+		"OneGang":            {[]task{{work: 3}, {work: 3}, {work: 4}}, false},
+		"TwoTasksOrALastOne": {[]task{{work: 1}, {work: 1}, {work: 2}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := stage(t, `slave size=cpus:4,mem:4
+				role name=a guarantee=cpus:4 preempt=guarantee
+				work role=a count=1 size=cpus:2
+				work role=b count=2 size=cpus:1
+				work role=b count=1 size=cpus:2
+				work role=b count=2 size=cpus:1 gang
+				work role=a count=1 size=cpus:2`, nil)
+			r.tasks = tc.tasks
+			require.Positive(t, r.reportsAfter(func() []mastercore.QueuedDemand { return nil }))
+
+			assert.Equal(t, tc.tolerated, r.failed.tolerated(500, 0), r.failed.text)
+			assert.False(t, r.failed.tolerated(499, 0))
+			assert.False(t, r.failed.tolerated(999, 1))
+		})
+	}
+}

@@ -4,8 +4,8 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime/debug"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,9 +42,10 @@ func describeFailure(r *run) string {
 // The search for victims is greedy, so a campaign may miss a set of several victims once in so many worlds.
 const worldsPerMiss = 500
 
-var severalVictims = regexp.MustCompile(`by killing \[\S+ \S`)
-
-func (f *failure) missesVictims() bool { return f.rule == "owed" && severalVictims.MatchString(f.text) }
+// tolerated reports whether a campaign of so many worlds, with so many misses so far, may ignore a failure.
+func (f *failure) tolerated(worlds, missed int) bool {
+	return f.rule == "owed" && strings.Contains(f.text, severalVictims) && missed < worlds/worldsPerMiss
+}
 
 func TestWorlds(t *testing.T) {
 	sum, failures := tally{}, map[string]int{}
@@ -56,7 +57,7 @@ func TestWorlds(t *testing.T) {
 			continue
 		}
 
-		if r.failed.missesVictims() && missed < *seeds/worldsPerMiss {
+		if r.failed.tolerated(*seeds, missed) {
 			missed++
 			t.Logf("seed %d misses a set of victims: %v", seed, r.failed)
 			continue
