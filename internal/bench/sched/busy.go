@@ -63,11 +63,13 @@ type dayJob struct {
 	gang     bool
 	together bool   // the gang stays on one rack
 	rack     string // the only one that suits
+	custom   string // a further resource that it needs one of
 	priority int
 	service  bool
 	budget   int           // how many of a service's tasks must run
 	runs     time.Duration // zero: longer than the day
 	limited  bool          // its tasks state their time
+	early    time.Duration // by which they overstate it
 	grace    time.Duration // which its tasks use up; zero if they stop at once
 }
 

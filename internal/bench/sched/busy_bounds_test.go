@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
@@ -169,5 +170,98 @@ func TestBounds_ComparedSlaves(t *testing.T) {
 		if n == 65 {
 			assert.Equal(t, 1, r.progress[young].kills)
 		}
+	})
+}
+
+// Role org/batch can spare one task. Only its oldest frees both a slave and the GPU under the limit.
+func TestBounds_SlavesTriedUnderALimit(t *testing.T) {
+	for _, n := range []int{3, 4, 200} {
+		d := newDay()
+		d.addSlaves(n, size{1, 1}, "cheap")
+		d.add(dayJob{role: "org/batch", at: later / 2, size: cpus(1), count: n, rack: "cheap"})
+		d.fill(1, size{1, 1}, "last", "org/batch")
+		d.registerLast(1)
+		d.guarantee("org", cpus(n+1))
+		d.roles[0].limit = size{gpus: 1}
+		d.guarantee("org/batch", cpus(n))
+		d.guarantee("org/web", cpus(1))
+		job := d.add(dayJob{role: "org/web", at: later, size: size{1, 1}})
+
+		r := d.play(t)
+		assert.Less(t, r.waitOf(job), startWithin, "%d cheaper slaves", n)
+		assert.Equal(t, 1, r.Kills, "%d cheaper slaves", n)
+	}
+}
+
+// The small job's first search for a plan ahead of the gang fails. Then a task ends early. The pause
+// between the searches grows with the backlog, up to 1,024 demands.
+func TestBounds_PlanAheadUnderABacklog(t *testing.T) {
+	around(t, 1000, 1100, func(t *testing.T, d *Day, n int) {
+		const ends = later + 2*time.Second
+		d.addSlaves(100, cpus(4), "a")
+		d.fill(1, cpus(4), "b", "batch")
+		d.add(dayJob{role: "batch", size: cpus(4), count: 99, rack: "a", runs: time.Hour, limited: true})
+		d.add(dayJob{role: "batch", size: cpus(2), rack: "a", runs: 10 * time.Minute, limited: true})
+		d.add(dayJob{role: "batch", size: cpus(2), rack: "a", runs: ends, early: time.Hour, limited: true})
+		for range n {
+			d.add(dayJob{role: "batch", at: later / 2, size: cpus(1), rack: "b"})
+		}
+		d.add(dayJob{role: "hpc", at: later / 2, size: cpus(4), count: 100, rack: "a", gang: true, runs: 20 * time.Minute, limited: true})
+		small := d.add(dayJob{role: "hpc", at: later, size: cpus(4), rack: "a", runs: 30 * time.Minute, limited: true})
+
+		plan := d.play(t).progress[small].promise
+		require.NotNil(t, plan)
+		t.Logf("planned %v after the task has ended", plan.made-ends)
+		assert.Greater(t, plan.made, ends)
+		assert.Less(t, plan.made, ends+startWithin)
+		assert.Less(t, plan.start, 11*time.Minute)
+	})
+}
+
+// The launcher declares so many demands. In behindBacklog, the first one starts at windowMoves.
+const launcherWindow, windowMoves = 4096, later + lookEvery
+
+// behindBacklog queues n jobs of role web and then a last one, which alone can preempt. It returns when
+// that one starts.
+func (d *Day) behindBacklog(t *testing.T, n int, last size) time.Duration {
+	d.guarantee("prod", cpus(2))
+	first := d.fill(1, cpus(2), "a", "prod")
+	d.jobs[first].runs = windowMoves
+	d.fill(1, last, "b", "batch")
+	d.guarantee("web", last.plus(cpus(2), 1))
+	d.add(dayJob{role: "web", at: time.Second, size: cpus(2)})
+	for range n - 1 {
+		d.add(dayJob{role: "web", at: later / 2, size: cpus(2)})
+	}
+	job := d.add(dayJob{role: "web", at: later, size: last})
+	d.length = windowMoves + 2*lookEvery
+
+	return later + d.play(t).waitOf(job)
+}
+
+// A job beyond the launcher's window preempts once an earlier job has left it.
+func TestBounds_LauncherWindow(t *testing.T) {
+	around(t, launcherWindow, launcherWindow+1, func(t *testing.T, d *Day, jobs int) {
+		want := later
+		if jobs > launcherWindow {
+			want = windowMoves
+		}
+		assert.InDelta(t, want, d.behindBacklog(t, jobs-1, cpus(1)), float64(soon))
+	})
+}
+
+// Each of 16 combinations of resource names has a part of a full window. The job with a GPU has the last.
+func TestBounds_LauncherLines(t *testing.T) {
+	const lines, part = 16, 8
+	around(t, lines, lines+1, func(t *testing.T, d *Day, combinations int) {
+		others := (combinations - 2) * part
+		for i := range others {
+			d.add(dayJob{role: "web", at: later / 4, size: cpus(1), custom: fmt.Sprint("license", i/part)})
+		}
+		want := later
+		if combinations > lines {
+			want = windowMoves
+		}
+		assert.InDelta(t, want, d.behindBacklog(t, launcherWindow-others, size{1, 1}), float64(soon))
 	})
 }

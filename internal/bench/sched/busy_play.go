@@ -41,13 +41,14 @@ type dayRun struct {
 	*Day
 	*cluster
 	DayStats
-	clock      func() time.Duration
-	launcherOf map[string]*launcher.Launcher // by role
-	settings   map[string]dayRole
-	progress   []jobProgress
-	slaveState []slaveState
-	preempted  map[offer.TaskID]bool
-	questions  int // to the allocator in the current step
+	clock       func() time.Duration
+	launcherOf  map[string]*launcher.Launcher // by role
+	settings    map[string]dayRole
+	progress    []jobProgress
+	slaveState  []slaveState
+	preempted   map[offer.TaskID]bool
+	questions   int // to the allocator in the current step
+	longestPass int // the most ticks before the master came to rest
 }
 
 // PlayDay plays a day, and checks the rules in busy_rules.go. clock times the master's steps, and may be nil.
@@ -143,7 +144,10 @@ func (r *dayRun) submit(job int) error {
 		t.Task.Name = sim.StubbornTask
 	}
 	if j.limited {
-		t.Task.MaxCompletion = j.runs + Margin
+		t.Task.MaxCompletion = j.runs + j.early + Margin
+	}
+	if j.custom != "" {
+		t.Task.Resources = t.Task.Resources.Add(resource.Must(j.custom + ":1"))
 	}
 	if j.service {
 		t.Task.Endless = true

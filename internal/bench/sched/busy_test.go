@@ -38,7 +38,7 @@ func TestBusyDay_Seeds(t *testing.T) {
 		seed          uint64
 		slaves, roles int
 	}
-	shapes := []shape{{1, 200, 13}, {2, 200, 120}, {3, 200, 10}}
+	shapes := []shape{{1, 200, 13}, {2, 200, 120}, {3, 200, 10}, {4, 200, 600}}
 	if *busySeeds > 0 {
 		shapes = nil
 	}
@@ -179,6 +179,28 @@ func TestBusyDay_GuaranteeBehindOthers(t *testing.T) {
 
 		assert.Less(t, d.play(t).waitOf(job), soon, "%+v", tc)
 	}
+}
+
+// Many roles wait for a full rack, beside free slaves that do not suit them.
+func TestBusyDay_BacklogsBesideFreeSlaves(t *testing.T) {
+	testenv.Integration(t)
+	d := newDay()
+	d.addSlaves(1800, cpus(4), "free")
+	full := d.fill(200, cpus(4), "new", "batch")
+	d.jobs[full].runs = time.Hour
+	d.jobs[full].limited = true
+	for i := range 300 {
+		d.add(dayJob{role: fmt.Sprint("r", i), at: later / 2, size: cpus(1 + i%4), rack: "new", runs: time.Hour, limited: true})
+	}
+	d.guarantee("web", cpus(4))
+	owed := d.add(dayJob{role: "web", at: later, size: cpus(4), rack: "new"})
+	fitting := d.add(dayJob{role: "batch", at: later, size: cpus(4)})
+	d.length = later + lookEvery
+
+	r := d.play(t)
+	assert.Less(t, r.longestPass, 10, "ticks")
+	assert.Less(t, r.waitOf(owed), soon)
+	assert.Less(t, r.waitOf(fitting), soon)
 }
 
 func TestBusyDay_LargeArrayReclaims(t *testing.T) {

@@ -77,6 +77,7 @@ func (w *dayWitness) checkStep() {
 		w.breaks("step", "one step asks the allocator %d questions", w.questions)
 	}
 
+	w.longestPass = max(w.longestPass, w.busyTicks)
 	if due := w.core.Deadline(); due.IsZero() || due.After(w.stepAt) {
 		w.busyTicks = 0
 	}
