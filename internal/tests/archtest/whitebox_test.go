@@ -18,6 +18,7 @@ func TestWhitebox_NoLargePackageIsCompiledAgainForAFewTests(t *testing.T) {
 		"framework/controller/internal/core": "the fixtures of its stored formats",
 		"framework/launcher":                 "export_test.go, for the tests of guarantees",
 		"framework/marathon":                 "export_test.go, for the tests of guarantees",
+		"internal/core/planner":              "its unit tests, which run in the plain tier",
 	}
 
 	sources := map[string]int{}
