@@ -3,6 +3,8 @@ package planner
 import (
 	"cmp"
 	"slices"
+
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // blockerSample is how many slaves are looked at to say what a demand waits behind.
@@ -10,8 +12,8 @@ const blockerSample = 16
 
 // blockers describe the tasks on a sample of slaves.
 type blockers struct {
-	role string // that holds the most cpus; empty if nothing runs
-	// unlimited is the role with the most cpus in jobs without a time limit. It is empty unless such
+	role string // that holds most of the lacking resource; empty if nothing runs
+	// unlimited is the role with most of that in jobs without a time limit. It is empty unless such
 	// jobs hold at least half of what all jobs hold.
 	unlimited string
 	// hasDefault is true if that role now gives its new tasks a time limit.
@@ -24,7 +26,7 @@ type blockers struct {
 }
 
 // sampleBlockers looks at the slaves that a demand could use.
-func (p *Planner) sampleBlockers(d *demand) (b blockers) {
+func (p *Planner) sampleBlockers(d *demand, lacking string) (b blockers) {
 	var all, unlimited, reserved roleTally
 	var limited int64
 	looked, found := 0, 0
@@ -38,11 +40,11 @@ func (p *Planner) sampleBlockers(d *demand) (b blockers) {
 			p.tasks = p.listTasks(OnSlave, n, p.tasks)
 			for i := range p.tasks {
 				t := &p.tasks[i]
-				held := max(amountsOf(t.Resources)[cpus], 1)
-				all.add(t.Role, held)
+				held := int64(t.Resources.Scalar(lacking))
+				all.add(t.Role, max(held, 1))
 				if t.End != 0 {
 					limited += held
-				} else if !t.Service {
+				} else if !t.Service && held > 0 {
 					unlimited.add(t.Role, held)
 				}
 			}
@@ -59,13 +61,27 @@ func (p *Planner) sampleBlockers(d *demand) (b blockers) {
 	return b
 }
 
+// mainLack picks the resource whose holders explain a wait: one that few tasks have, or else cpus if it can.
+func mainLack(lack resource.Quantities) string {
+	for _, q := range lack {
+		if !isCommon(q.Name) {
+			return q.Name
+		}
+	}
+	if len(lack) == 0 || lack.Get(resource.CPUs) > 0 {
+		return resource.CPUs
+	}
+	return lack[0].Name
+}
+
 // blockersOf returns what a demand waits behind. Within a round, demands for the same slaves share a sample.
-func (p *Planner) blockersOf(r *round, d *demand) *blockers {
-	last := r.sampled
+func (p *Planner) blockersOf(r *round, d *demand, why cause) *blockers {
+	last, lacking := r.sampled, mainLack(p.lack(d, why))
 	sameSlaves := last != nil && !last.gone && p.covers(last, d) && p.covers(d, last)
-	if !sameSlaves || p.reserving > 0 && last.client.Role != d.client.Role { // a role's own reservations are not in its way
+	if !sameSlaves || lacking != r.lacking || p.reserving > 0 && last.client.Role != d.client.Role { // a role's own reservations are not in its way
 		r.sampled = d
-		r.blockers = new(p.sampleBlockers(d))
+		r.lacking = lacking
+		r.blockers = new(p.sampleBlockers(d, lacking))
 	}
 	return r.blockers
 }
