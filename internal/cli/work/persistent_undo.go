@@ -19,7 +19,7 @@ import (
 const (
 	undoByArchive = "the way back is an archive from meros volumes save VOLUME FILE"
 	undoByTrash   = "run meros apply --await-data FILE, so that nothing starts on empty volumes, and have an operator run meros volumes recover VOLUME ENTRY; " +
-		"meros volumes lists the entries, which last for up to a day by default, while the disk has room"
+		"meros volumes lists the entries, which last for up to a day by default, while the disk has room and no pool removes the machine"
 )
 
 // trashPeriod returns how long a slave will keep deleted data if so many bytes are written beside
