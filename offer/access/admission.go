@@ -29,7 +29,7 @@ type Admission struct {
 	// Networks are "host", "bridge" and "none".
 	Networks []string `json:"networks,omitzero"`
 	// Limits are the most of each resource that one task may request or have as its limit. A tenant
-	// gets gpu_shares only if they are named here.
+	// gets gpu_shares only if they are named here. In Go they count thousandths; see resource.Units.
 	Limits map[string]resource.Scalar `json:"limits,omitempty"`
 	// LimitRatio is how many times its request a task's limit may be, at least 1. Zero means any.
 	LimitRatio float64 `json:"limit_ratio,omitempty"`

@@ -97,7 +97,7 @@ func (c Cause) String() string {
 	return causes[c]
 }
 
-// A Finding is one cause, with the slaves to which it applies.
+// A Finding is one cause, with the slaves to which it applies. Its amounts count thousandths.
 type Finding struct {
 	Cause    Cause
 	Role     string          // the framework's role that the finding is about
@@ -125,6 +125,7 @@ type Finding struct {
 }
 
 // A Promise is an unmet quota guarantee for a scalar: the role uses Consumed of Guarantee.
+// Both count thousandths.
 type Promise struct {
 	Role                string
 	Guarantee, Consumed resource.Scalar

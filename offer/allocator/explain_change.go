@@ -64,7 +64,7 @@ func (k ChangeKind) String() string {
 	return changeNames[k]
 }
 
-// A Change is a remedy for a Cause.
+// A Change is a remedy for a Cause. Its amounts count thousandths.
 type Change struct {
 	Kind       ChangeKind
 	Role       string
