@@ -91,11 +91,15 @@ func pausedNames(counts []jobapi.Count) (names []string) {
 	return names
 }
 
-// printPauses names the pauses of one framework, or of all. Their jobs make no demands, so the queue
-// lacks them.
+// printPauses names the pauses of one framework, or of all, and the hold after a restore. Their jobs
+// make no demands, so the queue lacks them.
 func printPauses(cmd *cobra.Command, c *client.Client, only offer.FrameworkID) {
 	problems, _ := c.Problems(cmd.Context()) // only for notices
 	for _, p := range problems {
+		if p.Code == "cluster-on-hold" {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "the cluster is on hold, so waiting work may be missing from the queue; see meros status")
+		}
+
 		isPause := slices.Contains([]string{"jobs-paused", "schedule-paused", "launcher-paused"}, p.Code)
 		if isPause && (only == "" || only == p.Framework) {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "not in the queue: %s. %s", p.String(), p.Advice)
