@@ -49,6 +49,9 @@ var (
 	added   = task.Func("added", func(_ context.Context, n int) (int, error) { return n + 1, nil }) // by the new release
 )
 
+// A node's warm workers outlive a restart, so the node must leave when the test ends.
+const restartSignal, leaveSignal = syscall.SIGTERM, syscall.SIGINT
+
 func runWorkerNode() {
 	testenv.ExitWithParent()
 	cfg := meros.Config{Dir: os.Getenv(workerDir), Masters: strings.Split(os.Getenv(workerMasters), ","), NoMaster: true}
@@ -58,8 +61,15 @@ func runWorkerNode() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer stop()
+	ctx, stop := context.WithCancel(context.Background())
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, restartSignal, leaveSignal)
+	go func() {
+		if <-signals == leaveSignal {
+			node.Leave()
+		}
+		stop()
+	}()
 	go func() {
 		<-node.Ready()
 		fmt.Println("ready")
@@ -82,8 +92,8 @@ func TestDeploy_NoCallFailsAndNewCallsRunNewCode(t *testing.T) {
 	require.NoError(t, os.WriteFile(newRelease, append(program, releaseMark...), 0o755))
 
 	var nodes [2]*exec.Cmd
-	stopNode := func(i int) {
-		_ = nodes[i].Process.Signal(syscall.SIGTERM)
+	stopNode := func(i int, how os.Signal) {
+		_ = nodes[i].Process.Signal(how)
 		_ = nodes[i].Wait()
 	}
 	startNode := func(i int, program string) {
@@ -97,7 +107,7 @@ func TestDeploy_NoCallFailsAndNewCallsRunNewCode(t *testing.T) {
 	}
 	for i := range nodes {
 		startNode(i, "/proc/self/exe")
-		defer stopNode(i)
+		defer stopNode(i, leaveSignal)
 	}
 
 	// Callers keep the old workers from going idle.
@@ -119,7 +129,7 @@ func TestDeploy_NoCallFailsAndNewCallsRunNewCode(t *testing.T) {
 	}
 	testenv.Eventually(t, "calls have run", func() bool { return calls.Load() > 20 })
 
-	stopNode(0)
+	stopNode(0, restartSignal)
 	startNode(0, newRelease)
 	for _, f := range []*task.Function[int, int]{added, added.With(warm)} {
 		var ids []string
@@ -135,7 +145,7 @@ func TestDeploy_NoCallFailsAndNewCallsRunNewCode(t *testing.T) {
 		}
 	}
 
-	stopNode(1)
+	stopNode(1, restartSignal)
 	startNode(1, newRelease)
 	for range 30 {
 		isNew, err := release.With(warm).Call(ctx, l, "", 0)
