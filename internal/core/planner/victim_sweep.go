@@ -99,7 +99,8 @@ func (h *search) mayClear(n uint32, need resource.Quantities, verdicts map[taskK
 	lack := need.Sub(scalarsOf(h.fit.leftOn(n)))
 	for i := 0; i < len(tasks) && len(lack) > 0; i++ {
 		t := &tasks[i]
-		if h.alive(t) && h.reaches(t) && !h.endsSoon(t) && h.mayDieFirst(t, verdicts) && h.inTime(h.stopsIn(t)) {
+		inTheWay := h.alive(t) && h.reaches(t) && !h.endsSoon(t)
+		if inTheWay && h.mayDieFirst(t, verdicts) && h.inTime(h.stopsIn(t)) {
 			lack = lack.Sub(scalarsOf(t.Resources))
 		}
 	}

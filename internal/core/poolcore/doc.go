@@ -9,6 +9,7 @@
 //   - core.go: events, effects, and an operator's changes.
 //   - store.go: the stored format, and how a restore is noticed.
 //   - grow.go: which machines are added for which demands.
+//   - choice.go: which types may serve a demand, and which of them are cheapest.
 //   - order.go: machines that are of use only together, and the wait after some were refused.
 //   - guarantee.go: machines that are added and kept for the guarantees of other roles.
 //   - minimum.go: filling the minimum, and making way in it for work.
