@@ -127,7 +127,7 @@ func TestACheckRunsInTheContainerAndTellsItsExitStatus(t *testing.T) {
 	task := command("t-1", "echo 7 > verdict; exec sleep 1000")
 	check := often(offer.CheckCommand)
 	check.Command = &offer.Command{Shell: true, Value: `[ "$KEY$MESOS_TASK_ID" = valuet-1 ] || exit 9
-[ ! -e /proc/self ] || [ "$(readlink /proc/$$/fd/1) $(readlink /proc/$$/fd/2)" = "/dev/null /dev/null" ] || exit 9
+[ ! -e /proc/self ] || { [ -p /proc/$$/fd/1 ] && [ /proc/$$/fd/1 -ef /proc/$$/fd/2 ]; } || exit 9
 exit $(cat verdict)`, Environment: []offer.Variable{{Name: "KEY", Value: "value"}}}
 	task.Check = &check
 	m.send(launch(task))
@@ -141,7 +141,7 @@ exit $(cat verdict)`, Environment: []offer.Variable{{Name: "KEY", Value: "value"
 			if require.NotNil(t, st.Check); *st.Check == (offer.CheckResult{Kind: offer.CheckCommand, Known: true, ExitCode: code}) {
 				return
 			}
-			require.NotEqual(t, 9, st.Check.ExitCode, "it has the task's environment and its own, and nobody reads what it prints")
+			require.NotEqual(t, 9, st.Check.ExitCode, "it has the task's environment and its own, and prints into one pipe")
 		}
 	}
 	result(7)
