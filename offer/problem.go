@@ -24,7 +24,7 @@ const (
 )
 
 // A Problem is something that operators should see, such as a service that is down. Masters, slaves
-// and frameworks report them. The masters list them, and do not act on them; see docs/problems.md.
+// and frameworks report them. The masters list them, and do not act on them; see docs/reference/problems.md.
 type Problem struct {
 	Kind    string    `json:"kind"`           // what Subject is: cluster, master, slave, framework, service, deployment, job, or a kind of your own
 	Subject string    `json:"subject"`        // its ID or name

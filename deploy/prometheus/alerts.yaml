@@ -1,4 +1,4 @@
-# Alert rules for one Meros cluster. docs/problems.md says what to do about each code.
+# Alert rules for one Meros cluster. docs/reference/problems.md says what to do about each code.
 groups:
   - name: meros
     rules:

@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A ClusterProblem is one entry in the masters' list of problems; see docs/problems.md.
+// A ClusterProblem is one entry in the masters' list of problems; see docs/reference/problems.md.
 type ClusterProblem struct {
 	offer.Problem
 	// Framework reports the problem or owns its subject. It is empty for the cluster's own problems.

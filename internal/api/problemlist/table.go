@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// table has a row for each code that Meros reports, under the headings of docs/problems.md. Its
-// columns are:
+// table has a row for each code that Meros reports, under the headings of
+// docs/reference/problems.md. Its columns are:
 //
 //  1. the code
 //  2. its severities, separated by commas, the usual one first

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the tables of docs/problems.md")
+var rewrite = flag.Bool("rewrite", false, "write the tables of docs/reference/problems.md")
 
 const repository = "../../../"
 
@@ -51,11 +51,15 @@ func (r row) markdown() string {
 	if usual := r.severities[0]; usual != "warning" {
 		name += " (" + usual + ")"
 	}
-	return fmt.Sprintf("| %s | %s | %s |\n", name, r.when, r.advice)
+	line := fmt.Sprintf("| %s | %s | %s |\n", name, r.when, r.advice)
+	return linkToPage.ReplaceAllString(line, "](../$1")
 }
 
+// linkToPage matches the start of a link in the table, which is relative to docs.
+var linkToPage = regexp.MustCompile(`\]\(([a-z.])`)
+
 func TestTable_GeneratesTheManual(t *testing.T) {
-	const path = repository + "docs/problems.md"
+	const path = repository + "docs/reference/problems.md"
 	stored, err := os.ReadFile(path)
 	require.NoError(t, err)
 	tables := map[string]string{}

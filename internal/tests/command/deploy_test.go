@@ -42,12 +42,9 @@ func parses(args []string) error {
 
 func TestEveryCommandInTheDocumentationParses(t *testing.T) {
 	t.Parallel()
-	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
-	require.NoError(t, err)
-	require.NotEmpty(t, pages)
-	pages = slices.DeleteFunc(pages, func(page string) bool { return filepath.Base(page) == "commands.md" }) // generated
+	pages := slices.DeleteFunc(manualPages(t), func(page string) bool { return filepath.Base(page) == "commands.md" }) // generated
 	found := 0
-	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "CONTRIBUTING.md")) {
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		joined := strings.ReplaceAll(string(text), "\\\n", " ")

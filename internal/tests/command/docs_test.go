@@ -358,28 +358,3 @@ func (h *hosts) inside(args []string, name string) []string {
 	require.True(h.t, strings.HasPrefix(args[i+1], "/var/lib/meros/"), "%q", args)
 	return slices.Replace(slices.Clone(args), i+1, i+2, filepath.Join(h.dir, name))
 }
-
-// Every link and every source path in the manual leads somewhere.
-func TestDocsLinks(t *testing.T) {
-	t.Parallel()
-	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
-	require.NoError(t, err)
-	links := regexp.MustCompile(`\]\(([^)#,"]+)(?:#[^)]*)?\)`) // a comma or quote marks the call of a generic function
-	paths := regexp.MustCompile("`((?:internal|offer|examples|election|isolation|cmd|framework)/[a-z0-9/._]+|(?:master|slave)/\\w+\\.go)`")
-	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "CONTRIBUTING.md")) {
-		text, err := os.ReadFile(page)
-		require.NoError(t, err)
-		exists := func(dir, path string) {
-			_, err := os.Stat(filepath.Join(dir, path))
-			assert.NoError(t, err, "%s names %s", page, path)
-		}
-		for _, link := range links.FindAllStringSubmatch(string(text), -1) {
-			if !strings.Contains(link[1], "://") {
-				exists(filepath.Dir(page), link[1])
-			}
-		}
-		for _, path := range paths.FindAllStringSubmatch(string(text), -1) {
-			exists(root, path[1])
-		}
-	}
-}

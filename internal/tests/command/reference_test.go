@@ -16,7 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/cli"
 )
 
-var writeReference = flag.Bool("write-reference", false, "write docs/commands.md from the command tree")
+var writeReference = flag.Bool("write-reference", false, "write docs/reference/commands.md from the command tree")
 
 func TestCommandReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
@@ -24,7 +24,7 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 	require.NoError(t, err)
 	want := commandReference(connection)
 
-	page := filepath.Join(root, "docs/commands.md")
+	page := filepath.Join(root, "docs/reference/commands.md")
 	if *writeReference {
 		require.NoError(t, os.WriteFile(page, []byte(want), 0o644))
 	}

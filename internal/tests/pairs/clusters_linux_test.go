@@ -99,7 +99,7 @@ var clusters = []cluster{
 			timeout 120 sh -c 'until meros slaves | grep " 32/32 "; do sleep 0.5; done'`,
 	},
 	{
-		name: "plug-ins", about: "the [examples'](plugins.md) elector, placement by cost and runner of plain processes, used by a tenant", masters: 1,
+		name: "plug-ins", about: "the [examples'](../plugins.md) elector, placement by cost and runner of plain processes, used by a tenant", masters: 1,
 		secure: true, plugged: true,
 		// By default, placement would prefer the larger slave.
 		slaves: []string{
@@ -112,7 +112,7 @@ var clusters = []cluster{
 			"image no-network host-volume health",
 	},
 	{
-		name: "own-apps", about: "a tenant whose controller and launcher run [as its apps](frameworks-as-tasks.md)", masters: 1,
+		name: "own-apps", about: "a tenant whose controller and launcher run [as its apps](../frameworks-as-tasks.md)", masters: 1,
 		slaves: []string{fullSlave}, secure: true,
 		setUp: "meros tenant add team --user daemon --frameworks && meros tenant allow own --principal team",
 		// A tenant's task has a /tmp of its own, so the program is in a volume. Marathon caches the old policy.

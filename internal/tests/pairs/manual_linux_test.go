@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the tables of docs/combinations.md")
+var rewrite = flag.Bool("rewrite", false, "write the tables of docs/reference/combinations.md")
 
 func TestManual(t *testing.T) {
-	const page, heading = moduleRoot + "/docs/combinations.md", "## What does not run\n"
+	const page, heading = moduleRoot + "/docs/reference/combinations.md", "## What does not run\n"
 	text := string(must(os.ReadFile(page)))
 	introduction, _, _ := strings.Cut(text, heading)
 	want := introduction + heading + refusalsTable() + "\n## Where each option exists\n" + optionsTable() + "\n## The clusters\n" + clustersTable()

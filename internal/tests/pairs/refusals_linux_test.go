@@ -60,7 +60,7 @@ var refusals = []refusal{
 	{
 		options: "borrow+gpu borrow+gpu-share borrow+ports borrow+service borrow+private borrow+publish borrow+fixed-port borrow+persistent-volume borrow+shm",
 		outcome: refused, says: `(?i)borrow|Volumes|warm call`,
-		why: "Only cpus and memory are [lent](idle.md#what-can-borrow), to work that can start over.",
+		why: "Only cpus and memory are [lent](../idle.md#what-can-borrow), to work that can start over.",
 	},
 	{
 		ways: functions, options: "chdir stdout", outcome: refused, says: `Process`,
@@ -130,7 +130,7 @@ var refusals = []refusal{
 	},
 	{
 		ways: "controller-function", clusters: "tenant container slow", outcome: refused, says: `not allowed task.run on the default user.*a function runs as`,
-		why: "A function runs as its framework's user. Add `:default` to the tenant's [users](access.md#a-policy) to allow that.",
+		why: "A function runs as its framework's user. Add `:default` to the tenant's [users](../access.md#a-policy) to allow that.",
 	},
 	{
 		clusters: "old-slave mid-upgrade", options: "bridge+udp-client", outcome: lacks, says: `without the effect of udp-client`,
@@ -138,7 +138,7 @@ var refusals = []refusal{
 	},
 	{
 		clusters: "no-root", options: "memory", outcome: lacks, says: `its memory limit is`, shown: "limits",
-		why: "Limits need a [delegated cgroup](hosts.md#without-root).",
+		why: "Limits need a [delegated cgroup](../hosts.md#without-root).",
 	},
 	{
 		ways: functions, clusters: "no-root", options: "limits", outcome: lacks, says: `its memory limit is`, shown: "limits",
@@ -150,11 +150,11 @@ var refusals = []refusal{
 	},
 	{
 		clusters: "no-root", options: "limits cpu-limit", outcome: waits, says: `limits above`,
-		why: "Limits need a [delegated cgroup](hosts.md#without-root).",
+		why: "Limits need a [delegated cgroup](../hosts.md#without-root).",
 	},
 	{
 		clusters: "no-root old-slave mid-upgrade", options: "disk-io", outcome: waits, says: `for disk limits`,
-		why: "[Disk limits](tasks.md#disk-limits) need an upgraded slave with the `io` controller of cgroup v2.",
+		why: "[Disk limits](../tasks.md#disk-limits) need an upgraded slave with the `io` controller of cgroup v2.",
 	},
 	{
 		clusters: "mixed", options: "tcp-client udp-client", outcome: mayLack, says: `without the effect of ...-client$`, shown: "discovery",
@@ -170,16 +170,16 @@ var refusals = []refusal{
 	},
 	{
 		clusters: "no-root", options: "tcp-client udp-client", outcome: lacks, says: `without the effect of ...-client$`, shown: "discovery",
-		why: "Only slaves with [service discovery](services.md#turn-it-on) resolve names.",
+		why: "Only slaves with [service discovery](../services.md#turn-it-on) resolve names.",
 	},
 	{
 		ways: "function", clusters: "plug-ins", outcome: waits, says: `whose runner runs functions`,
-		why: "A [custom runner](plugins.md#runners) gets only what it declares.",
+		why: "A [custom runner](../plugins.md#runners) gets only what it declares.",
 	},
 	{
 		clusters: "plug-ins", options: "image no-network host-volume health", outcome: waits,
 		says: `needs a slave .*(for an image|its own network|to mount volumes|for a check)`,
-		why:  "A [custom runner](plugins.md#runners) gets only what it declares.",
+		why:  "A [custom runner](../plugins.md#runners) gets only what it declares.",
 	},
 }
 
