@@ -197,7 +197,11 @@ func (c *Cluster) Remove() error {
 
 // removeOnce stops at the first failure, so that it never deletes files through a mount.
 func (c *Cluster) removeOnce() error {
-	if pids := c.processes(); len(pids) > 0 {
+	pids := c.processes()
+	if !c.SpareOutsiders {
+		pids = append(pids, proc.SupervisorsOf(c.Dir+"/")...)
+	}
+	if len(pids) > 0 {
 		killAll(pids)
 		return errors.New("processes are still ending")
 	}

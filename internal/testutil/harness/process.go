@@ -8,8 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -92,7 +90,7 @@ func StartPiped(host Host, cmd *exec.Cmd, log string) (*Piped, error) {
 // PowerOff kills the processes in the network namespace at a path, and their descendants.
 func PowerOff(namespace string) error {
 	return ending.Until(context.Background(), "the processes in "+namespace+" have ended", func() bool {
-		pids := withDescendants(proc.InNamespace(namespace))
+		pids := proc.WithDescendants(proc.InNamespace(namespace)) // a task may have a namespace of its own
 		killAll(pids)
 		return len(pids) == 0
 	})
@@ -158,25 +156,4 @@ func sandboxIn(environ []byte) string {
 func commandLine(pid int) string {
 	args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	return strings.ReplaceAll(string(args), "\x00", " ")
-}
-
-// withDescendants adds the tasks that have left the host's network namespace for one of their own.
-func withDescendants(pids []int) []int {
-	if len(pids) == 0 {
-		return nil
-	}
-	children := proc.Where(func(dir string) bool {
-		pid, _ := strconv.Atoi(filepath.Base(dir))
-		stat, _ := os.ReadFile(filepath.Join(dir, "stat"))
-		fields := strings.Fields(string(stat)[strings.LastIndexByte(string(stat), ')')+1:])
-		if len(fields) < 2 || slices.Contains(pids, pid) {
-			return false
-		}
-		parent, _ := strconv.Atoi(fields[1])
-		return slices.Contains(pids, parent)
-	})
-	if len(children) == 0 {
-		return pids
-	}
-	return withDescendants(append(pids, children...))
 }

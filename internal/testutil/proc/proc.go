@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -141,6 +142,46 @@ func Where(matches func(dir string) bool) (pids []int) {
 		}
 	}
 	return pids
+}
+
+// WithDescendants adds the descendants of the processes.
+func WithDescendants(pids []int) []int {
+	if len(pids) == 0 {
+		return nil
+	}
+	children := Where(func(dir string) bool {
+		pid, _ := strconv.Atoi(filepath.Base(dir))
+		stat, _ := os.ReadFile(filepath.Join(dir, "stat"))
+		fields := strings.Fields(string(stat)[strings.LastIndexByte(string(stat), ')')+1:])
+		if len(fields) < 2 || slices.Contains(pids, pid) {
+			return false
+		}
+		parent, _ := strconv.Atoi(fields[1])
+		return slices.Contains(pids, parent)
+	})
+	if len(children) == 0 {
+		return pids
+	}
+	return WithDescendants(append(pids, children...))
+}
+
+// SupervisorsOf returns the supervisors that have a file open whose path has this prefix, and their
+// tasks. That includes a task that its slave has not yet let start: it is still a copy of its
+// supervisor, with neither the task's environment nor its working directory.
+func SupervisorsOf(prefix string) []int {
+	supervisors := Where(func(dir string) bool {
+		args, _ := os.ReadFile(filepath.Join(dir, "cmdline"))
+		if !bytes.HasPrefix(args, []byte("meros-supervisor\x00")) {
+			return false
+		}
+
+		descriptors, _ := filepath.Glob(filepath.Join(dir, "fd", "*"))
+		return slices.ContainsFunc(descriptors, func(link string) bool {
+			path, _ := os.Readlink(link)
+			return strings.HasPrefix(path, prefix)
+		})
+	})
+	return WithDescendants(supervisors)
 }
 
 // Stopped reports whether each thread of a process has stopped, which happens some time after SIGSTOP

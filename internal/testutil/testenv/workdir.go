@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // WorkDir is t.TempDir for the work directories of slaves. Its path is short whatever the test's
@@ -17,6 +19,7 @@ func WorkDir(t testing.TB) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		killSupervisors(t, parent)
 		if err := os.RemoveAll(parent); err != nil {
 			t.Errorf("remove the work directory: %v", err)
 		}
@@ -26,4 +29,16 @@ func WorkDir(t testing.TB) string {
 		t.Fatal(err)
 	}
 	return dir
+}
+
+// killSupervisors ends the supervisors of the slaves that ran in dir. If a test stops its slave in the
+// middle of a launch, the supervisor would wait a quarter of an hour for the slave to return.
+func killSupervisors(t testing.TB, dir string) {
+	for _, pid := range proc.SupervisorsOf(dir + "/") {
+		t.Logf("killing process %d, which has outlived its slave", pid)
+		if p, err := os.FindProcess(pid); err == nil {
+			_ = p.Kill() // it may have ended meanwhile
+			_ = p.Release()
+		}
+	}
 }

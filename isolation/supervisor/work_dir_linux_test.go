@@ -1,0 +1,28 @@
+package supervisor
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/isolation/process"
+)
+
+// Other packages' tests rely on this when they stop a slave at an arbitrary moment.
+func TestWorkDir_EndsALaunchThatItsSlaveLeft(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.openWith(&stalling{})
+
+	var first process.ID
+	t.Run("the slave stops", func(t *testing.T) {
+		spec := b.spec("a", "true")
+		spec.Sandbox = testenv.WorkDir(t)
+		b.r.Start(spec, false)
+		testenv.Eventually(t, "it waits at the gate", func() bool { return readRecord(b.r.dir("a"), processKind, &first) == nil })
+		require.NoError(t, b.r.Close())
+		require.True(t, first.Alive())
+	})
+	testenv.Eventually(t, "the first process has ended", func() bool { return !first.Alive() })
+}
