@@ -132,7 +132,7 @@ func read(m Media, b []byte, into proto.Message) error {
 	return protojson.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxDepth}.Unmarshal(b, into)
 }
 
-// AppendRecord appends an event as one record: its length in bytes as a decimal number, a line feed, and the event. Mesos: docs/scheduler-http-api.md.
+// AppendRecord appends an event as one record: its length in bytes as a decimal number, a line feed, and the event. See Mesos' scheduler HTTP API.
 func AppendRecord(dst []byte, m Media, e proto.Message) ([]byte, error) {
 	var body []byte
 	if m == Protobuf {
