@@ -350,10 +350,13 @@ func forEachKind(t *testing.T, test func(t *testing.T, kind string)) {
 
 var storedFormats = []string{"v1", "v2", "v3", "v4", "v5", "v6", "v7", "v8", "v9"}
 
-// forEachFormat runs test for one format version after the other: their masters share an address.
+// forEachFormat runs test for all format versions side by side.
 func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
 	for _, version := range storedFormats {
-		t.Run(version, func(t *testing.T) { test(t, version) })
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			test(t, version)
+		})
 	}
 }
 
@@ -361,9 +364,6 @@ func TestStoredSnapshotIsRestored(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
 	forEachFormat(t, func(t *testing.T, version string) {
-		if version >= "v4" {
-			testenv.Integration(t) // the frameworks recognize the restore, and wait 15 s for slaves
-		}
 		c := openFixture(t, version, "raft")
 		require.NoError(t, os.RemoveAll(c.path("master")))
 		c.seeds = reservePorts(t, 1)[0]

@@ -32,6 +32,7 @@ type deployment struct {
 }
 
 func testCompose(t *testing.T, b builds) {
+	t.Parallel()
 	var file struct{ Services map[string]service }
 	require.NoError(t, yaml.Unmarshal([]byte(readFile(t, example+"/compose.yaml")), &file))
 	d := &deployment{platform: newPlatform(t, b.meros), Services: file.Services}

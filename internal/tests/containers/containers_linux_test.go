@@ -57,6 +57,7 @@ type podContainer struct {
 }
 
 func testStatefulSet(t *testing.T, b builds) {
+	t.Parallel()
 	var set struct {
 		Spec struct {
 			ServiceName string `yaml:"serviceName"`

@@ -2,8 +2,11 @@ package node_test
 
 import (
 	"context"
+	"flag"
 	"log"
 	"os"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -20,6 +23,7 @@ func TestMain(m *testing.M) {
 	if plan := os.Getenv(crashVariable); plan != "" {
 		runCrashingReplica(plan)
 	}
+	_ = flag.Set("test.parallel", strconv.Itoa(2*runtime.NumCPU())) // the default: most tests wait for elections
 	os.Exit(m.Run())
 }
 
