@@ -390,22 +390,32 @@ func TestRun_StartsOverAfterADrain(t *testing.T) {
 	require.Regexp(t, "slave "+slave+` \(slave-\d\) is being drained; the command is queued again`, job.stderr.String())
 }
 
-// The page promises that its examples need two cpus.
 func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
 	testenv.Integration(t) // slow
 	t.Parallel()
+	require.Regexp(t, `(?s)rank 1 of 2 on \S+,\S+\n.*part 2\n`, runPageOnTwoCPUs(t, "docs/scheduling.md"))
+}
+
+func TestRunTheCommandsOfTheSharingPage(t *testing.T) {
+	testenv.Integration(t) // slow
+	t.Parallel()
+	require.Regexp(t, `(?s)crunch\n.*\nweb [^\n]*cpus:1;mem:512 [^\n]*guarantee.*report\n.*urgent\n.*now\n`, runPageOnTwoCPUs(t, "docs/sharing.md"))
+}
+
+// runPageOnTwoCPUs runs a page's commands in a new cluster, and returns their output.
+func runPageOnTwoCPUs(t *testing.T, page string) string {
 	dir, addresses := folder(t), reservePorts(t, 2)
 	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:2;mem:1G")
 	testenv.Eventually(t, "the cluster is there", func() bool { return strings.Contains(dev.said(), "meros run --master") })
 	var output strings.Builder
-	for _, line := range commandsOf(t, "docs/scheduling.md") {
+	for _, line := range commandsOf(t, page) {
 		rest, ok := strings.CutPrefix(line, "meros ")
 		require.True(t, ok, line)
 		output.WriteString(shell(t, fmt.Sprintf("timeout %d %s %s", int(testenv.Timeout.Seconds()), binary, rest), "MEROS_MASTER="+addresses[0]))
 	}
-	require.Regexp(t, `(?s)urgent\n.*rank 1 of 2 on \S+,\S+\n.*part 2\n.*now\n`, output.String())
 	dev.signal(os.Interrupt)
 	require.Zero(t, dev.exit())
+	return output.String()
 }
 
 func TestRun_IndependentCopiesAndTheInfeasibleWarning(t *testing.T) {

@@ -1,10 +1,10 @@
-// Package owed checks that every role gets what docs/scheduling.md promises it. It plays small random
+// Package owed checks that every role gets what README.md promises it. It plays small random
 // worlds in the simulator, with real launchers, and judges them with an oracle that shares no code
 // with the planner or the allocator.
 //
 // The rules, by the names that a failure prints:
 //
-//   - owed: work that is owed starts within a minute, unless a sentence of the manual excuses the wait.
+//   - owed: work that is owed starts within a minute, unless a sentence of README.md excuses the wait.
 //   - kept: no limit is exceeded, and no start takes room that an unlent guarantee needs.
 //   - kill: each preemption is justified by the claim that it names.
 //   - ends: preemption comes to an end.
@@ -19,7 +19,7 @@
 //   - play_test.go, observe_test.go: running a world, and recording what its leader does.
 //   - books_test.go, claims_test.go, victims_test.go: the oracle's accounting, its claims, and its
 //     exhaustive search for victims.
-//   - rule_*_test.go, excuses_test.go: the rules, and the manual's exceptions to them.
+//   - rule_*_test.go, excuses_test.go: the rules, and the documented exceptions to them.
 //   - exceptions_test.go: where an exception ends, with the nearest case that is still reported.
 //   - owed_test.go, plants_test.go: the campaign, the worlds in testdata, and the planted bugs.
 //

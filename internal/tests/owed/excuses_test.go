@@ -10,31 +10,31 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// An excuse is the sentence of docs/scheduling.md that makes an exception to a rule.
+// An excuse is the sentence of README.md that makes an exception to a rule.
 type excuse string
 
 const (
 	excuseGrace      excuse = "Owed work starts within a minute after its victims' graces and protections end."
-	excusePlan       excuse = "It yields to a planned start or to one hold, never to holds in turn."
-	excuseQuotaHold  excuse = "Its time starts anew whenever it gains room."
-	excuseHeadroom   excuse = "A plan that also waits for room beside unlent guarantees shows no start, though time limits bound it."
-	excuseTurn       excuse = "Time limits bound them, so other demands yield as to a planned start."
-	excuseFragments  excuse = "Fragmentation, lost slaves and tasks older than the guarantee excuse a wait."
+	excusePlan       excuse = "Owed work may wait for another demand's planned start, or for a single hold. It never waits for several holds in a row."
+	excuseQuotaHold  excuse = "The time allowed for such a hold restarts whenever the demand gains room."
+	excuseHeadroom   excuse = "A plan shows no start time if it also waits for room that unlent guarantees keep free. The time limits of running tasks still bound its wait."
+	excuseTurn       excuse = "The time limits of running tasks still bound these later plans, so other demands yield to them as if they had a planned start."
+	excuseFragments  excuse = "Such work may still wait if the free resources are fragmented, if slaves were lost, or if tasks that started before the guarantee was set are in the way."
 	excuseTruce      excuse = "If `web` has preempted `batch` in the last 5 minutes, `batch` does not preempt the tasks of `web` that are younger than 5 minutes."
 	excuseProtection excuse = "The next attempt of a preempted task is safe from `--preempt=share`"
 	excuseBudget     excuse = "Preemption breaks a budget only when the budget has kept a role from its guarantee for 10 minutes."
-	excuseStrikeBack excuse = "Neither claim applies if the victim's role could then preempt the new task. Nor does a fair share, if the victim itself could within its guarantee of what the new task lacks. No further task is killed to prevent this."
-	excuseBacklog    excuse = "Deep in a role's own backlog, only the first demand for each resource of its guarantee is owed."
-	excusePlain      excuse = "Only demands preempt, so nothing is lent while a framework in `web` takes plain offers."
+	excuseStrikeBack excuse = "The master uses neither of these two rules if the victim's role could then preempt the new task. It also does not preempt for a fair share if the victim could preempt the new task in return, using its role's guarantee of the resource that the new task lacks. The master kills no additional task to prevent such a return."
+	excuseBacklog    excuse = "Far back in a role's own queue, only one demand is owed for each guaranteed resource: the first demand that needs the resource."
+	excusePlain      excuse = "Only demands preempt, so a role lends nothing while one of its frameworks takes plain offers."
 
-	excuseGlance        excuse = "A launcher takes them for a second when a demand becomes infeasible."
+	excuseGlance        excuse = "A launcher takes plain offers for a second when one of its demands becomes infeasible."
 	excuseOwnPriorities excuse = "The last resort also waits while work of the same role could preempt the new task by priority."
-	excuseAnswered      excuse = "If `batch` then takes room back from `web`, `web` does not push it below its guarantee again while the preempted tasks of `web` wait, for at most a day. Tasks that give way to them by priority count too."
+	excuseAnswered      excuse = "If `batch` then preempts tasks of `web`, `web` may not push `batch` below its guarantee again while those tasks wait. This ban lasts at most a day. It also continues while other tasks of `web` wait because the preempted tasks displaced them by priority."
 	excuseFailover      excuse = "A new leader restarts holds, the protection of preempted tasks, the time towards being overdue or `guarantee-held`, and the 10 minutes for which a budget blocks a guarantee."
 	excuseImminent      excuse = "Work that starts within 15 seconds counts against the guarantee."
 	excuseDying         excuse = "A task that is being killed still counts for its set's constraints."
-	excuseShortfall     excuse = "An unlent guarantee never causes a kill by itself, so a preemption may leave it as short as before."
-	excuseNoRoom        excuse = "The time for which work has yielded to holds restarts whenever it would not fit without any plan."
+	excuseShortfall     excuse = "The master never kills a task only to free an unlent guarantee. A guarantee that lacked free resources before a preemption may therefore lack as much afterwards."
+	excuseNoRoom        excuse = "The master counts how long work has yielded to holds. The count restarts whenever the work would not fit even if there were no plans."
 )
 
 var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseTurn, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
@@ -65,11 +65,11 @@ func (t tally) String() string {
 	return b.String()
 }
 
-func TestExcuses_AreInTheManual(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/scheduling.md")
+func TestExcuses_AreDocumented(t *testing.T) {
+	text, err := os.ReadFile("README.md")
 	require.NoError(t, err)
-	manual := strings.Join(strings.Fields(string(text)), " ")
+	rules := strings.Join(strings.Fields(string(text)), " ")
 	for _, e := range excuses {
-		assert.True(t, strings.Contains(manual, string(e)), "docs/scheduling.md does not say: %s", e)
+		assert.True(t, strings.Contains(rules, string(e)), "README.md does not say: %s", e)
 	}
 }
