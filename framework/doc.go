@@ -20,7 +20,7 @@
 // for it if it does not fit, and answers with grants: offers that are cut to fit and carry the
 // demand's ID. Large tasks, gangs and preemption need demands on a busy cluster. A scheduler that
 // relies on demands alone suppresses its roles, after checking [Session.SupportsDemands].
-// docs/scheduling.md describes how the cluster is shared.
+// docs/sharing.md describes how the cluster is shared.
 //
 // # Failover
 //

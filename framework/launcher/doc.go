@@ -42,5 +42,5 @@
 // package framework/frameworktest.
 //
 // docs/launcher.md is the manual: placement, retries, and the guarantees of both modes.
-// docs/scheduling.md describes how the launcher's tasks share the cluster.
+// docs/sharing.md describes how the launcher's tasks share the cluster.
 package launcher

@@ -13,7 +13,7 @@ import (
 )
 
 // The rules read the cloud's instances, the slaves' processes and the pools' problems. They do their
-// own arithmetic, from docs/pools.md and docs/scheduling.md.
+// own arithmetic, from docs/pools.md and docs/sharing.md.
 const (
 	// settleTime covers an order that times out, a type that is avoided, an idle time and a boot.
 	settleTime = worldBootTimeout + (3+3+1)*time.Minute
