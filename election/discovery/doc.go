@@ -15,4 +15,11 @@
 // masters of another cluster whose gossip has merged with this one's. Certificates authenticate nodes.
 //
 // With Config.Serf, the gossip has the format of HashiCorp's Serf, and Serf agents can join it.
+//
+// # Healing a split
+//
+// The groups of a split gossip merge within two minutes of the repair. About every 10 s, a few
+// members of each group try their --join addresses and some of the last 1,024 members that failed
+// within three days. So name machines that last in --join, such as the masters. A split is the
+// problem slave-gossip-split.
 package discovery

@@ -36,4 +36,59 @@
 //
 // Queries read a view of the core that never changes, so that they neither wait for decisions nor hold them up; but for /explain, of which the
 // core answers one at a time.
+//
+// # Maintenance schedules
+//
+// The schedule is stored in the masters' log and survives a failover. The frameworks' answers do
+// not: a new leader asks again.
+//
+// A machine has a hostname, an ip, or both. The host name is compared with a slave's --hostname in
+// any letter case, and the IP address with the address that the slave advertises. If both are
+// given, both must match, unless the slave advertises a name. A slave that registers later is
+// matched too.
+//
+// A schedule names at most 1,000 machines, each once, in a request of at most 64 KiB. A window
+// without a duration has no end. A machine that is down cannot leave the schedule before it is up.
+// For more machines, work in rounds.
+//
+// A request with an unknown key gets 400, so that a typing error cannot erase a schedule, a quota
+// or a weight.
+//
+// # Routes about access
+//
+// GET /access/services/NAME returns a framework's id and url, and whether its name is verified.
+//
+// GET /access/whoami needs no permission. It returns the caller's principal, the kinds of objects
+// in its rules, and a tenant's roles, default_role and default_user. With ?account=NAME,
+// default_user is NAME if the policy allows that user.
+//
+// POST /access/admission takes a task and your own framework_id, in up to 64 KiB. It returns the
+// denial, if the task would get one. It needs cluster.view.
+//
+// # Operator calls
+//
+// POST /operate takes a JSON object with a verb and that verb's fields:
+//
+//   - kill: framework_id, task_id
+//   - teardown: framework_id
+//   - drain: slave_id, and optionally max_grace, deadline, finish, mark_gone
+//   - deactivate, reactivate, gone: slave_id
+//   - gone-if-lost: slave_id; answers 409 unless the slave is unreachable without volumes, pruned
+//     or gone
+//   - destroy-volumes, unreserve: slave_id, resources
+//   - resume: optionally framework_id; force confirms that work ends
+//   - weight: role, weight
+//   - quota: role, guarantee, limit, force
+//   - preempt: role, preempt
+//   - time-limits: role, default_time, max_time, as durations such as 90m; an omitted limit is
+//     removed
+//
+// # Details of the state endpoints
+//
+// Give group_by once for each resource or attribute. One slave, with a count, then stands for all
+// that have the same values, state and zone. /history/output returns data in base64, and cut if the
+// beginning is missing.
+//
+// The parameter limit of /history may be up to 10,000. In /top, job=fit-0&ranks=3 selects fit-0,
+// fit-1 and fit-2. The leader serves 32 requests at once on each of these two routes.
 package masterhttp

@@ -13,4 +13,15 @@
 //   - broker.go: the master's side: tickets, and the wait for the slave.
 //   - listener.go: the slave's side, and how many tunnels it serves.
 //   - conn.go: upgrading a request; relaying, and how long a half-closed tunnel lives.
+//
+// # Limits for users
+//
+// A caller needs cluster.view, and must not be anonymous, a slave, or a task on the master's host.
+// In a cluster without client certificates it also needs task.exec on every task. There may be 256
+// open tunnels to a slave and 4,096 on a master; under a policy, a principal gets a quarter of
+// each. The slave has 12 s to dial back. The client has 18 s to connect, directly or by a tunnel.
+//
+// A service on a slave that only dials out is the problem slave-not-dialable. A firewall that
+// answers "connection refused" is noticed only if the slave advertises the IP address of its
+// services.
 package tunnel

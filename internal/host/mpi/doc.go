@@ -22,4 +22,10 @@
 //     names the host.
 //   - If a rank has not connected after 15 minutes, the job fails; the output names the rank after
 //     20 seconds.
+//
+// # Settings for users
+//
+// Pass Open MPI's settings as -e OMPI_MCA_NAME=VALUE, and those of version 5's daemons as -e
+// PRTE_MCA_NAME=VALUE. Unless they name network devices, ranks use the one that leads to the slave
+// of rank 0.
 package mpi
