@@ -22,4 +22,9 @@
 // a directory without changing it.
 //
 // [WriteSaved] and [OpenSaved] write and read a snapshot file that any elector can be restored from.
+//
+// # Upgrades with a custom elector
+//
+// The log's feature level rises once every master has reported the new release. The log remembers
+// up to 64 masters. An elector with Membership lists the masters and their levels itself instead.
 package election

@@ -16,10 +16,21 @@
 //
 // With Config.Serf, the gossip has the format of HashiCorp's Serf, and Serf agents can join it.
 //
-// # Healing a split
+// # Tags and limits with Serf
 //
-// The groups of a split gossip merge within two minutes of the repair. About every 10 s, a few
-// members of each group try their --join addresses and some of the last 1,024 members that failed
-// within three days. So name machines that last in --join, such as the masters. A split is the
-// problem slave-gossip-split.
+// Serf agents see these tags of a Meros node: "role" (master or slave), "address" (the HOST:PORT on
+// which it serves), "leader" (the leader epoch, on the leading master only), "version", "keys"
+// (fingerprints of its gossip keys) and "meros-cluster" (the cluster's name). Both sides
+// distinguish a node that left from a node that failed.
+//
+// Meros nodes pass Serf's events and queries on and relay the answers, but answer only "serf
+// reachability". "serf keys" therefore gets no answer from them; change their keys in the
+// --gossip-key file.
+//
+// Meros nodes report no network coordinates, so "serf rtt" does not know them.
+//
+// Serf's messages name no cluster. Meros nodes ignore members whose "meros-cluster" tag differs
+// from their own, but only the key keeps others out of the gossip.
+//
+// The tests run against Serf 0.8.2, from Debian's package "serf".
 package discovery

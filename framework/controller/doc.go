@@ -68,4 +68,68 @@
 //   - Running tasks follow a change of Pass.Protect in up to 10,000 objects.
 //   - Wiped volumes are destroyed if their slave answers within 90 days.
 //   - An instance serves 256 requests and 256 watches at once. A request has 1 MiB and 20 s.
+//
+// # Inputs
+//
+// Over HTTP, the answer to a value or an event has the "result" created, changed or unchanged.
+//
+// Each Set is a write to the masters' log, and concurrent ones share a flush. Use several
+// goroutines for hundreds of objects. A value wakes no watch, unless its pass changes the status or
+// a task.
+//
+// # Blocked passes
+//
+// Without a standby, no pass runs until the blocked pass returns. Tasks are still restarted, and
+// reads and forced deletions still work. A result that arrives late is discarded, and the pass is
+// tried again. If Validate blocks, its spec is refused.
+//
+// # Functions
+//
+// A function that a controller starts may sleep up to 1,000 times, and keeps its checkpoint. It
+// cannot use children, signals or clean-ups.
+//
+// # Older builds
+//
+// An older build with the same Version preserves fields that it does not know, except when you
+// apply a whole new spec. But it may replace a task whose revision depends on such a field.
+//
+// # Faults in tests
+//
+// frameworktest.TaskFaults makes tasks fail. Give a task that must succeed a Retry with Failures.
+//
+// DatesJump leaves clocks wrong by up to ten years. If your kind follows the calendar, set
+// Cluster.Faults to "frameworktest.AllFaults &^ frameworktest.DatesJump".
+//
+// # Objects on the command line
+//
+// If an app or a job has the same name, write "object:daemon/clock". While the controller is down,
+// read a task's output by its ID from "meros tasks".
+//
+// # The REST API
+//
+// GET /v1/objects returns the "objects" that the caller may view, without their tasks. The
+// parameters label=KEY=VALUE, prefix and owner select among them. GET /v1/objects/NAME returns the
+// object with its "values", its waiting "events" and its first 1,000 "tasks". With watch=true,
+// either route returns JSON lines with an "object" and the "type" changed or deleted. One line of
+// the type synced follows the existing objects.
+//
+// PUT /v1/objects/NAME takes "spec", and optionally "labels" and the expected "generation" or
+// "uid". It answers with the "result" (created, changed or unchanged), the "object" and the
+// "previous" spec. With dry_run=true, nothing is stored and no pass runs. With await_data=true, a
+// new object starts no task on empty volumes.
+//
+// DELETE /v1/objects/NAME takes wipe=true and force=true, and answers 202 with the object. With
+// dry_run=true, it answers 200 and changes nothing.
+//
+// An object has the fields of Object in lower case, with Observed as observed_generation. An error
+// has "error" and "reason". Its status is 400 for an invalid spec, 409 for a conflict, and 429 at a
+// limit. After a 503 the outcome is unknown.
+//
+// # Metrics
+//
+// Each metric begins with controller_, and only the leading instance has values other than zero.
+// "leading" is 1 there. "objects" counts all objects; objects_failing, objects_deleting and
+// objects_queued count those that have an error, are being deleted, or wait for a pass. "tasks"
+// counts the tasks with a record, and tasks_ready the ready tasks. passes_total,
+// passes_failed_total and commits_total count from the start of the instance's leadership.
 package controller
