@@ -2,7 +2,10 @@
 // directory syncs, renames and inode data. Replace builds the atomic replacement of a file on them.
 package osfile
 
-import "errors"
+import (
+	"errors"
+	"os"
+)
 
 // ErrLocked is returned when another open file, in this process or another, holds a conflicting lock.
 var ErrLocked = errors.New("the file is locked")
@@ -22,4 +25,17 @@ type Inode struct {
 	Links          uint64
 	Mode           uint32 // st_mode, with the file's type
 	UID, GID       int
+}
+
+// BeforeSyncData, if set, is called by every SyncData. Only a test sets it, while no node runs, to
+// make flushes take virtual time.
+var BeforeSyncData func(*os.File)
+
+// SyncData flushes a file's data and length. On Linux it leaves out the modification time, which saves
+// a commit of the file system's journal if the length has not changed.
+func SyncData(f *os.File) error {
+	if BeforeSyncData != nil {
+		BeforeSyncData(f)
+	}
+	return syncData(f)
 }

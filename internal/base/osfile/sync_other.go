@@ -4,5 +4,4 @@ package osfile
 
 import "os"
 
-// SyncData flushes what was written to a file.
-func SyncData(f *os.File) error { return f.Sync() }
+func syncData(f *os.File) error { return f.Sync() }
