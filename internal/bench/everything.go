@@ -46,15 +46,15 @@ type everythingOptions struct {
 
 // A phaseCost is what the masters have spent on one event.
 type phaseCost struct {
-	election          bool
-	took, cpu         time.Duration // by the clock; the leader's processor time
-	longest           time.Duration // step since the election, by the clock: it includes waiting for a core
-	messages, entries int64         // from and to slaves; endpoints, ports, guards and the like to them
-	handshakes        float64       // at the leader, for each slave
-	dials             float64       // that reached any master, for each slave
-	slavesShare       float64       // of the processor time of the masters and the light slaves
-	unreachable       float64       // slaves that any master has marked so
-	followerKB        float64       // for each slave, before any event
+	election            bool
+	took, cpu           time.Duration // by the clock; the leader's processor time
+	longest             time.Duration // step since the election, by the clock: it includes waiting for a core
+	messages, endpoints int64         // from and to slaves; sent to them, counting ports, guards and peers too
+	handshakes          float64       // at the leader, for each slave
+	dials               float64       // that reached any master, for each slave
+	slavesShare         float64       // of the processor time of the masters and the light slaves
+	unreachable         float64       // slaves that any master has marked so
+	followerKB          float64       // for each slave, before any event
 }
 
 func (o *everythingOptions) run(ctx context.Context, r *report) error {
@@ -132,9 +132,9 @@ func (o *everythingOptions) play(ctx context.Context, r *report, n int) (costs [
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", event.name, err)
 		}
-		r.print("%6d slaves, %-8s %6.1f s, %8d messages, %9d entries; leader: %6.2f s of CPU, longest step %4.0f ms, "+
+		r.print("%6d slaves, %-8s %6.1f s, %8d messages, %9d endpoints; leader: %6.2f s of CPU, longest step %4.0f ms, "+
 			"%.2f handshakes a slave, %.0f unreachable; all masters: %.2f dials a slave; slaves: %.0f %% of the CPU",
-			n, event.name, p.took.Seconds(), p.messages, p.entries, p.cpu.Seconds(), milliseconds(p.longest), p.handshakes, p.unreachable,
+			n, event.name, p.took.Seconds(), p.messages, p.endpoints, p.cpu.Seconds(), milliseconds(p.longest), p.handshakes, p.unreachable,
 			p.dials, 100*p.slavesShare)
 		costs = append(costs, p)
 	}
@@ -166,7 +166,7 @@ func (w *everything) measure(ctx context.Context, cause func(context.Context) er
 	after, err := w.readMasters(ctx)
 	leader, address := w.masters.procs[w.masters.last.child], w.masters.specs[w.masters.last.child].Listen
 	p = phaseCost{election: w.elections != elections, took: took, cpu: after[leader].cpu - before[leader].cpu, longest: after[leader].longest,
-		messages: now.messages - earlier.messages, entries: now.entries - earlier.entries,
+		messages: now.messages - earlier.messages, endpoints: now.endpoints - earlier.endpoints,
 		handshakes: float64(now.handshakes[address]-earlier.handshakes[address]) / float64(w.slaves),
 		followerKB: float64(w.followerBytes) / 1000 / float64(w.slaves)}
 	p.dials = float64(now.dials()-earlier.dials()) / float64(w.slaves)

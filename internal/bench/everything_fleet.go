@@ -15,10 +15,10 @@ import (
 
 // A fleetState is the sum of the shards' reports.
 type fleetState struct {
-	slaves            []slaveState
-	handshakes        map[string]int64 // by master
-	lastHandshake     time.Time
-	messages, entries int64
+	slaves              []slaveState
+	handshakes          map[string]int64 // by master
+	lastHandshake       time.Time
+	messages, endpoints int64
 }
 
 // dials returns how many connections the slaves have made to all masters.
@@ -68,7 +68,7 @@ func (w *everything) readShard(reports *json.Decoder) error {
 			}
 		}
 		w.reported.messages += r.Messages
-		w.reported.entries += r.Entries
+		w.reported.endpoints += r.Endpoints
 		w.mu.Unlock()
 	}
 }

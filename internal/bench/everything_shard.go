@@ -45,9 +45,9 @@ type slaveState struct {
 
 // A shardReport has what happened in a shard since its last report.
 type shardReport struct {
-	Slaves            map[int]slaveState
-	Handshakes        map[string]int64 // that were begun, by master
-	Messages, Entries int64
+	Slaves              map[int]slaveState
+	Handshakes          map[string]int64 // that were begun, by master
+	Messages, Endpoints int64
 }
 
 // A countingNetwork counts the connections to each master.
@@ -109,7 +109,7 @@ func runShard() error {
 
 	reported := make([]slaveState, len(slaves))
 	for err == nil && retry.Sleep(ctx, 50*time.Millisecond) {
-		r := shardReport{Slaves: map[int]slaveState{}, Handshakes: map[string]int64{}, Messages: total.messages.Swap(0), Entries: total.entries.Swap(0)}
+		r := shardReport{Slaves: map[int]slaveState{}, Handshakes: map[string]int64{}, Messages: total.messages.Swap(0), Endpoints: total.endpoints.Swap(0)}
 		for i, s := range slaves {
 			if now := s.state(); now != reported[i] {
 				r.Slaves[s.n] = now

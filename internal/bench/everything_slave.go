@@ -47,7 +47,7 @@ func (s *servingSlave) state() slaveState {
 }
 
 // traffic counts what all slaves receive and send.
-type traffic struct{ messages, entries atomic.Int64 }
+type traffic struct{ messages, endpoints atomic.Int64 }
 
 type servingTask struct {
 	message.SlaveTask
@@ -222,11 +222,11 @@ func (s *servingSlave) reportGuard() {
 }
 
 func (s *servingSlave) update(m *message.Services, reign uint64) {
-	entries := len(m.Ports) + len(m.Guards) + len(m.Confirmed) + len(m.Peers)
+	endpoints := len(m.Ports) + len(m.Guards) + len(m.Confirmed) + len(m.Peers)
 	for _, u := range m.Updates {
-		entries += len(u.Changes)
+		endpoints += len(u.Changes)
 	}
-	s.traffic.entries.Add(int64(entries))
+	s.traffic.endpoints.Add(int64(endpoints))
 	if m.Reset && !m.KeepPorts {
 		clear(s.ports)
 	}
