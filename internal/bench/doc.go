@@ -16,7 +16,8 @@
 // of package refalloc in the same process, one after the other. They print the time of each phase in milliseconds.
 //
 // The benchmarks sched/trace, sched/gpu, sched/busy and pool/trace play workloads in the simulator; see package
-// sched. Their figures do not depend on the machine.
+// sched. Their figures do not depend on the machine. Nor do those of jobs/efficiency, which runs real
+// nodes in virtual time; see package efficiency.
 //
 // In the others, masters, slaves and frameworks are the real ones, on loopback TCP, with Raft and journals on disk and fsync on. What is simulated is said
 // in the comment of each benchmark: executors that end at once, and, where thousands of slaves are needed, light clients that speak the
@@ -32,6 +33,8 @@
 //     internal/tests/node
 //   - system calls, page faults and changes of cgroups of a start: TestStartCost_* in
 //     isolation/supervisor and isolation/cgroup
+//   - log commits for which a slot idles between jobs: TestIdleCommits_StayWithinTheBudget in
+//     package efficiency, with the tag integration
 //   - dials for each slave after all masters restart: TestLink_RestartStaysWithinItsBudgetOfDials
 //     in internal/proto/transport/uplink
 //   - growth of Marathon's requests with their lists: framework/marathon/core/growth_test.go, to
