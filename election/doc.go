@@ -23,8 +23,5 @@
 //
 // [WriteSaved] and [OpenSaved] write and read a snapshot file that any elector can be restored from.
 //
-// # Upgrades with a custom elector
-//
-// The log's feature level rises once every master has reported the new release. The log remembers
-// up to 64 masters. An elector with Membership lists the masters and their levels itself instead.
+// For an elector without Membership, the log remembers the feature levels of up to 64 masters.
 package election

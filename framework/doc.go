@@ -36,26 +36,4 @@
 //
 // docs/schedulers.md is the manual. It also covers health checks, restored clusters, and tests with
 // package framework/frameworktest, which need [Session.Now] and [Session.After] in place of the clock.
-//
-// # Launches and checks
-//
-// Launch without tasks declines the offer.
-//
-// A new master learns of a task only when its slave reconnects. Session.AfterReconcile waits until
-// each slave has reported, or has been marked unreachable.
-//
-// A slave can probe a task with a command, an HTTP request or a TCP connection. offer.Task.Check
-// reports the results in Status.Check. offer.Task.Health reports them in Status.Healthy, and kills
-// a task that fails too many probes in a row. Both arrive as further TASK_RUNNING statuses, with
-// the reasons TASK_CHECK_STATUS_UPDATED and TASK_HEALTH_CHECK_STATUS_UPDATED.
-//
-// TCP and HTTP checks connect to 127.0.0.1 in the task's network. Command checks run in the task's
-// container. Only a changed result causes a status. The count of failures starts over when the
-// slave restarts. A custom executor checks its own tasks.
-//
-// # Duties of schedulers and executors
-//
-// A scheduler answers every offer, and calls Suppress when it needs none. An executor reports with
-// Session.Update that a task runs, and how it ended. Messages between the two can be lost, so each
-// must be ready to ask again.
 package framework

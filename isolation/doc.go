@@ -35,7 +35,6 @@
 //
 // # Checks at a slave's start
 //
-// Before it registers, the slave launches /bin/sh -c : as a trial task under the built-in
-// isolators. If that cannot start, the slave exits with the cause. A shortage, such as a full disk,
-// is only logged.
+// Before it registers, the slave launches a trial task under the built-in isolators. If the task
+// cannot start, the slave exits with the cause. A shortage, such as a full disk, is only logged.
 package isolation

@@ -61,20 +61,4 @@
 // failure.
 //
 // docs/slave.md is the manual, and docs/schedulers.md describes the health checks that a slave runs.
-//
-// # In a container
-//
-// As root with Docker's default capabilities, tasks run as nobody, without limits or namespaces of
-// their own. Health checks and meros exec work. Without SYS_PTRACE, the slave cannot see the ports
-// of a process that has made itself undumpable.
-//
-// When a slave with TasksEndWithNode stops, a running function call first gets time to finish. For
-// example, with a stop timeout of 24 s and the default grace of 3 s, its context ends after 15 s,
-// and it is killed after 18 s. A call that is cut off runs again elsewhere, if its Retry allows
-// that. Functions that are services, with Endless or Discovery, are stopped at once.
-//
-// Tasks need no init process. If a task's supervisor is killed, a slave that is process 1 reaps the
-// orphaned processes. It never takes the exit status of your program's own children. Use an init
-// process such as tini if your program's children leave orphans, or if commands that the platform
-// runs in the container do.
 package slave

@@ -20,17 +20,8 @@
 //
 // Serf agents see these tags of a Meros node: "role" (master or slave), "address" (the HOST:PORT on
 // which it serves), "leader" (the leader epoch, on the leading master only), "version", "keys"
-// (fingerprints of its gossip keys) and "meros-cluster" (the cluster's name). Both sides
-// distinguish a node that left from a node that failed.
+// (fingerprints of its gossip keys) and "meros-cluster" (the cluster's name).
 //
-// Meros nodes pass Serf's events and queries on and relay the answers, but answer only "serf
-// reachability". "serf keys" therefore gets no answer from them; change their keys in the
-// --gossip-key file.
-//
-// Meros nodes report no network coordinates, so "serf rtt" does not know them.
-//
-// Serf's messages name no cluster. Meros nodes ignore members whose "meros-cluster" tag differs
-// from their own, but only the key keeps others out of the gossip.
-//
-// The tests run against Serf 0.8.2, from Debian's package "serf".
+// Meros nodes report no network coordinates, and do not answer "serf keys"; change their keys in
+// the --gossip-key file. The tests run against Serf 0.8.2.
 package discovery

@@ -27,10 +27,4 @@
 // followers', and the vote for a master that joined while the voter was away. A program that links
 // another version of the library than this module requires gets neither, and logs a warning.
 // The tests whose names begin with TestLibrary state each assumption.
-//
-// # Transferring leadership
-//
-// A transfer usually delays writes by at most 3 s. If the other master does not answer or cannot
-// catch up in 15 s, the transfer fails and the leader stays. A master that was only paused may
-// still start an election when it wakes. Check meros status, and try again.
 package raft

@@ -69,41 +69,21 @@
 //   - Wiped volumes are destroyed if their slave answers within 90 days.
 //   - An instance serves 256 requests and 256 watches at once. A request has 1 MiB and 20 s.
 //
-// # Inputs
+// # Rarer cases
 //
-// Over HTTP, the answer to a value or an event has the "result" created, changed or unchanged.
+// Each Set of a value is a write to the masters' log. Concurrent writes share a flush, so use
+// several goroutines for hundreds of objects. A value wakes no watch, unless its pass changes the
+// status or a task.
 //
-// Each Set is a write to the masters' log, and concurrent ones share a flush. Use several
-// goroutines for hundreds of objects. A value wakes no watch, unless its pass changes the status or
-// a task.
-//
-// # Blocked passes
-//
-// Without a standby, no pass runs until the blocked pass returns. Tasks are still restarted, and
-// reads and forced deletions still work. A result that arrives late is discarded, and the pass is
-// tried again. If Validate blocks, its spec is refused.
-//
-// # Functions
+// While a pass is blocked, tasks are still restarted, and reads and forced deletions still work. A
+// result that arrives late is discarded, and the pass is tried again. If Validate blocks, its spec
+// is refused.
 //
 // A function that a controller starts may sleep up to 1,000 times, and keeps its checkpoint. It
 // cannot use children, signals or clean-ups.
 //
-// # Older builds
-//
-// An older build with the same Version preserves fields that it does not know, except when you
-// apply a whole new spec. But it may replace a task whose revision depends on such a field.
-//
-// # Faults in tests
-//
-// frameworktest.TaskFaults makes tasks fail. Give a task that must succeed a Retry with Failures.
-//
-// DatesJump leaves clocks wrong by up to ten years. If your kind follows the calendar, set
-// Cluster.Faults to "frameworktest.AllFaults &^ frameworktest.DatesJump".
-//
-// # Objects on the command line
-//
-// If an app or a job has the same name, write "object:daemon/clock". While the controller is down,
-// read a task's output by its ID from "meros tasks".
+// An older build with the same Version may replace a task whose revision depends on a field that
+// the build does not know.
 //
 // # The REST API
 //
@@ -122,8 +102,7 @@
 // dry_run=true, it answers 200 and changes nothing.
 //
 // An object has the fields of Object in lower case, with Observed as observed_generation. An error
-// has "error" and "reason". Its status is 400 for an invalid spec, 409 for a conflict, and 429 at a
-// limit. After a 503 the outcome is unknown.
+// has "error" and "reason".
 //
 // # Metrics
 //

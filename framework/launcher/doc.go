@@ -48,46 +48,20 @@
 //
 // If you resubmit a job with another Start or other Headers, the job keeps its original values.
 //
-// Retrying an array repeats only the unsuccessful members. Retrying a member reopens its array,
-// unless the array was cancelled before creating all its members.
-//
-// If a job "test" was dropped because its dependency "build" failed, RetryAll retries both in
-// order.
-//
-// If you retry "build" before "test" has begun, "test" waits for "build" again.
-//
-// If a slave lacks a call's function or cannot decode its input, other slaves are tried before the
-// call counts as failed.
-//
-// With a store, delays vary by up to a tenth, within Retry.Max, so that jobs which fail together
-// return apart.
-//
-// A job keeps the memory that Retry.MaxMemory has added
-// after a takeover or Launcher.Retry, but each member of an array
-// starts at the first size. A tenant's job is refused if it could grow beyond what the tenant may
-// request.
-//
-// # Expiry and limits
-//
+// An array that was cancelled before it had created all its members can be retried only as a whole.
 // An array stops early if its failed members fill half of KeepBytes.
 //
-// A short text, such as a name or a user, has at most 4,096 bytes; commands, arguments, values and
-// data may be longer. A task's name and labels have 32 KiB together, and its After has 1,000 IDs.
-// The data and messages of a group's results have 512 KiB, split equally among the members; a
-// larger result is replaced by a message.
+// The memory that Retry.MaxMemory has added to a job survives a takeover and Launcher.Retry, but
+// each member of an array starts at the first size. A tenant's job is refused if it could grow
+// beyond what the tenant may request.
 //
-// Some records stay beyond the limits. A function's children and an array's unsuccessful members
-// stay until their parent succeeds or expires. A parent stays as long as its children, and a
-// function's dependencies stay until the function ends.
+// After a takeover, the new leader avoids no slave, and does not know where a task has failed.
 //
-// Strings in a task must be UTF-8; put other bytes into Task.Task.Data.
+// # Texts in a task
 //
-// # Bad slaves
-//
-// A slave is first avoided for 30 s. Each further failure there doubles the time, up to 10 minutes.
-// One success or a takeover clears the slave, and a new leader does not know where a task has
-// failed. Tasks without retries give no evidence against a slave.
-// meros_master_problems{kind="slave"} counts avoided slaves. [Launcher.Avoided] has the thresholds.
+// Strings in a task must be UTF-8; put other bytes into Task.Task.Data. A short text, such as a
+// name or a user, has at most 4,096 bytes; commands, arguments, values and data may be longer. A
+// task's name and labels may have 32 KiB together.
 //
 // # Requests from a running job
 //

@@ -10,13 +10,10 @@
 // The leading master serves at most 1,024 instances and 1,024 calls at once, with bodies of up to 4
 // MiB. The cap "streams" applies to both counts.
 //
-// The author's right to use the principal is checked at each change of the app. The launching
-// framework's right and the principal's own rights are checked at the launch, and for each
-// certificate. The principal may not have the name of a built-in group or service. A slave gets a
-// certificate only if it is registered and runs the task.
-//
-// The scheduler makes its key in memory, and requests a certificate on the slave's local socket. A
-// certificate lasts five minutes, names no host, and can be renewed only through that slave.
+// An app's author must have the right to use the framework's principal at each change of the app.
+// The launching framework's right and the principal's own rights are checked at the launch, and for
+// each certificate. The principal may not have the name of a built-in group or service. A slave
+// gets a certificate only if it is registered and runs the task.
 package service
 
 import (

@@ -62,11 +62,4 @@
 //
 // With version 2, a slave without root can only cover the host's mount of /sys/fs/cgroup, which
 // stays in a task's mountinfo.
-//
-// # The parent of all tasks
-//
-// The parent cgroup keeps tasks from starving the slave and an embedded master. When all tasks
-// together reach --total-task-mem, the kernel kills one task. Slaves on one host share the parent,
-// unless each has its own --cgroup-root. The slave does not raise the limit of an existing
-// --cgroup-root; it logs which file you must change.
 package cgroup

@@ -14,16 +14,4 @@
 // With a cache, tasks of one user that ask for the same URI share one download. The least recently
 // used entries are evicted first, and a file that does not fit is downloaded for the one task. The
 // cache is emptied when the slave starts.
-//
-// # Times, links and retries
-//
-// Unpacked files and directories keep their modification times, but symbolic links do not. A zip
-// entry without a time zone is read as UTC. If such an entry then lies up to 14 hours in the
-// future, all such entries are moved back by that many hours. An archive may hold absolute links,
-// as a Python venv does, except for a custom runner. Only the task follows them. A relative link
-// must stay in the sandbox.
-//
-// A download starts over up to five times if its connection is refused, cut or stalled, or if the
-// server answers 408, 429 or 5xx. The pause doubles from 0.25 s, or follows the server's
-// Retry-After up to 30 s.
 package fetch

@@ -52,14 +52,4 @@
 // failure, if a manifest takes over 30 s (10 s where a cached image would do), or if a layer stalls
 // for 15 s. Requests name the registry in the query, as in ?ns=docker.io, so one mirror can serve
 // several registries.
-//
-// # Limits and eviction on a slave
-//
-// The slave's --image-disk, --image-max-size and --image-pull-timeout limit the cache, one image,
-// and a pull from each mirror or registry. An image may have 128 layers and 2,000,000 files. A
-// layer above 64 MiB may be compressed up to 200-fold.
-//
-// The least recently used images go first, and unused ones go sooner as the disk fills. Images are
-// not subtracted from the disk that a slave offers, and a layer counts only once it is unpacked.
-// Where tenants share a slave, set --image-max-size so that one image cannot evict all others.
 package image

@@ -36,25 +36,7 @@
 // with openat2, inside the root directory or below the sandbox without following links, and mounts
 // are made on open descriptors.
 //
-// # Root in a container
-//
-// Root in the container has the capabilities chown, dac_override, fowner, fsetid, kill,
-// net_bind_service, setfcap, setgid, setpcap, setuid and sys_chroot. They apply only to the
-// container's own users and files, so it cannot mount, create devices or configure a network. Other
-// users have none. Exec commands and command health checks run as the same user in the same
-// namespace.
-//
-//   - A persistent volume is given to the image's user when it is first mounted writable. Files
-//     that this user wrote without a user namespace get the mapped IDs at the same time. A volume
-//     whose mode another user has changed stays that user's.
-//
-// # The view of cgroups
-//
-// With the namespace and cgroup isolators, a task and its exec commands see the task's own cgroup
-// at /sys/fs/cgroup, read-only. The JVM, MongoDB and Dask read their limits there. A limit that a
-// pod's members share lies above it.
-//
-// A monitoring agent needs the whole hierarchy. --host-cgroups (Namespace.HostCgroups) shows it to
-// all tasks on the host's network. These tasks also see it if a --hide-path lies in /sys/fs/cgroup,
-// or if the slave runs without root on cgroup v1.
+// With the cgroup isolator, a task normally sees only its own cgroup. A task on the host's network
+// sees the whole hierarchy if a --hide-path lies in /sys/fs/cgroup, or if the slave runs without
+// root on cgroup v1.
 package namespace

@@ -37,15 +37,4 @@
 //   - The time for copying a task's output is added to the processor time in the task's record.
 //     With cgroups, copying is slowed to as much again as the task's limit, and gets at least 0.1
 //     processors.
-//
-// # Under systemd, and after an upgrade
-//
-// meros-tasks.service refuses a manual stop, which would end every task.
-//
-// At the host's shutdown, tasks get one SIGTERM and 90 s to end. The unit also waits for a longer
-// grace period, up to 20 minutes, while its task runs; for a custom executor, that is the
-// executor's own. Whatever is left then gets SIGTERM again, and SIGKILL 90 s later.
-//
-// Supervisors run from a copy of the slave's program in memory. After an upgrade, the old copy
-// stays until its last task has ended.
 package supervisor

@@ -1,18 +1,8 @@
 // Package filestore holds the files that jobs take and return; see docs/files.md. A [Store] is a
 // directory, or a bucket from package s3. Pass it in master.Config.Files.
 //
-// # Transfers, paths and packs
-//
-// Uploads pass through the leader, which checks digests and caps. Slaves and clients download files
-// of 1 MiB or more from a bucket by URLs that last 15 minutes, or through the leader if they cannot
-// reach it. Files never pass through the masters' log.
-//
-// --files takes a directory's absolute path. nas:/files, s3:bucket and an unexpanded ~/files are
-// refused, unless a local directory of that name has data already.
-//
-// A directory store keeps up to 128 small files together in a pack. If a pack's header is damaged,
-// all of its files are missing, which is the problem files-damaged. meros files move unpacks the
-// files, and names any pack with a damaged file. Restore or delete that pack, and repeat the move.
+// Slaves and clients download files of 1 MiB or more straight from a bucket, or through the leader
+// if they cannot reach the bucket.
 package filestore
 
 import (

@@ -12,16 +12,14 @@
 // Marathon, 256 operator calls, and 2 requests for large answers such as /state. It may pause 250
 // names in each launcher.
 //
-// A tenant can be refused below its cap when others have taken much:
+// Tenants also share three things, so a tenant can be refused below its own cap:
 //
 //   - Jobs in a launcher. Tenants share 160 MiB, and each must leave as much free as it takes. The
 //     first four to fill their shares get 64, 48, 24 and 12 MiB. These sizes scale with the store's
-//     limit, and the launcher's memory is shared likewise. A store_mib above 64 lifts this rule.
-//     With 128 a tenant gets half of the memory for submissions, and with 224 seven eighths. Its
-//     failed jobs count against that memory too.
+//     limit, and the launcher's memory is shared likewise. With a store_mib of 128, a tenant gets
+//     half of the memory for submissions, and with 224 seven eighths.
 //   - Tunnels. Beyond a quarter of the tunnels, a tenant's members together must leave as many free
-//     as they hold. Setting streams lifts this rule.
+//     as they hold.
 //   - Service names. A tenant gets no new name while Marathon has 2,000 running apps. For other
-//     frameworks the limit is 1,500 names, and a tenant's jobs in a launcher get none. Setting
-//     service_names lifts these rules.
+//     frameworks the limit is 1,500 names, and a tenant's jobs in a launcher get none.
 package access

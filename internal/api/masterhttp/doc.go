@@ -39,17 +39,8 @@
 //
 // # Maintenance schedules
 //
-// The schedule is stored in the masters' log and survives a failover. The frameworks' answers do
-// not: a new leader asks again.
-//
-// A machine has a hostname, an ip, or both. The host name is compared with a slave's --hostname in
-// any letter case, and the IP address with the address that the slave advertises. If both are
-// given, both must match, unless the slave advertises a name. A slave that registers later is
-// matched too.
-//
-// A schedule names at most 1,000 machines, each once, in a request of at most 64 KiB. A window
-// without a duration has no end. A machine that is down cannot leave the schedule before it is up.
-// For more machines, work in rounds.
+// A schedule survives a failover, but a new leader asks the frameworks for their answers again. A
+// machine that is down cannot leave the schedule before it is up.
 //
 // A request with an unknown key gets 400, so that a typing error cannot erase a schedule, a quota
 // or a weight.
@@ -85,10 +76,9 @@
 //
 // # Details of the state endpoints
 //
-// Give group_by once for each resource or attribute. One slave, with a count, then stands for all
-// that have the same values, state and zone. /history/output returns data in base64, and cut if the
-// beginning is missing.
+// To group slaves, give group_by once for each resource or attribute. One slave, with a count, then
+// stands for all that have the same values, state and zone.
 //
-// The parameter limit of /history may be up to 10,000. In /top, job=fit-0&ranks=3 selects fit-0,
-// fit-1 and fit-2. The leader serves 32 requests at once on each of these two routes.
+// /history/output returns "data" in base64, and sets "cut" if the beginning is missing. In /top,
+// job=fit-0&ranks=3 selects fit-0, fit-1 and fit-2.
 package masterhttp

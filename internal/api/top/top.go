@@ -1,12 +1,6 @@
 // Package top answers on the leading master what tasks really use, for meros top and the console.
 // It asks slaves over their own connections, and keeps the totals that they send with their pongs.
 // Package internal/host/metering is the slave's side.
-//
-// # Limits of a query
-//
-// One query covers at most 20,000 tasks on 1,000 slaves, and 4,000 tasks on each. It says how many
-// it left out. On cgroup v1, the figures omit all of a task's kernel memory, although that counts
-// against the task's limit.
 package top
 
 import (

@@ -19,9 +19,5 @@
 // A caller needs cluster.view, and must not be anonymous, a slave, or a task on the master's host.
 // In a cluster without client certificates it also needs task.exec on every task. There may be 256
 // open tunnels to a slave and 4,096 on a master; under a policy, a principal gets a quarter of
-// each. The slave has 12 s to dial back. The client has 18 s to connect, directly or by a tunnel.
-//
-// A service on a slave that only dials out is the problem slave-not-dialable. A firewall that
-// answers "connection refused" is noticed only if the slave advertises the IP address of its
-// services.
+// each.
 package tunnel

@@ -1,12 +1,5 @@
 // Package usage turns the leader's sums of use by role and day into reports. The HTTP API and the
 // console share it, so that both show a caller the same roles.
-//
-// # CSV
-//
-// The CSV has the columns role, day, cpu_hours, mem_gib_hours, gpu_hours and disk_gib_hours. If a
-// row needs them, gpu_share_hours, borrowed_cpu_hours, borrowed_mem_gib_hours and evictions follow.
-// The CSV puts an apostrophe before a role's name if a spreadsheet would take it for a formula, a
-// number or a date. Removing one leading apostrophe always gives the name back.
 package usage
 
 import (

@@ -1,20 +1,8 @@
 // Package apply is the logic of meros apply. It reads definitions of apps, pods, groups, jobs and objects
 // from JSON or YAML, has their frameworks check all of them, submits them, and follows the deployments.
 //
-// # Files and order
-//
-// A file holds one definition, a list, several YAML documents, or the answer of Marathon's GET
-// /v2/apps. It must be UTF-8, and may have 8 MiB, 100 levels and, in YAML, 250,000 values. A file
-// that begins like JSON must be strict JSON, unless its name ends in .yaml or .yml.
-//
-// Groups are submitted first, then all apps in one deployment, then pods, and then jobs. A
-// submission can still fail after the check, for example if the store is full. The error then lists
-// what was applied; run the command again.
-//
-// Commands that follow a deployment exit with status 1 if the deployment is rolled back, cancelled
-// or replaced by a later change. They also do so if three instances have failed, and none has
-// become available for 30 s plus the app's rollbackAfterSeconds. In that case the old instances
-// keep serving, and Marathon keeps trying until you roll back or apply a fix with --force.
+// A file that begins like JSON must be strict JSON, unless its name ends in .yaml or .yml. Groups
+// are submitted first, then all apps in one deployment, then pods, and then jobs.
 package apply
 
 import (

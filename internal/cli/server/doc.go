@@ -3,11 +3,9 @@
 //
 // # What meros doctor checks
 //
-// A check that cannot run is listed as skipped. The command writes only a temporary file, to time
-// the disk. --master replaces the addresses in the work directory.
+// The command grades its findings as follows:
 //
-//   - Kernel: a missing feature, or no io controller of cgroup v2, is a warning. No pidfds or
-//     close_range is an error.
+//   - Kernel: the lack of pidfds or close_range is an error, and of any other feature a warning.
 //   - Firewall, as root: blocked service ports are an error.
 //   - Resolvers: a silent resolver, or none, is a warning.
 //   - Free space: under 1 GiB or 5 % is a warning, and under 256 MiB an error.

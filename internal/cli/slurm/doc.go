@@ -55,48 +55,34 @@
 // MPICH, a failure before MPI_Init does not end the ranks of a node that starts over 2 s later; set
 // --time to bound such a step.
 //
-// # Threads and variables
+// # Thread counts
 //
-// With --cpu-limit, the limit counts in place of the job's cpus, and unlimited leaves
-// OMP_NUM_THREADS unset.
-//
-// If a script sets the very value that Meros gave it, steps and nested jobs still compute their
-// own; unset _MEROS_THREADS prevents that.
-//
-// # Arrays and steps
-//
-// An array's members may have several nodes. Each member has its own SLURM_JOB_ID. In sacct, the
-// last member's JobIDRaw is the array's number. Members more than 1,000 nodes back in the queue can
-// be changed only with their whole array; scancel --state PENDING ID cancels all that wait. The
-// throttle, as in %50, is fixed at submission. A new TimeLimit spares running members.
-//
-// In a job, srun starts tasks on the job's nodes. A step waits while other steps use the cpus or
-// GPUs that it asks for, unless it has --overlap, and is refused if the job has too few. It does
-// not wait for --gpus that span several nodes. The tasks of a node share the job's cpus and memory
-// there, and get the script's umask and the limits that it has changed with ulimit.
-//
-// A single task goes through mpirun only if it is linked with Open MPI 4.1; for a wrapper, write
-// mpirun -n 1.
+// With --cpu-limit, OMP_NUM_THREADS follows the limit instead of the job's cpus, and stays unset if
+// the limit is "unlimited". If a script sets the same count that Meros gave it, steps and nested
+// jobs still compute their own counts, unless the script unsets _MEROS_THREADS.
 //
 // # Minor differences from Slurm
 //
-//   - MaxRSS is filled once a job has ended: the highest peak RSS of any node in its last attempt.
-//     As in Slurm it leaves out the page cache. Unlike Slurm's, it covers all tasks of the node
-//     together.
+// Besides the differences in docs/slurm.md, users may notice these:
+//
+//   - An array's throttle, as in %50, is fixed at submission. A new TimeLimit spares running
+//     members.
+//   - A step does not wait for --gpus that span several nodes.
+//   - A single task goes through mpirun only if it is linked with Open MPI 4.1; for a wrapper,
+//     write mpirun -n 1.
+//   - MaxRSS is known only once a job has ended, and covers all tasks of a node together.
 //   - An out-of-memory kill on a later node makes the job OUT_OF_MEMORY. Slurm gives the job the
 //     script's result, COMPLETED or FAILED.
 //   - With -p long,debug, SLURM_JOB_PARTITION and sacct keep the whole list after the job has
 //     started.
-//   - sinfo does not show maintenance windows.
-//   - sacct --long leaves out the fields that Meros lacks. sinfo -R knows no user, and a time only
-//     for an unreachable slave.
-//   - sacct knows a job for 14 days, and prints CANCELLED without by UID.
+//   - sinfo does not show maintenance windows. sinfo -R knows no user, and a time only for an
+//     unreachable slave.
+//   - sacct knows a job for 14 days, and prints CANCELLED without by UID. sacct --long leaves out
+//     the fields that Meros lacks.
 //   - A job's user in lists is the name that sbatch has reported. Rights rest on the principal
 //     alone. scancel --user and the other filters select only jobs of sbatch.
 //   - sshare lists accounts, without figures of fair share.
 //   - A no-break space in an #SBATCH line is refused, except in quotes or a comment.
 //   - --clusters must be meros or all. #PBS and #BSUB lines have no effect, and get a warning.
 //   - A script that exits with 200 or 209 is shown as one that could not be started.
-//   - While no master leads, a query fails after 8 seconds and a change after 25. Neither prints an
-//     empty list.
 package slurm

@@ -23,11 +23,9 @@
 //
 //   - The directory belongs to a secured cluster, and the node has no credentials. The empty file
 //     Dir/secured marks such a directory.
-//   - The slave's journal is damaged, or has another host name or cluster.
-//   - The slave's running tasks, reservations or volumes no longer fit its resources.
+//   - The slave's journal fails slave.CheckWorkDir.
 //   - The master's or the slave's port is in use.
 //   - With a secret, the existing node is not the first in Masters, or a later replica has a copy
 //     of its directory.
-//   - The node has a secret but no credentials yet, and its cluster has other masters. Remove those
-//     first.
+//   - The node has a secret but no credentials yet, and its cluster has other masters.
 package founding

@@ -23,9 +23,6 @@
 //   - If a rank has not connected after 15 minutes, the job fails; the output names the rank after
 //     20 seconds.
 //
-// # Settings for users
-//
-// Pass Open MPI's settings as -e OMPI_MCA_NAME=VALUE, and those of version 5's daemons as -e
-// PRTE_MCA_NAME=VALUE. Unless they name network devices, ranks use the one that leads to the slave
-// of rank 0.
+// The daemons of Open MPI 5 take their settings from PRTE_MCA_ variables. Unless the user's
+// settings name network devices, ranks use the device that leads to the slave of rank 0.
 package mpi

@@ -51,11 +51,5 @@
 // A file without X was cut off, by a crash for one: what is whole of it counts. The digest of events whose effects never came is zero, and
 // X follows.
 //
-// # What recording costs
-//
-// By default the master keeps 8 files of 256 MiB, and each can be replayed alone. The leader pauses
-// to copy its state at the start of each file. A full or slow disk interrupts the recording, but
-// not the master. A crash loses the last second. A recording grows with each task, and by at least
-// 4 KiB for each second with any activity. It takes up to 32 MiB of memory, besides the copy of the
-// state.
+// A recording grows with each task, and by at least 4 KiB for each second with any activity.
 package recording

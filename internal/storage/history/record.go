@@ -4,15 +4,6 @@
 // disk. The leader sends a [Query] to the slaves over the connections that they hold anyway, and
 // [Ask] merges their answers. Before a pool removes a slave, the leader copies its records and output
 // into an [Archive].
-//
-// # What users see
-//
-// A record has the task's name, role, resources, command, times and exit status. The command is cut
-// to 4 KiB, and the message and the labels to 1 KiB each. It never has the environment, so it holds
-// no stored secret.
-//
-// A query counts a slave as missing if it does not answer within 5 s, or before the whole query has
-// taken 15 s. A slave that is gone for good is named for 7 days.
 package history
 
 import (

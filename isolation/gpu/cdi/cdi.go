@@ -5,13 +5,6 @@
 // place, the host's symbolic links to a mounted library, such as libcuda.so.1, are mounted too, and in an
 // image so are the links that NVIDIA's hook create-symlinks would make.
 // Additional groups, network devices and Intel RDT settings are ignored.
-//
-// # On a slave
-//
-// Without a spec, the slave offers its GPUs but assigns no devices, so tasks may fail. If it
-// reports the problem slave-gpus-missing, generate the spec; the slave needs no restart. With
-// --cdi-dir or --gpu-devices, a slave that finds no spec exits instead. To count GPUs without
-// assigning them, leave gpu out of --isolation.
 package cdi
 
 import (

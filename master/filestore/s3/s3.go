@@ -1,16 +1,5 @@
 // Package s3 keeps a cluster's files in a bucket of Amazon S3 or a compatible server. It is a package
 // of its own so that programs without it do not link the client.
-//
-// # Lost connections
-//
-// A read or small upload repeats after 15 s on a connection that a bucket has lost. Other requests
-// wait a minute or two.
-//
-// # The command of --files-credentials
-//
-// The command runs again after half of the keys' life, or 15 minutes if that is sooner. While it
-// fails, the old keys serve until they expire; then the store is unavailable. Its output is never
-// logged, so run it yourself to see why it fails.
 package s3
 
 import (

@@ -1,12 +1,5 @@
 // Package backupwriter writes the leader's backups: when one is due or is a problem, what it holds,
 // and when old ones may go. Their format is in internal/storage/backups.
-//
-// # Pace and room
-//
-// After each backup the leader pauses for nine times as long as it took, up to 5 minutes. So follow
-// an important revocation with meros backup create.
-//
-// In a directory, the copies of files leave room for two more copies of the state.
 package backupwriter
 
 import (

@@ -21,12 +21,4 @@
 //   - watched_holders.go: which holders the problems look at.
 //   - unregistered_slaves.go: when a node that has joined and never registered is a problem.
 //   - refused_joins.go: when a spent join token is a problem.
-//
-// # Certificates of gone slaves
-//
-// If the list of revocations has 1,500 entries (2,900 for a slave with further groups), the
-// certificate is only ended: masters refuse it, but slaves, frameworks and your own servers accept
-// it in the TLS handshake until it expires. Restoring an earlier snapshot makes it valid again. If
-// its key may be in the wrong hands, also revoke it by its ID. A shorter --cert-lifetime on the
-// workers' join token limits this risk.
 package credentials

@@ -1,18 +1,5 @@
 // Package restore turns a backup or a saved file into the first state of a cluster: which backup
 // and whose credentials count, what a copy keeps, and what is cleaned up once the hold has ended.
-//
-// # Credentials after a restore
-//
-// Certificates, tokens and revocations come from the newest backup, whichever backup you restore.
-// The restore warns if it cannot read that backup, or ignores it because it is from a restored
-// cluster that the original outlived.
-//
-//   - To restore a snapshot with the built-in CA, copy the master's pki directory into the work
-//     directory, after the restore and before the start. It must be newer than the CA's last
-//     rotation. With replicas, do so for the restored one; the others start with empty directories.
-//     A replica whose certificate was revoked since stops once, and certifies itself anew at its
-//     next start. Without pki you need a new CA: every node joins again, and stored secrets are
-//     lost.
 package restore
 
 import (

@@ -1,11 +1,4 @@
 // Package auditlog writes audit records to a file as JSON lines, and rotates it by size.
-//
-// # Gaps
-//
-// The log can have gaps. Each principal may write 10 lines a second, and 2,000 at once, for each
-// action and result. The next line counts the dropped ones in omitted. Repeated reads of one task
-// by one caller are logged once a minute. Lines are not flushed to disk, and are dropped if the
-// disk is full or hangs.
 package auditlog
 
 import (

@@ -3,24 +3,8 @@
 //
 // # The short path of a sandbox
 //
-// With the namespace isolator, the working directory, HOME, TMPDIR, MESOS_SANDBOX and
-// MESOS_DIRECTORY are one short path. The task can list that path's parent, and finds only its own
-// sandbox there.
-//
-// On the host the short path is a symbolic link, which stays after the task has ended. tar and find
-// do not follow it unless you append /. to the path. Other tasks with the namespace isolator cannot
-// use the link.
-//
-// Without the namespace isolator only TMPDIR is short, and is a link; for gpg, set
-// GNUPGHOME=$TMPDIR. Images and Slurm jobs get no short path.
-//
-// On the host, a task's short path for Unix sockets is a link in the work directory's links, or
-// under root in /run/meros-links if that is shorter. Without root, keep the work directory's path
-// under 40 bytes for Chromium.
-//
-// The link lasts as long as the sandbox. Links in /run take memory, so only those of the last
-// 10,000 ended tasks stay, and a reboot removes them. Deleting a work directory leaves its links
-// there. It is safe to remove those that lead nowhere.
+// On the host the short path is a symbolic link, which tar and find follow only if "/." is
+// appended. Images and Slurm jobs get no short path.
 //
 // # Making room
 //
@@ -36,23 +20,12 @@
 //
 // The slave keeps the volumes' trash while the free space exceeds each of three amounts: the
 // headroom, twice the minimum, and the smaller of 256 MiB and a tenth of the disk. Below that,
-// ended sandboxes are deleted to save the entries. If all of them together are too small, entries
-// go first, until the sandboxes can cover the rest. Sandboxes that cannot be measured within a
-// second count as large enough.
+// ended sandboxes are deleted to save the trash's entries. If all ended sandboxes together are too
+// small, entries go first, until the sandboxes can cover the rest. A launch purges no entry,
+// because the task may never use its disk.
 //
-// Below the minimum, entries wait only a second for the deletion of sandboxes. The next entry goes
-// at once if it alone restores the minimum and nobody is reading it. Above the minimum, an entry
-// that is being read stays. The trash evicts no image.
-//
-// A launch purges no entry, because the task may never use its disk. If the trash holds the space
-// that the task lacks and the ended sandboxes do not, the sandboxes stay too. The slave then makes
-// room as the task writes, and reports trash-holds-space if the task has asked for disk.
-//
-// A full disk does not stop the slave. Each task's exit status has room from its launch. If the
-// journal's preallocated space runs out, the slave logs disk is full, and launches and status
-// updates wait until there is room. Output that does not fit is dropped, and the task goes on. The
-// file says how many bytes are missing once there is room again, but not if the task ends before
-// that.
+// When a full disk has dropped a task's output, the file says how many bytes are missing once there
+// is room again, unless the task has ended by then.
 package workdir
 
 import (
