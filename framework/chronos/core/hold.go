@@ -70,7 +70,7 @@ func (h *hold) problems() (list []offer.Problem) {
 		if i == recovery.MaxAnnounced {
 			return append(list, recovery.StartsOnResume("job", name, fmt.Sprintf("is due, and so are %d more jobs", len(h.due)-i-1)))
 		}
-		list = append(list, recovery.StartsOnResume("job", name, "is due, although it may have run since the save"))
+		list = append(list, recovery.StartsOnResume("job", name, "is due, although it may have run since the backup"))
 	}
 	return list
 }

@@ -178,6 +178,6 @@ func (r *restore) problems() []offer.Problem {
 		return nil
 	}
 	return []offer.Problem{{Code: "service-restored", Severity: offer.SeverityWarning, Kind: "service", Subject: "/", Since: r.since,
-		Message: "was restored from a snapshot; tasks that started after the save run until they are replaced",
-		Advice:  "Deploy again what has changed since the save."}}
+		Message: "was restored from a backup; instances that are newer than the backup run until they are replaced",
+		Advice:  "Deploy again what has changed since the backup."}}
 }

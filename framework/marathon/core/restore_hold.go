@@ -58,29 +58,30 @@ func (c *Core) holdProblems() []offer.Problem {
 		if a, _ := c.ownerOfTask(s.task); a != nil && a.want.def != nil {
 			survivors[a.id]++
 		} else {
-			ends = append(ends, recovery.EndsOnResume("task", string(s.task), "is killed, because the restored state lacks its app"))
+			ends = append(ends, recovery.EndsOnResume("task", string(s.task), "belongs to an app that is not in the backup; resuming will kill it"))
 		}
 	}
 	for _, a := range c.apps.Values() {
 		short = append(short, c.shortageOnHold(a, survivors[a.id])...)
 		active := a.count(0, terminating|inactive)
 		if missing := a.target() - active + a.waiting; missing > 0 {
-			starts = append(starts, recovery.StartsOnResume("service", a.id, fmt.Sprintf("starts instances: %d", missing)))
+			starts = append(starts, recovery.StartsOnResume("service", a.id, "will start "+recovery.Count(missing, "instance")))
 		}
 		if n := len(a.instancesWhere((*instance).replacedAsUnknown)); n > 0 {
-			starts = append(starts, recovery.StartsOnResume("service", a.id, fmt.Sprintf("replaces instances that the masters do not know: %d", n)))
+			starts = append(starts, recovery.StartsOnResume("service", a.id, "will replace "+recovery.Count(n, "instance")+" that no slave has reported"))
 		}
 		if surplus := active - a.target(); surplus > 0 {
-			ends = append(ends, recovery.EndsOnResume("service", a.id, fmt.Sprintf("kills surplus instances: %d", surplus)))
+			ends = append(ends, recovery.EndsOnResume("service", a.id, "will kill "+recovery.Count(surplus, "surplus instance")))
 		} else if a.mode == restarting {
-			ends = append(ends, recovery.EndsOnResume("service", a.id, "replaces its instances, because a deployment is in progress"))
+			ends = append(ends, recovery.EndsOnResume("service", a.id, "will replace its instances, because a deployment is in progress"))
 		}
 		if n := len(a.strays); n > 0 {
-			text := fmt.Sprintf("has tasks with volumes from after the save, which are killed and restart on their newest data, unless copies conflict: %d", n)
+			text := fmt.Sprintf("has %s newer than the backup, which will stop, and restart on the newest data unless copies of a volume conflict",
+				recovery.Count(n, "instance"))
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 		if n := survivors[a.id]; n > 0 {
-			text := fmt.Sprintf("has tasks from after the save, which instances of the restored definition replace: %d", n)
+			text := fmt.Sprintf("has %s newer than the backup, which will restart with the backup's definition", recovery.Count(n, "instance"))
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 	}

@@ -29,7 +29,7 @@ func TestCopy_AnnouncesTheOriginalsInstancesAndNeverProbesThem(t *testing.T) {
 	id := offer.TaskID(w.id("web1"))
 	w.tell(launcher.Outcome{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Unknown}})
 	w.pass(time.Minute)
-	require.Contains(t, do("announced", ""), "replaces instances that the masters do not know: 1")
+	require.Contains(t, do("announced", ""), "will replace 1 instance that no slave has reported")
 	do("resume", "")
 	w.pass(time.Hour)
 	require.Empty(t, w.probes)

@@ -119,7 +119,7 @@ func TestLineage_HoldAnnouncesTheRestartOfANewerTask(t *testing.T) {
 	require.NotContains(t, out, "kill")
 	announced := d.do("announced", "")
 	require.Equal(t, 1, strings.Count(announced, "resume-ends-work"), announced)
-	require.Contains(t, announced, "killed and restart on their newest data")
+	require.Contains(t, announced, "has 1 instance newer than the backup, which will stop, and restart on the newest data")
 
 	d.do("resume", "")
 	require.Contains(t, d.do("pass", "", "1m"), "kill unknown "+newest)

@@ -56,7 +56,7 @@ func HoldRows(r hold.Report, only offer.FrameworkID) [][]string {
 			missing = append(missing, fmt.Sprintf("framework %s (%s), so its work is not known", f.ID, f.Name))
 		}
 		if f.Demands > 0 && len(f.Starts) == 0 {
-			starts = append(starts, fmt.Sprintf("%swaiting demands: %d (meros queue lists them)", name, f.Demands))
+			starts = append(starts, fmt.Sprintf("%swaiting work (%d in meros queue)", name, f.Demands))
 		}
 		for _, text := range f.Starts {
 			starts = append(starts, name+text)

@@ -77,7 +77,7 @@ func (c *Core) holdProblems() []offer.Problem {
 	if !c.onHold || c.objects.Len() == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("has objects whose passes may start and stop tasks: %d", c.objects.Len())
+	text := fmt.Sprintf("has %s whose tasks may start or stop", recovery.Count(c.objects.Len(), "object"))
 	return []offer.Problem{recovery.StartsOnResume("kind", c.cfg.Kind, text)}
 }
 
