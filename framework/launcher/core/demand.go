@@ -126,6 +126,7 @@ func (c *Core) useDemands(enabled bool) {
 // joinDemand adds a waiting unit to a demand. It joins only the newest demand of its role, which
 // keeps the order of submission, or the one demand of a class with limits. Each function has a
 // newest demand of its own, or else calls of two functions in turn would need a demand each.
+// So has each size of a warm call.
 func (c *Core) joinDemand(u *unit) {
 	if !c.demands.enabled {
 		return

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"time"
+
+	"github.com/meros-project/meros/framework/internal/warmcall"
 )
 
 // Seniority gives a task the place of the workflow that it continues, so that workflows which have begun
@@ -31,10 +33,17 @@ func (u *unit) place() uint64 { return cmp.Or(u.workflow, math.MaxUint64) }
 // A lane is the units that may join the same newest demand of a role.
 type lane struct {
 	function  string
-	continues bool // a workflow
+	continues bool   // a workflow
+	shape     string // of a warm call; other units keep their order across shapes
 }
 
-func (u *unit) lane() lane { return lane{u.first.class.function, u.workflow != 0} }
+func (u *unit) lane() lane {
+	l := lane{function: u.first.class.function, continues: u.workflow != 0}
+	if !u.group && warmcall.Is(&u.first.task.Task) {
+		l.shape = u.first.class.shape
+	}
+	return l
+}
 
 // manyDemands is the number from which workflows of different ages share a demand. Each step would
 // otherwise have its own, and cost the master a grant.

@@ -29,7 +29,7 @@ import (
 )
 
 // run runs a node until it is ready. The result stops it and returns the error of Run.
-func run(t *testing.T, n *meros.Node) (stop func() error) {
+func run(t testing.TB, n *meros.Node) (stop func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -54,7 +54,7 @@ func run(t *testing.T, n *meros.Node) (stop func() error) {
 	return stop
 }
 
-func newNode(t *testing.T, cfg meros.Config) *meros.Node {
+func newNode(t testing.TB, cfg meros.Config) *meros.Node {
 	t.Helper()
 	n, err := meros.New(cfg)
 	require.NoError(t, err)

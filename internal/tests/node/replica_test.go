@@ -166,7 +166,7 @@ func (r *replica) raftID() string {
 
 var adminToken = pki.TokenSpec{Principal: "admin", Groups: []string{access.GroupAdmin}}
 
-func bounded(t *testing.T) context.Context {
+func bounded(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), testenv.Timeout)
 	t.Cleanup(cancel)
 	return ctx
