@@ -51,21 +51,18 @@ func (s Spec) validateInputJobs() error {
 	return nil
 }
 
-// noteInputJobs spares a job that takes no outputs the decoding of its spec for each dependency.
-func (j *record) noteInputJobs() {
-	if len(j.opts().after) > 0 {
-		s, err := j.template.shared()
-		j.options.hasInputJobs = err == nil && len(s.inputJobs()) > 0
-	}
-}
-
-// readsOutputsOf reports whether a job takes the outputs of one of its dependencies.
-func (j *record) readsOutputsOf(id string) bool {
-	if !j.options.hasInputJobs {
-		return false
+// sortedInputJobs returns the dependencies whose outputs a job takes.
+func (j *record) sortedInputJobs() []string {
+	if len(j.opts().after) == 0 {
+		return nil
 	}
 	s, err := j.template.shared()
-	return err == nil && slices.Contains(s.inputJobs(), id)
+	if err != nil {
+		return nil
+	}
+	ids := s.inputJobs()
+	slices.Sort(ids)
+	return ids
 }
 
 // checkSameInputs refuses the i-th item of a request, which repeats the job j, if an ID among its
