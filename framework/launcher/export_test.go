@@ -18,3 +18,10 @@ func (l *Launcher) CheckQueue() error {
 	}
 	return nil
 }
+
+// CloseLeader leaves the leader as it is between a fenced commit and the end of its session.
+func (l *Launcher) CloseLeader() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.leader().closed = true
+}

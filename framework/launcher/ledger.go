@@ -13,17 +13,19 @@ import (
 )
 
 // A ledger holds the outcomes that are not persisted yet, and the effects and acknowledgements that
-// must wait for them. Outcomes are numbered from 1, and are delivered in one batch at a time: first to
+// must wait for them. Outcomes are numbered from 1, and are delivered in batches: first to
 // the user's callback, so that it sees each at least once, and then to the queue if there is one.
+// The queue may have several batches, so that each outcome gets into the next commit.
 type ledger struct {
 	keySeed string // from which setKeys derives the keys of the accepts; empty until the first
 
 	outcomes []core.Outcome // in order
 	written  uint64         // the number of the last outcome that is persisted
-	inFlight int            // how many of outcomes the present batch has
+	queued   int            // how many of outcomes the queue has
+	stored   int            // how many of those it has stored
+	inFlight int            // how many of the following ones the present batch has
 	batches  uint64         // counts the batches, to recognize a late answer
-	inQueue  bool           // the batch has passed the user's callback
-	answered bool           // the callback or the queue has answered, with answer
+	answered bool           // the callback has answered, with answer
 	answer   error
 
 	behind  []deferred                // in order
@@ -110,18 +112,45 @@ func (b *ledger) setPending(tasks []offer.Task, pending bool) {
 	}
 }
 
-// markPersisted drops the first n outcomes.
+// markPersisted drops the first n outcomes. Only the handlers' goroutine may do that, because it
+// reads them without the lock during a callback.
 func (b *ledger) markPersisted(n int) {
 	b.outcomes = slices.Delete(b.outcomes, 0, n)
 	b.written += uint64(n)
 }
 
+// mayBeginBatch reports whether there are new outcomes, and their receivers are ready for them.
+func (l *Launcher) mayBeginBatch() bool {
+	b, ld := &l.ledger, l.leader()
+	switch {
+	case b.inFlight > 0 || len(b.outcomes) == b.queued:
+		return false
+	case l.durable == nil:
+		return true
+	case !ld.serving():
+		return false
+	case l.hasCallback(): // each call tells the user that the batch before it is stored
+		return b.queued == 0
+	}
+	return ld.queue.TakesOutcomes(l.now())
+}
+
+func (l *Launcher) hasCallback() bool { return l.cfg.OnOutcomes != nil || l.cfg.OnOutcome != nil }
+
 // deliverOutcomes takes the present batch one stage further, or begins the next. It returns false if
 // there is nothing to do now.
 func (l *Launcher) deliverOutcomes(ctx context.Context) bool {
 	b := &l.ledger
+	if b.stored > 0 {
+		b.markPersisted(b.stored)
+		b.queued -= b.stored
+		b.stored = 0
+		l.performDeferred()
+		return true
+	}
+
 	if b.inFlight == 0 {
-		if len(b.outcomes) == 0 || !l.deliverAt.IsZero() && l.deliverAt.After(l.now()) {
+		if !l.mayBeginBatch() || !l.deliverAt.IsZero() && l.deliverAt.After(l.now()) {
 			return false
 		}
 		l.deliverAt = time.Time{}
@@ -131,14 +160,16 @@ func (l *Launcher) deliverOutcomes(ctx context.Context) bool {
 	if !b.answered {
 		return false
 	}
+
 	n, err := b.inFlight, b.answer
+	b.inFlight = 0
 	b.answered, b.answer = false, nil
-	if err == nil && l.durable != nil && !b.inQueue {
-		b.inQueue = true
-		l.leader().step(queue.Observed{Outcomes: b.outcomes[:n]})
+	if err == nil && l.durable != nil {
+		batch := b.outcomes[b.queued : b.queued+n]
+		b.queued += n
+		l.leader().step(queue.Observed{Outcomes: batch})
 		return true
 	}
-	b.inFlight, b.inQueue = 0, false
 	if err != nil {
 		l.log.Warn("failed to persist outcomes; they will be delivered again", "count", n, "err", err)
 		l.deliverAt = l.now().Add(l.cfg.TellAgain)
@@ -165,16 +196,16 @@ func (l *Launcher) performDeferred() {
 	}
 }
 
-// callUser begins a batch of all outcomes. The lock is not held while the user's callback runs.
+// callUser begins a batch of all new outcomes. The lock is not held while the user's callback runs.
 func (l *Launcher) callUser(ctx context.Context) {
 	b := &l.ledger
 	b.batches++
-	b.inFlight = len(b.outcomes)
-	if l.cfg.OnOutcomes == nil && l.cfg.OnOutcome == nil {
+	b.inFlight = len(b.outcomes) - b.queued
+	if !l.hasCallback() {
 		b.answered = true
 		return
 	}
-	outcomes, batch := b.outcomes[:b.inFlight:b.inFlight], b.batches
+	outcomes, batch := slices.Clip(b.outcomes[b.queued:]), b.batches
 	l.mu.Unlock()
 	defer l.mu.Lock()
 	if l.cfg.OnOutcomes != nil {
@@ -206,7 +237,7 @@ func (l *Launcher) callOnOutcome(ctx context.Context, outcomes []core.Outcome) e
 func (l *Launcher) userAnswered(batch uint64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if b := &l.ledger; b.batches == batch && b.inFlight > 0 && !b.inQueue && !b.answered {
+	if b := &l.ledger; b.batches == batch && b.inFlight > 0 && !b.answered {
 		b.answered, b.answer = true, err
 		l.schedule()
 	}

@@ -89,11 +89,12 @@ func (l *Launcher) schedule() {
 		sooner(ld.queue.Deadline())
 	}
 	switch b := &l.ledger; {
-	case len(l.todo) > 0 || b.answered:
+	case len(l.todo) > 0 || b.answered || b.stored > 0:
 		sooner(l.now())
-	case len(b.outcomes) > 0 && b.inFlight == 0 && l.deliverAt.IsZero():
+	case !l.mayBeginBatch():
+	case l.deliverAt.IsZero():
 		sooner(l.now())
-	case len(b.outcomes) > 0 && b.inFlight == 0:
+	default:
 		sooner(l.deliverAt)
 	}
 	if !at.IsZero() {

@@ -26,6 +26,7 @@ type stateMachine interface {
 type queueStateMachine interface {
 	Step(now time.Time, ev queue.Event, out []queue.Effect) []queue.Effect
 	Deadline() time.Time
+	TakesOutcomes(now time.Time) bool
 	GivenUp() (refs []core.Ref)
 	Stats(now time.Time) queue.Stats
 	Why(id string) (why string, state job.State)

@@ -120,7 +120,12 @@ func (f *flood) expireEarlier() {
 func TestBacklog_NoLaterEndExpiresBeforeItIsStored(t *testing.T) {
 	f := newFlood(t, false)
 	f.expireEarlier()
-	f.commitUntil(func() bool { return f.store[expiredKey] != nil })
+	f.commitUntil(func() bool {
+		if f.inFlight == nil { // no launch is left to take the deletion along
+			f.pass(lazyCommit)
+		}
+		return f.store[expiredKey] != nil
+	})
 
 	f.lead()
 	resent := f.last.Fresh()

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"slices"
+	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -21,6 +22,10 @@ type limits struct {
 	keys  map[string]*limitKey
 	due   ordered.Tree[*limitKey]
 	dirty []*limitKey // their starts differ from the store's
+
+	// lead is maxLead, or the shortest period of a start in the present Observed. The starts of several
+	// periods must not pile up behind one commit.
+	lead time.Duration
 }
 
 // A limitKey admits its jobs while they are below the limit. A job takes its slot and its token when
@@ -182,6 +187,7 @@ func (l *limits) countStart(j *record) {
 	}
 	b := &k.starts[len(k.starts)-1]
 	b.last, b.count = l.now, b.count+1
+	l.lead = min(l.lead, k.limit.Per)
 	l.markDirty(k)
 }
 

@@ -89,7 +89,7 @@ func TestLocal_SuccessIsAnsweredAfterItsCommit(t *testing.T) {
 
 	p.run("store slow")
 	require.Empty(t, p.reportLocal("a", localSuccess("x", "7")))
-	require.NotNil(t, p.observed, "nor is its status acknowledged")
+	require.NotEmpty(t, p.observed, "nor is its status acknowledged")
 	p.slowStore = false
 	pages := p.takePages()
 	require.Len(t, pages, 1)

@@ -24,11 +24,13 @@ import (
 // and results are cold, and reads are slow, fail or are damaged. The others have a schedule, which
 // makes no job while it is paused. In every third, memory is scarce.
 func TestQueue_RandomHistories(t *testing.T) {
+	overlaps := 0
 	eachSeed(t, 6, 250, func(seed uint64, random *rand.Rand) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			playRandomly(t, random, seed%25 == 0, seed%2 == 1, seed%3 == 2)
+			overlaps += playRandomly(t, random, seed%25 == 0, seed%2 == 1, seed%3 == 2)
 		})
 	})
+	t.Logf("%d batches of outcomes began while another was open", overlaps)
 }
 
 // A pausedSchedule follows what an operator has been promised about the schedule "tick".
@@ -69,7 +71,7 @@ func (s *pausedSchedule) check() {
 	}
 }
 
-func playRandomly(t *testing.T, random *rand.Rand, floods, cold, scarce bool) {
+func playRandomly(t *testing.T, random *rand.Rand, floods, cold, scarce bool) (overlaps int) {
 	w := newWorld(t)
 	w.total, w.cfg.Window, w.cfg.KeepCount = 4, 1+random.IntN(3), 10
 	if cold {
@@ -273,4 +275,5 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold, scarce bool) {
 	require.Empty(t, w.q.index.terms)
 	require.Empty(t, w.q.limits.keys)
 	require.Empty(t, w.q.dispatch.classes)
+	return w.overlaps
 }

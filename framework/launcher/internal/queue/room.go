@@ -106,7 +106,7 @@ func (q *Queue) cancelledByDeletion(j *record) {
 	j.refused = true
 	q.stats.of(j).Cancelled++
 	for _, wait := range q.journal.barriers {
-		if r := wait.request; r != nil && r.Cancel == j.id && len(r.items) == 0 {
+		if r := wait.request; r.Cancel == j.id && len(r.items) == 0 {
 			q.answer(r, Answer{}, nil)
 		}
 	}

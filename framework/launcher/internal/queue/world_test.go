@@ -73,7 +73,8 @@ type world struct {
 	todo     []func()
 	outcomes []core.Outcome // that the queue has not seen
 	deferred []func()       // wait for those outcomes
-	observed []func()       // wait for Persisted; nil if no Observed is in flight
+	observed []openBatch    // wait for Persisted
+	overlaps int            // batches that began while another was open
 	revoked  map[offer.TaskID]bool
 }
 
@@ -156,7 +157,7 @@ func (w *world) perform(effects []Effect) {
 		case CheckUnplaced:
 			defer w.checkUnplaced(offer.TaskID(e.ID))
 		case Persisted:
-			w.todo, w.observed = append(w.todo, w.observed...), nil
+			w.persisted(e.Outcomes)
 		case Revoke:
 			w.revoked[e.Attempt] = true
 		case Orphan:
@@ -371,10 +372,8 @@ func (w *world) settle() {
 			f := w.todo[0]
 			w.todo = w.todo[1:]
 			f()
-		case w.observed == nil && len(w.outcomes)+len(w.deferred) > 0:
-			outcomes := w.outcomes
-			w.observed, w.outcomes, w.deferred = append([]func(){}, w.deferred...), nil, nil
-			w.step(Observed{outcomes})
+		case len(w.outcomes)+len(w.deferred) > 0 && w.q.TakesOutcomes(w.now):
+			w.observe()
 		case w.inFlight != nil && !w.slowStore:
 			w.finishCommit()
 		case w.fetching != nil && w.readFault != "slow":
