@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/api/problemlist"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 )
@@ -50,7 +51,7 @@ func troublesOf(list []mastercore.Problem) (troubles []trouble) {
 
 func troubleOf(p mastercore.Problem) trouble {
 	tones := map[offer.Severity]string{offer.SeverityCritical: bad, offer.SeverityWarning: warn, offer.SeverityInfo: idle}
-	t := trouble{Problem: p.Problem, Tone: tones[p.Severity], Text: capital(clip(400, p))}
+	t := trouble{Problem: p.Problem, Tone: tones[p.Severity], Text: capital(clip(400, wording.Problem(p.Problem, p.String())))}
 	switch f := p.Framework; {
 	case f == nil && p.Kind == "slave":
 		t.Link = link("slave", "id", p.Subject)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/top"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -278,7 +279,9 @@ func buildService(q *request) (any, error) {
 	}
 	for _, item := range waiting {
 		if item.App.ID == id {
-			p.Why = capped(item.Why)
+			for _, why := range capped(item.Why) {
+				p.Why = append(p.Why, wording.CauseFirst(why))
+			}
 		}
 	}
 	tasks := make([]appTask, len(one.Tasks))

@@ -7,6 +7,7 @@ const (
 	Failing    = "failing"
 	Deleting   = "deleting"
 	Pending    = "pending" // no pass has handled the spec yet
+	AwaitsData = "waiting" // no task starts on its empty volumes
 	Reconciled = "reconciled"
 )
 
@@ -19,12 +20,17 @@ func (o *Object) State() string {
 		return Failing
 	case o.Observed < o.Generation:
 		return Pending
+	case len(o.Empty) > 0:
+		return AwaitsData
 	}
 	return Reconciled
 }
 
-// Summary is State with the first line of the error, if there is one.
+// Summary is State with what the object waits for, or with the first line of its error.
 func (o *Object) Summary() string {
+	if o.State() == AwaitsData {
+		return "waiting for its data"
+	}
 	line, _, _ := strings.Cut(o.Error, "\n")
 	return strings.TrimSuffix(o.State()+": "+line, ": ")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -181,7 +182,11 @@ func (s *Status) Summary() string {
 	case s.Version == "":
 		return "being removed"
 	case len(s.Waiting) > 0:
-		return "waiting: " + strings.Join(distinctReasons(s.Waiting), "; ")
+		var reasons []string
+		for _, reason := range distinctReasons(s.Waiting) {
+			reasons = append(reasons, wording.CauseFirst(reason))
+		}
+		return "waiting: " + strings.Join(reasons, "; ")
 	case s.Deploying:
 		return "deploying"
 	case s.Instances == 0:

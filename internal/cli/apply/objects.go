@@ -140,7 +140,7 @@ func (a *Applier) AwaitObjects(ctx context.Context, timeout time.Duration, say f
 			case o.Observed >= d.generation:
 				d.observed = true
 				d.hasVolumes = len(o.Volumes) > 0
-				say(d.id, "count", fmt.Sprintf("generation %d is observed, %d of %d tasks ready", o.Observed, o.ReadyCount, o.Unfinished()))
+				say(d.id, "count", savedText(o))
 				return true, nil
 			}
 			return false, nil
@@ -150,6 +150,13 @@ func (a *Applier) AwaitObjects(ctx context.Context, timeout time.Duration, say f
 		}
 	}
 	return nil
+}
+
+func savedText(o *kindapi.Object) string {
+	if o.State() == kindapi.AwaitsData {
+		return "saved; " + o.Summary()
+	}
+	return fmt.Sprintf("saved as generation %d; %d of %d tasks ready", o.Observed, o.ReadyCount, o.Unfinished())
 }
 
 // PollObject shows an object to look, as nil if it does not exist, until that is done or fails. It

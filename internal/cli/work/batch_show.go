@@ -13,6 +13,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
@@ -83,11 +84,11 @@ func batchNote(j *jobapi.Job) string {
 	failedCall := j.Array == nil && j.Error != "" && j.State.Ended() // a list leaves Function empty
 	switch progress := batchProgress(j); {
 	case progress != "" && j.Why != "":
-		return progress + ": " + j.Why
+		return progress + ": " + wording.CauseFirst(j.Why)
 	case failedCall && j.Why == "":
 		return j.Error // a workflow may fail although all of its children have succeeded
 	case progress != "" || j.Why != "":
-		return progress + j.Why
+		return progress + wording.CauseFirst(j.Why)
 	case j.Error != "" && !j.State.Ended():
 		return "an earlier attempt: " + j.Error
 	}
@@ -151,7 +152,7 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 	if !j.State.Ended() {
 		errorLabel = "Earlier error:"
 	}
-	rows := [][]string{{"Job:", j.ID}, {"Number:", batchNumber(&j)}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", j.Why},
+	rows := [][]string{{"Job:", j.ID}, {"Number:", batchNumber(&j)}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", wording.CauseFirst(j.Why)},
 		{"Progress:", batchProgress(&j)},
 		{errorLabel, j.Error}, {"Exit status:", batchExit(&j)}, {"Command:", jobclient.ShortCommand(j.Command)}, {"Function:", j.Function},
 		{"Array:", batchRange(j.Array)}, {"Parent:", j.Parent}, {"After:", strings.Join(j.After, ", ")},

@@ -12,6 +12,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
 )
@@ -110,7 +111,7 @@ func (r *resolver) explainJob(s *subject) (string, error) {
 	case err != nil:
 		return "", err
 	case waiting != "":
-		return "waiting: " + waiting, nil
+		return "waiting: " + wording.CauseFirst(waiting), nil
 	case s.job.State == "queued":
 		return "a run is queued, and waits for its turn or for its next attempt", nil
 	case s.job.State != "idle":
@@ -141,5 +142,5 @@ func (r *resolver) explainBatchJob(s *subject) (string, error) {
 			return "", err
 		}
 	}
-	return strings.TrimSuffix(state+": "+cmp.Or(j.Why, j.Error), ": "), nil
+	return strings.TrimSuffix(state+": "+cmp.Or(wording.CauseFirst(j.Why), j.Error), ": "), nil
 }

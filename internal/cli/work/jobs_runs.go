@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -152,7 +153,7 @@ func whyQueued(ctx context.Context, api *restAPI, name string, h jobHistory) str
 	_ = api.do(ctx, http.MethodGet, "/v1/scheduler/job/stat/"+name, nil, &stat) // the caller's next request reports it
 	switch {
 	case stat.Waiting != "":
-		return "waiting: " + stat.Waiting
+		return "waiting: " + wording.CauseFirst(stat.Waiting)
 	case len(h.Unfinished) > 1:
 		return "waiting for the job's earlier runs to end"
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/cli/apply"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
@@ -131,7 +132,7 @@ func printObject(cmd *cobra.Command, o *kindapi.Object) error {
 	fmt.Fprintln(out)
 	shown := o.Tasks[:min(len(o.Tasks), maxTasksShown)]
 	err := cmdutil.PrintList(cmd, shown, "KEY\tSTATE\tTASK\tSLAVE\tFAILURES\tMESSAGE", func(t kindapi.Task) []string {
-		return []string{t.Key, t.Condition(), string(t.ID), cmdutil.OrDash(t.Slave), fmt.Sprint(t.Failures), cmdutil.OrDash(t.Why)}
+		return []string{t.Key, t.Condition(), string(t.ID), cmdutil.OrDash(t.Slave), fmt.Sprint(t.Failures), cmdutil.OrDash(wording.CauseFirst(t.Why))}
 	})
 	if more := max(o.TaskCount, len(o.Tasks)) - len(shown); more > 0 {
 		cmdutil.PrintLine(out, "and %d more (--json lists up to 1,000)", more)
@@ -146,7 +147,7 @@ func explainObject(o *kindapi.Object) string {
 	held := slices.DeleteFunc(slices.Clone(o.Tasks), func(t kindapi.Task) bool { return t.Ready || t.Ended })
 	if len(held) > 0 {
 		t := held[max(0, slices.IndexFunc(held, func(t kindapi.Task) bool { return t.State == kindapi.Waiting }))]
-		causes = strings.TrimSuffix(fmt.Sprintf("; %s is %s: %s", t.Key, t.Condition(), t.Why), ": ")
+		causes = strings.TrimSuffix(fmt.Sprintf("; %s is %s: %s", t.Key, t.Condition(), wording.CauseFirst(t.Why)), ": ")
 	}
 	for _, t := range slices.Backward(o.Tasks) {
 		if t.Ended && !t.Stopping && t.State != offer.Finished.String() {

@@ -40,3 +40,13 @@ func TestObjectCommands_TakeNoAppIDForAKind(t *testing.T) {
 	require.ErrorContains(t, remove.ValidateArgs([]string{"/shop/db"}), "use meros apps delete")
 	require.NoError(t, remove.ValidateArgs([]string{"cache/sessions"}))
 }
+
+func TestExplainObject_SaysThatItWaitsForData(t *testing.T) {
+	t.Parallel()
+	o := &kindapi.Object{Generation: 1, Observed: 1, TaskCount: 1, Empty: []string{"v"}}
+	require.Equal(t, "waiting", o.State())
+	require.Equal(t, "waiting for its data; 0 of 1 tasks ready", explainObject(o))
+
+	o.Empty = nil
+	require.Equal(t, "reconciled", o.State())
+}

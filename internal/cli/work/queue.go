@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
@@ -69,7 +70,7 @@ func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 		return err
 	}
 	if answer.Total > f.limit {
-		fmt.Fprintf(cmd.ErrOrStderr(), "showing %d of %d demands; see --limit\n", f.limit, answer.Total)
+		fmt.Fprintf(cmd.ErrOrStderr(), "showing %d of %d rows; see --limit\n", f.limit, answer.Total)
 	}
 	if cmdutil.WantsJSON(cmd) {
 		return cmdutil.PrintJSON(cmd.OutOrStdout(), answer.Demands)
@@ -87,9 +88,9 @@ func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 			position = strconv.Itoa(d.Position)
 		}
 		rows = append(rows, []string{position, d.Framework + " " + d.FrameworkName, d.ID, d.Role, strconv.Itoa(d.Priority), strconv.Itoa(d.Waiting),
-			cmdutil.Sorted(d.Needs).String(), max(0, time.Since(d.Since)).Round(time.Second).String(), d.State, d.Message})
+			cmdutil.Sorted(d.Needs).String(), max(0, time.Since(d.Since)).Round(time.Second).String(), d.State, wording.WithoutPlace(d.Message)})
 	}
-	return cmdutil.PrintTable(cmd.OutOrStdout(), "#\tFRAMEWORK\tDEMAND\tROLE\tPRIORITY\tUNITS\tNEEDS\tWAITED\tSTATE\tWHY", rows)
+	return cmdutil.PrintTable(cmd.OutOrStdout(), "#\tFRAMEWORK\tID\tROLE\tPRIORITY\tTASKS\tNEEDS\tWAITED\tSTATE\tWHY", rows)
 }
 
 // printLauncherHints points to the launchers whose demands wait. They know reasons that the master does not.

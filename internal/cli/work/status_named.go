@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/chronos"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
@@ -69,7 +70,7 @@ func (r *resolver) show(name string) error {
 	}
 	head := [][]string{{strings.ToUpper(s.kind[:1]) + s.kind[1:] + ":", s.id}, {"State:", status.State}}
 	for _, why := range status.Waiting {
-		head = append(head, []string{"Waiting:", why})
+		head = append(head, []string{"Waiting:", wording.CauseFirst(why)})
 	}
 	rows = slices.DeleteFunc(append(head, rows...), func(r []string) bool { return r[1] == "" || r[1] == "-" })
 	if err := cmdutil.PrintTable(out, "", rows); err != nil || len(status.Tasks) == 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/problemlist"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -86,7 +87,7 @@ func problemRows(heading string, list []client.ClusterProblem) (rows [][]string)
 		if !p.Since.IsZero() {
 			age = ", " + max(time.Since(p.Since), 0).Round(time.Second).String()
 		}
-		rows = append(rows, []string{heading, fmt.Sprintf("%s [%s, %s%s]%s", p, p.Code, p.Severity, age, line.More)})
+		rows = append(rows, []string{heading, fmt.Sprintf("%s [%s, %s%s]%s", wording.Problem(p.Problem, p.String()), p.Code, p.Severity, age, line.More)})
 		if p.Advice != "" && !advised[p.Advice] {
 			rows = append(rows, []string{"", "  " + p.Advice})
 		}

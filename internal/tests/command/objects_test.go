@@ -53,7 +53,7 @@ func TestObjects(t *testing.T) {
 	await("meros get daemon", "NAME")
 
 	c.write("clock.yaml", regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(manualText(t, objectsPage))[1])
-	want := []string{"^object daemon/clock: would be created\n$", "clock: created\n.*generation 1 is observed", `clock +reconciled +1/1 +1 .*"seen"`,
+	want := []string{"^object daemon/clock: would be created\n$", "clock: created\n.*saved as generation 1", `clock +reconciled +1/1 +1 .*"seen"`,
 		"value load: created", "event restart: sent",
 		`(?s)Spec: +{"command".*Label: +team=ops\nValue: +load 120.*Event: +restart "stuck".*main +ready +daemon~clock~main`, `main\S* \| tick`, "no task waits: 1 of 1", "object daemon/clock: deleted\n$"}
 	lines := commandsOf(t, objectsPage)
@@ -95,7 +95,7 @@ func TestObjects(t *testing.T) {
 		{head + "spec: {}", apply + " --timeout 50ms", 1, "(?s)unchanged.*not finished after 50ms"},
 		{"", "meros explain object:daemon/web", 0, "failing: .*no command"},
 		{head + "spec: {version: 2}", apply + " --dry-run", 0, `spec/version: \(none\) -> 2`},
-		{head + "spec: {command: exec sleep 600}", apply, 0, "(?s)updated.*generation 2 is observed"},
+		{head + "spec: {command: exec sleep 600}", apply, 0, "(?s)updated.*saved as generation 2"},
 		{head + "spec: {command: exec sleep 600}\nlabels: {a: b}", apply + " --dry-run", 0, `labels.*\(none\) -> .*b`},
 		{"", "meros get daemon --label a=b --json", 0, `^\[\]`},
 		{"", "meros set daemon/web load high", 1, `value load "high": .*a whole number`},
