@@ -170,3 +170,56 @@ func (t *roleTally) largest() string {
 	}
 	return slices.MaxFunc(t.roles, func(a, b roleAmount) int { return cmp.Compare(a.amount, b.amount) }).role
 }
+
+// reservedAgainst returns the part of some resources that a role's demands cannot get without naming it.
+func reservedAgainst(role string, r resource.Resources) resource.Resources {
+	return r.Filter(func(e resource.Resource) bool { return e.Reserved() && (!e.AvailableTo(role) || keptForTask(&e)) })
+}
+
+// tallyReserved counts the reservations among some resources of a slave, if they alone keep a unit
+// of the demand from fitting.
+func (t *roleTally) tallyReserved(d *demand, from resource.Resources) {
+	reserved := reservedAgainst(d.client.Role, from)
+	if len(reserved) == 0 {
+		return
+	}
+	all, open := amountsOf(from), amountsOf(minus(from, reserved))
+	blocked := func(u unit) bool { return u.waiting() > 0 && all.covers(&u.amounts) && !open.covers(&u.amounts) }
+	if slices.ContainsFunc(d.units, blocked) {
+		for _, e := range reserved {
+			t.add(e.Role(), max(amountsOf(resource.Resources{e})[cpus], 1))
+		}
+	}
+}
+
+// reserverOfAll returns the role whose reservations leave no slave large enough for a demand, or "".
+func (p *Planner) reserverOfAll(d *demand) string {
+	var reserved roleTally
+	for n, s := range p.knownSlaves() {
+		if p.slaves.at(n).reserving && p.mayUse(d, n) {
+			reserved.tallyReserved(d, s.Resources)
+		}
+	}
+	return reserved.largest()
+}
+
+// staticReservationInTheWay returns a slave that could hold a unit which takes only unreserved resources,
+// as one with a volume does, if the slave did not reserve them for the unit's own role.
+func (p *Planner) staticReservationInTheWay(d *demand) (host string, reserved resource.Resources) {
+	i := slices.IndexFunc(d.units, func(u unit) bool { return u.waiting() > 0 && slices.Equal(u.roles, []string{resource.AnyRole}) })
+	if i < 0 || p.reserving == 0 {
+		return "", nil
+	}
+	isStatic := func(e resource.Resource) bool { return e.Reserved() && !e.DynamicallyReserved() }
+
+	for n, s := range p.knownSlaves() {
+		if !p.slaves.at(n).reserving || !p.mayUse(d, n) {
+			continue
+		}
+		reserved = s.Resources.Filter(isStatic)
+		if rest := amountsOf(minus(s.Resources, reserved)); len(reserved) > 0 && !rest.covers(&d.units[i].amounts) {
+			return s.Hostname, reserved
+		}
+	}
+	return "", nil
+}

@@ -49,13 +49,13 @@ func (p *Planner) checkFeasible(d *demand) bool {
 		return false
 	}
 	f, fits := p.fitEmpty(d, nil)
-	if fits && p.reserving > 0 && p.overLimit(d, chargeOfSlots(f.slots)) != "" { // its role's reservations count already
-		if limited, ok := p.fitEmpty(d, p.wholeLimits(d)); ok {
+	if fits && p.reserving > 0 && p.quota.overLimit(d, chargeOfSlots(f.slots)) != "" { // its role's reservations count already
+		if limited, ok := p.fitEmpty(d, p.quota.wholeLimits(d)); ok {
 			f = limited
 		}
 	}
 	switch {
-	case fits && p.overLimit(d, chargeOfSlots(f.slots)) == "" && p.overReservable(d) == "":
+	case fits && p.quota.overLimit(d, chargeOfSlots(f.slots)) == "" && p.quota.overReservable(d) == "":
 		d.memo.feasible = p.epoch.shape
 		return true
 	case len(d.grants) > 0: // they count in its spread, and may come back
@@ -71,7 +71,7 @@ func (p *Planner) checkFeasible(d *demand) bool {
 	why := causeOverLimit
 	if !fits {
 		why = p.whyNoSlaveFits(d)
-	} else if p.overLimit(d, chargeOfSlots(f.slots)) == "" {
+	} else if p.quota.overLimit(d, chargeOfSlots(f.slots)) == "" {
 		why = causeLentRoom
 	}
 	if why == causeReserved {

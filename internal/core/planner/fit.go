@@ -86,7 +86,7 @@ func (f *fit) countSpread(u *unit, n uint32, count int) {
 	}
 }
 
-func (p *Planner) totalOf(n uint32) resource.Resources { return p.info(n).Resources.NonShared() }
+func (v *view) totalOf(n uint32) resource.Resources { return v.info(n).Resources.NonShared() }
 
 // A slaveSource yields the slaves to try for a unit, in order of preference.
 type slaveSource func(u *unit, yield func(uint32) bool)

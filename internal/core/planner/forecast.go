@@ -51,7 +51,7 @@ func (p *Planner) Forecast(d time.Duration, roles []string) *Forecast {
 	if len(f.Demands) > 0 {
 		ending = p.copySlaves(f, d)
 	}
-	f.quotas = p.copyQuotas(roles, f.Demands, ending)
+	f.quotas = p.quota.forecast(roles, f.Demands, ending)
 	return f
 }
 

@@ -19,92 +19,9 @@ type quotaCopy struct {
 	uncovered resource.Quantities
 }
 
-// copyQuotas copies the accounts as they will be once the plain offers and some tasks have ended.
-func (p *Planner) copyQuotas(roles []string, demands []Waiting, ending []Task) (q quotaCopy) {
-	for _, role := range roles {
-		settings := p.cluster.Role(role)
-		for _, e := range slices.Concat(settings.Guarantee, settings.Limit) {
-			if !slices.Contains(q.names, e.Name) {
-				q.names = append(q.names, e.Name)
-			}
-		}
-		if len(settings.Guarantee) > 0 {
-			q.guaranteed = append(q.guaranteed, role)
-		}
-	}
-	if len(q.names) == 0 {
-		return q
-	}
-
-	q.accounts = map[accountKey]*account{}
-	q.headrooms = map[accountKey]resource.Scalar{}
-	q.reservable = map[accountKey]resource.Scalar{}
-	l := &ledger{p: p, names: q.names, accounts: q.accounts}
-	_, balances := p.alloc.(balancer)
-	for _, name := range q.names {
-		if !balances {
-			q.accounts[accountKey{wholeCluster, name}] = &account{}
-		}
-		l.account(wholeCluster, name)
-		for _, role := range q.guaranteed {
-			l.account(role, name)
-		}
-		for _, w := range demands {
-			key := accountKey{w.Role, name}
-			for _, role := range lineage(w.Role) {
-				l.account(role, name)
-			}
-			if r := p.alloc.Room(w.Role, name); !balances && r.Headroom != allocator.Unlimited {
-				q.headrooms[key] = r.Headroom - r.Deficit
-			}
-			if most := Reservable(p.alloc, w.Role, name); w.Reserves && most != allocator.Unlimited {
-				q.reservable[key] = most
-			}
-		}
-	}
-
-	if balances {
-		for o := range p.plainOffers {
-			l.post(o.Role, o.Resources.NonShared(), ends)
-		}
-		for _, t := range ending {
-			l.post(t.Role, t.Resources.NonShared(), ends)
-		}
-	}
-	if len(q.reservable) > 0 {
-		q.uncovered = p.uncovered(q.guaranteed)
-	}
-	return q
-}
-
-// uncovered returns how much the cluster must grow before Reservable does, which stops at zero.
-func (p *Planner) uncovered(guaranteed []string) resource.Quantities {
-	var total resource.Quantities
-	claimed := map[string]resource.Quantities{} // reserved or guaranteed, in a role and below it; looked up
-	claim := func(role string, q resource.Quantities) {
-		for _, level := range levelsOf(role) {
-			claimed[level] = claimed[level].Add(q)
-		}
-	}
-
-	for _, s := range p.knownSlaves() {
-		if !s.Registered {
-			continue
-		}
-		total = total.Add(scalarsOf(s.Resources.NonRevocable()))
-		for _, e := range s.Resources.Reserved() {
-			claim(e.Role(), scalarsOf(resource.Resources{e}))
-		}
-	}
-	for _, role := range slices.Backward(guaranteed) { // children first
-		claim(role, p.cluster.Role(role).Guarantee.Sub(claimed[role]))
-	}
-	return claimed[wholeCluster].Sub(total)
-}
-
 // ledger returns a role's view of the trial's accounts. The forecast has copied all that it reads.
 func (t *Trial) ledger(role string) *ledger {
-	return &ledger{p: t.p, role: role, levels: levelsOf(role), names: t.from.quotas.names, accounts: t.accounts}
+	return &ledger{view: &t.p.view, role: role, levels: levelsOf(role), names: t.from.quotas.names, accounts: t.accounts}
 }
 
 // A bound is what the guarantees of other roles leave a demand of one scalar. Unlike a limit, it grows
@@ -176,8 +93,7 @@ func (t *Trial) charge(d *demand, r resource.Resources) {
 // OverQuota reports whether a quota limit leaves no room for a demand's gang or next unit.
 func (t *Trial) OverQuota(demand int) bool {
 	d := t.demands[demand]
-	limit, _ := quotaLack(t.rooms(d, nil), d.next())
-	return len(limit) > 0
+	return len(lackIn(t.rooms(d, nil), d.next()).limit) > 0
 }
 
 // Bounded reports whether the guarantees of other roles bound what a demand may take.

@@ -13,6 +13,7 @@ import (
 
 // index finds slaves by what they have free.
 type index struct {
+	view      *view
 	slaves    table[slave] // empty until the first demand
 	refreshes uint64
 	dirty     []uint32
@@ -68,9 +69,9 @@ func freeKey(tier int, free *amounts, n uint32) uint64 {
 	return uint64(min(free[gpus]/1000, 1<<8-1))<<56 | uint64(min(free[cpus], 1<<24-1))<<32 | uint64(n)
 }
 
-func (p *Planner) info(n uint32) *offer.Slave { return p.cluster.Slave(n).Slave }
+func (v *view) info(n uint32) *offer.Slave { return v.cluster.Slave(n).Slave }
 
-func (p *Planner) started() bool { return len(p.slaves.rows) > 0 }
+func (x *index) started() bool { return len(x.slaves.rows) > 0 }
 
 // start builds the index when it is first needed.
 func (p *Planner) start() {
@@ -93,13 +94,13 @@ func (p *Planner) Touch(n uint32) {
 
 // markDirty has a slave looked at again before the next decision. That leads to a pass if what is
 // free there has changed.
-func (p *Planner) markDirty(n uint32) {
-	if !p.started() {
+func (x *index) markDirty(n uint32) {
+	if !x.started() {
 		return
 	}
-	if s := p.slaves.ensure(n); !s.dirty {
+	if s := x.slaves.ensure(n); !s.dirty {
 		s.dirty = true
-		p.dirty = append(p.dirty, n)
+		x.dirty = append(x.dirty, n)
 	}
 }
 
@@ -167,9 +168,9 @@ func (p *Planner) mayLendAgain() {
 }
 
 // Offered must see every plain offer. It uses up what plans can spare, which a grant must not get too.
-func (p *Planner) Offered(slave uint32) {
-	if s := p.slaves.find(slave); s != nil && len(s.bookings) > 0 {
-		p.markDirty(slave)
+func (x *index) Offered(slave uint32) {
+	if s := x.slaves.find(slave); s != nil && len(s.bookings) > 0 {
+		x.markDirty(slave)
 	}
 }
 
@@ -271,17 +272,28 @@ func count(b bool) int {
 func isPlain(o Offer) bool { return o.Grant == nil }
 
 // freeWith returns what is free on a slave if some of its offers come back.
-func (p *Planner) freeWith(n uint32, counts func(Offer) bool) resource.Resources {
-	return p.alloc.Free(p.info(n).ID).Add(p.inOffers(n, counts))
+func (v *view) freeWith(n uint32, counts func(Offer) bool) resource.Resources {
+	return v.alloc.Free(v.info(n).ID).Add(v.inOffers(n, counts))
 }
 
 // inOffers returns what some of a slave's offers hold.
-func (p *Planner) inOffers(n uint32, counts func(Offer) bool) (held resource.Resources) {
-	p.cluster.Offers(n, func(o Offer) bool {
+func (v *view) inOffers(n uint32, counts func(Offer) bool) (held resource.Resources) {
+	v.cluster.Offers(n, func(o Offer) bool {
 		if counts(o) {
 			held = held.Add(o.Resources.NonShared())
 		}
 		return true
 	})
 	return held
+}
+
+// inUse returns how much of a scalar is taken on the slaves that are not closed, apart from plain offers.
+func (x *index) inUse(name string) (sum resource.Scalar) {
+	for _, r := range x.slaves.rows {
+		if r.value.presence != Closed {
+			x.view.work.charge(1)
+			sum += x.view.info(r.number).Resources.Scalar(name) - r.value.exact.Scalar(name)
+		}
+	}
+	return sum
 }

@@ -13,7 +13,7 @@ const wholeCluster = ""
 // A ledger is a copy of the allocator's quota accounts, in which tasks can be started and ended on
 // trial. It follows the scalars of one demand, and reads each account when it is first needed.
 type ledger struct {
-	p        *Planner
+	view     *view
 	role     string   // of the demand
 	levels   []string // that role, those above it, and the cluster
 	names    []string
@@ -52,16 +52,6 @@ type balancer interface {
 
 func levelsOf(role string) []string { return append(lineage(role), wholeCluster) }
 
-func (p *Planner) newLedger(d *demand) *ledger {
-	l := &ledger{p: p, role: d.client.Role, levels: levelsOf(d.client.Role), names: d.scalarNames(), accounts: map[accountKey]*account{}}
-	if p.alloc.Takers() > 0 {
-		for _, role := range p.reclaimers(l.role) {
-			l.lend(role)
-		}
-	}
-	return l
-}
-
 // lend counts a role's guarantee as lent although the role takes plain offers. What is free may be all
 // that is left for unlent guarantees, so the demand must not take it for its own.
 func (l *ledger) lend(role string) {
@@ -91,7 +81,7 @@ func (d *demand) scalarNames() (names []string) {
 }
 
 func (l *ledger) account(role, name string) *account {
-	l.p.work.charge(1)
+	l.view.work.charge(1)
 	key := accountKey{role, name}
 	if l.accounts[key] == nil {
 		l.accounts[key] = new(l.read(role, name))
@@ -101,23 +91,22 @@ func (l *ledger) account(role, name string) *account {
 
 // read asks the allocator. One that is no balancer shows only limits and the cluster's headroom.
 func (l *ledger) read(role, name string) (a account) {
-	p := l.p
-	if alloc, ok := p.alloc.(balancer); ok {
+	if alloc, ok := l.view.alloc.(balancer); ok {
 		a.left, a.unmet, a.unmetBelow = alloc.Balance(role, name)
 		return a
 	}
 
 	a.left = allocator.Unlimited
 	if role == wholeCluster {
-		if room := p.alloc.Room(l.role, name); room.Headroom != allocator.Unlimited {
+		if room := l.view.alloc.Room(l.role, name); room.Headroom != allocator.Unlimited {
 			a.left = room.Headroom + 1
 			a.unmetBelow = room.Deficit + 1 // not zero, which would mean that nothing is kept
 		}
 		return a
 	}
-	for _, limit := range p.cluster.Role(role).Limit {
+	for _, limit := range l.view.cluster.Role(role).Limit {
 		if limit.Name == name {
-			a.left = limit.Amount - p.roleUsage(role).Consumed.Get(name)
+			a.left = limit.Amount - l.view.roleUsage(role).Consumed.Get(name)
 		}
 	}
 	return a
@@ -160,6 +149,16 @@ func (l *ledger) postScalar(role, owner, name string, amount resource.Scalar) {
 		a.unmet -= amount
 		a.unmetBelow += moreKept
 		moreKept = a.kept() - before
+	}
+}
+
+// endLeaving ends the tasks that pass a test, unless they are in gone, and adds them to it.
+func (l *ledger) endLeaving(tasks []Task, leaves func(*Task) bool, gone map[uint32]bool) {
+	for i := range tasks {
+		if t := &tasks[i]; !gone[t.Number] && leaves(t) {
+			l.post(t.Role, t.Resources, ends)
+			gone[t.Number] = true
+		}
 	}
 }
 

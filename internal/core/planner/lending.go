@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -100,39 +99,13 @@ func (p *Planner) Borrowed(slave uint32, role string, loan resource.Resources, s
 	p.Changed()
 }
 
-// withoutBorrowed counts what a role has borrowed against its limit. That binds only demands that may
-// borrow themselves: other work never waits for a borrower, and evictOverLimits restores the limit.
-func (p *Planner) withoutBorrowed(r allocator.Room, d *demand, name string) allocator.Room {
-	k := slices.Index(amountNames[:], name)
-	if !d.borrows || k < 0 || r.Limit == allocator.Unlimited {
-		return r
-	}
-	for _, role := range lineage(d.client.Role) {
-		borrowed := resource.Scalar(p.lending.byRole[role][k])
-		if borrowed > 0 && p.cluster.Role(role).Limit.Get(name) > 0 {
-			left := p.cluster.Role(role).Limit.Get(name) - p.roleUsage(role).Consumed.Get(name)
-			r.Limit = max(0, min(r.Limit, left-borrowed))
-		}
-	}
-	return r
-}
-
-// yieldsToFirm reports whether a plan keeps none of the room under its role's limit from a demand. A borrower
-// whose need would fit that room waits only for loans, and work that does not borrow never waits for those.
-func (p *Planner) yieldsToFirm(pl *plan, d *demand, need, room resource.Scalar) bool {
-	if d.borrows || pl.kind != planLimit || need > room {
-		return false
-	}
-	return pl.demand != nil && pl.demand.borrows && len(p.lending.roles) > 0
-}
-
 // evictOverLimits preempts the youngest borrowers of each role that is over its limit with them.
 func (p *Planner) evictOverLimits() {
 	if state := p.cluster.State(); !state.Quotas || state.OnHold {
 		return
 	}
 	for _, role := range p.lending.roles {
-		excess := p.excessOverLimit(role)
+		excess := p.quota.excessOverLimit(role)
 		if excess == (amounts{}) {
 			continue
 		}
@@ -145,27 +118,6 @@ func (p *Planner) evictOverLimits() {
 			excess = rest
 		}
 	}
-}
-
-// excessOverLimit returns by how much the tasks of a role exceed its limit, with their loans.
-func (p *Planner) excessOverLimit(role string) (excess amounts) {
-	limit := p.cluster.Role(role).Limit
-	if len(limit) == 0 {
-		return excess
-	}
-	borrowed, consumed := p.lending.byRole[role], p.roleUsage(role).Consumed
-	for _, l := range limit {
-		if k := slices.Index(amountNames[:], l.Name); k >= 0 && borrowed[k] > 0 {
-			excess[k] = max(0, borrowed[k]+int64(consumed.Get(l.Name)-l.Amount))
-		}
-	}
-	p.cluster.Offers(0, func(o Offer) bool { // an offer may be declined
-		if within(o.Role, role) {
-			excess = excess.plus(amountsOf(o.Resources), -1)
-		}
-		return excess != amounts{}
-	})
-	return excess
 }
 
 // borrowersIn lists the borrowers of a role and those below it: first those that are being killed, then

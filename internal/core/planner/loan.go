@@ -144,7 +144,7 @@ func (p *Planner) lendTo(d *demand, slaves []uint32, rivals int) bool {
 	}
 	f := p.newFit(d, nil, 0, p.roomToBorrow)
 	f.replacePlans(most)
-	f.rooms = p.loanRooms(d)
+	f.rooms = p.quota.loanRooms(d)
 	f.maxSlots = min(slots, maxGrantSlots)
 	found := f.fill(func(u *unit, yield func(uint32) bool) {
 		need := loanOf(u.amounts)
@@ -174,21 +174,6 @@ func (p *Planner) expectsFirmRoom(d *demand, slots int) bool {
 func (p *Planner) roomToBorrow(n uint32) resource.Resources {
 	disk := p.exactRoomNow(n, nil, never, nil).Named(resource.Disk).Unreserved()
 	return p.lending.slaves.at(n).left().asResources().Add(disk)
-}
-
-// loanRooms returns what quotas leave for a loan. It takes nothing that is kept for a guarantee.
-func (p *Planner) loanRooms(d *demand) []room {
-	own := d.firstPlan()
-	if own != nil && len(own.slots) > 0 && d.waiting > 1 { // the plan stays, and needs its room
-		own = nil
-	}
-	rooms := p.roomsFor(d, own, false)
-	for i := range rooms {
-		if rooms[i].name != resource.Disk {
-			rooms[i].Headroom = allocator.Unlimited
-		}
-	}
-	return rooms
 }
 
 // offerLoans makes the grants. Only their disk enters the allocator.
@@ -253,7 +238,7 @@ func (p *Planner) whyNoLoan(d *demand, why cause) noLoan {
 	case !m.mayServe(d):
 		return tooLittleSpare
 	}
-	if limit, _ := quotaLack(p.loanRooms(d), d.next()); len(limit) > 0 {
+	if len(lackIn(p.quota.loanRooms(d), d.next()).limit) > 0 {
 		return loanOverLimit
 	}
 	return noLenderSuits

@@ -10,32 +10,32 @@ import (
 // planned or preempted there for that time.
 
 // endOf returns when a maintenance window is over, or never.
-func (p *Planner) endOf(window *offer.Unavailability) moment {
-	left := window.Start.Add(window.Duration).Sub(p.wall)
+func (c *clock) endOf(window *offer.Unavailability) moment {
+	left := window.Start.Add(window.Duration).Sub(c.wall)
 	if window.Duration == 0 || left > horizon {
 		return never
 	}
-	return p.now + max(left, 0)
+	return c.now + max(left, 0)
 }
 
 // inMaintenance reports whether a moment from now on lies in a window, which may be nil.
-func (p *Planner) inMaintenance(window *offer.Unavailability, at moment) bool {
-	return window != nil && !window.Start.After(p.timeOf(at)) && at < p.endOf(window)
+func (c *clock) inMaintenance(window *offer.Unavailability, at moment) bool {
+	return window != nil && !window.Start.After(c.timeOf(at)) && at < c.endOf(window)
 }
 
 // awaitsMaintenance reports whether a window has begun, and then asks for a pass at its end.
-func (p *Planner) awaitsMaintenance(window *offer.Unavailability) bool {
-	return p.inMaintenance(window, p.now) && p.waitsFor(p.endOf(window))
+func (c *clock) awaitsMaintenance(window *offer.Unavailability) bool {
+	return c.inMaintenance(window, c.now) && c.waitsFor(c.endOf(window))
 }
 
 // noteSchedule keeps the list of slaves with a window up to date.
-func (p *Planner) noteSchedule(n uint32, scheduled bool) {
-	at, listed := slices.BinarySearch(p.scheduled, n)
+func (x *index) noteSchedule(n uint32, scheduled bool) {
+	at, listed := slices.BinarySearch(x.scheduled, n)
 	switch {
 	case scheduled && !listed:
-		p.scheduled = slices.Insert(p.scheduled, at, n)
+		x.scheduled = slices.Insert(x.scheduled, at, n)
 	case listed && !scheduled:
-		p.scheduled = slices.Delete(p.scheduled, at, at+1)
+		x.scheduled = slices.Delete(x.scheduled, at, at+1)
 	}
 }
 

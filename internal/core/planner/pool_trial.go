@@ -183,7 +183,7 @@ func (t *Trial) place(d *demand, on []int, bounds []bound) (used []int, taken re
 	f.rooms = t.rooms(d, bounds)
 	needsReserved := false // which spares a fit on every free slave
 	if len(bounds) > 0 {
-		_, lack := quotaLack(f.rooms, d.next())
+		lack := lackIn(f.rooms, d.next()).headroom
 		needsReserved = len(lack) > 0 && len(d.units) == 1
 	}
 

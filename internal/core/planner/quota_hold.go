@@ -36,8 +36,8 @@ func (p *Planner) beginGap(pl *plan, rest time.Duration) {
 
 // inGap reports whether a hold has just ended. Holds of slaves then keep no headroom either, or
 // they would bridge the gaps between the holds of other roles.
-func (p *Planner) inGap() bool {
-	return slices.ContainsFunc(p.gaps, func(g gap) bool { return p.waitsFor(g.ends) })
+func (s *schedule) inGap(c *clock) bool {
+	return slices.ContainsFunc(s.gaps, func(g gap) bool { return c.waitsFor(g.ends) })
 }
 
 // reserveRoom keeps smaller demands from using, again and again, the quota room that an earlier one

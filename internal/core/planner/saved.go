@@ -47,7 +47,7 @@ func (d *demand) fingerprint() uint64 {
 
 // Version changes whenever Save may return something else, other than by plans settling. It is zero
 // until the first timed plan.
-func (p *Planner) Version() uint64 { return p.version }
+func (s *schedule) Version() uint64 { return s.version }
 
 // Save returns the timed plans that have stood for some seconds, including those whose grants are not
 // answered yet. It also reports whether time alone will change the list.
@@ -63,7 +63,7 @@ func (p *Planner) Save() (list []Saved, changing bool) {
 			continue
 		}
 		if pl.demand != nil {
-			p.describe(pl, pl.demand)
+			pl.describe(pl.demand)
 		}
 		s := Saved{Framework: pl.who.Framework, Role: pl.who.Role, Demand: pl.id, Shape: pl.shape, Extra: !pl.ordinary(),
 			Since: p.timeOf(pl.since).Round(time.Second), Start: p.timeOf(pl.latest()).Round(time.Millisecond)}
@@ -83,7 +83,7 @@ func (p *Planner) Save() (list []Saved, changing bool) {
 }
 
 // describe copies to a plan what it must remember of its demand.
-func (p *Planner) describe(pl *plan, d *demand) {
+func (pl *plan) describe(d *demand) {
 	if pl.shape == 0 {
 		pl.shape = d.fingerprint()
 	}
@@ -124,7 +124,7 @@ func (p *Planner) Restore(list []Saved) {
 func (p *Planner) orphan(d *demand) {
 	for _, pl := range slices.Clone(d.plans) {
 		if p.settled(pl) {
-			p.describe(pl, d)
+			pl.describe(d)
 			pl.detach()
 			pl.demand, pl.absent = nil, p.now
 		}
@@ -143,7 +143,7 @@ func (p *Planner) orphan(d *demand) {
 		partial := d.gang && slices.ContainsFunc(d.units, func(u unit) bool { return u.waiting() > 0 })
 		if b.Patience == slip && !b.plan.regranted && !partial {
 			pl.regranted, pl.growth = true, !b.plan.ordinary()
-			p.describe(pl, d)
+			pl.describe(d)
 			p.addPlan(pl, nil)
 		}
 	}
@@ -167,7 +167,7 @@ func (p *Planner) adopt(framework offer.FrameworkID, o *owner, specs []offer.Dem
 		if shapes[d] != pl.shape || d.unplanned() == 0 {
 			return false
 		}
-		p.attach(pl, d)
+		pl.attach(d)
 		d.arrived, pl.dirty = min(d.arrived, pl.since), true
 		pl.expires = max(pl.start, p.now) + slip
 		if pl.promise != 0 {

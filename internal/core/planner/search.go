@@ -32,7 +32,7 @@ func (s planSearch) run(guess bool) *plan {
 	if best == nil && guess {
 		if best = s.best(groups, true); best != nil {
 			best.kind = planHold
-			best.shortOf = s.p.headroomLack(best, s.own)
+			best.shortOf = s.p.quota.headroomLack(best, s.own)
 		}
 	}
 	return best
@@ -45,12 +45,12 @@ func (s planSearch) timed(groups [][]uint32) *plan {
 	if best == nil {
 		return nil
 	}
-	lack := s.p.headroomLack(best, s.own)
+	lack := s.p.quota.headroomLack(best, s.own)
 	if len(lack) == 0 {
 		return best
 	}
 
-	s.from = s.p.headroomFreedAt(best, s.own)
+	s.from = s.p.quota.headroomFreedAt(best, s.own)
 	if s.from == never {
 		return nil
 	}

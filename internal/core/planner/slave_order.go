@@ -3,15 +3,15 @@ package planner
 // eachFree yields the open slaves that have at least need free, the fullest first or the emptiest
 // first. Slaves with GPUs come last, and always the fullest first, to keep whole ones for large tasks.
 // The slaves of pools follow the others of their kind, and degraded slaves come after all.
-func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool) {
+func (x *index) eachFree(need *amounts, emptiest bool, yield func(uint32) bool) {
 	more := true
 	var degraded []uint32
-	for tier := int(min(need[gpus], 1)); tier < len(p.byFree) && more; tier++ {
+	for tier := int(min(need[gpus], 1)); tier < len(x.byFree) && more; tier++ {
 		lowest := freeKey(tier, need, 0)
 		var pooled []uint32
 		visit := func(key uint64, _ struct{}) bool {
-			p.work.charge(1)
-			switch s := p.slaves.at(uint32(key)); {
+			x.view.work.charge(1)
+			switch s := x.slaves.at(uint32(key)); {
 			case key < lowest || !s.free.covers(need):
 			case s.degraded:
 				degraded = append(degraded, uint32(key))
@@ -22,10 +22,10 @@ func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool
 			}
 			return more && key >= lowest
 		}
-		if emptiest && (tier == 0 || need[gpus] == 0 && p.byFree[0].Len() == 0) {
-			p.byFree[tier].Reverse(visit)
+		if emptiest && (tier == 0 || need[gpus] == 0 && x.byFree[0].Len() == 0) {
+			x.byFree[tier].Reverse(visit)
 		} else {
-			p.byFree[tier].Ascend(lowest, visit)
+			x.byFree[tier].Ascend(lowest, visit)
 		}
 		for i := 0; i < len(pooled) && more; i++ {
 			more = yield(pooled[i])
@@ -75,18 +75,18 @@ func (p *Planner) eachWithRoom(u *unit, until moment, own *plan, emptiest bool, 
 }
 
 // eachSlave yields the open slaves whose total could hold a unit, beginning after slave from.
-func (p *Planner) eachSlave(u *unit, from uint32, yield func(uint32) bool) {
+func (x *index) eachSlave(u *unit, from uint32, yield func(uint32) bool) {
 	couldHold := func(s *slave) bool { return s.open() && s.total.covers(&u.amounts) }
 	if u.slave != 0 {
-		if couldHold(p.slaves.at(u.slave)) {
+		if couldHold(x.slaves.at(u.slave)) {
 			yield(u.slave)
 		}
 		return
 	}
-	first := p.slaves.search(from + 1)
-	for i := range len(p.slaves.rows) {
-		r := p.slaves.rows[(first+i)%len(p.slaves.rows)]
-		p.work.charge(i & 1)
+	first := x.slaves.search(from + 1)
+	for i := range len(x.slaves.rows) {
+		r := x.slaves.rows[(first+i)%len(x.slaves.rows)]
+		x.view.work.charge(i & 1)
 		if couldHold(r.value) && !yield(r.number) {
 			return
 		}

@@ -41,7 +41,7 @@ type outlook struct {
 func (l outlook) stays(role string) bool { return role == l.except || l.only != "" && role != l.only }
 
 // endsByLimit is false for a task that is long past its limit, as while its files wait for the store.
-func (p *Planner) endsByLimit(t *Task) bool { return t.End != 0 && p.now < t.End+slip }
+func (c *clock) endsByLimit(t *Task) bool { return t.End != 0 && c.now < t.End+slip }
 
 func (p *Planner) timeline(n uint32, look outlook) *timeline {
 	var list, late []release
@@ -121,14 +121,14 @@ func (p *Planner) freeBy(t *timeline, free resource.Resources, at moment) resour
 }
 
 // window returns from when until when a plan occupies its slaves. One that is late moves with the clock.
-func (p *Planner) window(pl *plan) (start, end moment) {
+func (c *clock) window(pl *plan) (start, end moment) {
 	switch pl.kind {
 	case planTimed:
-		return max(pl.start, p.now), after(max(pl.latest(), p.now), pl.span)
+		return max(pl.start, c.now), after(max(pl.latest(), c.now), pl.span)
 	case planHold:
-		return max(pl.start, p.now), never
+		return max(pl.start, c.now), never
 	}
-	return p.now, never
+	return c.now, never
 }
 
 // precedes reports whether a plan comes before own, which is due. All later plans have allowed for own.

@@ -11,7 +11,8 @@ import (
 
 func TestRoom_TakesLinearWorkForPlansThatShareStarts(t *testing.T) {
 	const plans = maxPlans / 2
-	p := &Planner{now: time.Second}
+	p := New(Config{})
+	p.now = time.Second
 	s := &slave{total: amounts{cpus: 1000}}
 	for i := range plans {
 		pl := &plan{start: time.Duration(1+i%2) * time.Hour, span: never}
@@ -38,7 +39,8 @@ func (c oneTask) Offers(uint32, func(Offer) bool)              {}
 func TestTimeline_DoesNotCountOnATaskThatIsLongPastItsLimit(t *testing.T) {
 	const end = time.Hour
 	for now, releases := range map[moment]int{end - time.Second: 1, end + time.Second: 1, end + slip: 0} {
-		p := &Planner{now: now, cluster: oneTask{task: Task{Role: "a", End: end, Resources: resource.Must("cpus:2")}}}
+		p := New(Config{Cluster: oneTask{task: Task{Role: "a", End: end, Resources: resource.Must("cpus:2")}}})
+		p.now = now
 		p.slaves.ensure(1).bookings = []booking{{plan: &plan{kind: planPreempt, start: now + 3*time.Second}}}
 
 		require.Len(t, p.timeline(1, outlook{}).by(now), releases, "at %v", now)

@@ -1,11 +1,5 @@
 package planner
 
-import (
-	"slices"
-
-	"github.com/meros-project/meros/offer/resource"
-)
-
 // With one plan at a time, two roles whose gangs alternate would each hold nothing when the next plan
 // is made. A third role would never get it if it ran anything, however small. So roles below their
 // share take turns.
@@ -36,8 +30,7 @@ func (p *Planner) serveSkipped() bool {
 		return false
 	}
 	firsts := p.firstOfRoles()
-	guaranteed := func(q resource.Quantity) bool { return p.alloc.Room(p.pass.firstRole, q.Name).Guaranteed > 0 }
-	if slices.ContainsFunc(firsts[0].next(), guaranteed) {
+	if p.quota.hasGuaranteeLeft(p.pass.firstRole, firsts[0].next()) {
 		return false
 	}
 	for _, d := range firsts {

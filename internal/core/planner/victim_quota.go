@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/meros-project/meros/offer/resource"
@@ -29,49 +30,9 @@ func (h *search) quotaBefore() *ledger {
 	return h.before
 }
 
-// openLedger returns the accounts as they will be once plain offers are back and earlier preemptions
-// are over. Kept rooms count as tasks, unless the search may take them.
 func (h *search) openLedger() *ledger {
-	p := h.p
-	l := p.newLedger(h.d)
-	for o := range p.plainOffers {
-		if !p.cfg.KeepOffers {
-			l.post(o.Role, o.Resources, ends)
-		}
-	}
-	for _, k := range skim(&p.work, p.kept.rooms) {
-		if !h.mayTake(k) {
-			l.post(k.who.Role, k.resources, starts)
-		}
-	}
-	shortfalls := l.shortfalls()
-
-	leaves := func(t *Task) {
-		h.counted[t.Number] = true
-		l.post(t.Role, t.Resources, ends)
-	}
-	var gone []uint32
-	for _, t := range p.listTasks(Evicted, 0, nil) {
-		if h.leavesInTime(&t) {
-			gone = append(gone, t.Number)
-			leaves(&t)
-		}
-	}
-	for _, pl := range p.plans {
-		if pl.kind != planPreempt || pl == h.own || pl.start > p.now+max(h.wait, promptly) {
-			continue
-		}
-		for _, sl := range pl.slots {
-			l.post(pl.who.Role, sl.got, starts)
-			for _, t := range h.tasksOn(sl.slave) {
-				if h.leavesAnyway(&t) && !slices.Contains(gone, t.Number) {
-					gone = append(gone, t.Number)
-					leaves(&t)
-				}
-			}
-		}
-	}
-	l.setFloors(shortfalls)
+	l, gone := h.p.quota.forSearch(h.d, h.own, h.wait, h)
+	maps.Copy(h.counted, gone)
 	return l
 }
 
@@ -140,8 +101,7 @@ func (h *search) sufficesAlone(u *unit, n uint32) bool {
 
 // mayReserve reports whether the limits on reservations leave room for one more unit.
 func (h *search) mayReserve(got resource.Resources) bool {
-	over, _ := quotaLack(h.p.limitReserving(h.d, nil), h.taken.Add(chargeOf(got)))
-	return len(over) == 0
+	return lackIn(h.p.quota.limitReserving(h.d, nil), h.taken.Add(chargeOf(got))).none()
 }
 
 // startsOn is the goal of a unit that needs both a slave and quota room.
@@ -271,13 +231,7 @@ func (h *search) ownLimit(s shortage) bool { return s.role != wholeCluster && wi
 // countLeaving enters the ends of the tasks whose room on a slave the search counts on. An unlent
 // guarantee may have the first call on that room.
 func (h *search) countLeaving(n uint32) {
-	l, tasks := h.quota(), h.tasksOn(n)
-	for i := range tasks {
-		if t := &tasks[i]; !h.counted[t.Number] && h.leavesAnyway(t) {
-			l.post(t.Role, t.Resources, ends)
-			h.counted[t.Number] = true
-		}
-	}
+	h.quota().endLeaving(h.tasksOn(n), h.leavesAnyway, h.counted)
 }
 
 // await counts on the quota room of a task that leaves anyway.
@@ -322,80 +276,23 @@ func heldIn(slots []slot) (held resource.Resources) {
 	return held
 }
 
-// planShortages lists the quota room that some slots of a preempting plan still wait for.
-func (p *Planner) planShortages(pl *plan, slots []slot) []shortage {
-	if !p.cluster.State().Quotas {
-		return nil
-	}
-	l := p.newLedger(pl.demand)
-	l.floors = pl.floors
-	for _, k := range skim(&p.work, p.kept.rooms) {
-		l.post(k.who.Role, k.resources, starts)
-	}
-	for _, other := range skim(&p.work, p.plans) { // a start ahead of time leaves them what is theirs
-		if other.kind == planPreempt && other.start < pl.start && p.waitsFor(pl.start) {
-			l.setAside(other.need.Sub(other.reserved).Sub(p.planLack(other)))
-		}
-	}
-	return l.shortages(heldIn(slots))
-}
-
 // quotaLetsStart reports whether some slots of a preempting plan have their quota room. It rescinds the
 // plain offers that hold the rest of it.
 func (p *Planner) quotaLetsStart(pl *plan, slots []slot) bool {
-	if over, _ := quotaLack(p.limitReserving(pl.demand, nil), chargeOfSlots(slots)); len(over) > 0 {
+	if !lackIn(p.quota.limitReserving(pl.demand, nil), chargeOfSlots(slots)).none() {
 		return false
 	}
-	short := p.planShortages(pl, slots)
+	short := p.quota.planShortages(pl, slots)
 	for len(short) > 0 {
 		s := short[0]
 		if !p.rescindUnder(s.role, resource.Quantities{{Name: s.name, Amount: s.amount}}) {
 			return false
 		}
-		short = p.planShortages(pl, slots)
+		short = p.quota.planShortages(pl, slots)
 	}
 	return true
 }
 
-// lostQuotaRoom reports whether the victims of a preempting plan have gone and it still lacks quota room,
-// as after a guarantee was raised.
-func (p *Planner) lostQuotaRoom(pl *plan) bool {
-	if !p.cluster.State().Quotas || p.waitsFor(pl.start+settle) {
-		return false
-	}
-	return len(p.planShortages(pl, pl.slots)) > 0 && len(p.listTasks(Evicted, 0, nil)) == 0
-}
-
 // Claimed reports whether a plain offer, which the allocator has counted, holds quota room that a
 // preemption has freed. If it were made, the victims would have died in vain.
-func (p *Planner) Claimed(role string, r resource.Resources) bool {
-	for _, pl := range p.plans {
-		if pl.kind != planPreempt || pl.demand == nil || !p.cluster.State().Quotas {
-			continue
-		}
-		// Only an offer within an unlent guarantee takes nothing that the plan could have. The plan's
-		// floors do not count: the offer could move their shortfall to an unlent guarantee.
-		l := p.newLedger(pl.demand)
-		for _, name := range p.reclaimers(role) {
-			l.lend(name)
-		}
-		need := heldIn(pl.slots)
-		if !pl.guarded && len(l.shortages(need)) == 0 { // the usual case, which needs no look at tasks
-			continue
-		}
-
-		for _, sl := range pl.slots {
-			for _, t := range p.cluster.Tasks(OnSlave, sl.slave, nil) {
-				if t.Killed {
-					l.post(t.Role, t.Resources, ends)
-				}
-			}
-		}
-		with := sumOf(l.shortages(need))
-		l.post(role, r, ends)
-		if !with.Equal(sumOf(l.shortages(need))) {
-			return true
-		}
-	}
-	return false
-}
+func (p *Planner) Claimed(role string, r resource.Resources) bool { return p.quota.claimed(role, r) }

@@ -11,7 +11,8 @@ import (
 // that do not search lengthen no pause.
 func TestSearchPause_GrowsOnlyWithFailedSearches(t *testing.T) {
 	const roles = 30
-	p := &Planner{now: time.Hour}
+	p := New(Config{})
+	p.now = time.Hour
 	p.demands = 1000
 	p.queued = roles
 	p.work.charge(1_000_000) // a pause of a second
