@@ -74,20 +74,20 @@ type victimRetry struct {
 	owedUnits int              // that have waited since holder.Since
 	earlyAt   moment           // from when free room ends the pause of a demand that waits for slow victims
 	cutShort  bool             // a bound has kept the last search from some victims
-	resumeAt  map[title]uint32 // see sweep.next; looked up
+	resumeAt  map[claim]uint32 // see sweep.next; looked up
 }
 
 // swept records how far a failed search has come.
-func (r *victimRetry) swept(t title, s *sweep) {
+func (r *victimRetry) swept(c claim, s *sweep) {
 	r.cutShort = r.cutShort || s.cutShort
 	if s.next == 0 {
-		delete(r.resumeAt, t)
+		delete(r.resumeAt, c)
 		return
 	}
 	if r.resumeAt == nil {
-		r.resumeAt = map[title]uint32{}
+		r.resumeAt = map[claim]uint32{}
 	}
-	r.resumeAt[t] = s.next
+	r.resumeAt[c] = s.next
 }
 
 // failed schedules the next search for some time after earliest, with a doubling pause.

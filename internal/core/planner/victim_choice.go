@@ -36,7 +36,7 @@ type goal func([]victim) (lack resource.Quantities, met bool)
 // or a budget can spare may run out in that order, so it then tries the largest first, and the smallest.
 func (h *search) choose(given []victim, candidates [][]*Task, g goal) ([]victim, bool) {
 	victims, met, ranOut := h.chooseInOrder(given, candidates, g, false)
-	if !met && h.claim == claimScarce { // other victims may have taken the ground for killing a borrower away
+	if !met && h.reason == reasonScarce { // other victims may have taken the ground for killing a borrower away
 		victims, met, _ = h.chooseInOrder(given, candidates, g, true)
 	}
 	if met || !ranOut {
@@ -192,12 +192,12 @@ func (h *search) trim(slaves []uint32) (best *search, answers *Task) {
 // withGangsFirst spares the tasks that a search has chosen before it had to take a gang after all.
 func (h *search) withGangsFirst(slaves []uint32) *search {
 	gangs := slices.DeleteFunc(slices.Clone(h.groups), func(v victim) bool { return len(v.tasks) == 1 })
-	if len(gangs) == 0 || len(gangs) == len(h.groups) || h.claim.byResource() {
+	if len(gangs) == 0 || len(gangs) == len(h.groups) || h.reason.byResource() {
 		return h
 	}
 
 	try := h.again()
-	try.warrant, try.first = h.warrant, gangs
+	try.entitlement, try.first = h.entitlement, gangs
 	if try.place(among(slaves), h.units) && try.units == h.units && len(try.victims) < len(h.victims) {
 		return try
 	}
@@ -208,7 +208,7 @@ func (h *search) withGangsFirst(slaves []uint32) *search {
 // still spoil it by striking back.
 func (h *search) placeWith(victims []victim, slaves []uint32, units int) *search {
 	try := h.again()
-	try.warrant, try.given = h.warrant, victims
+	try.entitlement, try.given = h.entitlement, victims
 	return inTrial(func(t *trial) *search {
 		preserve(t, &h.p.cursor)
 		fits := try.place(among(slaves), units) || try.answers != nil
@@ -223,7 +223,7 @@ func (h *search) placeWith(victims []victim, slaves []uint32, units int) *search
 // cheapest may use up what their role can spare, and one may be needed only for several units together.
 func (h *search) findTogether() *search {
 	fresh := h.again()
-	fresh.warrant = h.warrant
+	fresh.entitlement = h.entitlement
 	candidates, slaves := fresh.allCandidates()
 	h.learn(fresh)
 
@@ -296,7 +296,7 @@ func (h *search) placeWithFewest(victims []victim, slaves []uint32) *search {
 // tasks that are ending. trim cannot tell, because it keeps one victim.
 func (h *search) fitsWithoutVictims(slaves []uint32) bool {
 	try := h.again()
-	try.warrant, try.given = h.warrant, []victim{}
+	try.entitlement, try.given = h.entitlement, []victim{}
 	return inTrial(func(t *trial) bool {
 		preserve(t, &h.p.cursor)
 		try.place(among(slaves), h.d.waiting)

@@ -144,7 +144,7 @@ func (h *search) settle(u *unit, first uint32, victims []victim) (option, bool) 
 // first. It counts on those that leave anyway as it meets them.
 func (h *search) quotaCandidates(o option, got resource.Resources) [][]*Task {
 	short := h.shortagesAfter(o.victims, got)
-	if h.claim != claimPriority && slices.ContainsFunc(short, h.ownLimit) {
+	if h.reason != reasonPriority && slices.ContainsFunc(short, h.ownLimit) {
 		return nil // the claim reaches no task there
 	}
 

@@ -17,7 +17,7 @@ const (
 	maxCompareWork = 5 * maxWork
 )
 
-// A sweep is the part of the cluster that all tries for one title look at.
+// A sweep is the part of the cluster that all tries for one claim look at.
 type sweep struct {
 	from     uint32 // it begins after this slave
 	resumed  bool   // an earlier search has stopped there
@@ -27,8 +27,8 @@ type sweep struct {
 
 // newSweep goes on where the demand's last search has stopped. Other searches move the planner's
 // cursor, and could bring this one back to the same slaves every time.
-func (p *Planner) newSweep(d *demand, t title) *sweep {
-	if next := orZero(d.victimRetry).resumeAt[t]; next != 0 {
+func (p *Planner) newSweep(d *demand, c claim) *sweep {
+	if next := orZero(d.victimRetry).resumeAt[c]; next != 0 {
 		return &sweep{from: next - 1, resumed: true}
 	}
 	return &sweep{from: p.cursor}
