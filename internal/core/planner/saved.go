@@ -83,11 +83,11 @@ func (p *Planner) Save() (list []Saved, changing bool) {
 }
 
 // describe copies to a plan what it must remember of its demand.
-func (pl *plan) describe(d *demand) {
-	if pl.shape == 0 {
-		pl.shape = d.fingerprint()
+func (a *planAbsence) describe(d *demand) {
+	if a.shape == 0 {
+		a.shape = d.fingerprint()
 	}
-	pl.since = d.arrived
+	a.since = d.arrived
 }
 
 // Restore books the plans of an earlier leader. They wait for their slaves and their demands.
@@ -98,8 +98,9 @@ func (p *Planner) Restore(list []Saved) {
 		if ahead < -absence || ahead > 2*horizon {
 			continue
 		}
-		pl := &plan{who: allocator.Client{Framework: s.Framework, Role: s.Role}, id: s.Demand, shape: s.Shape, growth: s.Extra, span: never,
-			start: p.now + max(ahead, 0), made: p.now - settle, absent: p.now, since: p.now - min(max(p.wall.Sub(s.Since), 0), horizon)}
+		pl := &plan{who: allocator.Client{Framework: s.Framework, Role: s.Role}, id: s.Demand, growth: s.Extra, span: never,
+			start: p.now + max(ahead, 0), made: p.now - settle,
+			planAbsence: planAbsence{shape: s.Shape, absent: p.now, since: p.now - min(max(p.wall.Sub(s.Since), 0), horizon)}}
 		if p.yielding() && !s.Extra && s.Span > 0 { // the stored start has the slack in it
 			pl.promise = pl.start
 		}
@@ -131,7 +132,7 @@ func (p *Planner) orphan(d *demand) {
 	}
 	for rest := slices.Clone(d.grants); len(rest) > 0 && len(p.plans) < maxPlans; {
 		b := rest[0].batch
-		pl := &plan{who: d.client.Client, id: d.id, span: b.span, start: p.now, made: p.now - settle, absent: p.now}
+		pl := &plan{who: d.client.Client, id: d.id, span: b.span, start: p.now, made: p.now - settle, planAbsence: planAbsence{absent: p.now}}
 		rest = slices.DeleteFunc(rest, func(g *Grant) bool {
 			if g.batch == b {
 				pl.slots = append(pl.slots, slot{slave: g.Slave, got: g.Resources, units: g.Units})

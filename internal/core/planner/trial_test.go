@@ -10,7 +10,7 @@ import (
 
 // An inner trial must give back the outer trial's assumptions, not the real state.
 func TestTrial_Nests(t *testing.T) {
-	before := plan{start: time.Minute, promise: time.Hour}
+	before := plan{start: time.Minute, planSlack: planSlack{promise: time.Hour}}
 	pl := new(before)
 
 	start := inTrial(func(outer *trial) moment {
