@@ -1,6 +1,10 @@
 package planner
 
-import "time"
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // Backoff of a framework that does not use its grants. Using one resets all of it.
 const (
@@ -44,21 +48,19 @@ func (y *penalty) strike(b *batch, timedOut bool, now moment, minPause time.Dura
 	}
 }
 
-// countGrant adds a grant's units to its demand's granted ones, or takes them off.
-func (p *Planner) countGrant(g *Grant, sign int) {
-	d := g.demand
-	for i, n := range g.Units[:min(len(g.Units), len(d.units))] {
+// countGranted adds the units that it gets on a slave to a demand's granted ones, or takes them off.
+func (d *demand) countGranted(s *offer.Slave, units []int, sign int) {
+	for i, n := range units[:min(len(units), len(d.units))] {
 		d.units[i].granted += sign * n
 	}
-	p.countSpread(g, sign)
+	d.countSpread(s, units, sign)
 }
 
-func (p *Planner) countSpread(g *Grant, sign int) {
-	d := g.demand
-	for i, n := range g.Units[:min(len(g.Units), len(d.units))] {
+func (d *demand) countSpread(s *offer.Slave, units []int, sign int) {
+	for i, n := range units[:min(len(units), len(d.units))] {
 		for _, l := range d.units[i].spread {
 			sc := &d.spread[l.index]
-			value, _ := sc.subject.Value(p.info(g.Slave))
+			value, _ := sc.subject.Value(s)
 			sc.counts[value] += sign * n
 		}
 	}
@@ -77,7 +79,7 @@ func (p *Planner) GrantEnded(g *Grant) {
 	d.grants[g.index], last.index = last, g.index
 	d.grants = d.grants[:len(d.grants)-1]
 	if !d.gone {
-		p.countGrant(g, -1)
+		d.countGranted(p.info(g.Slave), g.Units, -1)
 		p.recount(d)
 	}
 }
@@ -101,7 +103,7 @@ func (p *Planner) GrantAccepted(g *Grant) (waited time.Duration, served bool) {
 	if d.gone {
 		return 0, false
 	}
-	p.countSpread(g, 1)
+	d.countSpread(p.info(g.Slave), g.Units, 1)
 	left := 0
 	for i := range d.units {
 		u := &d.units[i]

@@ -184,7 +184,7 @@ func (t *roleTally) tallyReserved(d *demand, from resource.Resources) {
 		return
 	}
 	all, open := amountsOf(from), amountsOf(minus(from, reserved))
-	blocked := func(u unit) bool { return u.waiting() > 0 && all.covers(&u.amounts) && !open.covers(&u.amounts) }
+	blocked := func(u unit) bool { return u.waitsWithin(all) && !open.covers(&u.amounts) }
 	if slices.ContainsFunc(d.units, blocked) {
 		for _, e := range reserved {
 			t.add(e.Role(), max(amountsOf(resource.Resources{e})[cpus], 1))

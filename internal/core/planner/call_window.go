@@ -27,9 +27,7 @@ func (p *Planner) enterCallWindow(g *Grant) {
 	if !p.usesCallWindow(g.demand) {
 		return
 	}
-	for _, n := range g.Units {
-		g.calls += n
-	}
+	g.calls += totalUnits(g.Units)
 	g.demand.client.owner.grantedCalls += g.calls
 }
 

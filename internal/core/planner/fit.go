@@ -240,9 +240,7 @@ func (f *fit) tasksOn(u *unit, n uint32) (tasks int) {
 		}
 	}
 	if at, ok := f.index[n]; ok {
-		for _, k := range f.slots[at].units {
-			tasks += k
-		}
+		tasks += totalUnits(f.slots[at].units)
 	}
 	return tasks
 }

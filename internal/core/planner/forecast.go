@@ -101,16 +101,14 @@ func (p *Planner) copySlaves(f *Forecast, d time.Duration) (ending []Task) {
 
 func (p *Planner) copyDemand(f *Forecast, d *demand) Waiting {
 	n := d.client.owner.framework
-	if f.frameworks[n] == nil {
-		f.frameworks[n] = new(*p.cluster.Framework(n).Framework)
-	}
+	framework := cached(f.frameworks, n, func() *offer.Framework { return new(*p.cluster.Framework(n).Framework) })
 	c := &demand{client: &client{Client: d.client.Client, owner: &owner{framework: n}}, waiting: d.waiting,
 		request: request{units: slices.Clone(d.units), colocate: d.colocate, gang: d.gang}}
 	c.reserves = d.reserves
 	for _, s := range d.spread {
 		c.spread = append(c.spread, spreadCount{s.subject, maps.Clone(s.counts)})
 	}
-	w := Waiting{Number: d.number, Framework: f.frameworks[n].Name, ID: d.id, Role: d.client.Role, Gang: d.gang, Reserves: d.reserves, demand: c}
+	w := Waiting{Number: d.number, Framework: framework.Name, ID: d.id, Role: d.client.Role, Gang: d.gang, Reserves: d.reserves, demand: c}
 	for i := range c.units {
 		c.units[i].planned = 0
 	}

@@ -18,7 +18,7 @@ type ledger struct {
 	levels   []string // that role, those above it, and the cluster
 	names    []string
 	accounts map[accountKey]*account // looked up
-	floors   []floor
+	floors   floors
 }
 
 type accountKey struct{ role, name string }
@@ -32,12 +32,9 @@ func (a *account) kept() resource.Scalar { return max(a.unmet, a.unmetBelow) }
 // slack is negative if the unlent guarantees below the role could not all be met.
 func (a *account) slack() resource.Scalar { return a.left - a.unmetBelow }
 
-// A floor is a slack that was negative before a claim. The claim need not make up for that
-// shortfall, and must not deepen it.
-type floor struct {
-	accountKey
-	slack resource.Scalar
-}
+// floors are the slacks that were negative before a claim. The claim need not make up for those
+// shortfalls, and must not deepen them. They are only looked up.
+type floors map[accountKey]resource.Scalar
 
 // A shortage is room that a demand lacks under a role's limit, or in the cluster's headroom.
 type shortage struct {
@@ -82,11 +79,7 @@ func (d *demand) scalarNames() (names []string) {
 
 func (l *ledger) account(role, name string) *account {
 	l.view.work.charge(1)
-	key := accountKey{role, name}
-	if l.accounts[key] == nil {
-		l.accounts[key] = new(l.read(role, name))
-	}
-	return l.accounts[key]
+	return cached(l.accounts, accountKey{role, name}, func() *account { return new(l.read(role, name)) })
 }
 
 // read asks the allocator. One that is no balancer shows only limits and the cluster's headroom.
@@ -173,11 +166,11 @@ func (l *ledger) setAside(amounts resource.Quantities) {
 }
 
 // shortfalls lists by how much the unlent guarantees could not be met now.
-func (l *ledger) shortfalls() (list []floor) {
+func (l *ledger) shortfalls() (list []shortage) {
 	for _, level := range l.levels {
 		for _, name := range l.names {
 			if a := l.account(level, name); a.slack() < 0 {
-				list = append(list, floor{accountKey{level, name}, a.slack()})
+				list = append(list, shortage{accountKey{level, name}, -a.slack()})
 			}
 		}
 	}
@@ -185,19 +178,11 @@ func (l *ledger) shortfalls() (list []floor) {
 }
 
 // setFloors takes some earlier shortfalls as given, as far as they are still there.
-func (l *ledger) setFloors(earlier []floor) {
-	for _, f := range earlier {
-		if slack := l.account(f.role, f.name).slack(); slack < 0 {
-			l.floors = append(l.floors, floor{f.accountKey, max(f.slack, slack)})
-		}
+func (l *ledger) setFloors(earlier []shortage) {
+	l.floors = floors{}
+	for _, s := range earlier {
+		l.floors[s.accountKey] = min(0, max(-s.amount, l.account(s.role, s.name).slack()))
 	}
-}
-
-func (l *ledger) floorOf(key accountKey) resource.Scalar {
-	if i := slices.IndexFunc(l.floors, func(f floor) bool { return f.accountKey == key }); i >= 0 {
-		return l.floors[i].slack
-	}
-	return 0
 }
 
 // shortages lists the quota room that the demand lacks for some resources: under each limit above it,
@@ -225,7 +210,7 @@ func (l *ledger) shortages(need resource.Resources) (list []shortage) {
 		}
 		takesFromOthers := a.unmetBelow > 0 && a.slack() < c.slack
 		if takesFromOthers {
-			lack = max(lack, l.floorOf(c.accountKey)-a.slack())
+			lack = max(lack, l.floors[c.accountKey]-a.slack())
 		}
 		if lack > 0 {
 			list = append(list, shortage{c.accountKey, lack})
@@ -246,11 +231,8 @@ func counts(r resource.Resources, level, name string) bool {
 }
 
 // sumOf adds shortages up by scalar. A task that frees room at any level lowers the sum.
-func sumOf(list []shortage) (sum resource.Quantities) {
-	for _, s := range list {
-		sum = sum.Add(resource.Quantities{{Name: s.name, Amount: s.amount}})
-	}
-	return sum
+func sumOf(list []shortage) resource.Quantities {
+	return addUp(list, func(s shortage) resource.Quantities { return resource.Quantities{{Name: s.name, Amount: s.amount}} })
 }
 
 // roomAt returns what the demand's role may take at one level, beside the unlent guarantees of other roles.

@@ -48,9 +48,6 @@ func (l *lending) count(slave uint32, role string, loan amounts, sign int64) {
 	s := l.slaves.ensure(slave)
 	s.lent = s.lent.plus(loan, sign)
 	l.dropIfIdle(slave)
-	if l.byRole == nil {
-		l.byRole = map[string]amounts{}
-	}
 	for _, name := range lineage(role) {
 		before, known := l.byRole[name]
 		if !known {

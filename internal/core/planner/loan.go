@@ -189,7 +189,7 @@ func (p *Planner) offerLoans(d *demand, slots []slot) {
 		}
 		list[i] = g
 		d.grants = append(d.grants, g)
-		p.countGrant(g, 1)
+		d.countGranted(p.info(g.Slave), g.Units, 1)
 		p.countLoan(g, 1)
 		p.work.charge(costGrant)
 	}

@@ -44,7 +44,7 @@ func (x *index) noteSchedule(n uint32, scheduled bool) {
 func (p *Planner) maintenanceInTheWay(d *demand) uint32 {
 	for _, n := range skim(&p.work, p.scheduled) {
 		s := p.slaves.at(n)
-		hasRoom := slices.ContainsFunc(d.units, func(u unit) bool { return u.waiting() > 0 && s.free.covers(&u.amounts) })
+		hasRoom := slices.ContainsFunc(d.units, func(u unit) bool { return u.waitsWithin(s.free) })
 		begun := p.inMaintenance(s.maintenance, p.now)
 		endless := p.endOf(s.maintenance) == never // it may begin before the slave has room
 		inTheWay := begun && hasRoom || d.retry.blocked && (begun || endless)

@@ -100,11 +100,10 @@ func (a trialAllocator) Admits(who allocator.Client, _ offer.SlaveID, wants reso
 	if hidesGPUs || hidesScarce || remote && !f.Capabilities.Has(offer.RegionAware) {
 		return false
 	}
-	rules, known := t.rules[who]
-	if !known {
-		rules, _ = offer.CompileConstraints(f.Constraints[who.Role]) // validated
-		t.rules[who] = rules
-	}
+	rules := cached(t.rules, who, func() *offer.Constraints {
+		rules, _ := offer.CompileConstraints(f.Constraints[who.Role]) // validated
+		return rules
+	})
 	return rules.Pass(s.Slave.Slave)
 }
 
@@ -209,14 +208,8 @@ func (t *Trial) place(d *demand, on []int, bounds []bound) (used []int, taken re
 		t.setRoom(i, sl.left)
 		t.charge(d, sl.got.NonShared())
 		used, taken = append(used, i), taken.Add(scalarsOf(sl.got))
-		for k, n := range sl.units {
-			d.units[k].granted += n
-			d.waiting -= n
-			for _, l := range d.units[k].spread {
-				value, _ := d.spread[l.index].subject.Value(t.Slave(i))
-				d.spread[l.index].counts[value] += n
-			}
-		}
+		d.countGranted(t.Slave(i), sl.units, 1)
+		d.waiting -= totalUnits(sl.units)
 	}
 	return used, taken
 }

@@ -248,14 +248,12 @@ func (q *quotas) forecast(roles []string, demands []Waiting, ending []Task) (c q
 				c.names = append(c.names, e.Name)
 			}
 		}
-		if len(settings.Guarantee) > 0 {
-			c.guaranteed = append(c.guaranteed, role)
-		}
 	}
 	if len(c.names) == 0 {
 		return c
 	}
 
+	c.guaranteed = filter(roles, func(role string) bool { return len(q.cluster.Role(role).Guarantee) > 0 })
 	c.accounts = map[accountKey]*account{}
 	c.headrooms = map[accountKey]resource.Scalar{}
 	c.reservable = map[accountKey]resource.Scalar{}

@@ -125,11 +125,7 @@ func (p *Planner) fitWithout(d *demand, test func(*plan) bool, returns func(Offe
 		owns = append(owns, nil)
 	}
 	f = inTrial(func(t *trial) *fit {
-		for _, pl := range p.plans {
-			if inTheWay(pl) {
-				t.ignore(pl)
-			}
-		}
+		t.ignore(filter(p.plans, inTheWay)...)
 		p.invalidate(plansYielding)
 		for _, own = range owns {
 			if f := p.fitOn(d, own, slots, returns); f != nil {

@@ -52,7 +52,8 @@ func (q *quotas) rooms(d *demand, own *plan) []room {
 	return q.roomsFor(d, own, own != nil && own.kind == planPreempt)
 }
 
-// roomsFor is rooms; a demand that preempts gives way only to others that do.
+// roomsFor begins with the allocator's room, and takes off one kind of commitment after the other. A
+// demand that preempts gives way only to the plans of others that do.
 func (q *quotas) roomsFor(d *demand, own *plan, preempting bool) (rooms []room) {
 	if !q.cluster.State().Quotas {
 		return nil
@@ -184,7 +185,8 @@ func (q *quotas) withoutPlans(r allocator.Room, d *demand, name string, precedes
 	var planned *ledger
 	plans, booked := q.schedule.plans, q.bookedFree(name)
 	if r.Headroom != allocator.Unlimited && booked > 0 { // what is free goes to the plan that starts first
-		plans = byStart(plans)
+		plans = slices.Clone(plans)
+		slices.SortStableFunc(plans, func(a, b *plan) int { return cmp.Compare(a.start, b.start) })
 	}
 
 	for _, pl := range plans {
@@ -250,15 +252,6 @@ func (q *quotas) yieldsToFirm(pl *plan, d *demand, need, room resource.Scalar) b
 		return false
 	}
 	return pl.demand != nil && pl.demand.borrows && len(q.lending.roles) > 0
-}
-
-func byStart(plans []*plan) []*plan {
-	earlier := func(a, b *plan) int { return cmp.Compare(a.start, b.start) }
-	if !slices.IsSortedFunc(plans, earlier) {
-		plans = slices.Clone(plans)
-		slices.SortStableFunc(plans, earlier)
-	}
-	return plans
 }
 
 // bookedFree returns how much of what is free now has been booked by plans, at most.

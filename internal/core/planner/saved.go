@@ -123,12 +123,10 @@ func (p *Planner) Restore(list []Saved) {
 // orphan keeps the settled plans of a demand whose framework has left, including those that are
 // granted and not accepted.
 func (p *Planner) orphan(d *demand) {
-	for _, pl := range slices.Clone(d.plans) {
-		if p.settled(pl) {
-			pl.describe(d)
-			pl.detach()
-			pl.demand, pl.absent = nil, p.now
-		}
+	for _, pl := range filter(d.plans, p.settled) {
+		pl.describe(d)
+		pl.detach()
+		pl.demand, pl.absent = nil, p.now
 	}
 	for rest := slices.Clone(d.grants); len(rest) > 0 && len(p.plans) < maxPlans; {
 		b := rest[0].batch
@@ -162,10 +160,7 @@ func (p *Planner) adopt(framework offer.FrameworkID, o *owner, specs []offer.Dem
 		if d == nil || d.client.Role != pl.who.Role || d.span > pl.span || d.parked || len(d.units) != len(pl.slots[0].units) {
 			return false
 		}
-		if _, known := shapes[d]; !known {
-			shapes[d] = d.fingerprint()
-		}
-		if shapes[d] != pl.shape || d.unplanned() == 0 {
+		if cached(shapes, d, d.fingerprint) != pl.shape || d.unplanned() == 0 {
 			return false
 		}
 		pl.attach(d)

@@ -39,8 +39,12 @@ func assume[T any](t *trial, field *T, value T) {
 	*field = value
 }
 
-// ignore leaves out a plan's bookings and the quota room that it keeps.
-func (t *trial) ignore(pl *plan) { assume(t, &pl.ignored, true) }
+// ignore leaves out the bookings of some plans, and the quota room that they keep.
+func (t *trial) ignore(plans ...*plan) {
+	for _, pl := range plans {
+		assume(t, &pl.ignored, true)
+	}
+}
 
 // ignoreOn ignores the plans of a slave that pass a test.
 func (t *trial) ignoreOn(s *slave, test func(*plan) bool) {

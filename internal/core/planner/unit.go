@@ -41,8 +41,18 @@ type spreadLimit struct {
 
 func (u *unit) waiting() int { return max(0, u.count-u.granted) }
 
+// waitsWithin reports whether the unit is waiting, and no larger than room.
+func (u *unit) waitsWithin(room amounts) bool { return u.waiting() > 0 && room.covers(&u.amounts) }
+
 // quantities is the scalars of one unit.
 func (u *unit) quantities() resource.Quantities { return scalarsOf(u.resources) }
+
+func totalUnits(byUnit []int) (total int) {
+	for _, n := range byUnit {
+		total += n
+	}
+	return total
+}
 
 func scalarsOf(r resource.Resources) resource.Quantities {
 	return r.Filter(func(e resource.Resource) bool { return e.Type == resource.ScalarType }).Quantities()
@@ -176,32 +186,19 @@ func (p *Planner) relaxPreferences(d *demand) (relaxed bool) {
 // anySlaveMayRun counts slaves that are restarting or unreachable, too: calls wait for them. A new
 // leader does not know the functions of an unreachable slave, which may therefore have any.
 func (p *Planner) anySlaveMayRun(function string) bool {
-	for _, s := range p.knownSlaves() {
-		if (s.Registered || s.MayReturn) && s.mayRun(function) {
-			return true
-		}
-	}
-	return false
+	return p.anySlave(func(_ uint32, s Slave) bool { return (s.Registered || s.MayReturn) && s.mayRun(function) })
 }
 
 // awaitedFunction returns a function that a demand needs and that no slave in use has; empty if none.
 func (p *Planner) awaitedFunction(d *demand) string {
 	for i := range d.units {
 		x := d.units[i].prefer
-		if x != nil && x.function != "" && !x.anywhere && !p.anyOpenSlaveMayRun(x.function) {
+		runsIt := func(_ uint32, s Slave) bool { return s.Presence == Open && s.mayRun(x.function) }
+		if x != nil && x.function != "" && !x.anywhere && !p.anySlave(runsIt) {
 			return x.function
 		}
 	}
 	return ""
-}
-
-func (p *Planner) anyOpenSlaveMayRun(function string) bool {
-	for _, s := range p.knownSlaves() {
-		if s.Presence == Open && s.mayRun(function) {
-			return true
-		}
-	}
-	return false
 }
 
 // RecheckCalls must follow when an absent slave is marked unreachable or removed, which the allocator

@@ -20,11 +20,8 @@ func tasksOf(victims []victim) (tasks []*Task) {
 	return tasks
 }
 
-func heldBy(tasks []*Task) (held resource.Resources) {
-	for _, t := range tasks {
-		held = held.Add(t.Resources)
-	}
-	return held
+func heldBy(tasks []*Task) resource.Resources {
+	return addUp(tasks, func(t *Task) resource.Resources { return t.Resources })
 }
 
 func without(victims []victim, i int) []victim { return slices.Delete(slices.Clone(victims), i, i+1) }
@@ -44,29 +41,22 @@ func (h *search) choose(given []victim, candidates [][]*Task, g goal) ([]victim,
 	}
 
 	lack, _ := g(given)
-	size := func(tasks []*Task) (sum float64) {
+	sizes := map[*Task]float64{} // by a candidate's first task; looked up
+	for _, tasks := range candidates {
+		var size float64
 		held := h.usable(heldBy(tasks))
 		for _, q := range lack {
-			sum += float64(held.Get(q.Name)) / float64(q.Amount)
+			size += float64(held.Get(q.Name)) / float64(q.Amount)
 		}
-		return sum
+		sizes[tasks[0]] = size
 	}
-	type sized struct {
-		tasks []*Task
-		size  float64
-	}
-	list := make([]sized, len(candidates))
-	for i, tasks := range candidates {
-		list[i] = sized{tasks, size(tasks)}
-	}
+	bySize := func(a, b []*Task) int { return cmp.Compare(sizes[a[0]], sizes[b[0]]) }
+
+	sorted := slices.Clone(candidates)
 	for _, direction := range []int{-1, 1} {
-		slices.SortStableFunc(list, func(a, b sized) int { return direction * cmp.Compare(a.size, b.size) })
-		if list[0].size == list[len(list)-1].size {
+		slices.SortStableFunc(sorted, func(a, b []*Task) int { return direction * bySize(a, b) })
+		if bySize(sorted[0], sorted[len(sorted)-1]) == 0 {
 			break
-		}
-		sorted := make([][]*Task, len(list))
-		for i := range list {
-			sorted[i] = list[i].tasks
 		}
 		if victims, met, _ = h.chooseInOrder(given, sorted, g, false); met {
 			break

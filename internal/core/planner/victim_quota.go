@@ -269,13 +269,6 @@ func (h *search) keptInTheWay() (rooms []*keptRoom) {
 	return rooms
 }
 
-func heldIn(slots []slot) (held resource.Resources) {
-	for i := range slots {
-		held = held.Add(slots[i].got.NonShared())
-	}
-	return held
-}
-
 // quotaLetsStart reports whether some slots of a preempting plan have their quota room. It rescinds the
 // plain offers that hold the rest of it.
 func (p *Planner) quotaLetsStart(pl *plan, slots []slot) bool {
