@@ -75,11 +75,32 @@ func Plan(ctx context.Context, stdin io.Reader, files []string, opts Options) (a
 		if err != nil {
 			return nil, err
 		}
+	}
+
+	// Each definition costs a request, so a list that is too large is refused first. Other faults of
+	// the list wait, because the plan of a single app can name the file and the line.
+	together := a.planAppsTogether(ctx)
+	refusal, refused := errors.AsType[*client.Error](together)
+	if together != nil && !refused {
+		return nil, together
+	}
+	if limit := exceededLimit(refusal); limit != "" {
+		return nil, fmt.Errorf("nothing was applied, because the %d apps do not fit in one request; apply fewer at a time. %s",
+			len(a.ofKind(kindApp)), limit)
+	}
+	for _, d := range a.defs {
 		if err := a.plan(ctx, d); err != nil {
 			return nil, err
 		}
 	}
-	if err := a.planTogether(ctx); err != nil {
+	if len(a.problems) > 0 {
+		return nil, a.problems
+	}
+	if together != nil {
+		return nil, fmt.Errorf("nothing was applied, because the apps do not work together: %w", together)
+	}
+
+	if err := a.planJobsTogether(ctx); err != nil {
 		return nil, err
 	}
 	if len(a.problems) > 0 {
@@ -176,16 +197,38 @@ func (a *Applier) noteRefusal(d *definition, prefix string, err error) error {
 	return nil
 }
 
-// planTogether checks what no definition shows alone, such as a cycle of dependencies.
-func (a *Applier) planTogether(ctx context.Context) error {
-	if len(a.problems) > 0 {
+// planAppsTogether checks what no app shows alone, such as a cycle of dependencies.
+func (a *Applier) planAppsTogether(ctx context.Context) error {
+	apps := a.ofKind(kindApp)
+	if len(apps) < 2 {
 		return nil
 	}
-	if apps := a.ofKind(kindApp); len(apps) > 1 {
-		if err := a.marathon(ctx, http.MethodPost, "/v2/plan/apps"+a.planQuery(), bodies(apps), nil); err != nil {
-			return fmt.Errorf("nothing was applied, because the apps do not work together: %w", err)
+	return a.marathon(ctx, http.MethodPost, "/v2/plan/apps"+a.planQuery(), bodies(apps), nil)
+}
+
+// exceededLimit returns Marathon's reason if it has refused a list for its size, and otherwise "".
+// Only the wording tells such a refusal from others.
+func exceededLimit(refusal *client.Error) string {
+	if refusal == nil {
+		return ""
+	}
+	if reason, tooLarge := strings.CutSuffix(refusal.Message, ": split it into smaller requests."); tooLarge {
+		return reason
+	}
+
+	var said struct{ Details []spec.Problem }
+	_ = json.Unmarshal(refusal.Body, &said) // without details, it names no limit
+	for _, p := range said.Details {
+		reason := strings.TrimPrefix(strings.Join(p.Errors, "; "), "the top level ")
+		if p.Path == "/" && strings.HasPrefix(reason, "has ") { // so many apps, entries or bytes
+			return "The request " + reason
 		}
 	}
+	return ""
+}
+
+// planJobsTogether checks the jobs' parents, and orders the jobs by them.
+func (a *Applier) planJobsTogether(ctx context.Context) error {
 	if a.chronos == nil {
 		return nil
 	}

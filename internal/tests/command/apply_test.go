@@ -86,6 +86,22 @@ func TestApplyChecksEverythingFirst(t *testing.T) {
 	require.Regexp(t, `bad.yaml:3: job b: parents: "a" would depend on itself\nbad.yaml:4: job c: parents: "none" is not a job`, c.sh(1, "meros apply bad.yaml"))
 	c.write("bad.yaml", "- {id: a, cmd: x, dependencies: [b]}\n- {id: b, cmd: x, dependencies: [a]}")
 	require.Contains(t, c.sh(1, "meros apply bad.yaml"), "do not work together")
+	for _, list := range []struct {
+		apps, commandBytes int
+		want               string
+	}{
+		{4097, 1, "creates 4097 apps at once, must be at most 4096"},
+		{10_001, 1, "has 10001 apps, must have at most 10000"},
+		{20_001, 1, "has too many entries .allowed: at most 20000"},
+		{2100, 1000, "has more than 2097152 bytes"},
+	} {
+		var file strings.Builder
+		for i := range list.apps {
+			fmt.Fprintf(&file, `{"id": "a%d", "cmd": %q}`, i, strings.Repeat("x", list.commandBytes))
+		}
+		c.write("many.json", file.String())
+		require.Regexp(t, "do not fit in one request.*"+list.want, c.sh(1, "meros apply many.json"))
+	}
 	require.Equal(t, "[]\n[]\n", c.sh(0, "meros apps --json && meros jobs --json"))
 
 	c.write("all.yaml", `
