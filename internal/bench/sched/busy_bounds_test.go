@@ -81,9 +81,9 @@ func TestBounds_SlavesWithoutVictims(t *testing.T) {
 		r := d.play(t)
 		assert.Less(t, r.waitOf(job), soon)
 		if n < 4096 {
-			assert.Contains(t, r.progress[inVain].status, "no tasks that it may preempt would make room")
+			assert.Contains(t, r.progress[inVain].status, "it cannot free enough by preempting")
 		} else {
-			assert.Contains(t, r.progress[inVain].status, "has found no victims so far")
+			assert.Contains(t, r.progress[inVain].status, "has found no tasks to preempt so far")
 		}
 	})
 }
@@ -150,7 +150,7 @@ func TestBounds_Holder(t *testing.T) {
 
 		r := d.play(t)
 		assert.True(t, r.lists("guarantee-held"))
-		assert.Equal(t, n < 16, strings.Contains(r.progress[job].status, "role batch holds the room"))
+		assert.Equal(t, n < 16, strings.Contains(r.progress[job].status, "role batch has tasks that are slow to stop"))
 	})
 }
 

@@ -35,7 +35,7 @@ func TestBacklog_MakesNoDemandInfeasible(t *testing.T) {
 	problems := w.core.View().Problems()
 	require.Len(t, problems, 1)
 	require.Equal(t, "huge", problems[0].Subject)
-	require.Contains(t, w.line("queue"), "waits for a slave to read")
+	require.Contains(t, w.line("queue"), "waits for a busy slave")
 	require.Contains(t, w.line("c1 backlog")+w.line("wait 1s"), "for fits")
 }
 

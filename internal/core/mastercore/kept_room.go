@@ -98,23 +98,23 @@ func (v *viewData) serviceWaitProblems(add func(*offer.Framework, offer.Problem)
 
 func (v *viewData) serviceWaitProblem(d *QueuedDemand) offer.Problem {
 	p := offer.Problem{Code: "service-waiting", Severity: offer.SeverityWarning, Kind: "service", Subject: cmp.Or(d.Service, string(d.ID)),
-		Since: d.Since, Message: "waits for room behind tasks of role " + d.Behind()}
+		Since: d.Since, Message: "waits behind tasks of role " + d.Behind()}
 	role, configured := v.records.Get(d.Role)
 	preempts := configured && len(role.Guarantee) > 0 && role.Preempt != offer.PreemptNone
 	switch h := d.Holder(); {
 	case h.Role != "":
-		p.Message, p.Advice = "waits for room: "+h.String(), holdAdvice(h.By)
+		p.Message, p.Advice = "waits because "+h.String(), holdAdvice(h.By)
 	case d.BehindReservation():
-		p.Message, p.Advice = "waits for room that role "+d.Behind()+" has reserved", holdAdvice(planner.HoldReservation)
+		p.Message, p.Advice = "waits for resources that role "+d.Behind()+" has reserved", holdAdvice(planner.HoldReservation)
 	case d.Role == d.Behind():
 		p.Advice = `Add slaves, or give it a higher "priority" than those tasks and "preempt": true. meros queue shows its place.`
 	case d.Role == "*":
-		p.Advice = "Add slaves, or run it in a role that takes room back: meros quota ROLE --guarantee RESOURCES --preempt"
+		p.Advice = "Add slaves, or run it in a role that may preempt: meros quota ROLE --guarantee RESOURCES --preempt"
 	case preempts:
 		p.Advice = "Add slaves, or see that its role's guarantee (" + role.Guarantee.String() + ") covers the running and the waiting tasks: " +
 			"meros quota " + d.Role + " --guarantee RESOURCES"
 	default:
-		p.Advice = "Add slaves, or let its role take room back: meros quota " + d.Role + " --guarantee RESOURCES --preempt"
+		p.Advice = "Add slaves, or let its role preempt: meros quota " + d.Role + " --guarantee RESOURCES --preempt"
 	}
 	return p
 }

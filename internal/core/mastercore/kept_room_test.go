@@ -24,7 +24,7 @@ func TestProblems_ServiceWaiting(t *testing.T) {
 
 	found := after("idle 20s")
 	require.Len(t, found, 1)
-	require.Equal(t, "service-waiting: /web waits for room behind tasks of role batch", found[0].Code+": "+found[0].Subject+" "+found[0].Message)
+	require.Equal(t, "service-waiting: /web waits behind tasks of role batch", found[0].Code+": "+found[0].Subject+" "+found[0].Message)
 	require.Contains(t, found[0].Advice, "meros quota shop --guarantee")
 	require.Empty(t, after("finish job1", "c11 use"))
 }

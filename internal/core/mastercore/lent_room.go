@@ -118,7 +118,7 @@ func (v *viewData) guaranteeProblems(add func(offer.Problem)) {
 		h := d.Holder()
 		reason, advice := h.String(), holdAdvice(h.By)
 		if h.Role == "" {
-			reason, advice = "a demand "+d.Message, obstacleAdvice(d.Obstacle())
+			reason, advice = "its work "+d.Message, obstacleAdvice(d.Obstacle())
 		}
 		add(offer.Problem{Code: "guarantee-held", Severity: offer.SeverityWarning, Kind: "role", Subject: role, Since: h.Since,
 			Message: "waits for its guarantee: " + reason, Advice: advice})

@@ -69,7 +69,7 @@ func TestLentRoom_AnOldReservationIsNamed(t *testing.T) {
 			require.NotContains(t, w.line("problems"), "tasks of role b")
 
 			w.play("operate quota role=b guarantee=cpus:3", "operate preempt role=b mode=guarantee", "idle 70s")
-			require.Contains(t, w.line("problems"), "guarantee-held: b waits for its guarantee: role a holds the room with reservations")
+			require.Contains(t, w.line("problems"), "guarantee-held: b waits for its guarantee: role a has reserved resources that it needs")
 
 			w.acceptAll(offer.Unreserve(reservedFor(t, "a", "cpus:3")))
 			w.play("c11 suppress", "wait 1s", "wait 1s", "c12 use")
@@ -89,5 +89,5 @@ func TestLentRoom_AReservationIsNamedBeforeTheBudgetOfItsTask(t *testing.T) {
 		"operate quota role=b guarantee=cpus:4", "operate preempt role=b mode=guarantee",
 		"c12 subscribe g roles=b timeout=1h suppressed=b", "c12 demand first cpus:2 endless=1", "idle 5s", "c12 use",
 		"c12 demand second cpus:2", "idle 90s")
-	require.Contains(t, w.line("problems"), "guarantee-held: b waits for its guarantee: role a holds the room with reservations")
+	require.Contains(t, w.line("problems"), "guarantee-held: b waits for its guarantee: role a has reserved resources that it needs")
 }

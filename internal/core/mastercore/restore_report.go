@@ -16,7 +16,7 @@ const resumeStartsCode, resumeEndsCode = "resume-starts-work", "resume-ends-work
 // The causes of an ending.
 const (
 	endedByFramework = "its framework asked for it"
-	endedAsUnknown   = "its framework is not in the restored state"
+	endedAsUnknown   = "its framework is not in the backup"
 	endedAsDuplicate = "another slave has reported a task of the same ID first"
 	endedByDrain     = "its slave is to be drained"
 	endedByTimeout   = "its framework is away, and has no failover time left"

@@ -127,11 +127,11 @@ func (b blockers) advice() string {
 	case b.holder.Role != "":
 		return "; " + b.holder.String()
 	case b.reserver != "":
-		return "; role " + b.reserver + " has reserved room that it would fit"
+		return "; role " + b.reserver + " has reserved resources that it needs"
 	case b.cutShort:
-		return "; its search has found no victims so far"
+		return "; it has found no tasks to preempt so far"
 	case b.noVictims:
-		return "; no tasks that it may preempt would make room"
+		return "; it cannot free enough by preempting"
 	case b.hasDefault:
 		return "; it is behind tasks that started before role " + role + " had a time limit"
 	}

@@ -30,7 +30,7 @@ func (s *search) candidates(d int) (list []*option) {
 		s.noteRefusal(d, o)
 		switch {
 		case s.isFutile(d, o):
-			why = "has had an idle machine of type " + o.Name + " that this demand did not use"
+			why = "has had an idle machine of type " + o.Name + " that this work did not use"
 		case why == "":
 			list = append(list, o)
 			continue

@@ -382,7 +382,7 @@ func TestPool_MachineDoesNotSuitItsDemand(t *testing.T) {
 	r.pass(10 * time.Minute)
 	assert.Len(t, r.cloud.Instances, 1)
 	assert.Empty(t, r.cloud.Running())
-	r.says("that this demand did not use")
+	r.says("that this work did not use")
 }
 
 func TestPool_ProviderFails(t *testing.T) {

@@ -131,7 +131,7 @@ func TestException_OnlyLostRoomRestartsTheTimeOfHolds(t *testing.T) {
 
 // The hold of w1 never ends. Its explanation changes every 20 seconds, and the last one stays.
 func TestException_OnlyAGainRenewsAHold(t *testing.T) {
-	const slaves, headroom = "for resources", "because what is free is kept for the guarantees of other roles"
+	const slaves, headroom = "for resources", "because the free resources are kept for the guarantees of other roles"
 	const unrenewed = 85 * time.Second
 	type says struct {
 		obstacle string
@@ -156,7 +156,7 @@ func TestException_OnlyAGainRenewsAHold(t *testing.T) {
 			assert.Equal(t, tc.want, r.reportsAfter(func() []mastercore.QueuedDemand {
 				step := tc.steps[min(int((r.now-lookEvery)/(20*time.Second)), len(tc.steps)-1)]
 				lacks := r.w.quantities(vec{cpus: step.lacks})
-				text := fmt.Sprintf("waits %s; what comes free is held for it; it lacks %v", step.obstacle, lacks)
+				text := fmt.Sprintf("waits %s; freed resources are set aside for it; it lacks %v", step.obstacle, lacks)
 				return queued(offer.DemandStatus{ID: "w1", Message: text, Lacks: lacks})
 			}))
 		})
@@ -174,7 +174,7 @@ func TestException_ATurnExcusesOnlyAPlanWhoseOwnSlavesComeFree(t *testing.T) {
 			work role=c count=1 size=cpus:2`, nil)
 		r.tasks = []task{{work: 2, slave: limitedOn}, {work: 3, slave: 1 - limitedOn}}
 		plan := queued(offer.DemandStatus{ID: "w1", Slaves: []offer.SlaveID{r.cluster.SlaveID(0)},
-			Message: "starts when plain offers have had their turn"})
+			Message: "starts when frameworks that do not use the queue have had their turn"})
 
 		after := r.reportsAfter(func() []mastercore.QueuedDemand { return plan })
 		assert.Equal(t, reported, after > 0, "the time limit is on s%d", limitedOn+1)

@@ -58,7 +58,7 @@ func TestPlantedBugs_PlanWithoutBound(t *testing.T) {
 	r := play(untimed, imaginesLimits(timed))
 	require.NotNil(t, r.failed)
 	assert.Contains(t, r.failed.text, "has yielded to holds")
-	assert.Contains(t, r.report(), "plain offers have had their turn")
+	assert.Contains(t, r.report(), "do not use the queue have had their turn")
 }
 
 // imaginesLimits has the master plan with the time limits of another world.

@@ -15,7 +15,7 @@ import (
 const explainWithin = 30 * time.Second
 
 var (
-	limitPhrase    = regexp.MustCompile(`under the quota limit of role ([\w/]+)`)
+	limitPhrase    = regexp.MustCompile(`would exceed the quota limit of role ([\w/]+)`)
 	headroomPhrase = regexp.MustCompile(`kept for the guarantees of other roles`)
 	untimedPhrase  = regexp.MustCompile(`meros quota (\S+) --default-time`)
 )
@@ -123,7 +123,7 @@ func (r *run) refuteObstacle(work int, q *mastercore.QueuedDemand, queue []maste
 	}
 	fitsSlaves := func(l lack) bool { return l.slaves == 0 }
 	lacksHeadroom := func(l lack) bool { return l.headroom > 0 }
-	held := strings.Contains(q.Message, "held for another demand")
+	held := strings.Contains(q.Message, "set aside for other waiting work")
 
 	switch limit := limitPhrase.FindStringSubmatch(q.Message); {
 	case limit != nil:
@@ -143,11 +143,11 @@ func (r *run) refuteObstacle(work int, q *mastercore.QueuedDemand, queue []maste
 		if kept := r.kept(&b); kept[root] == (vec{}) || !lacksSomewhere(b, lacksHeadroom) && r.unlent == (roleSet{}) {
 			return "the unlent guarantees leave room for it"
 		}
-	case strings.Contains(q.Message, "waits for a service to end"):
+	case strings.Contains(q.Message, "waits for a service or an executor to end"):
 		if lacksSomewhere(r.booksOf(func(t *task) bool { return r.w.work[t.work].service }), fitsSlaves) {
 			return "it would fit beside the services"
 		}
-	case strings.Contains(q.Message, "waits for resources"), strings.Contains(q.Message, "what is free is reserved"):
+	case strings.Contains(q.Message, "waits for resources"), strings.Contains(q.Message, "no suitable slave"):
 		if lacksSomewhere(crowded, fitsSlaves) && r.unlent == (roleSet{}) {
 			return "it fits slaves that are not reserved"
 		}

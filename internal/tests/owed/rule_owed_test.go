@@ -246,7 +246,7 @@ func (r *run) justFreed(lacks resource.Quantities) bool {
 
 // awaitsTimedHeadroom reports whether a plan waits for headroom, and could start once all time limits are over.
 func (r *run) awaitsTimedHeadroom(q *mastercore.QueuedDemand) bool {
-	if !strings.Contains(q.Message, "starts when enough is free beside the guarantees") {
+	if !strings.Contains(q.Message, "starts when the guarantees of other roles leave enough") {
 		return false
 	}
 	unlimited := r.booksOf(func(t *task) bool { return !r.w.work[t.work].limited })
@@ -255,7 +255,7 @@ func (r *run) awaitsTimedHeadroom(q *mastercore.QueuedDemand) bool {
 
 // awaitsTimedTurn reports whether a plan yields to plain offers, and time limits will free its slaves.
 func (r *run) awaitsTimedTurn(q *mastercore.QueuedDemand) bool {
-	if !strings.Contains(q.Message, "plain offers have had their turn") {
+	if !strings.Contains(q.Message, "do not use the queue have had their turn") {
 		return false
 	}
 
@@ -277,7 +277,7 @@ func obstacleOf(q *mastercore.QueuedDemand) string {
 }
 
 func holdsQuotaRoom(q *mastercore.QueuedDemand) bool {
-	return strings.Contains(q.Message, "is held for it")
+	return strings.Contains(q.Message, "are set aside for it")
 }
 
 // keepsRoom reports whether slaves or quota room are reserved for a demand.

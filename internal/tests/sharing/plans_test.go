@@ -200,7 +200,7 @@ func TestHold_NothingIsHeldForGangsBesideServices(t *testing.T) {
 			}
 			require.Equal(t, offer.DemandWaiting, x.status("gang-0").State)
 			if svc.Task.Endless {
-				require.Contains(t, x.status("gang-0").Message, "waits for a service to end")
+				require.Contains(t, x.status("gang-0").Message, "waits for a service or an executor to end")
 			}
 		})
 	}
