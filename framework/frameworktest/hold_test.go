@@ -63,10 +63,10 @@ func TestLauncher_OnHold(t *testing.T) {
 	c.KillLeader(time.Second)
 	c.Run(10 * time.Minute)
 	require.Equal(t, map[offer.TaskID]int{"long": 1, "short": 1}, starts)
-	require.Equal(t, []string{"task short has probably ended since the save, and may run again",
-		"framework f-1 has waiting jobs, some of which may have run since the save: 1"}, announced())
+	require.Equal(t, []string{"task short has probably ended since the backup, and may run again",
+		"framework f-1 has 1 waiting job that may have run since the backup"}, announced())
 	waiting, _ := l.Explain("short")
-	require.Contains(t, waiting.Why, "has probably ended since the save")
+	require.Contains(t, waiting.Why, "has probably ended since the backup")
 	waiting, _ = l.Explain("new")
 	require.Contains(t, waiting.Why, "on hold")
 	_, waits := l.Explain("long")

@@ -92,7 +92,7 @@ func (h *holdSurvey) review() {
 			unknown = append(unknown, st.TaskID)
 		}
 	}
-	h.report(announce(h, recovery.EndsOnResume, unknown, "runs but is not in the restored state, so it is killed unless it is adopted"))
+	h.report(announce(h, recovery.EndsOnResume, unknown, "is not in the backup; resuming will kill it unless its framework adopts it"))
 }
 
 // reportOutlook handles the queue's answer to a survey.
@@ -107,10 +107,10 @@ func (h *holdSurvey) reportOutlook(o queue.Outlook) {
 	if len(refs) > 0 {
 		h.l.note("reconcile", h.session.Reconcile(refs...))
 	}
-	list := announce(h, recovery.StartsOnResume, o.Vanished, "has probably ended since the save, and may run again")
-	list = append(list, announce(h, recovery.EndsOnResume, o.Surplus, "runs although its job has ended, so it is killed")...)
+	list := announce(h, recovery.StartsOnResume, o.Vanished, "has probably ended since the backup, and may run again")
+	list = append(list, announce(h, recovery.EndsOnResume, o.Surplus, "belongs to a job that has ended; resuming will kill it")...)
 	if o.Waiting > 0 {
-		text := fmt.Sprintf("has waiting jobs, some of which may have run since the save: %d", o.Waiting)
+		text := fmt.Sprintf("has %s that may have run since the backup", recovery.Count(o.Waiting, "waiting job"))
 		list = append(list, recovery.StartsOnResume("framework", string(h.session.ID()), text))
 	}
 	h.report(list)
@@ -126,7 +126,7 @@ func announce[ID ~string](h *holdSurvey, problem func(kind, subject, message str
 		list = append(list, problem("task", string(id), text))
 	}
 	if more := len(tasks) - len(list); more > 0 {
-		list = append(list, problem("framework", string(h.session.ID()), fmt.Sprintf("has %d more tasks, of which each %s", more, text)))
+		list = append(list, problem("framework", string(h.session.ID()), fmt.Sprintf("has %d more tasks, each of which %s", more, text)))
 	}
 	return list
 }

@@ -345,7 +345,7 @@ func TestSharing_WithoutAPlannerTheLauncherUsesPlainOffers(t *testing.T) {
 	require.False(t, x.Session().SupportsDemands())
 	w, _ := x.Explain("g-0")
 	require.Nil(t, w.Demand)
-	require.Contains(t, w.Why, "its offers are held")
+	require.Contains(t, w.Why, "resources are set aside for it until")
 	c.Until(time.Minute, func() bool { return len(x.ended) == 3 })
 }
 

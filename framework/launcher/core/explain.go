@@ -28,7 +28,6 @@ const (
 // A diagnosis records why a class found no slot the last time it was tried.
 type diagnosis struct {
 	blocker blocker
-	offers  int
 	want    vector
 	dim     int
 	had     int64 // the most of dimension dim that any offer had
@@ -46,7 +45,7 @@ type diagnosis struct {
 func (k *class) recordBlocker(c *Core, f *roleIndex, why blocker) {
 	k.failedRun, k.failedVersion = c.run.id, k.set.version
 	most := f.all.most()
-	n := diagnosis{blocker: why, offers: len(f.all.slots), want: k.vector}
+	n := diagnosis{blocker: why, want: k.vector}
 	for d := range dims {
 		if most[d] < k.vector[d] {
 			n.dim, n.had, n.slave = d, max(most[d], 0), f.all.largest(d).slave
@@ -60,7 +59,7 @@ func (k *class) recordBlocker(c *Core, f *roleIndex, why blocker) {
 // recordFailedSearch records why a search found no slot.
 func (k *class) recordFailedSearch(x *searcher) {
 	k.failedRun, k.failedVersion = x.c.run.id, k.set.version
-	n := diagnosis{blocker: notAtOnce, offers: len(x.f.all.slots), want: k.vector, asked: k.want, of: k.accepted, fits: x.looked}
+	n := diagnosis{blocker: notAtOnce, want: k.vector, asked: k.want, of: k.accepted, fits: x.looked}
 	worst := 0
 	for i := range k.rules {
 		if x.rejected[i] > x.rejected[worst] {
@@ -101,43 +100,35 @@ func (v *vector) text() string {
 	return strings.Join(parts, ", ")
 }
 
-func formatOffers(n int) string {
-	if n == 1 {
-		return "the only offer"
-	}
-	return fmt.Sprintf("%d offers", n)
-}
-
 // text returns the diagnosis as a sentence without its subject.
 func (n *diagnosis) text() string {
 	switch n.blocker {
 	case noOffers:
-		return "has not been compared with an offer yet"
+		return "waits for resources"
 	case tooLarge:
-		if n.offers == 1 {
-			return fmt.Sprintf("needs %s %s; the only offer had %s (%s)", formatAmount(n.dim, n.want[n.dim]), dimNames[n.dim], formatAmount(n.dim, n.had), n.slave)
-		}
-		return fmt.Sprintf("needs %s %s; the largest of %d offers had %s (%s)", formatAmount(n.dim, n.want[n.dim]), dimNames[n.dim], n.offers, formatAmount(n.dim, n.had), n.slave)
+		return fmt.Sprintf("needs %s %s; the most available on one slave was %s (%s)",
+			formatAmount(n.dim, n.want[n.dim]), dimNames[n.dim], formatAmount(n.dim, n.had), n.slave)
 	case noExactMatch:
 		of := ""
 		if len(n.of) > 0 {
 			of = " of role " + clip(strings.Join(n.of, " or "))
 		}
-		if n.fits == 1 {
-			return fmt.Sprintf("needs %s%s; the only offer that is large enough did not have exactly that", clip(n.asked.String()), of)
-		}
-		return fmt.Sprintf("needs %s%s; none of %s that are large enough had exactly that", clip(n.asked.String()), of, formatOffers(n.fits))
+		return fmt.Sprintf("needs %s%s; no slave had exactly that available", clip(n.asked.String()), of)
 	case unableSlaves:
-		return fmt.Sprintf("needs %v; only others have offered enough", n.missing)
+		return fmt.Sprintf("needs %v; no such slave had enough available", n.missing)
 	case constrained:
 		had := "has none"
 		if n.value.known {
 			had = "has " + quoteShort(n.value.text)
 		}
-		return fmt.Sprintf("needs %s; %s excludes %d of the %d that are large enough among %s (%s %s)", n.want.text(), clip(n.rule.String()), n.reject, n.fits,
-			formatOffers(n.offers), n.slave, had)
+		excluded := fmt.Sprintf("%d of the %d slaves", n.reject, n.fits)
+		if n.fits == 1 {
+			excluded = "the only slave"
+		}
+		return fmt.Sprintf("needs %s; the constraint %s excludes %s with that much available (%s %s)",
+			n.want.text(), clip(n.rule.String()), excluded, n.slave, had)
 	}
-	return fmt.Sprintf("needs %s; none of %s had all of it at once", n.want.text(), formatOffers(n.offers))
+	return fmt.Sprintf("needs %s; no slave had all of that available at once", n.want.text())
 }
 
 func clip(s string) string {
@@ -166,7 +157,7 @@ type Waiting struct {
 	Since    time.Time
 	// Until is when its delay is over; zero if it waits for offers.
 	Until time.Time
-	// Why is one sentence without its subject, such as "needs 4 cpus; the largest of 12 offers had 2 (s-7)".
+	// Why is one sentence without its subject, such as "needs 4 cpus; the most available on one slave was 2 (s-7)".
 	Why string
 	// Demand is the master's latest explanation: the place in the cluster's queue, what is lacking,
 	// the planned start and the tasks that are preempted. Equal tasks may share it; do not change
@@ -215,15 +206,15 @@ func (c *Core) waitingOf(m *member) Waiting {
 		w.Until = u.until
 		w.Why = fmt.Sprintf("backs off until %s, because %s", u.until.UTC().Format("15:04:05.000"), u.backoffReason)
 	case !c.subscribed:
-		w.Why = "waits for a master: the session is not subscribed"
+		w.Why = "waits for a master: its framework is not connected"
 	case c.hold.unit == u:
-		w.Why = fmt.Sprintf("%s; its offers are held until %s", u.waitReason, c.hold.until.UTC().Format("15:04:05.000"))
+		w.Why = fmt.Sprintf("%s; resources are set aside for it until %s", u.waitReason, c.hold.until.UTC().Format("15:04:05.000"))
 	case u.waitReason != "":
 		w.Why = u.waitReason
 	default:
 		w.Why = m.class.diagnosis.text()
 		if m.class.diagnosis.blocker == noOffers {
-			w.Why = fmt.Sprintf("waits for an offer in role %s", u.role)
+			w.Why = fmt.Sprintf("waits for resources in role %s", u.role)
 		}
 	}
 	if d := u.demand; d != nil && d.status != nil && c.subscribed {

@@ -91,7 +91,7 @@ func (c *Core) expireHold() {
 	why := u.waitReason
 	c.releaseHold()
 	c.dequeue(u)
-	c.enqueue(u, c.now.Add(c.cfg.Hold), "it held offers without finding enough: "+why)
+	c.enqueue(u, c.now.Add(c.cfg.Hold), "it could not gather enough for all its members: "+why)
 }
 
 // releaseHold gives the held offers back: to the present run, or else to the master.

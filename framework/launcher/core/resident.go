@@ -207,7 +207,7 @@ func (c *Core) matchReservations(s *slot) {
 func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 	l := m.reservation
 	if l == nil || l.run != c.run.id || l.s.rescinded || l.s.held {
-		m.unit.waitReason = fmt.Sprintf("waits for an offer of slave %s, which has its volumes", m.task.Home)
+		m.unit.waitReason = fmt.Sprintf("waits for resources on slave %s, which has its volumes", m.task.Home)
 		return false
 	}
 	if missing := l.s.support.Missing(m.class.needs) &^ offer.AbilityPermanent; missing != 0 {
@@ -226,7 +226,7 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 	}
 	rest, ports, ok := pickResources(m.class.accepts(l.s.all()), t.Task.Resources.Filter(isNotScalar), t.Ports)
 	if !ok {
-		m.unit.waitReason = fmt.Sprintf("needs ports that slave %s, which has its volumes, does not offer", m.task.Home)
+		m.unit.waitReason = fmt.Sprintf("needs ports that are not available on slave %s, which has its volumes", m.task.Home)
 		return false
 	}
 	c.take(f, l.s, m, &allocation{found: z.own.Add(rest), ports: ports, fromReservation: true, rest: rest.Add(z.missing), resize: z.ops, sizesKept: z.kept})

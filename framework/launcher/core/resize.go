@@ -101,7 +101,7 @@ func lacking(have, need resource.Resources) resource.Resources {
 func (z *resize) describeShortage(free resource.Resources) string {
 	var all []string
 	for _, r := range lacking(free, z.missing) {
-		all = append(all, fmt.Sprintf("%v more %s and is offered %v", z.missing.Scalar(r.Name), r.Name, z.missing.Scalar(r.Name)-r.Scalar))
+		all = append(all, fmt.Sprintf("%v more %s and can get %v", z.missing.Scalar(r.Name), r.Name, z.missing.Scalar(r.Name)-r.Scalar))
 	}
 	return strings.Join(all, ", and ")
 }
