@@ -23,8 +23,13 @@ func (s *Session) JoinRoles(roles, suppressed []string) error {
 		f.Labels = append(plain.Clone(f.Labels), resource.Label{Key: message.RequiredRolesLabel, Value: strconv.Itoa(len(f.Roles))})
 	}
 	f.Roles = plain.Clone(f.Roles)
+	listed := make(map[string]bool, len(f.Roles)+len(roles))
+	for _, role := range f.Roles {
+		listed[role] = true
+	}
 	for _, role := range roles {
-		if !slices.Contains(f.Roles, role) {
+		if !listed[role] {
+			listed[role] = true
 			f.Roles = append(f.Roles, role)
 		}
 	}

@@ -267,9 +267,14 @@ func (s *suppression) remove(roles []string) {
 
 // list returns the suppressed roles that the framework still has.
 func (s *suppression) list(roles []string) []string {
+	has := make(map[string]bool, len(roles))
+	for _, r := range roles {
+		has[r] = true
+	}
+
 	var out []string
 	for _, r := range s.roles {
-		if slices.Contains(roles, r) {
+		if has[r] {
 			out = append(out, r)
 		}
 	}
