@@ -39,6 +39,11 @@ func (x *index) eachFree(need *amounts, emptiest bool, yield func(uint32) bool) 
 // eachWithRoom yields the slaves that may have room for a unit from now until some time, and how
 // much. own is the plan whose bookings are not in the way, if any.
 func (p *Planner) eachWithRoom(u *unit, until moment, own *plan, emptiest bool, yield func(uint32, *amounts) bool) {
+	ruledOut := u.slave == 0 && p.noRoom.rulesOut(want{u.amounts, until})
+	if ruledOut && own == nil { // spares most of a backlog the heap allocation below
+		return
+	}
+
 	found := false
 	var room amounts
 	visit := func(n uint32) bool {
@@ -54,12 +59,10 @@ func (p *Planner) eachWithRoom(u *unit, until moment, own *plan, emptiest bool, 
 		}
 		return
 	}
-	if p.noRoom.rulesOut(want{u.amounts, until}) {
-		if own != nil {
-			for i := range own.slots {
-				if n := own.slots[i].slave; p.slaves.at(n).open() && !visit(n) {
-					return
-				}
+	if ruledOut {
+		for i := range own.slots {
+			if n := own.slots[i].slave; p.slaves.at(n).open() && !visit(n) {
+				return
 			}
 		}
 		return
