@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -22,7 +23,7 @@ func templateFuncs() template.FuncMap {
 		"ago":   func(t time.Time) template.HTML { return timeElement(t, "") },
 		"clock": func(t time.Time) template.HTML { return timeElement(t, ` class="clock"`) },
 		"badge": func(tone, text string) template.HTML { return badge{tone, text}.HTML() },
-		"icon":  icon,
+		"icon":  icon, "causeFirst": wording.CauseFirst, "predicate": wording.Predicate,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
@@ -204,7 +205,8 @@ func (j *runJob) warnIfInfeasible(ctx context.Context) bool {
 		j.seenSlaves = offered || j.hasSlaves(ctx)
 		return false
 	}
-	j.noticef("warning: this can never start unless slaves or quotas change: it %s", cmdutil.OneLine(errors.New(w.Demand.Message)))
+	cause := strings.TrimPrefix("it "+w.Demand.Message, "it is infeasible: ")
+	j.noticef("warning: this can never start unless slaves or quotas change: %s", cmdutil.OneLine(errors.New(cause)))
 	return true
 }
 
@@ -239,7 +241,7 @@ func (j *runJob) waitsFor(ctx context.Context) string {
 	}
 	switch {
 	case w.Demand != nil:
-		text += "; it " + cmdutil.OneLine(errors.New(w.Demand.Message))
+		text += "; it " + cmdutil.OneLine(errors.New(wording.Predicate(w.Demand.Message)))
 	case lastOffer == "":
 		text += fmt.Sprintf("; none has come yet, and meros explain %s says why", joined)
 	}
