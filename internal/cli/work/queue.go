@@ -42,14 +42,14 @@ type QueueRow struct {
 
 func newQueue() *cobra.Command {
 	f := &queueFlags{}
-	cmd := cmdutil.ClientCommand("queue", "List the demands that wait for resources, and why they wait", f.run)
-	cmd.Long = `List the demands that wait for resources, in the order in which the master serves them. Each row
-says what the demand lacks, when it is planned to start, and which tasks it would preempt. Paused jobs
-make no demands, so their pauses follow the table.`
+	cmd := cmdutil.ClientCommand("queue", "List the work that waits for resources, and why it waits", f.run)
+	cmd.Long = `List the work that waits for resources, in the order in which the master serves it. Each row
+says what the work lacks, when it is planned to start, and which tasks it would preempt. Paused jobs
+are not in the queue, so their pauses follow the table.`
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().StringVar(&f.framework, "framework", "", "only those of the framework with this id or `name`; by default of all")
 	cmd.Flags().StringVar(&f.role, "role", "", "only those in this `role` or below; by default all")
-	cmd.Flags().IntVar(&f.limit, "limit", 100, "show at most this `number` of demands")
+	cmd.Flags().IntVar(&f.limit, "limit", 100, "show at most this `number` of rows")
 	return cmd
 }
 
