@@ -274,13 +274,14 @@ func (l *Launcher) Status(ctx context.Context, s *framework.Session, st offer.St
 	if taken, err := l.intercept(s, st); taken {
 		return err
 	}
-	last, err := l.handle(ctx, s, core.Updated{Status: st})
+	var update core.Event = core.Updated{Status: st} // the ledger shares this copy
+	last, err := l.handle(ctx, s, update)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ledger.written < last && l.ledger.postpone(deferred{status: new(st)}) {
+	if l.ledger.written < last && l.ledger.postpone(deferred{update: update}) {
 		return framework.ErrHeld
 	}
 	return nil

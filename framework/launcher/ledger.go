@@ -37,8 +37,8 @@ type ledger struct {
 // A deferred waits until the outcomes up to a number are persisted.
 type deferred struct {
 	after  uint64
-	effect core.Effect   // if nil, status is acknowledged
-	status *offer.Status // which the session holds
+	effect core.Effect // if nil, update is acknowledged
+	update core.Event  // the core.Updated of a status that the session holds
 }
 
 // last returns the number of the newest outcome.
@@ -132,7 +132,7 @@ func (l *Launcher) mayBeginBatch() bool {
 	case l.hasCallback(): // each call tells the user that the batch before it is stored
 		return b.queued == 0
 	}
-	return ld.queue.TakesOutcomes(l.now())
+	return ld.queue.TakesOutcomes(l.latest())
 }
 
 func (l *Launcher) hasCallback() bool { return l.cfg.OnOutcomes != nil || l.cfg.OnOutcome != nil }
@@ -189,7 +189,7 @@ func (l *Launcher) performDeferred() {
 		b.behind = b.behind[1:]
 		b.count(d.effect, -1)
 		if d.effect == nil {
-			l.note("acknowledge", l.session.Acknowledge(*d.status))
+			l.note("acknowledge", l.session.Acknowledge(d.update.(core.Updated).Status))
 		} else {
 			l.do(d.effect)
 		}

@@ -71,8 +71,11 @@ func (l *Launcher) now() time.Time {
 		l.skew += l.lastNow.Sub(now)
 	}
 	l.lastNow = now
-	return now.Add(l.skew)
+	return l.latest()
 }
+
+// latest is the last result of now. It saves reading the clock several times for one event.
+func (l *Launcher) latest() time.Time { return l.lastNow.Add(l.skew) }
 
 // schedule sets the timer for the next thing that the handlers' goroutine has to do.
 func (l *Launcher) schedule() {

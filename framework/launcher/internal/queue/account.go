@@ -29,7 +29,7 @@ const (
 
 // recount brings a job's part of the account up to date.
 func (q *Queue) recount(j *record) {
-	if q.jobs[j.id] == j {
+	if j.inTable {
 		q.setStuck(j, q.isStuck(j))
 		q.setFootprint(j, q.usageOf(j), q.footprintOf(j))
 		q.lineUpFailure(j)

@@ -80,7 +80,7 @@ func (c *coder) close() error {
 
 func number[T ~int | ~int64 | ~uint32 | ~uint64](c *coder, v *T) {
 	if !c.reading {
-		c.buf = binary.AppendVarint(c.buf, int64(*v))
+		c.appendVarint(int64(*v))
 		return
 	}
 	x, n := binary.Varint(c.buf)
@@ -89,6 +89,15 @@ func number[T ~int | ~int64 | ~uint32 | ~uint64](c *coder, v *T) {
 		return
 	}
 	*v, c.buf = T(x), c.buf[n:]
+}
+
+// appendVarint appends the usual small number in place, which needs no write barrier.
+func (c *coder) appendVarint(x int64) {
+	if 0 <= x && x < 64 {
+		c.buf = append(c.buf, byte(x<<1))
+		return
+	}
+	c.buf = binary.AppendVarint(c.buf, x)
 }
 
 // length codes a count of things, of which each takes at least a byte.

@@ -67,8 +67,8 @@ func (q *Queue) need(j *record) bool {
 // It also packs the job.
 func (q *Queue) reweigh(j *record) {
 	defer q.recount(j)
-	j.pack()
-	if q.cfg.HotBytes == 0 || q.jobs[j.id] != j {
+	j.pack(&q.scratch)
+	if q.cfg.HotBytes == 0 || !j.inTable {
 		return
 	}
 	q.setWeight(j, j.hotBytes())
@@ -133,7 +133,7 @@ func (q *Queue) fetched(found []keyvalue.Excerpt) {
 	for i, j := range asked {
 		j.wanted = false
 		switch {
-		case q.jobs[j.id] != j || !j.isCold():
+		case !j.inTable || !j.isCold():
 		case i < len(found) && j.warm(found[i].Head):
 			q.setWeight(j, j.hotBytes())
 		default:

@@ -18,13 +18,12 @@ const (
 	packedRunAt       = 12
 )
 
-func packRun(r *run) packedRun {
-	c := newCoder(160 + len(r.ends[0].Data))
-	c.buf = c.buf[:packedRunAt]
+func packRun(r *run, c *coder) packedRun {
+	c.buf = append(c.buf[:0], make([]byte, packedRunAt)...)
 	binary.LittleEndian.PutUint64(c.buf[packedEndedAt:], uint64(r.ended))
 	binary.LittleEndian.PutUint32(c.buf[packedResultLenAt:], uint32(len(r.ends[0].Data)))
 	r.code(c)
-	return bytes.Clone(c.buf) // without the spare capacity
+	return bytes.Clone(c.buf)
 }
 
 func (p packedRun) ended() int64 { return int64(binary.LittleEndian.Uint64(p[packedEndedAt:])) }
@@ -39,7 +38,7 @@ func (p packedRun) unpack() *run {
 }
 
 // pack replaces the job's run, if it is that of a plain success.
-func (j *record) pack() {
+func (j *record) pack(scratch *coder) {
 	r := j.run
 	if j.state != succeeded || r == nil || j.template == nil {
 		return
@@ -47,7 +46,7 @@ func (j *record) pack() {
 	single := !r.group && !j.isArray() && j.opts().parent == ""
 	eventful := len(r.past) > 0 || r.progress != nil
 	if single && !eventful && j.resultLen() < minCold && !j.hasColdResult() {
-		j.run, j.packed = nil, packRun(r)
+		j.run, j.packed = nil, packRun(r, scratch)
 	}
 }
 

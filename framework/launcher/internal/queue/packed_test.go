@@ -39,7 +39,7 @@ func TestPacked_AnswersStayTheSame(t *testing.T) {
 				{Admin: &Admin{Op: Inspect, ID: "a", History: true}}} {
 				j.run, j.packed = original, nil
 				want := w.must(a)
-				j.pack()
+				j.pack(new(coder))
 				require.Equal(t, want, w.must(a))
 			}
 		})

@@ -337,6 +337,7 @@ func (q *Queue) enterJob(j *record, joined bool) {
 
 func (q *Queue) insert(j *record) {
 	q.jobs[j.id] = j
+	j.inTable = true
 	if j.template != nil {
 		j.template.refs++
 	}
@@ -346,6 +347,7 @@ func (q *Queue) insert(j *record) {
 
 func (q *Queue) remove(j *record) {
 	delete(q.jobs, j.id)
+	j.inTable = false
 	q.setWeight(j, 0)
 	q.setStuck(j, false)
 	q.setFootprint(j, uncounted, amounts{})
