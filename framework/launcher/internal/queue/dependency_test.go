@@ -63,18 +63,24 @@ func (g wideGraph) play(t testing.TB, width int) {
 		}
 	}
 
+	submit := func(task core.Task) { // without the world's check, which visits every edge
+		w.request(Action{}, []Spec{{Task: &task}}, func(_ Answer, err error) { require.NoError(t, err) })
+		w.settle()
+	}
+
 	var first []string
 	for i := range width {
 		first = append(first, fmt.Sprintf("a%03d", i))
-		w.must(Action{}, commandAfter(offer.TaskID(first[i])))
+		submit(commandAfter(offer.TaskID(first[i])))
 	}
 	for i := range width {
 		task := commandAfter(offer.TaskID(fmt.Sprint("b", i)))
 		g.link(&task, first)
-		w.must(Action{}, task)
+		submit(task)
 	}
 
 	endAll(g.end)
+	w.check()
 	w.lead()
 	w.pass(2 * time.Minute)
 	if g.launches {

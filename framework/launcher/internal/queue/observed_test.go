@@ -60,6 +60,10 @@ func (w *world) checkStored(j *record, o *core.Outcome) {
 	if j == nil || j.refused || o.Placed.Task == "" || !ends && o.Kind != core.Launching {
 		return
 	}
+	if j.settled() && !j.inTable { // an earlier commit had its result, which has given way since
+		return
+	}
+
 	stored, _, err := decodeFields(w.store[jobPrefix+j.id])
 	require.NoError(w.t, err, j.id)
 
