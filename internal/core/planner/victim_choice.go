@@ -50,12 +50,13 @@ func (h *search) choose(given []victim, candidates [][]*Task, g goal) ([]victim,
 		}
 		sizes[tasks[0]] = size
 	}
-	bySize := func(a, b []*Task) int { return cmp.Compare(sizes[a[0]], sizes[b[0]]) }
 
 	sorted := slices.Clone(candidates)
 	for _, direction := range []int{-1, 1} {
-		slices.SortStableFunc(sorted, func(a, b []*Task) int { return direction * bySize(a, b) })
-		if bySize(sorted[0], sorted[len(sorted)-1]) == 0 {
+		// A gang comes after a task of its size, because only a part of it may be in the way.
+		order := func(a, b []*Task) int { return cmp.Or(direction*cmp.Compare(sizes[a[0]], sizes[b[0]]), len(a)-len(b)) }
+		slices.SortStableFunc(sorted, order)
+		if order(sorted[0], sorted[len(sorted)-1]) == 0 {
 			break
 		}
 		if victims, met, _ = h.chooseInOrder(given, sorted, g, false); met {
