@@ -67,7 +67,7 @@ func (t *Trial) grown(name string) resource.Scalar { return t.added.Get(name) - 
 func (t *Trial) rooms(d *demand, bounds []bound) (rooms []room) {
 	for _, name := range t.from.quotas.names {
 		r := room{name, allocator.Room{Headroom: allocator.Unlimited}}
-		_, r.Limit = t.ledger(d.client.Role).tightestLimit(name)
+		_, r.Limit = t.ledger(d.client.Role).tightestLimit(name, nil)
 		for _, b := range bounds {
 			if b.name == name {
 				r.Headroom = min(r.Headroom, b.own+max(0, b.slack))

@@ -261,10 +261,11 @@ func (l *ledger) keptForOwn(name string) resource.Scalar {
 }
 
 // tightestLimit returns the highest role whose limit leaves the demand least of a scalar, and how much.
-func (l *ledger) tightestLimit(name string) (role string, room resource.Scalar) {
+// kept, which may be nil, is what kept rooms take of each role.
+func (l *ledger) tightestLimit(name string, kept map[string]resource.Quantities) (role string, room resource.Scalar) {
 	room = allocator.Unlimited
 	for _, level := range l.levels[:len(l.levels)-1] {
-		if left := l.roomAt(level, name); left <= room {
+		if left := max(0, l.roomAt(level, name)-kept[level].Get(name)); left <= room {
 			role, room = level, left
 		}
 	}

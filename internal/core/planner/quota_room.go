@@ -125,7 +125,7 @@ func (q *quotas) withoutPreemptions(r allocator.Room, d *demand, name string) al
 		return r
 	}
 	if l := q.afterPreemptions(d); l != nil {
-		_, room := l.tightestLimit(name)
+		_, room := l.tightestLimit(name, nil)
 		r.Limit = min(r.Limit, room)
 	}
 	return r
@@ -152,7 +152,10 @@ func (q *quotas) withoutKept(r allocator.Room, d *demand, own *plan, name string
 		return r
 	}
 	if r.Limit != allocator.Unlimited {
-		r.Limit = max(0, r.Limit-q.kept.byRole[q.limiting(d, name)].Get(name))
+		l := q.newLedger(d)
+		tightest, _ := l.tightestLimit(name, nil)
+		_, left := l.tightestLimit(name, q.kept.byRole) // a sibling's room may make a higher limit tighter
+		r.Limit = min(left, max(0, r.Limit-q.kept.byRole[tightest].Get(name)))
 	}
 	// Room within its role's guarantee counts twice here, which must not delay a plan.
 	if r.Headroom != allocator.Unlimited && own == nil && !d.service {

@@ -187,6 +187,23 @@ func TestQuotas_PlansKeepHeadroom(t *testing.T) {
 	assert.NotEmpty(t, w.q.planShortages(later, later.slots), "ahead of time")
 }
 
+// A sibling's kept room may make the parent's limit the tightest.
+func TestQuotas_KeptRoomCountsUnderEveryLimit(t *testing.T) {
+	for keeper, want := range map[string]struct {
+		room     int64
+		limiting string
+	}{"a/y": {2, "a"}, "a/x": {1, "a/x"}, "b": {4, "a/x"}} {
+		w := newQuotaWorld(t)
+		w.limit("a", 5)
+		w.limit("a/x", 4)
+		w.keep(keeper, 3)
+		d := demandOf("a/x", 4)
+
+		assert.Equal(t, resource.Units(want.room), w.q.rooms(d, nil)[0].Limit, keeper)
+		assert.Equal(t, want.limiting, w.q.limiting(d, resource.CPUs), keeper)
+	}
+}
+
 func TestQuotas_AllocatorWithoutBalance(t *testing.T) {
 	w := newQuotaWorld(t)
 	w.limit("a", 8)
