@@ -21,7 +21,7 @@ type quotaCopy struct {
 
 // ledger returns a role's view of the trial's accounts. The forecast has copied all that it reads.
 func (t *Trial) ledger(role string) *ledger {
-	return &ledger{view: &t.p.view, role: role, levels: levelsOf(role), names: t.from.quotas.names, accounts: t.accounts}
+	return &ledger{view: t.p.view, role: role, levels: levelsOf(role), names: t.from.quotas.names, accounts: t.accounts}
 }
 
 // A bound is what the guarantees of other roles leave a demand of one scalar. Unlike a limit, it grows

@@ -12,7 +12,7 @@ import (
 // takesOfferedGuarantee reports whether some slots need what an unlent guarantee keeps once their plain
 // offers are rescinded. While offers meet all guarantees, no headroom bounds a demand.
 func (q *quotas) takesOfferedGuarantee(d *demand, slots []slot) bool {
-	if state := q.cluster.State(); !state.Quotas || state.Offers == *q.grants {
+	if state := q.cluster.State(); !state.Quotas || state.Offers == q.queue.grants {
 		return false
 	}
 

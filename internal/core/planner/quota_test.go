@@ -31,7 +31,7 @@ type quotaWorld struct {
 func newQuotaWorld(t *testing.T) *quotaWorld {
 	w := &quotaWorld{t: t, roles: map[string]Role{}}
 	v := &view{clock: clock{now: time.Hour}, alloc: allocator.New(allocator.Config{}), cluster: w}
-	w.q = &quotas{view: v, index: &index{view: v}, schedule: &schedule{}, grants: new(0),
+	w.q = &quotas{view: v, index: &index{view: v}, schedule: &schedule{}, queue: &queue{},
 		kept:    &keptRooms{byRole: map[string]resource.Quantities{}, byClient: map[allocator.Client]keptSum{}},
 		lending: &lending{byRole: map[string]amounts{}}}
 	w.q.index.slaves.ensure(1).presence = Open
