@@ -25,6 +25,7 @@ const (
 type demand struct {
 	id       offer.DemandID
 	role     *role
+	lane     lane // of its first unit; a class with limits may add units of others
 	priority int
 	place    uint64    // of its first unit
 	seq      uint64    // likewise
@@ -161,11 +162,11 @@ func (c *Core) newDemand(r *role, u *unit) *demand {
 	all := &c.demands
 	all.serial++
 	d := &demand{id: offer.DemandID(u.id + "#" + strconv.FormatUint(all.serial, 36)), role: r, priority: u.priority, seq: u.seq,
-		place: u.place(), serial: all.serial, since: u.submitted, created: c.now}
+		lane: u.lane(), place: u.place(), serial: all.serial, since: u.submitted, created: c.now}
 	if r.newest == nil {
 		r.newest = map[lane]*demand{}
 	}
-	all.byID[d.id], r.newest[u.lane()] = d, d
+	all.byID[d.id], r.newest[d.lane] = d, d
 	if k := u.first.class; k.limited && !u.group {
 		d.class, k.demand = k, d
 	}
@@ -206,8 +207,8 @@ func (c *Core) leaveDemand(u *unit) {
 	all.unlist(d)
 	d.wantPlain(false)
 	delete(all.byID, d.id)
-	if d.role.newest[u.lane()] == d {
-		delete(d.role.newest, u.lane())
+	if d.role.newest[d.lane] == d {
+		delete(d.role.newest, d.lane)
 	}
 	if d.class != nil && d.class.demand == d {
 		d.class.demand = nil
