@@ -67,12 +67,11 @@ func (s planSearch) best(groups [][]uint32, guess bool) *plan {
 	return inTrial(func(t *trial) (best *plan) {
 		// Light plans of unknown length follow each other without end, and would leave no gap. They still
 		// start first, and only a hold, which promises nothing, is planned across a timed one.
-		for _, pl := range s.p.plans {
+		crossed := filter(s.p.plans, func(pl *plan) bool {
 			endless := pl.kind == planHold || guess && pl.span == never
-			if pl.light && endless && pl.demand != s.d && !s.p.minimal(s.d) {
-				t.ignore(pl)
-			}
-		}
+			return pl.light && endless && pl.demand != s.d && !s.p.minimal(s.d)
+		})
+		t.ignore(crossed...)
 		for _, slaves := range groups {
 			if pl := s.earliest(slaves, guess); pl != nil && (best == nil || pl.start < best.start) {
 				best = pl

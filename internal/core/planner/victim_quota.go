@@ -249,10 +249,7 @@ func (h *search) keptInTheWay() (rooms []*keptRoom) {
 	l, role, placed := h.after, h.d.client.Role, heldIn(h.fit.slots)
 	l.post(role, placed, ends)
 	var staying []*keptRoom
-	for _, k := range skim(&h.p.work, h.p.kept.rooms) {
-		if !h.mayTake(k) {
-			continue
-		}
+	for _, k := range filter(skim(&h.p.work, h.p.kept.rooms), h.mayTake) {
 		l.post(k.who.Role, k.resources, starts)
 		if len(l.shortages(placed)) == 0 {
 			staying = append(staying, k)
