@@ -85,7 +85,7 @@ func Plan(ctx context.Context, stdin io.Reader, files []string, opts Options) (a
 		return nil, together
 	}
 	if limit := exceededLimit(refusal); limit != "" {
-		return nil, fmt.Errorf("nothing was applied, because the %d apps do not fit in one request; apply fewer at a time. %s",
+		return nil, fmt.Errorf("nothing was applied, because the %d apps do not fit in one request; try half as many at a time. %s",
 			len(a.ofKind(kindApp)), limit)
 	}
 	for _, d := range a.defs {
