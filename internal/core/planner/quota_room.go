@@ -187,9 +187,10 @@ func (q *quotas) withoutPlans(r allocator.Room, d *demand, name string, precedes
 	q.work.charge(len(q.schedule.plans))
 	var planned *ledger
 	plans, booked := q.schedule.plans, q.bookedFree(name)
-	if r.Headroom != allocator.Unlimited && booked > 0 { // what is free goes to the plan that starts first
-		plans = slices.Clone(plans)
-		slices.SortStableFunc(plans, func(a, b *plan) int { return cmp.Compare(a.start, b.start) })
+	byStart := func(a, b *plan) int { return cmp.Compare(a.start, b.start) }
+	orderMatters := r.Headroom != allocator.Unlimited && booked > 0 // what is free goes to the plan that starts first
+	if orderMatters && !slices.IsSortedFunc(plans, byStart) {
+		plans = slices.SortedStableFunc(slices.Values(plans), byStart)
 	}
 
 	for _, pl := range plans {
