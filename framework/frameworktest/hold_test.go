@@ -64,7 +64,7 @@ func TestLauncher_OnHold(t *testing.T) {
 	c.Run(10 * time.Minute)
 	require.Equal(t, map[offer.TaskID]int{"long": 1, "short": 1}, starts)
 	require.Equal(t, []string{"task short has probably ended since the backup, and may run again",
-		"framework f-1 has 1 waiting job that may have run since the backup"}, announced())
+		"framework f-1 has at least 1 waiting job that may have run since the backup; meros tasks --since TIME lists the tasks that have ended"}, announced())
 	waiting, _ := l.Explain("short")
 	require.Contains(t, waiting.Why, "has probably ended since the backup")
 	waiting, _ = l.Explain("new")

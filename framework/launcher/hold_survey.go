@@ -110,7 +110,9 @@ func (h *holdSurvey) reportOutlook(o queue.Outlook) {
 	list := announce(h, recovery.StartsOnResume, o.Vanished, "has probably ended since the backup, and may run again")
 	list = append(list, announce(h, recovery.EndsOnResume, o.Surplus, "belongs to a job that has ended; resuming will kill it")...)
 	if o.Waiting > 0 {
-		text := fmt.Sprintf("has %s that may have run since the backup", recovery.Count(o.Waiting, "waiting job"))
+		// The count leaves out the members of large arrays that are not yet jobs.
+		text := fmt.Sprintf("has at least %s that may have run since the backup; meros tasks --since TIME lists the tasks that have ended",
+			recovery.Count(o.Waiting, "waiting job"))
 		list = append(list, recovery.StartsOnResume("framework", string(h.session.ID()), text))
 	}
 	h.report(list)

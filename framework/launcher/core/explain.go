@@ -117,9 +117,12 @@ func (n *diagnosis) text() string {
 	case unableSlaves:
 		return fmt.Sprintf("needs %v; no such slave had enough available", n.missing)
 	case constrained:
-		had := "has none"
+		field, builtIn := strings.CutPrefix(clip(n.rule.Field), "@")
+		had := "has no attribute " + field
 		if n.value.known {
-			had = "has " + quoteShort(n.value.text)
+			had = "has " + field + " " + quoteShort(n.value.text)
+		} else if builtIn {
+			had = "has no " + field
 		}
 		excluded := fmt.Sprintf("%d of the %d slaves", n.reject, n.fits)
 		if n.fits == 1 {
@@ -219,13 +222,14 @@ func (c *Core) waitingOf(m *member) Waiting {
 	}
 	if d := u.demand; d != nil && d.status != nil && c.subscribed {
 		w.Demand = d.statusOf(u)
-		// What single offers lacked only obscures a resource that no slave has.
+		// What single offers lacked only obscures a resource that no slave has, or a limit that cut them down.
+		saysAll := strings.Contains(w.Demand.Message, "no slave has the resource") || strings.Contains(w.Demand.Message, "more than the quota limit")
 		compared := u.waitReason != "" || m.class.diagnosis.blocker != noOffers
 		sawOffers := d.plain || d.is(offer.DemandInfeasible)
 		switch {
 		case u.waitReason == "" && m.class.diagnosis.blocker == unableSlaves && w.Demand.State == offer.DemandInfeasible:
 			w.Why = w.Demand.Message // it names the abilities too
-		case sawOffers && compared && !strings.Contains(w.Demand.Message, "no slave has the resource"):
+		case sawOffers && compared && !saysAll:
 			w.Why += d.asOf(c.now) + "; " + w.Demand.Message
 		default:
 			w.Why = w.Demand.Message

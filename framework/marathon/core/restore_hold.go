@@ -65,7 +65,7 @@ func (c *Core) holdProblems() []offer.Problem {
 		short = append(short, c.shortageOnHold(a, survivors[a.id])...)
 		active := a.count(0, terminating|inactive)
 		if missing := a.target() - active + a.waiting; missing > 0 {
-			starts = append(starts, recovery.StartsOnResume("service", a.id, "will start "+recovery.Count(missing, "instance")))
+			starts = append(starts, recovery.StartsOnResume("service", a.id, "will try to start "+recovery.Count(missing, "instance")))
 		}
 		if n := len(a.instancesWhere((*instance).replacedAsUnknown)); n > 0 {
 			starts = append(starts, recovery.StartsOnResume("service", a.id, "will replace "+recovery.Count(n, "instance")+" that no slave has reported"))
@@ -81,7 +81,8 @@ func (c *Core) holdProblems() []offer.Problem {
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 		if n := survivors[a.id]; n > 0 {
-			text := fmt.Sprintf("has %s newer than the backup, which will restart with the backup's definition", recovery.Count(n, "instance"))
+			text := fmt.Sprintf("has %s newer than the backup, which will be killed; it returns to the backup's definition, with %s",
+				recovery.Count(n, "instance"), recovery.Count(a.target(), "instance"))
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 	}

@@ -2,15 +2,33 @@
 package wording
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/meros-project/meros/offer"
 )
 
+// rewordings apply in order to the reason for a wait.
+var rewordings = []struct {
+	phrase *regexp.Regexp
+	with   string
+}{
+	{regexp.MustCompile(`is infeasible: `), "cannot start: "},
+	{regexp.MustCompile(`(needs|,) 1 (cpu|port)s\b`), "$1 1 $2"},
+	{regexp.MustCompile(`no suitable slave has .*? available`), "$0, apart from any room kept for planned work"},
+
+	// Where a quota is in the way, the master's words would suggest that the slaves are full.
+	{regexp.MustCompile(`; freed resources are set aside for it`), ""},
+	{regexp.MustCompile(`((?:exceed the quota limit|the free resources are) .*); it lacks (\S*\d)`), "$1; it needs $2 more than is left"},
+}
+
 // splitPlace takes apart the reason for a wait. The master begins it with the place in the queue,
 // because released launchers look for that there.
 func splitPlace(reason string) (place, cause string) {
-	reason = strings.Replace(reason, "is infeasible: ", "cannot start: ", 1)
+	for _, r := range rewordings {
+		reason = r.phrase.ReplaceAllString(reason, r.with)
+	}
+
 	place, cause, found := strings.Cut(reason, " in the queue and ")
 	if !found || !strings.HasPrefix(place, "is number ") {
 		return "", reason

@@ -9,10 +9,10 @@ import (
 )
 
 func TestCauseFirst_MovesOnlyALeadingPlace(t *testing.T) {
-	const queued = "is number 12 in the queue and waits because no suitable slave has cpus:1 available"
-	assert.Equal(t, "no suitable slave has cpus:1 available", WithoutPlace(queued))
-	assert.Equal(t, "no suitable slave has cpus:1 available; it is number 12 in the queue", CauseFirst(queued))
-	assert.Equal(t, "waits because no suitable slave has cpus:1 available; it is number 12 in the queue", Predicate(queued))
+	const queued = "is number 12 in the queue and waits because the cluster is on hold"
+	assert.Equal(t, "the cluster is on hold", WithoutPlace(queued))
+	assert.Equal(t, "the cluster is on hold; it is number 12 in the queue", CauseFirst(queued))
+	assert.Equal(t, "waits because the cluster is on hold; it is number 12 in the queue", Predicate(queued))
 
 	for _, reason := range []string{"", `waits because "a" is paused`, "is number 1", "needs 4 cpus; " + queued} {
 		assert.Equal(t, reason, WithoutPlace(reason))
@@ -30,6 +30,24 @@ func TestProblem_CallsTheRootGroupMarathon(t *testing.T) {
 func TestProblem_SaysThatAppsAreNotChecked(t *testing.T) {
 	p := offer.Problem{Code: "health-checks-cut-off", Kind: "service", Subject: "/", Message: "is not health-checked on h1"}
 	assert.Equal(t, "apps are not health-checked on h1", Problem(p, p.String()))
+}
+
+func TestCauseFirst_RewordsMisleadingPhrases(t *testing.T) {
+	const (
+		limit     = "it would exceed the quota limit of role a (cpus:1;mem:64)"
+		guarantee = "the free resources are kept for the guarantees of other roles"
+		aside     = "; freed resources are set aside for it"
+	)
+	for _, c := range []struct{ reason, want string }{
+		{limit + aside + "; it lacks cpus:1;mem:8; it cannot borrow", limit + "; it needs cpus:1;mem:8 more than is left; it cannot borrow"},
+		{guarantee + aside + "; it lacks cpus:1.5", guarantee + "; it needs cpus:1.5 more than is left"},
+		{"waits for resources; it lacks cpus:1", "waits for resources; it lacks cpus:1"},
+		{"no suitable slave has cpus:2 available", "no suitable slave has cpus:2 available, apart from any room kept for planned work"},
+		{"needs 1 cpus, 1 ports", "needs 1 cpu, 1 port"},
+		{"needs 0.1 cpus, 11 ports", "needs 0.1 cpus, 11 ports"},
+	} {
+		assert.Equal(t, c.want, CauseFirst(c.reason))
+	}
 }
 
 func TestCauseFirst_SaysCannotStart(t *testing.T) {

@@ -216,13 +216,15 @@ func place(rooms []*room, each size, ports portNeed, n int, keep bool) *Fit {
 	}
 	switch {
 	case f.Room == n:
-		f.Text = fmt.Sprintf("fits: %d x %s", n, need)
+		f.Text = fmt.Sprintf("fits: %d x %s (constraints and quotas not checked)", n, need)
 	case ever:
 		f.Text = fmt.Sprintf("would wait: there is room for %d of %d x %s", f.Room, n, need)
 	default:
 		f.Text = "does not fit: no active slave has " + need
-		if ports.any > 0 {
-			f.Text += fmt.Sprintf(", and ports of any number: %d", ports.any)
+		if ports.any == 1 {
+			f.Text += " and 1 port"
+		} else if ports.any > 1 {
+			f.Text += fmt.Sprintf(" and %d ports", ports.any)
 		}
 	}
 	return f

@@ -18,8 +18,8 @@ func TestPlace_CountsPorts(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"requirePorts":true,"portDefinitions":[{"port":80}]`:    "does not fit: no active slave has cpus:1;mem:128;ports:[80-80]",
 		`"requirePorts":true,"portDefinitions":[{"port":31000}]`: "would wait: there is room for 1 of 2 x cpus:1;mem:128;ports:[31000-31000]",
-		`"portDefinitions":[{"port":0},{"port":0},{"port":0}]`:   "does not fit: no active slave has cpus:1;mem:128, and ports of any number: 3",
-		`"portDefinitions":[{"port":80}]`:                        "fits: 2 x cpus:1;mem:128",
+		`"portDefinitions":[{"port":0},{"port":0},{"port":0}]`:   "does not fit: no active slave has cpus:1;mem:128 and 3 ports",
+		`"portDefinitions":[{"port":80}]`:                        "fits: 2 x cpus:1;mem:128 (constraints and quotas not checked)",
 	} {
 		def := []byte(`{"id":"/web","cmd":"serve","instances":2,` + fields + `}`)
 		each, n := sizeOf(kindApp, def)

@@ -60,7 +60,7 @@ func TestCommands_LeadToAProgramsLauncher(t *testing.T) {
 	}
 	t.Run("Queue", func(t *testing.T) {
 		out := run(newQueue())
-		require.Contains(t, out, "meros batch --state waiting --launcher words\n")
+		require.Contains(t, out, "meros batch --state waiting,blocked --launcher words\n")
 		require.Equal(t, 1, strings.Count(out, "meros batch"), out)
 	})
 	t.Run("Explain", func(t *testing.T) {

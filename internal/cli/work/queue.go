@@ -101,7 +101,7 @@ func printLauncherHints(cmd *cobra.Command, c *client.Client, demands []QueueRow
 	launchers, _ := jobclient.Launchers(cmd.Context(), c) // only for notices
 	for _, name := range launchers {
 		if slices.ContainsFunc(demands, func(d QueueRow) bool { return d.FrameworkName == name }) {
-			cmdutil.PrintNotice(cmd.ErrOrStderr(), "for each job's own reason, see meros batch --state waiting --launcher %s", cmdutil.ShellWord(name))
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "for each job's own reason, see meros batch --state waiting,blocked --launcher %s", cmdutil.ShellWord(name))
 		}
 	}
 }

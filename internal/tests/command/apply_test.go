@@ -56,7 +56,7 @@ func TestApplyManual(t *testing.T) {
 	page := []byte(manualText(t, applySection))
 	c.write("shop.yaml", string(regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]))
 	want := []string{
-		"app /shop/web: would be created\n  fits: 2 x cpus:0.1;mem:32\njob backup: would be created",
+		"app /shop/web: would be created\n  fits: 2 x cpus:0.1;mem:32 \\(constraints and quotas not checked\\)\njob backup: would be created",
 		"(?s)app /shop/web: created\njob backup: created\n.*/shop/web: done, 2 of 2 running\n$",
 		`/shop/web +app +2/2 +- +running`, "done, 3 of 3 running\n$", "done, 3 of 3 running\n$", `"instances": 3`,
 		`\n0 +\S+ +yes +-\n1 +\S+ +yes +instances\n2 +\S+ +yes +-\n$`, "^instances: 2 -> 3\n$", "done, 2 of 2 running\n$",

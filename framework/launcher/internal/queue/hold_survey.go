@@ -52,7 +52,7 @@ func (q *Queue) survey(statuses []offer.Status) {
 		case j.finished() || j.isArray():
 		case j.launched():
 			q.surveyAttempt(j, seen, later, &out)
-		case j.state == waiting && later[offer.TaskID(j.id)].Attempt == 0:
+		case (j.state == waiting || j.state == blocked) && later[offer.TaskID(j.id)].Attempt == 0:
 			out.Waiting++
 		}
 	}
