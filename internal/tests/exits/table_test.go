@@ -36,7 +36,7 @@ var exits = []exit{
 	{name: "Drain", title: "`meros drain`", provide: one(permanent), planned: true, happen: func(c *cluster, m *machine) {
 		c.run("drain --wait --deadline 1m " + m.name)
 	}},
-	{name: "Maintenance", title: "maintenance, and back", provide: one(permanent), planned: true, happen: func(c *cluster, m *machine) {
+	{name: "Maintenance", title: "returns from maintenance", provide: one(permanent), planned: true, happen: func(c *cluster, m *machine) {
 		c.takeDown(m, time.Hour)
 		m.reboot(3 * time.Minute)
 		c.request(http.MethodPost, "/machine/up", m.id(), nil)
@@ -51,7 +51,7 @@ var exits = []exit{
 	}},
 	{name: "Reboot", title: "reboot", provide: one(permanent), happen: func(_ *cluster, m *machine) { m.reboot(time.Minute) }},
 	{name: "Vanish", title: "vanishes", provide: one(permanent), happen: func(_ *cluster, m *machine) { vanish(m) }},
-	{name: "Together", title: "4 ephemeral of 6 vanish", provide: withShortLease, happen: func(c *cluster, m *machine) {
+	{name: "Together", title: "4 ephemeral slaves vanish from a cluster of 6", provide: withShortLease, happen: func(c *cluster, m *machine) {
 		vanish(m, c.join("spot2", autoscaled), c.join("spot3", autoscaled), c.join("spot4", autoscaled))
 		c.await("the app's replacement", 20*time.Second, func() bool { return len(c.startsOf("app")) == 2 })
 	}},

@@ -36,18 +36,18 @@ var dependencies = []dependency{
 		uses:     []string{"framework/link.go", "slave/slave.go", "internal/proto/transport/network.go"},
 	},
 	{
-		name: "a master that is asked over HTTP", virtual: silentAskedMaster, backoff: 30 * time.Second,
+		name: "a master's HTTP API", virtual: silentAskedMaster, backoff: 30 * time.Second,
 		uses: []string{"master/client/client.go", "master/client/errors.go", "master/client/forwarded.go", "master/client/operate.go",
 			"master/forward.go", "master/master.go", "master/problem_peers.go", "master/reach.go", "internal/auth/ca/client.go",
 			"internal/proto/files/client.go", "framework/environment.go", "framework/launcher/files.go", "framework/service/task.go",
 			"framework/web/access.go", "internal/cli/server/quorum.go"},
 	},
 	{
-		name: "a slave that a client asks", virtual: silentAskedSlave, problems: []string{"slave-unreachable"}, backoff: 30 * time.Second,
+		name: "a slave's HTTP API", virtual: silentAskedSlave, problems: []string{"slave-unreachable"}, backoff: 30 * time.Second,
 		uses: []string{"internal/api/tunnel/listener.go", "internal/api/tunnel/router.go", "internal/api/console/remote.go"},
 	},
 	{
-		name: "a framework that its standby asks", virtual: silentAskedFramework, backoff: 45 * time.Second,
+		name: "the leading Marathon or Chronos", virtual: silentAskedFramework, backoff: 45 * time.Second,
 		uses: []string{"internal/api/tunnel/framework.go", "framework/web/relay.go"},
 	},
 	{
@@ -56,14 +56,14 @@ var dependencies = []dependency{
 	},
 	{name: "the `--files` directory", real: silentFiles, sample: moments, problems: []string{"files-unavailable"}, uses: []string{"master.Files"}},
 	{name: "the `--backup` directory", real: silentBackups, sample: moments, problems: backupFails, uses: []string{"master.Place"}},
-	{name: "the bucket of files", virtual: silentFileBucket, problems: []string{"files-unavailable"}, uses: []string{"master/filestore/s3/client.go"}},
-	{name: "the bucket of backups", virtual: silentBackupBucket, problems: backupFails},
+	{name: "the file store's bucket", virtual: silentFileBucket, problems: []string{"files-unavailable"}, uses: []string{"master/filestore/s3/client.go"}},
+	{name: "the backup bucket", virtual: silentBackupBucket, problems: backupFails},
 	{
-		name: "a bucket's program for credentials", real: silentBucketCredentials, sample: []moment{beforeStart},
+		name: "a bucket's credential helper", real: silentBucketCredentials, sample: []moment{beforeStart},
 		problems: []string{"files-unavailable"}, uses: []string{"master/filestore/s3/command.go"},
 	},
 	{
-		name: "a registry", real: silentRegistry, sample: []moment{midExchange}, problems: slowDownload, backoff: time.Minute,
+		name: "an image registry", real: silentRegistry, sample: []moment{midExchange}, problems: slowDownload, backoff: time.Minute,
 		uses: []string{"isolation/image/registry.go", "internal/base/egress/transport.go"},
 	},
 	{
@@ -85,7 +85,7 @@ var dependencies = []dependency{
 	{name: "a subscriber of Marathon", virtual: silentSubscriber},
 	{name: "a pool's provider in Go", virtual: silentProvider, problems: []string{"pool-provider"}, backoff: 2 * time.Minute},
 	{
-		name: "a pool's program", real: silentProviderProgram, problems: []string{"pool-provider"}, backoff: time.Minute,
+		name: "a pool's provider program", real: silentProviderProgram, problems: []string{"pool-provider"}, backoff: time.Minute,
 		uses: []string{"master/pool/command/command.go"},
 	},
 	{
