@@ -19,5 +19,5 @@
 // Config.Order replaces the order of roles and frameworks, for both plain offers and demands, and
 // changes nothing else.
 //
-// docs/allocation.md has the exact rules for offers and quotas.
+// RULES.md has the exact rules for offers and quotas.
 package allocator
