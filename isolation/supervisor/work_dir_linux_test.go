@@ -11,6 +11,7 @@ import (
 
 // Other packages' tests rely on this when they stop a slave at an arbitrary moment.
 func TestWorkDir_EndsALaunchThatItsSlaveLeft(t *testing.T) {
+	testenv.Root(t) // a container may not look at a supervisor's open files
 	t.Parallel()
 	b := newBench(t)
 	b.openWith(&stalling{})
