@@ -52,7 +52,8 @@ func TestAWrongElectorFails(t *testing.T) {
 		{"one number", "each outcome is told once and is true when a reign is resigned", "two reigns have one number"},
 		{"deposed still writes", "a deposed reign cannot propose", "was committed in reign"},
 		{"deposed still leads", "a deposed reign cannot propose", "which has ended: <nil>"},
-		{"forgets", "what was committed survives the end of every master", "two masters applied different entries"},
+		// If a master leads briefly while the others stop, the forgotten entry is that reign's opening.
+		{"forgets", "what was committed survives the end of every master", "two masters applied different entries|two reigns have one number"},
 		{"out of order", "entries are applied everywhere in the order of the calls", "proposal 1 has index"},
 		{"other order", "a snapshot equals the replay of what it covers", "do not agree|two masters applied different entries"},
 		{"snapshot loses", "a snapshot equals the replay of what it covers", "two masters applied different entries"},
