@@ -110,6 +110,7 @@ func (p *product) start(n int) {
 }
 
 func (p *product) startAgain(r *replica) {
+	synctest.Wait()
 	p.start(slices.IndexFunc(p.replicas[:], func(other replica) bool { return other.masters == r.masters }))
 }
 
@@ -118,11 +119,12 @@ func (p *product) startAll() {
 		p.start(n)
 	}
 	time.Sleep(30 * time.Second)
+	synctest.Wait() // unlike a sleep, this orders the services' writes to the replicas before our reads
 }
 
 func (p *product) stopAll() {
-	for _, r := range p.replicas {
-		r.stop()
+	for n := range p.replicas {
+		p.replicas[n].stop()
 	}
 }
 
@@ -133,6 +135,7 @@ func (p *product) restart() {
 
 // find returns a replica on which a framework leads, or stands by.
 func (p *product) find(prefix string, leads bool) *replica {
+	synctest.Wait() // a service may have started again
 	n := slices.IndexFunc(p.replicas[:], func(r replica) bool {
 		if prefix == cron {
 			return r.chronos.Leading() == leads
