@@ -44,6 +44,7 @@ func (w *world) observe() {
 func (w *world) persisted(outcomes int) {
 	for len(w.observed) > 0 && len(w.observed[0].outcomes) <= outcomes {
 		b := w.observed[0]
+		w.observed[0] = openBatch{} // its records would keep the whole queue alive in heldBytes
 		w.observed = w.observed[1:]
 		outcomes -= len(b.outcomes)
 		for i, j := range b.jobs {
