@@ -152,7 +152,8 @@ func testCallback(t *testing.T, name, callback string) {
 
 	t.Run(string(panics), func(t *testing.T) {
 		child := exec.Command(os.Args[0], "-test.run=^TestPanicInChild$", "-test.timeout=5m")
-		child.Env = append(os.Environ(), panicVariable+"="+name+" "+callback, "TMPDIR="+testenv.WorkDir(t))
+		child.Env = append(os.Environ(), panicVariable+"="+name+" "+callback)
+		child.Env = append(child.Env, testenv.CrashEnv(t)...)
 		if out, err := child.CombinedOutput(); err != nil {
 			require.False(t, stories[name].recovers, "%s", out)
 			require.Contains(t, string(out), "panic: "+panicText)

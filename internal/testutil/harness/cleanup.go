@@ -197,13 +197,8 @@ func (c *Cluster) Remove() error {
 
 // removeOnce stops at the first failure, so that it never deletes files through a mount.
 func (c *Cluster) removeOnce() error {
-	pids := c.processes()
-	if !c.SpareOutsiders {
-		pids = append(pids, proc.SupervisorsOf(c.Dir+"/")...)
-	}
-	if len(pids) > 0 {
-		killAll(pids)
-		return errors.New("processes are still ending")
+	if err := c.endProcesses(); err != nil {
+		return err
 	}
 	for _, path := range c.namespaces() {
 		if _, err := Output(Local, exec.Command("ip", "netns", "del", filepath.Base(path))); err != nil {
@@ -221,5 +216,21 @@ func (c *Cluster) removeOnce() error {
 			return err
 		}
 	}
-	return os.RemoveAll(c.Dir)
+	if err := os.RemoveAll(c.Dir); err != nil {
+		return err
+	}
+	return c.endProcesses() // a launch in flight may have opened its files just before they went
+}
+
+// endProcesses kills the cluster's processes, and fails unless there were none.
+func (c *Cluster) endProcesses() error {
+	pids := c.processes()
+	if !c.SpareOutsiders {
+		pids = append(pids, proc.SupervisorsOf(c.Dir+"/")...)
+	}
+	if len(pids) > 0 {
+		killAll(pids)
+		return errors.New("processes are still ending")
+	}
+	return nil
 }
