@@ -453,7 +453,7 @@ run --wrap 'squeue -h -j $SLURM_JOB_ID -o "%i %t"; scontrol show hostnames "$SLU
   sbatch -W -o inner --wrap "echo nested" >/dev/null; cat inner'
 
 ### surroundings
-# All that this case filters out is in the table under "Surroundings" in docs/slurm.md.
+# All that this case filters out is in the table under "The job environment" in docs/slurm.md.
 cat >facts <<'END'
 #!/bin/bash
 added='_?MEROS_.*|MESOS_.*|OMP_NUM_THREADS|LOGNAME|SHELL'
