@@ -43,7 +43,7 @@ const (
 	rowNoRoles   = "`MULTI_ROLE` without roles"
 	rowKill      = "`KILL` with another slave's ID"
 	rowGrace     = "a negative grace period"
-	rowNoBody    = "`REQUEST`, `RECONCILE_OPERATIONS` or an answer to inverse offers without its message"
+	rowNoBody    = "a call that has a `type` but no payload"
 )
 
 func posts(body string, headers ...string) func(*probe) string {
