@@ -36,7 +36,7 @@ var exits = []exit{
 	{name: "Drain", title: "`meros drain`", provide: one(permanent), planned: true, happen: func(c *cluster, m *machine) {
 		c.run("drain --wait --deadline 1m " + m.name)
 	}},
-	{name: "Maintenance", title: "returns from maintenance", provide: one(permanent), planned: true, happen: func(c *cluster, m *machine) {
+	{name: "Maintenance", title: "goes down for maintenance, and returns", provide: one(permanent), planned: true, happen: func(c *cluster, m *machine) {
 		c.takeDown(m, time.Hour)
 		m.reboot(3 * time.Minute)
 		c.request(http.MethodPost, "/machine/up", m.id(), nil)
