@@ -81,7 +81,7 @@ func (c *Core) holdProblems() []offer.Problem {
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}
 		if n := survivors[a.id]; n > 0 {
-			text := fmt.Sprintf("has %s newer than the backup, which will be killed; it returns to the backup's definition, with %s",
+			text := fmt.Sprintf("has %s newer than the backup, which will be killed; it will run %s of the definition that meros apps shows",
 				recovery.Count(n, "instance"), recovery.Count(a.target(), "instance"))
 			ends = append(ends, recovery.EndsOnResume("service", a.id, text))
 		}

@@ -27,7 +27,7 @@ func (Surveyed) event() {}
 func (Outlook) effect() {}
 
 const (
-	whyVanished = "has probably ended since the backup: its slave no longer has it; cancel it, or resuming will treat it as lost"
+	whyVanished = "has probably ended since the backup: its slave no longer has it; it may run again after the resume, unless you cancel it"
 	whyEnded    = "has ended; its result is collected at the resume"
 )
 
