@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/internal/testutil/ports"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/client"
@@ -24,9 +23,7 @@ import (
 func TestSecuredCluster(t *testing.T) {
 	testenv.Integration(t) // real elections
 	t.Parallel()
-	root, err := meros.TempDir("meros-tutorial-")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(root) })
+	root := testenv.WorkDir(t)
 	var dirs, addresses []string
 	for i := range 3 {
 		p, err := ports.Keep()
