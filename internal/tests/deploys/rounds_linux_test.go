@@ -16,11 +16,11 @@ import (
 	"github.com/meros-project/meros/internal/testutil/workflows"
 )
 
-// The last release lacks task.Continue, and would start a continued call over from its first input.
-func TestRounds_OldStandbyChangesNothingAndYields(t *testing.T) {
+// Release 9 lacks task.Continue, and would start a continued call over from its first input.
+func TestRounds_StandbyOfAMiddleReleaseChangesNothingAndYields(t *testing.T) {
 	testenv.Programs(t, "git", "tar")
 	s := newSite(t)
-	released := s.build("released", s.checkOut(lastRelease), order(""))
+	released := s.build("released", s.checkOut(release9), order(""))
 	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -tags=rounds")
 	current := s.build("current", moduleRoot, order(""))
 
