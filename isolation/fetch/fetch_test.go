@@ -331,6 +331,9 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 			require.ErrorContains(t, err, want)
 			require.NotContains(t, err.Error(), "hunter2", "secrets stay out of messages")
 			failure := err.Error()
+			if uri == s.URL+"/drip" {
+				require.NotContains(t, failure, "(tried ", "a timeout is not repeated")
+			}
 			names, err := os.ReadDir(dir)
 			require.NoError(t, err)
 			require.Empty(t, names, "nothing is left of what failed")

@@ -2,6 +2,8 @@ package fetch
 
 import (
 	"archive/tar"
+	"errors"
+	"net"
 	"net/http"
 	"path/filepath"
 	"strconv"
@@ -77,7 +79,7 @@ func TestRetry_WaitsAsToldWithinTheTimeout(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
 	url := failOnce(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Retry-After", "3600")
+		w.Header().Set("Retry-After", "9")
 		w.WriteHeader(http.StatusTooManyRequests)
 	}, nil)
 
@@ -94,4 +96,38 @@ func TestRetry_GivesUp(t *testing.T) {
 
 	_, err := get(t, fetcher(t, Config{Allow: loopback}), offer.URI{Value: url + "/file"})
 	require.ErrorContains(t, err, "connect: connection refused (tried 6 times)")
+}
+
+// A download keeps its slot while it pauses or waits, and other users' tasks wait for that slot.
+func TestRetry_LeavesTheSlotToOthers(t *testing.T) {
+	t.Parallel()
+	for want, fail := range map[string]http.HandlerFunc{
+		"timeout awaiting response headers": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+		"504 Gateway Timeout":               answerWith(http.StatusGatewayTimeout),
+		"(allowed: pauses of 10s in all)": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", "11")
+			w.WriteHeader(http.StatusServiceUnavailable)
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			cfg := Config{Allow: loopback}
+			if strings.HasPrefix(want, "timeout") {
+				cfg.Stall = time.Second
+			}
+			_, err := get(t, fetcher(t, cfg), offer.URI{Value: failOnce(t, fail, nil) + "/file"})
+			require.ErrorContains(t, err, want)
+		})
+	}
+}
+
+func TestRetry_FailuresOfDNS(t *testing.T) {
+	for failure, want := range map[net.DNSError]bool{
+		{Err: "server misbehaving", IsTemporary: true}:           true,
+		{Err: "i/o timeout", IsTemporary: true, IsTimeout: true}: false,
+		{Err: "no such host", IsNotFound: true}:                  false,
+	} {
+		_, retried := errors.AsType[transientError](requestError(&net.OpError{Op: "dial", Err: &failure}))
+		require.Equal(t, want, retried, failure.Err)
+	}
 }
