@@ -31,6 +31,7 @@ type tree struct {
 	buf  []byte
 
 	holes volumetar.HoleFinder
+	began time.Time // replaces implausible times, so that no such file seems newer than another
 
 	omitted map[string]bool // devices and fifos that were left out of a Rootfs
 	kept    int             // see maxKept
@@ -62,7 +63,7 @@ type attributes struct {
 }
 
 func newTree(m *meter, root *os.Root) *tree {
-	return &tree{meter: m, root: root, real: map[string]bool{".": true}, buf: make([]byte, 64<<10), omitted: map[string]bool{}}
+	return &tree{meter: m, root: root, real: map[string]bool{".": true}, buf: make([]byte, 64<<10), omitted: map[string]bool{}, began: time.Now()}
 }
 
 // clean checks a name and returns it in its simplest form; "." is the folder itself.
@@ -232,6 +233,12 @@ func (t *tree) setTime(name string, changed time.Time) error {
 	}
 	if t.o.Rootfs {
 		return t.root.Chtimes(name, changed, changed)
+	}
+
+	// Python's zipfile refuses local times before 1980, and make never catches up with the future.
+	tooOld := changed.Add(-maxZoneOffset).UTC().Year() < firstZipYear
+	if tooOld || changed.After(t.began) {
+		changed = t.began
 	}
 	_ = t.root.Chtimes(name, time.Time{}, changed) // a file system that refuses must not fail the task
 	return nil

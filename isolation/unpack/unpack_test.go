@@ -444,6 +444,30 @@ func TestUnpack_KeepsTimes(t *testing.T) {
 	require.True(t, timeOf(".").After(when), "the age of a sandbox decides when it is deleted")
 }
 
+func TestUnpack_IgnoresImplausibleTimesExceptInImages(t *testing.T) {
+	future := time.Now().AddDate(1, 0, 0).Truncate(time.Second)
+	for _, dated := range []time.Time{time.Unix(0, 0), time.Unix(1, 0), time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC), future} {
+		for _, rootfs := range []bool{false, true} {
+			var archive bytes.Buffer
+			w := tar.NewWriter(&archive)
+			require.NoError(t, w.WriteHeader(&tar.Header{Name: "file", Mode: 0o644, ModTime: dated, Uid: os.Geteuid(), Gid: os.Getegid()}))
+			require.NoError(t, w.Close())
+			root, err := os.OpenRoot(t.TempDir())
+			require.NoError(t, err)
+			defer root.Close()
+			require.NoError(t, unpack.Tar(t.Context(), root, &archive, unpack.Options{Rootfs: rootfs}))
+
+			info, err := root.Stat("file")
+			require.NoError(t, err)
+			if rootfs {
+				require.WithinDuration(t, dated, info.ModTime(), 0)
+			} else {
+				require.WithinRange(t, info.ModTime(), when, time.Now())
+			}
+		}
+	}
+}
+
 // zonelessZip returns an archive whose entries have only a local time, as Python's zipfile writes them.
 func zonelessZip(t *testing.T, times map[string]time.Time) *bytes.Reader {
 	var zipped bytes.Buffer
