@@ -22,13 +22,27 @@ var rewordings = []struct {
 	{regexp.MustCompile(`((?:exceed the quota limit|the free resources are) .*); it lacks (\S*\d)`), "$1; it needs $2 more than is left"},
 }
 
+// taskText finds the phrases after which a reason quotes a task's own error, up to its end.
+var taskText = regexp.MustCompile(`\bTASK_[A-Z_]+: |\blast attempt: |\bbacks off until |\bis parked `)
+
+// reword applies the rewordings to the part of a reason that Meros wrote.
+func reword(reason string) string {
+	end := len(reason)
+	if found := taskText.FindStringIndex(reason); found != nil {
+		end = found[0]
+	}
+
+	ours := reason[:end]
+	for _, r := range rewordings {
+		ours = r.phrase.ReplaceAllString(ours, r.with)
+	}
+	return ours + reason[end:]
+}
+
 // splitPlace takes apart the reason for a wait. The master begins it with the place in the queue,
 // because released launchers look for that there.
 func splitPlace(reason string) (place, cause string) {
-	for _, r := range rewordings {
-		reason = r.phrase.ReplaceAllString(reason, r.with)
-	}
-
+	reason = reword(reason)
 	place, cause, found := strings.Cut(reason, " in the queue and ")
 	if !found || !strings.HasPrefix(place, "is number ") {
 		return "", reason

@@ -54,3 +54,18 @@ func TestCauseFirst_SaysCannotStart(t *testing.T) {
 	assert.Equal(t, "cannot start: it is too large", CauseFirst("is infeasible: it is too large"))
 	assert.Equal(t, "needs 4 cpus; cannot start: it is too large", CauseFirst("needs 4 cpus; is infeasible: it is too large"))
 }
+
+func TestCauseFirst_KeepsTheTasksOwnText(t *testing.T) {
+	const own = "the model is infeasible: it needs 1 ports\nis number 2 in the queue and late"
+	for _, lead := range []string{
+		"TASK_FAILED: ",
+		"backs off until 10:00:00.000, because ",
+		"is parked until another build can continue it: ",
+		`its member "a.1" has already run, and is parked because its result cannot be stored: `,
+	} {
+		for _, reword := range []func(string) string{CauseFirst, Predicate, WithoutPlace} {
+			assert.Equal(t, lead+own, reword(lead+own))
+		}
+	}
+	assert.Equal(t, "cannot start: it is too large; last attempt: "+own, CauseFirst("is infeasible: it is too large; last attempt: "+own))
+}
