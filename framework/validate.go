@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/internal/host/unitcheck"
 	"github.com/meros-project/meros/offer"
@@ -108,9 +109,17 @@ func (s *Session) checkUnits(tasks []offer.Task) {
 		t := &tasks[i]
 		warned := unitcheck.Duration(s.log, "Task.MaxCompletion", t.MaxCompletion) ||
 			unitcheck.Duration(s.log, "Task.Kill.Grace", t.Kill.Grace) ||
-			unitcheck.Amount(s.log, "mem of Task.Resources", t.Resources.Scalar(resource.Mem), resource.Units(1))
+			unitcheck.Amount(s.log, "mem of Task.Resources", t.Resources.Scalar(resource.Mem), leastMem(t))
 		if warned {
 			s.warnedUnit.Store(true)
 		}
 	}
+}
+
+// leastMem is the smallest plausible memory of a task. Warm calls that share resources each have a fraction.
+func leastMem(t *offer.Task) resource.Scalar {
+	if t.Executor == nil {
+		return resource.Units(1)
+	}
+	return resource.Units(1) / resource.Scalar(message.Concurrency(t.Executor.Labels))
 }

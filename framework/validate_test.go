@@ -3,10 +3,12 @@
 package framework
 
 import (
+	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -33,4 +35,16 @@ func TestWhatIsWrongWithATaskIsSaidBeforeItIsSent(t *testing.T) {
 	require.NoError(t, validateOperation("accept", &op))
 	op.Executor = &offer.Executor{ID: "pod", Default: true}
 	require.NoError(t, validateOperation("accept", &op))
+}
+
+func TestCheckUnits_CountsTheMemoryThatCallsShare(t *testing.T) {
+	for concurrency, warns := range map[string]bool{"": true, "2": true, "1000": false} {
+		task := offer.Task{Resources: resource.Must("mem:0.128")}
+		if concurrency != "" {
+			task.Executor = &offer.Executor{Labels: []resource.Label{{Key: message.ConcurrencyLabel, Value: concurrency}}}
+		}
+		s := Session{log: slog.New(slog.DiscardHandler)}
+		s.checkUnits([]offer.Task{task})
+		require.Equal(t, warns, s.warnedUnit.Load(), concurrency)
+	}
 }

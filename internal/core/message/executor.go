@@ -1,9 +1,11 @@
 package message
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // ExecutorSubscribe announces an executor to its slave, first and after every lost connection.
@@ -70,3 +72,14 @@ func (*ExecutorStop) Kind() Kind       { return KindExecutorStop }
 // ConcurrencyLabel is the key of an executor's label that says how many of its tasks share the limits
 // of one. It is no field, because older masters would drop that and so change the executor's definition.
 const ConcurrencyLabel = "meros.concurrency"
+
+// Concurrency returns the value of ConcurrencyLabel among an executor's labels, and at least 1.
+func Concurrency(labels []resource.Label) int {
+	for _, l := range labels {
+		if l.Key == ConcurrencyLabel {
+			n, _ := strconv.Atoi(l.Value) // what is no number means no sharing
+			return max(n, 1)
+		}
+	}
+	return 1
+}

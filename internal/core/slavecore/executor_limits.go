@@ -2,7 +2,6 @@ package slavecore
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -60,21 +59,11 @@ func (c *Core) limitsOf(e *executor) []offer.Limit {
 // shareLimit returns the limit of tasks that together request so much, and may exceed that by above.
 // With a concurrency of n, every n tasks or part thereof get the limit of one.
 func (e *executor) shareLimit(requested, above resource.Scalar) resource.Scalar {
-	tasks, n := e.tasks.len(), e.concurrency()
+	tasks, n := e.tasks.len(), message.Concurrency(e.info.Labels)
 	if n == 1 || tasks == 0 {
 		return requested + above
 	}
 	ofOne := (requested + above) / resource.Scalar(tasks)
 	shares := (tasks-1)/n + 1
 	return max(ofOne*resource.Scalar(shares), requested)
-}
-
-func (e *executor) concurrency() int {
-	for _, l := range e.info.Labels {
-		if l.Key == message.ConcurrencyLabel {
-			n, _ := strconv.Atoi(l.Value) // what is no number means no sharing
-			return max(n, 1)
-		}
-	}
-	return 1
 }
