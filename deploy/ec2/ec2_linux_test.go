@@ -245,6 +245,7 @@ func TestCreate_ALostReplyMakesNoSecondMachine(t *testing.T) {
 
 func TestCreate_TellsErrorsApartAndDoesNotRetry(t *testing.T) {
 	for code, want := range map[string]error{"InsufficientInstanceCapacity": pool.ErrNoCapacity, "VcpuLimitExceeded": pool.ErrNoCapacity,
+		"VolumeLimitExceeded": pool.ErrNoCapacity, "MaxIOPSLimitExceeded": pool.ErrNoCapacity,
 		"AuthFailure.ServiceLinkedRoleCreationNotPermitted": pool.ErrRejected, "AuthFailure": nil,
 		"InvalidAMIID.NotFound": pool.ErrRejected, "UnauthorizedOperation": pool.ErrRejected, "RequestLimitExceeded": nil, "InternalError": nil} {
 		f := &fake{refuse: code}
