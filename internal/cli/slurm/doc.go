@@ -57,9 +57,9 @@
 //
 // # Thread counts
 //
-// With --cpu-limit, OMP_NUM_THREADS follows the limit instead of the job's cpus, and stays unset if
-// the limit is "unlimited". If a script sets the same count that Meros gave it, steps and nested
-// jobs still compute their own counts, unless the script unsets _MEROS_THREADS.
+// With a --cpu-limit of two or more, OMP_NUM_THREADS stays unset even for one cpu. If a script on one
+// cpu sets it to 1 itself, nested jobs still take that for Meros' value and drop it, unless the
+// script unsets _MEROS_THREADS.
 //
 // # Minor differences from Slurm
 //

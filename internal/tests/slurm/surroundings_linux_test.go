@@ -15,6 +15,7 @@ import (
 
 const jobFunction = `job() { sbatch -Q -W -o out "${@:2}" <<<"#!/bin/bash
 $1"; cat out; }
+export threads='echo ${OMP_NUM_THREADS-unset}'
 module() { echo loaded $2; }
 `
 
@@ -27,16 +28,18 @@ func TestSurroundings(t *testing.T) {
 	require.NoError(t, err)
 
 	for _, c := range []struct{ name, script, want string }{
-		{"threads-of-a-job", `job nproc -c1; job nproc -n2 -c3; srun -c5 nproc`, "1\n6\n5\n"},
-		{"threads-of-steps", `job 'srun nproc; srun -N1 -n1 -c5 nproc' -N2 -n3 -c3; job 'srun -n2 nproc' -c6`, "3\n3\n3\n5\n3\n3\n"},
-		{"threads-of-a-whole-node", `job 'srun -n1 nproc; srun --exact -n1 nproc' --exclusive`, "64\n1\n"},
+		{"threads-of-a-job", `job nproc -c1; job "$threads" -c2; job "$threads" -n2; srun nproc; srun -c5 sh -c "$threads"`,
+			"1\nunset\nunset\n1\nunset\n"},
+		{"threads-of-steps", `job 'srun nproc' -N2 -n3; job 'srun -n1 sh -c "$threads"; srun -n1 -c1 nproc' -c6`, "1\n1\n1\nunset\n1\n"},
+		{"threads-of-a-whole-node", `job 'srun -n1 sh -c "$threads"; srun --exact -n1 nproc' --exclusive`, "unset\n1\n"},
+		{"threads-for-all-of-the-jobs-cpus", `job 'export OMP_NUM_THREADS=4; srun -n1 nproc' -n4`, "4\n"},
 		{"threads-of-the-user", `OMP_NUM_THREADS=7 job 'nproc; srun nproc'; job 'OMP_NUM_THREADS=9 srun nproc' -N2
 			job 'OMP_NUM_THREADS=$SLURM_CPUS_PER_TASK srun nproc; srun -c1 --export=ALL,OMP_NUM_THREADS=3 nproc' -c3`, "7\n7\n9\n9\n3\n3\n"},
-		{"threads-of-nested-jobs", `job 'sbatch -Q -W -c5 -o inner --wrap nproc; cat inner
-			meros run --inherit-env -- printenv OMP_NUM_THREADS 2>/dev/null || echo unset' -c3`, "5\nunset\n"},
-		{"threads-under-a-cpu-limit", `job 'nproc; srun nproc' -n2 --cpu-limit 6
-			job 'srun printenv OMP_NUM_THREADS 2>/dev/null || echo ${OMP_NUM_THREADS-unset}' --cpu-limit unlimited`, "6\n3\n3\nunset\n"},
-		{"ranks", `export -f module; job 'srun --mpi=pmix bash -c "module load \$(nproc)"' -N2 -n3 -c3`, "loaded 3\nloaded 3\nloaded 3\n"},
+		{"threads-of-nested-jobs", `job 'sbatch -Q -W -c5 -o inner --wrap "$threads"; cat inner
+			meros run --inherit-env -- printenv OMP_NUM_THREADS 2>/dev/null || echo unset' -c1`, "unset\nunset\n"},
+		{"threads-under-a-cpu-limit", `job 'srun sh -c "$threads"' -n2 --cpu-limit 6
+			job 'srun printenv OMP_NUM_THREADS 2>/dev/null || echo ${OMP_NUM_THREADS-unset}' --cpu-limit unlimited`, "unset\nunset\nunset\n"},
+		{"ranks", `export -f module; job 'srun --mpi=pmix bash -c "module load \$OMP_NUM_THREADS"' -N2 -n3`, "loaded 1\nloaded 1\nloaded 1\n"},
 		{"ranks-of-the-scripts-mpirun", `job 'export OMP_NUM_THREADS=${SLURM_CPUS_PER_TASK:-1}
 			mpirun.openmpi --bind-to none nproc' -N2 -n3 -c3`, "3\n3\n3\n"},
 		{"limits-on-each-node", `ulimit -s 30000; job 'srun sh -c "echo \$(ulimit -s) \$(ulimit -H -s)"' -N2`, "30000 unlimited\n30000 unlimited\n"},
