@@ -1,5 +1,3 @@
-//go:build integration || whitebox
-
 package console
 
 // Handlers returns the routes behind authentication, by pattern.

@@ -1,5 +1,3 @@
-//go:build integration || whitebox
-
 package console_test
 
 import (

@@ -1,4 +1,4 @@
-//go:build (integration || whitebox) && unix
+//go:build unix
 
 package server
 

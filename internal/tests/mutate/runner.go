@@ -125,7 +125,7 @@ func (r runner) writeOverlay(m mutant) (string, error) {
 }
 
 func (r runner) buildTests(ctx context.Context, pkg *goPackage, flag string) error {
-	_, err := output(ctx, "go", "test", "-c", "-vet=off", "-tags=whitebox", unoptimized, flag, "-o", r.path("tests"), pkg.Dir)
+	_, err := output(ctx, "go", "test", "-c", "-vet=off", unoptimized, flag, "-o", r.path("tests"), pkg.Dir)
 	return err
 }
 

@@ -28,8 +28,7 @@
 // except under the race detector.
 //
 // A single test file inside a package makes Go compile that package twice, so prefer package
-// p_test. If a few tests need the private names of a large package, give them the constraint
-// "integration || whitebox". internal/tests/archtest reports a package that needs this.
+// p_test.
 //
 // # Leaving nothing behind
 //
