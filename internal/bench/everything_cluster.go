@@ -33,6 +33,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
+const tasksPerObject = 5
+
 // everything is three masters as processes, with TLS, a policy and the console. The light slaves are in
 // further processes. This one has the real frameworks, whose stores are in the cluster. All work grows
 // with the number of slaves.
@@ -220,7 +222,7 @@ func (w *everything) startChronos(ctx context.Context) error {
 		return err
 	}
 	w.keep("Chronos", func() error { return c.Run(ctx) })
-	return w.retry(ctx, func() error { return add(ctx, c, max(w.slaves/100, 1), "R/2020-01-01T00:00:00Z/PT10S") })
+	return w.retry(ctx, func() error { return addCronJobs(ctx, c, max(w.slaves/100, 1), "R/2020-01-01T00:00:00Z/PT10S") })
 }
 
 // startQueue submits a job a second for each 500 slaves.

@@ -317,3 +317,12 @@ func (w *planWorld) receive(conn mastercore.ConnID, m message.Message) {
 		}
 	}
 }
+
+// heap is what is in use after everything else was collected.
+func heap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}

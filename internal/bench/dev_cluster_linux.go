@@ -2,71 +2,17 @@ package main
 
 import (
 	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
-
-// runCountBenchmark measures starts as a user of the command sees them.
-func runCountBenchmark() benchmark {
-	return benchmark{
-		name: "e2e/run",
-		what: "tasks a second of `meros run --count N -- true` against `meros dev`, from the command's start to its exit",
-		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
-			var o runCountOptions
-			fs.StringVar(&o.program, "meros", "", "the program to measure; by default it is built from this module")
-			fs.IntVar(&o.count, "count", 300, "copies in each run")
-			fs.IntVar(&o.rounds, "rounds", 5, "runs, one after the other on the same cluster")
-			return o.run
-		},
-	}
-}
-
-type runCountOptions struct {
-	program       string
-	count, rounds int
-}
-
-func (o *runCountOptions) run(ctx context.Context, r *report) error {
-	if err := errors.Join(atLeast("count", o.count, 1), atLeast("rounds", o.rounds, 1)); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
-	defer cancel()
-	return withDev(ctx, o.program, o.count, func(meros devCommand) error { return o.measure(r, meros) })
-}
-
-func (o *runCountOptions) measure(r *report, meros devCommand) error {
-	run := func(count int) (time.Duration, error) {
-		return meros("run", "--cpus", "0.1", "--mem", "32", "--count", strconv.Itoa(count), "--", "true")
-	}
-	if _, err := run(1); err != nil { // it waits for the slave
-		return err
-	}
-	var rates []float64
-	for range o.rounds {
-		took, err := run(o.count)
-		if err != nil {
-			return err
-		}
-		rates = append(rates, float64(o.count)/took.Seconds())
-	}
-	r.say("tasks a second in each run: %.0f", rates)
-	r.set("tasks_per_s", median(rates))
-	r.set("slowest_per_s", slices.Min(rates))
-	r.set("fastest_per_s", slices.Max(rates))
-	return nil
-}
 
 // A devCommand runs a command such as "batch cancel" against `meros dev`, and returns how long it took.
 type devCommand func(command string, args ...string) (time.Duration, error)
