@@ -22,6 +22,4 @@
 // a directory without changing it.
 //
 // [WriteSaved] and [OpenSaved] write and read a snapshot file that any elector can be restored from.
-//
-// For an elector without Membership, the log remembers the feature levels of up to 64 masters.
 package election

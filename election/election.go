@@ -155,7 +155,8 @@ type Member struct {
 }
 
 // Membership is implemented by electors whose set of masters can change at run time, and by those
-// that report Member.Level. Without it, the masters report their feature levels to the leader themselves.
+// that report Member.Level. Without it, the masters report their feature levels to the leader themselves,
+// and the log remembers those of up to 64 masters.
 // All methods but Members return ErrDeposed except on the leader. One change is made at a time.
 type Membership interface {
 	// Members lists the masters, as far as this one knows.

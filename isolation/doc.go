@@ -32,9 +32,4 @@
 //	fetch      downloads into the sandbox
 //
 // docs/hosts.md lists what each of them needs from the host.
-//
-// # Checks at a slave's start
-//
-// Before it registers, the slave launches a trial task under the built-in isolators. If the task
-// cannot start, the slave exits with the cause. A shortage, such as a full disk, is only logged.
 package isolation

@@ -44,21 +44,5 @@
 // The slave keeps a small record of each ended task for at least as long as its sandbox. The
 // leading master reads these records for its route /history.
 //
-// # Interrupted and failed launches
-//
-// A slave that has heard no master for the ping limit drops the launches that it has not started,
-// as TASK_DROPPED. A task whose image or files are already being fetched still starts. After a
-// restart the slave does not start an interrupted launch that is more than 15 s old, and reports it
-// as TASK_GONE.
-//
-// A start that fails on an unfit slave is TASK_DROPPED. A process that fails with less than 4 MiB
-// free is TASK_GONE with REASON_DISK_FAILED. The launcher retries both as losses, on up to three
-// slaves. A task fails for a full disk only if its sandbox holds half of the space that was free at
-// its start; its volumes never count. An error that a warm call returns is always a failure. So is
-// a disk that fills up while a job runs, if the job has no volume and has been lost ten times.
-//
-// The file meta/journal.end records the journal's flushed length, which can lag after a power
-// failure.
-//
 // docs/slave.md is the manual, and docs/schedulers.md describes the health checks that a slave runs.
 package slave

@@ -42,25 +42,7 @@ func (c Client) Volumes(ctx context.Context) (all []Volumes, complete bool, err 
 }
 
 // A VolumeRequest changes an instance's volumes, or a hold on them.
-//
-// Marathon's GET /v2/volumes lists each instance's volumes, with their "lineage" and "generation".
-// "copies" has the orphans of the same lineage, each in the "state" "rival", "outdated" or
-// "unfinished".
-//
-// Marathon's POST /v2/volumes/APP takes an "action". Its "id" is a volume's ID without the last .N.
-//
-//   - "acknowledge" clears volume-lost.
-//   - "adopt" (fields: "id") adopts an orphan, or decides a conflict.
-//   - "hold", "renew" (fields: "id", a "token" of your choice, "stop") begins or extends a hold;
-//     "stop" keeps the instance stopped.
-//   - "hold" with "target" creates new volumes too, on "slave" if that is given.
-//   - "release" (fields: "id", "token") ends the hold, and destroys its new volumes.
-//   - "finish" (fields: "id", "token", "filled", "restored") puts the new volumes in the place of
-//     the old.
-//   - "delete" (fields: "id", "token") destroys the held volumes.
-//
-// A hold ends unless it is renewed within 30 s. "filled" lists the numbers of the volumes that you
-// have written, and "restored" says that their data came from a backup.
+// docs/reference/routes.md lists the actions.
 type VolumeRequest struct {
 	Action   string        `json:"action"`
 	ID       string        `json:"id,omitempty"`

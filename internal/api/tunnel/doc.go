@@ -14,10 +14,5 @@
 //   - listener.go: the slave's side, and how many tunnels it serves.
 //   - conn.go: upgrading a request; relaying, and how long a half-closed tunnel lives.
 //
-// # Limits for users
-//
-// A caller needs cluster.view, and must not be anonymous, a slave, or a task on the master's host.
-// In a cluster without client certificates it also needs task.exec on every task. There may be 256
-// open tunnels to a slave and 4,096 on a master; under a policy, a principal gets a quarter of
-// each.
+// docs/reference/nodes.md has the limits.
 package tunnel

@@ -1,10 +1,10 @@
-// Package owed checks that every role gets what README.md promises it. It plays small random
-// worlds in the simulator, with real launchers, and judges them with an oracle that shares no code
-// with the planner or the allocator.
+// Package owed checks that every role gets what docs/reference/sharing-rules.md promises it.
+// It plays small random worlds in the simulator, with real launchers, and judges them with an oracle
+// that shares no code with the planner or the allocator.
 //
 // The rules, by the names that a failure prints:
 //
-//   - owed: work that is owed starts within a minute, unless a sentence of README.md excuses the wait.
+//   - owed: work that is owed starts within a minute, unless a sentence of that page excuses the wait.
 //   - kept: no limit is exceeded, and no start takes room that an unlent guarantee needs.
 //   - kill: each preemption is justified by the claim that it names.
 //   - ends: preemption comes to an end.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// An excuse is the sentence of README.md that makes an exception to a rule.
+// An excuse is the sentence of sharing-rules.md that makes an exception to a rule.
 type excuse string
 
 const (
@@ -66,10 +66,10 @@ func (t tally) String() string {
 }
 
 func TestExcuses_AreDocumented(t *testing.T) {
-	text, err := os.ReadFile("README.md")
+	text, err := os.ReadFile("../../../docs/reference/sharing-rules.md")
 	require.NoError(t, err)
 	rules := strings.Join(strings.Fields(string(text)), " ")
 	for _, e := range excuses {
-		assert.True(t, strings.Contains(rules, string(e)), "README.md does not say: %s", e)
+		assert.True(t, strings.Contains(rules, string(e)), "sharing-rules.md does not say: %s", e)
 	}
 }
