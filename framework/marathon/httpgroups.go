@@ -202,7 +202,11 @@ func (c *call) pods(path string) *spec.Error {
 	case http.MethodGet:
 		return c.showPod(id, func(s core.PodStatus) any { return s.Spec })
 	case http.MethodPut:
-		return c.putPod(200, Request{Do: PutPod, ID: id})
+		keepScale, err := c.flag("keepScale", false)
+		if err != nil {
+			return err
+		}
+		return c.putPod(200, Request{Do: PutPod, ID: id, KeepScale: keepScale})
 	case http.MethodDelete:
 		result, err := c.do(Request{Do: DeletePod, ID: id})
 		if err != nil {

@@ -25,7 +25,7 @@ var extensions = map[string][]string{
 	"constraints":           {"preferences"},                                             // its placement
 	"artifacts":             {"stopSignal"},                                              // its container
 	"gpus":                  {"gpuShare"},                                                // that container's resources
-	"statusSince":           {"outdatedSecrets", "versionAvailable"},                     // the status of a pod or its instance
+	"statusSince":           {"outdated", "outdatedSecrets", "versionAvailable"},         // the status of a pod or its instance
 
 	// An item of the queue. Marathon has "role" too, but marathon-python fails on it, and the app repeats it.
 	"processedOffersSummary": {"demands", "role", "why"},

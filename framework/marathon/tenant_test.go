@@ -28,7 +28,7 @@ const tenantsPolicy = `{"rules": [
 	{"principals": ["d"], "grant": "tenant", "roles": ["team-d"], "apps": ["/d"]}],
 "admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limit_ratio": 2,
 	"limits": {"disk": 100}}, {"principals": ["d"], "service_access": "tenant"}, {"principals": ["e"], "disk_io": {"bandwidth": 50, "iops": 500}}],
-"caps": [{"principals": ["b"], "apps": 3, "instances": 5}, {"principals": ["c"], "store_mib": 1, "service_names": 1}]}`
+"caps": [{"principals": ["a"], "deployments": 25}, {"principals": ["b"], "apps": 3, "instances": 5}, {"principals": ["c"], "store_mib": 1, "service_names": 1}]}`
 
 func checkerFor(t *testing.T, name string) *access.Checker {
 	policy, err := access.ParsePolicy([]byte(tenantsPolicy))

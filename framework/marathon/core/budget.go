@@ -21,10 +21,17 @@ func budget(id string, def *spec.App) offer.Budget {
 	return offer.Budget{Name: id, MinRunning: min(least, offer.MaxUnitCount)}
 }
 
+// budget returns the budget for an instance's tasks. The app has only one, so the successor of an old
+// instance must not bring back that of its own version.
+func (i *instance) budget() offer.Budget {
+	return budget(i.app.id, cmp.Or(i.app.want.def, i.def()))
+}
+
 // retire kills an instance that its app no longer needs. A drain or a preemption may have taken
 // another one without this leader knowing yet, so the master checks the kill against the budget.
 func (c *Core) retire(i *instance) {
 	i.surplus = true
+	i.refundSuccessor()
 	c.terminateInstance(i)
 }
 

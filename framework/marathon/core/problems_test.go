@@ -12,7 +12,7 @@ import (
 )
 
 func TestProblems_TenantsTakeTurns(t *testing.T) {
-	w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "a"}, MaxDeployments: 200})
+	w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "a"}})
 	w.begin()
 	for n := range offer.MaxProblems + 10 { // one tenant, although each app has a group of its own
 		w.request(Request{Do: Create, Body: fmt.Appendf(nil, `{"id":"/a%d/web","role":"a","cmd":"x"}`, n)})

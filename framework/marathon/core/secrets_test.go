@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -56,4 +57,29 @@ func TestStopSignal_ReachesTheTask(t *testing.T) {
 	require.Equal(t, []int{3, 2}, []int{w.waits[0].Task.StopSignal, w.waits[1].Task.StopSignal})
 	require.Contains(t, w.putApp(nil, "/web", `"stopSignal":"halt"`), "must be a signal such as SIGQUIT")
 	require.Contains(t, w.putApp(nil, "/web", `"secrets":{"a":{"source":"store:db","onChange":"reload"}}`), "must be ignore, or restart")
+}
+
+func TestSecrets_ConcurrentRestarts(t *testing.T) {
+	const stuck = 55
+	for limit, want := range map[int]int{0: 50, 120: 5} {
+		w := newWorld(t, Config{Seed: 1, MaxDeployments: limit})
+		w.begin()
+		for n := range 60 {
+			w.putApp(nil, fmt.Sprintf("/app%dx", n), `"secrets":{"a":{"source":"store:db","onChange":"restart"}}`)
+			w.play(fmt.Sprintf("place; run app%dx1", n))
+		}
+		for n := range stuck {
+			w.putApp(nil, fmt.Sprint("/stuck", n), `"instances":1`)
+		}
+		w.pass(time.Second)
+
+		changed := SecretsListed{[]offer.SecretInfo{{Name: "db", Updated: w.now}}}
+		for range 2 {
+			for range 20 {
+				w.step(changed)
+			}
+			require.Equal(t, want, len(w.c.deployments)-stuck, "MaxDeployments %d", limit)
+			w.play("next-leader")
+		}
+	}
 }

@@ -194,7 +194,7 @@ func (c *Core) checkDeployments(h *change) *spec.Error {
 		own, most := 0, 0
 		most, all = t.Share(LimitDeployments, all)
 		for _, d := range c.deployments {
-			if !slices.Contains(h.conflicts, d) && slices.ContainsFunc(d.ids(), t.Owns) {
+			if !slices.Contains(h.conflicts, d) && d.affectsAny(t.Owns) {
 				own++
 			}
 		}

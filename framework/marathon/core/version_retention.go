@@ -70,9 +70,15 @@ func (c *Core) dropVersions(a *app, n int, changes []Change) []Change {
 	if d := a.deployment; d != nil && fallback == a.latest() { // the deployment may still be cancelled
 		fallback = a.lastAvailable(d.From[a.id])
 	}
+	needed := slices.Clone(a.succession.earned)
+	if fallback != nil {
+		needed = append(needed, fallback, a.proofOf(fallback.configVersion))
+	}
+
 	a.versions = slices.DeleteFunc(slices.Clone(a.versions), func(v *version) bool {
 		from := a.deployment != nil && a.deployment.From[a.id] == v.at
-		if v.users > 0 || v == a.want && v.def != nil || from || v == fallback || !slices.Contains(old, v) {
+		runs := v.users > 0 || v == a.want && v.def != nil
+		if runs || from || slices.Contains(needed, v) || !slices.Contains(old, v) {
 			return false
 		}
 		changes = append(changes, Change{Key: versionKey(a.id, v.at)})
