@@ -148,6 +148,9 @@ func (p Pod) status() Status {
 		if i.Stable() || i.Status == "DEGRADED" {
 			s.Running++
 			s.OutdatedSecrets += min(len(i.OutdatedSecrets), 1)
+			if i.Outdated {
+				s.Outdated++
+			}
 		}
 	}
 	for _, end := range p.TerminationHistory {
@@ -199,6 +202,10 @@ func (s *Status) Summary() string {
 		return "unhealthy"
 	case s.Available != nil && *s.Available < s.Instances:
 		return "starting"
+	case s.Outdated > 0 && s.Kind == KindPod:
+		return fmt.Sprintf("running, %d on an old version (apply its definition again)", s.Outdated)
+	case s.Outdated > 0:
+		return fmt.Sprintf("running, %d on an old version (meros apps restart %s)", s.Outdated, s.ID)
 	case s.OutdatedSecrets > 0:
 		return fmt.Sprintf("running, %d with outdated secrets", s.OutdatedSecrets)
 	}

@@ -27,3 +27,16 @@ func TestSummary_OfUnreachableInstances(t *testing.T) {
 		}
 	}
 }
+
+func TestSummary_OfOldInstances(t *testing.T) {
+	app := App{ID: "/web", Instances: 1, Version: "1", Tasks: []Task{{State: "TASK_RUNNING", Outdated: true}}}
+	s := app.status()
+	require.Equal(t, "running, 1 on an old version (meros apps restart /web)", s.Summary())
+	s.Deploying = true
+	require.Equal(t, "deploying", s.Summary())
+
+	pod := Pod{Instances: []PodInstance{{Status: "STABLE", Outdated: true}}}
+	pod.Spec.Scaling.Instances, pod.Spec.Version = 1, "1"
+	s = pod.status()
+	require.Equal(t, "running, 1 on an old version (apply its definition again)", s.Summary())
+}

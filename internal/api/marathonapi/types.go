@@ -87,6 +87,7 @@ type Pod struct {
 // A PodInstance is one instance of a pod.
 type PodInstance struct {
 	Status, SpecReference string
+	Outdated              bool // false with an older Marathon
 	OutdatedSecrets       []string
 	AgentID               offer.SlaveID
 	Containers            []struct{ Status string }
