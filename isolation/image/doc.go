@@ -39,9 +39,11 @@
 // From a multi-platform image the slave takes its architecture's baseline (amd64/v1, arm64/v8,
 // arm/v7) or lower, unless it is given a platform.
 //
-// A refusal, such as 401 or 404, fails the task even if the image is cached. A request that times
-// out or gets 429 or 5xx is retried five times, with Retry-After honoured up to 30 s. So is a
-// refused connection, unless a cached image or another source will do.
+// A refusal, such as 401 or 403, fails the task even if the image is cached. But if the registry
+// answers 404 for a cached tag, the default policy logs a warning and uses the cached image.
+//
+// A request that times out or gets 429 or 5xx is retried five times, with Retry-After honoured up to
+// 30 s. So is a refused connection, unless a cached image or another source will do.
 //
 // The lookup of a cached tag is a HEAD request, which Docker Hub does not count as a pull. Tasks
 // that start together on a slave share lookups and one pull.

@@ -28,6 +28,8 @@ type answer struct {
 	Error string     `json:",omitempty"` // why not; then nothing follows
 	// Unavailable says that the Error is a registry that did not answer, or answered 429 or 5xx.
 	Unavailable bool `json:",omitempty"`
+	// Deleted says that the Error is a deletedTagError.
+	Deleted bool `json:",omitempty"`
 	// Unchanged says that the Error is errUnchanged.
 	Unchanged bool `json:",omitempty"`
 	// Top comes with Image, and is as in resolution.

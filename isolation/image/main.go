@@ -22,7 +22,12 @@ func Main() {
 	w := &worker{slave: fetch.NewParent(), orders: make(chan []byte)}
 	defer w.close()
 	if err := w.run(); err != nil {
-		w.slave.Say(answer{Error: err.Error(), Unavailable: errors.As(err, new(unavailableError)), Unchanged: errors.Is(err, errUnchanged)})
+		w.slave.Say(answer{
+			Error:       err.Error(),
+			Unavailable: errors.As(err, new(unavailableError)),
+			Deleted:     errors.As(err, new(deletedTagError)),
+			Unchanged:   errors.Is(err, errUnchanged),
+		})
 		os.Exit(1)
 	}
 	os.Exit(0)
@@ -95,6 +100,8 @@ func (w *worker) find(ctx context.Context) error {
 			switch {
 			case src.revalidator.unchanged.Load(): // whatever the Opener made of the error
 				err = errUnchanged
+			case err != nil && src.revalidator.deleted.Load():
+				err = deletedTagError{err}
 			case err != nil && src.outage.seen.Load():
 				err = unavailableError{err}
 			case err == nil:

@@ -45,7 +45,7 @@ type request struct {
 	cached *Unpacked // the image of last, held for the container; nil if it is gone
 }
 
-// toleratesOutage reports whether the cached image will do while no registry answers.
+// toleratesOutage reports whether the cached image will do while no registry supplies one.
 func (r *request) toleratesOutage() bool { return r.cached != nil && r.policy != offer.PullAlways }
 
 // get applies the pull policy.
@@ -127,6 +127,8 @@ func (s *Store) lookUp(ctx context.Context, r *request) (*Unpacked, error) {
 			fmt.Fprintf(&mirrorErrors, "; mirror %s: %v", host, err)
 		case tolerated:
 			s.log.Warn("the registry is unavailable; using the cached image", "image", r.text, "digest", r.cached.Digest, "err", err)
+		case r.toleratesOutage() && errors.As(err, new(deletedTagError)):
+			s.log.Warn("the registry no longer has the tag; using the cached image", "image", r.text, "digest", r.cached.Digest)
 		default:
 			return nil, fmt.Errorf("%w%s", err, &mirrorErrors)
 		}

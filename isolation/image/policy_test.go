@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -102,7 +103,7 @@ func TestStorePullPolicies(t *testing.T) {
 	expect(":v1", offer.PullAlways, "a new", true)
 	s.cfg.Pull = offer.PullDefault
 
-	for _, code := range []int64{http.StatusNotFound, http.StatusForbidden} {
+	for _, code := range []int64{http.StatusUnauthorized, http.StatusForbidden} {
 		status.Store(code)
 		_, err = get(":v1", offer.PullDefault)
 		require.Error(t, err, "a refusal is no outage")
@@ -153,6 +154,50 @@ func TestStoreUsesCachedImageWhileRegistryFails(t *testing.T) {
 			require.Equal(t, 2, count(t, s, "refs"))
 			clean(t, s)
 		})
+	}
+}
+
+func TestStoreUsesCachedImageOfDeletedTag(t *testing.T) {
+	t.Parallel()
+	var missing atomic.Value // what the registry answers with 404
+	missing.Store("")
+	newer := makeImage(nil, archive("a new"))
+	host := fakeRegistry(t, makeImage(nil, archive("a old")), func(w http.ResponseWriter, r *http.Request, name string) bool {
+		switch what := missing.Load(); {
+		case what == "":
+			return false
+		case what == "token service" && name != "token":
+			w.Header().Set("Www-Authenticate", `Bearer realm="http://`+r.Host+`/token",service="test"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		case what == "blob" && name == "v1":
+			serveImage(newer, w, r)
+		default:
+			w.WriteHeader(http.StatusNotFound)
+		}
+		return true
+	})
+	s := newStore(t, func(c *StoreConfig) { c.Registries, c.LookupTimeout = []Registry{{Host: host}}, testenv.Timeout })
+	var log strings.Builder
+	s.log = slog.New(slog.NewTextHandler(&log, nil))
+	tag := host + "/x/y:v1"
+	_, err := s.Get(t.Context(), "first", tag)
+	require.NoError(t, err)
+
+	missing.Store("tag")
+	u, err := s.Get(t.Context(), "restarted", tag)
+	require.NoError(t, err)
+	require.Equal(t, []string{"a old"}, flat(t, u))
+	require.Contains(t, log.String(), "no longer has the tag")
+	require.Empty(t, s.down)
+
+	_, err = s.GetImage(t.Context(), "c", offer.Image{Reference: tag, Pull: offer.PullAlways})
+	require.ErrorContains(t, err, "not found")
+	_, err = s.Get(t.Context(), "c", host+"/x/y:uncached")
+	require.ErrorContains(t, err, "not found")
+	for _, what := range []string{"token service", "blob"} {
+		missing.Store(what)
+		_, err = s.Get(t.Context(), "c", tag)
+		require.Error(t, err, what)
 	}
 }
 

@@ -77,6 +77,8 @@ func (p *puller) hear() (answer, error) {
 		return a, errNonsense
 	case a.Unchanged:
 		return a, errUnchanged
+	case a.Deleted:
+		return a, deletedTagError{errors.New(fetch.Tame(a.Error))}
 	case a.Unavailable:
 		return a, unavailableError{errors.New(fetch.Tame(a.Error))}
 	case a.Error != "":

@@ -10,6 +10,9 @@ import (
 // errUnchanged ends a pull whose reference still stands for the cached image.
 var errUnchanged = errors.New("the cached image is current")
 
+// A deletedTagError says that a source has no manifest for the tag of a cached image.
+type deletedTagError struct{ error }
+
 // A revalidator precedes the GET of a cached image's manifest with a HEAD, which Docker Hub does not
 // count as a pull. It is a transport so that it works with any Opener, and with its authorization.
 type revalidator struct {
@@ -18,6 +21,7 @@ type revalidator struct {
 	digest string // that the tag last had
 
 	unchanged atomic.Bool
+	deleted   atomic.Bool // the GET was answered with 404
 }
 
 func (v *revalidator) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -39,5 +43,8 @@ func (v *revalidator) RoundTrip(req *http.Request) (*http.Response, error) {
 		v.unchanged.Store(true)
 		return nil, errUnchanged
 	}
-	return v.next.RoundTrip(req)
+
+	resp, err = v.next.RoundTrip(req)
+	v.deleted.Store(err == nil && resp.StatusCode == http.StatusNotFound)
+	return resp, err
 }
