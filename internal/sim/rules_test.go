@@ -491,6 +491,17 @@ func healthCases() map[string]func(*lab) {
 			ill(l, 1)
 			l.h.diagnosed(l.s, &slavecore.Killed{Framework: l.f.fid, Task: l.task.id(), Reason: offer.ReasonTaskHealthCheckStatusUpdated})
 		},
+		"T12 a recheck counts towards a kill": func(l *lab) {
+			ill(l, 1)
+			l.h.rechecked(l.s, l.c, false)
+			l.h.diagnosed(l.s, &slavecore.Killed{Framework: l.f.fid, Task: l.task.id(), Reason: offer.ReasonTaskHealthCheckStatusUpdated})
+		},
+		"T12 rechecks replace the regular probes": func(l *lab) {
+			ill(l, 1)
+			for range 3 {
+				l.h.rechecked(l.s, l.c, false)
+			}
+		},
 		"T12 a task is not killed": func(l *lab) {
 			ill(l, 2)
 			l.wait(time.Minute)

@@ -279,7 +279,9 @@ func (s *slave) perform(e slavecore.Effect) {
 		s.runtime.hangUp(s, e.Conn)
 	case slavecore.Probe:
 		s.runtime.probe(s, life, e)
-	case slavecore.EndProbe, slavecore.SendFunction:
+	case slavecore.EndProbe:
+		s.runtime.endProbe(e.Probe)
+	case slavecore.SendFunction:
 	case slavecore.Resize, slavecore.Signal, slavecore.LimitBorrowers:
 	case slavecore.MakeVolumes:
 		s.runtime.makeVolumes(s, e)

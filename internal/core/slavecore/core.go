@@ -211,9 +211,11 @@ func (c *Core) fire(t *timer) {
 	case timerOperation:
 		c.retryOperation(t.op)
 	case timerHealth:
-		c.checkDue(t.task, true)
+		c.checkDue(t.task, healthProbe)
 	case timerCheck:
-		c.checkDue(t.task, false)
+		c.checkDue(t.task, checkProbe)
+	case timerRecheck:
+		c.checkDue(t.task, recheckProbe)
 	case timerStop:
 		c.stopTimedOut()
 	case timerNodeStop: // every Step advances it

@@ -22,15 +22,16 @@ var phaseNames = [...]string{"launching", "starting", "running", "queued", "sent
 
 // A framework is what the slave knows about one that has tasks or executors here.
 type framework struct {
-	id        offer.FrameworkID
-	info      *offer.Framework // replaced, never changed: records and effects share it
-	tasks     ordered[offer.TaskID, *task]
-	executors ordered[offer.ExecutorID, *executor]
-	window    statusWindow
-	launched  bool       // info comes from a launch
-	probing   int        // its probes in flight
-	dueChecks []dueCheck // its checks that wait for a probe slot
-	removed   bool       // shut down by the master: its updates are not acknowledged
+	id          offer.FrameworkID
+	info        *offer.Framework // replaced, never changed: records and effects share it
+	tasks       ordered[offer.TaskID, *task]
+	executors   ordered[offer.ExecutorID, *executor]
+	window      statusWindow
+	launched    bool       // info comes from a launch
+	probing     int        // its probes in flight
+	dueChecks   []dueCheck // its checks that wait for a probe slot
+	dueRechecks []dueCheck
+	removed     bool // shut down by the master: its updates are not acknowledged
 }
 
 // A task is held until its last update is acknowledged.

@@ -27,6 +27,7 @@ const (
 	timerWarning                         // a task's time limit is near
 	timerWindow                          // updates wait for room in a window
 	timerNodeStop                        // a phase of a nodeStop is over
+	timerRecheck                         // a service's failed health check is repeated
 )
 
 // A timer is one entry of the core's ordered timers. It belongs to its owner, which arms and stops

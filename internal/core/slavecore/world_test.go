@@ -232,6 +232,9 @@ func (w *world) perform(e Effect) {
 		if e.Health {
 			what = "health"
 		}
+		if e.Recheck {
+			what = "recheck"
+		}
 		w.probes = append(w.probes, e)
 		p("probe %d: %s of %s in %s by %v", e.Probe, what, e.Task.ID, w.name('c', e.Container), e.Check().Kind)
 	case EndProbe:
