@@ -4,18 +4,72 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
-// waitDrained prints the progress of a drain until the slave is empty.
-func waitDrained(ctx context.Context, c *client.Client, id offer.SlaveID, out io.Writer) error {
-	p := cmdutil.NewProgress(out)
+// maxClockSkew is how far this machine's clock may lag behind the master's.
+const maxClockSkew = time.Minute
+
+// A drainWatch remembers the budgets that held a drain up. The master forgets them at the deadline.
+type drainWatch struct {
+	slave     offer.SlaveID
+	deadline  time.Duration
+	requested time.Time
+
+	began    time.Time    // by the master's clock
+	lastHeld client.Slave // the last view with holds
+	released time.Time    // when they were first seen gone
+}
+
+func (w *drainWatch) observe(s client.Slave) {
+	switch {
+	case len(s.DrainHolds) > 0:
+		if w.began.IsZero() {
+			w.began = s.DrainDeadline.Add(-w.deadline)
+		}
+		w.lastHeld = s
+		w.released = time.Time{}
+	case w.released.IsZero():
+		w.released = time.Now()
+	}
+}
+
+// overdue reports whether the holds lasted until the deadline.
+func (w *drainWatch) overdue() bool {
+	held := w.deadline > 0 && len(w.lastHeld.DrainHolds) > 0
+	elapsed := w.released.Sub(w.requested) >= w.deadline
+	postponed := w.lastHeld.DrainDeadline.Sub(w.released) > maxClockSkew // a new leader counts anew
+	return held && elapsed && !postponed
+}
+
+// checkDeadline warns if the deadline has overruled budgets, and fails if that has caused an outage.
+func (w *drainWatch) checkDeadline(cmd *cobra.Command, c *client.Client) error {
+	if !w.overdue() {
+		return nil
+	}
+	holds := w.lastHeld.DrainHolds
+	cmdutil.PrintNotice(cmd.ErrOrStderr(), "the deadline passed while waiting for replacements of %s, so the remaining tasks were killed", describeHolds(holds))
+
+	outages := work.OverdueDrain{Slave: w.slave, Began: w.began, Holds: holds}.Outages(cmd, c)
+	if len(outages) == 0 {
+		return nil
+	}
+	shown := outages[:min(len(outages), cmdutil.MaxProblemsShown)]
+	return fmt.Errorf("slave %s is drained, but %s; before you drain another slave, check with meros apps", w.slave, strings.Join(shown, "; "))
+}
+
+// wait prints the progress of the drain until the slave is empty.
+func (w *drainWatch) wait(cmd *cobra.Command, c *client.Client) error {
+	ctx, id := cmd.Context(), w.slave
+	p := cmdutil.NewProgress(cmd.ErrOrStderr())
 	answered := time.Now()
 	for pause := 50 * time.Millisecond; ; pause = min(pause*3/2, time.Second) {
 		s, err := c.FindSlave(ctx, string(id))
@@ -26,11 +80,13 @@ func waitDrained(ctx context.Context, c *client.Client, id offer.SlaveID, out io
 		case err != nil:
 		case s.Drained || s.State == "gone":
 			p.Say(string(id), "drain", "drained")
-			return nil
+			w.observe(client.Slave{})
+			return w.checkDeadline(cmd, c)
 		case !s.Draining:
 			return fmt.Errorf("slave %s was reactivated before it was empty", id)
 		default:
 			answered = time.Now()
+			w.observe(s)
 			p.Say(string(id), "drain", describeDrain(s))
 		}
 		select {
@@ -55,9 +111,13 @@ func describeDrain(s client.Slave) string {
 	if len(s.DrainHolds) == 0 {
 		return fmt.Sprintf("%s; waiting until %s at most for tasks to finish", text, s.DrainDeadline.Local().Format(time.TimeOnly))
 	}
-	var holds []string
-	for _, h := range s.DrainHolds[:min(len(s.DrainHolds), cmdutil.MaxProblemsShown)] {
-		holds = append(holds, fmt.Sprintf("%s (%d available, minimum %d)", h.Budget, h.Available, h.MinRunning))
+	return fmt.Sprintf("%s; waiting until %s at most for replacements of %s", text, s.DrainDeadline.Local().Format(time.TimeOnly), describeHolds(s.DrainHolds))
+}
+
+func describeHolds(holds []client.DrainHold) string {
+	var texts []string
+	for _, h := range holds[:min(len(holds), cmdutil.MaxProblemsShown)] {
+		texts = append(texts, fmt.Sprintf("%s (%d available, minimum %d)", h.Budget, h.Available, h.MinRunning))
 	}
-	return fmt.Sprintf("%s; waiting until %s at most for replacements of %s", text, s.DrainDeadline.Local().Format(time.TimeOnly), strings.Join(holds, ", "))
+	return strings.Join(texts, ", ")
 }

@@ -104,6 +104,7 @@ func newDrain() *cobra.Command {
 			return err
 		}
 		before, _ := c.FindSlave(cmd.Context(), string(id)) // only for the notice
+		watch := drainWatch{slave: id, deadline: deadline, requested: time.Now()}
 		if err := c.Drain(cmd.Context(), id, how); err != nil {
 			return err
 		}
@@ -113,7 +114,7 @@ func newDrain() *cobra.Command {
 		if work.NameVolumes(cmd, c, id, false); !wait {
 			return nil
 		}
-		return cmdutil.Wait(cmd, func() error { return waitDrained(cmd.Context(), c, id, cmd.ErrOrStderr()) })
+		return cmdutil.Wait(cmd, func() error { return watch.wait(cmd, c) })
 	})
 	cmd.Long = `Kill the tasks of a slave, so that their frameworks start them elsewhere, and give it no new ones
 until meros reactivate. SLAVE is an id or a host name. A task with a disruption budget, such as a

@@ -102,7 +102,8 @@ type kernel struct {
 	m         *machine
 	up        context.Context
 	halt      func()
-	processes sync.Map // by container, each a *process
+	processes sync.Map    // by container, each a *process
+	broken    atomic.Bool // no task can start
 }
 
 type process struct {
@@ -163,6 +164,8 @@ func (k *kernel) Kill(container string, sure bool) {
 // execute runs a warm worker, a function, or the command "serve KIND" or "work KIND".
 func (k *kernel) execute(ctx context.Context, spec *isolation.Spec, kind string) error {
 	switch {
+	case k.broken.Load():
+		return os.ErrNotExist
 	case spec.Task == "":
 		for _, v := range spec.Environment { // only one worker starts at a time
 			if slices.Contains([]string{"MEROS_EXECUTOR_TOKEN", "MESOS_FRAMEWORK_ID", "MESOS_EXECUTOR_ID"}, v.Name) {
