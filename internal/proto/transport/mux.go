@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/retry"
 )
 
@@ -88,7 +89,7 @@ func NewMux(ln net.Listener, cfg MuxConfig) *Mux {
 	if cfg.TLS != nil {
 		m.turns = make(chan struct{}, maxTurns)
 		m.patientTurns = make(chan struct{}, maxPatientTurns)
-		m.patientLimit = int64(min(maxPatient, fileLimit()/4))
+		m.patientLimit = int64(min(maxPatient, osfile.OpenLimit()/4))
 		m.tls = cfg.TLS.Clone()
 		takeTurns(m.tls)
 		m.tls.NextProtos = []string{alpns[Node], alpns[Raft], alpnHTTP2, alpns[HTTP]}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 )
 
@@ -73,7 +74,7 @@ func TestMux_SpendsNothingOnAHelloWhosePatienceHasEnded(t *testing.T) {
 func TestMux_BoundsThePatientQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startSlowMaster(t, 40*time.Millisecond, MuxConfig{})
-		require.LessOrEqual(t, m.mux.patientLimit, int64(fileLimit()/4))
+		require.LessOrEqual(t, m.mux.patientLimit, int64(osfile.OpenLimit()/4))
 		m.mux.patientLimit = 5
 
 		c := m.crowd(t, 50)

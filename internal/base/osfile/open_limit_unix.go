@@ -1,14 +1,14 @@
 //go:build unix
 
-package transport
+package osfile
 
 import (
 	"math"
 	"syscall"
 )
 
-// fileLimit returns how many files this process may open, or 0 if that cannot be read.
-func fileLimit() int {
+// OpenLimit returns how many files this process may open, or 0 if that cannot be read.
+func OpenLimit() int {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
 		return 0
