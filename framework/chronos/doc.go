@@ -57,7 +57,8 @@
 // notifications wait, which leaves room for failures. If no notifier is configured, the first
 // notification logs a warning.
 //
-// A notification is retried if the server is down, or answers with SMTP's 4xx or HTTP's 429 or 5xx.
+// A notification is retried if the server is down or hangs up, or answers with SMTP's 4xx or HTTP's 408,
+// 429 or 5xx. Retry-After pauses all of that notifier's notifications, for at most an hour.
 //
 // # A full store
 //

@@ -24,7 +24,7 @@ func TestNotifier_RetriesTemporaryFailuresForADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		attempts := map[string]int{}
 		var last time.Time
-		n := newNotifier([]Notifier{notifierFunc(func(n Notice) error {
+		n := newOutbox(notifierFunc(func(n Notice) error {
 			for _, to := range n.To {
 				attempts[to]++
 			}
@@ -38,7 +38,7 @@ func TestNotifier_RetriesTemporaryFailuresForADay(t *testing.T) {
 				return errors.New("550")
 			}
 			return nil
-		})}, slog.New(slog.DiscardHandler))
+		}), slog.New(slog.DiscardHandler))
 		began := time.Now()
 		n.add(Notice{Subject: "down", To: []string{"dan"}})
 		n.add(Notice{Subject: "greylisted", To: []string{"ann", "bob"}})
@@ -53,7 +53,7 @@ func TestNotifier_RetriesTemporaryFailuresForADay(t *testing.T) {
 }
 
 func TestWebhook_TemporaryStatuses(t *testing.T) {
-	for status, want := range map[int]bool{404: false, 429: true, 503: true} {
+	for status, want := range map[int]bool{404: false, 408: true, 429: true, 503: true} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 		err := Webhook{URL: server.URL}.Notify(t.Context(), Notice{})
 		server.Close()
@@ -64,7 +64,7 @@ func TestWebhook_TemporaryStatuses(t *testing.T) {
 }
 
 func TestNotifier_SuccessesLeaveRoomForFailures(t *testing.T) {
-	n := newNotifier([]Notifier{Slack{}}, slog.New(slog.DiscardHandler))
+	n := newOutbox(Slack{}, slog.New(slog.DiscardHandler))
 	for _, succeeded := range []bool{true, false} {
 		before := len(n.queue)
 		for range maxNotices + 1 {
@@ -86,15 +86,66 @@ func TestNotifier_NamesMistakesWithoutALogger(t *testing.T) {
 			c, err := New(Config{Store: store.Memory(), Notify: to})
 			require.NoError(t, err)
 
-			c.tell.add(Notice{Succeeded: true})
-			c.tell.add(Notice{Succeeded: true})
+			c.enqueue(Notice{Succeeded: true})
+			c.enqueue(Notice{Succeeded: true})
 			require.Equal(t, 1, strings.Count(log.String(), want))
 		})
 	}
 }
 
 func TestNotifier_ReturnsAPanic(t *testing.T) {
-	n := newNotifier([]Notifier{notifierFunc(func(Notice) error { panic("bug") })}, slog.New(slog.DiscardHandler))
+	n := newOutbox(notifierFunc(func(Notice) error { panic("bug") }), slog.New(slog.DiscardHandler))
 	n.add(Notice{})
 	require.ErrorContains(t, n.run(t.Context()), "panic: bug")
+}
+
+type throttled struct{ error }
+
+func (throttled) RetryAfter() time.Duration { return 10 * time.Minute }
+
+func TestNotifier_RetryAfterPausesAllNotices(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		var attempts []time.Duration
+		o := newOutbox(notifierFunc(func(Notice) error {
+			attempts = append(attempts, time.Since(began))
+			if len(attempts) == 1 {
+				return &temporaryError{error: throttled{errors.New("429")}}
+			}
+			return nil
+		}), slog.New(slog.DiscardHandler))
+		var failing []bool
+		o.report = func(_ *delivery, _ error, since time.Time) { failing = append(failing, !since.IsZero()) }
+		o.add(Notice{})
+		o.add(Notice{})
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		require.NoError(t, o.run(ctx))
+		require.Equal(t, []time.Duration{0, 10 * time.Minute, 10 * time.Minute}, attempts)
+		require.True(t, failing[0])
+		require.False(t, failing[2])
+	})
+}
+
+func TestNotifier_OwnNotifiersTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls, release := 0, make(chan error)
+		own := notifierFunc(func(Notice) error {
+			calls++
+			return <-release
+		})
+		c, err := New(Config{Store: store.Memory(), Notify: []Notifier{own, own}})
+		require.NoError(t, err)
+		for _, o := range c.outboxes {
+			go o.run(t.Context())
+		}
+
+		c.enqueue(Notice{})
+		for want := 1; want <= 2; want++ {
+			synctest.Wait()
+			require.Equal(t, want, calls)
+			release <- nil
+		}
+	})
 }
