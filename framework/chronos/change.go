@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 
@@ -72,7 +73,10 @@ func (c *Chronos) addsStoredJob(ch change) bool {
 	}
 	stored, _ := decodeSpec(v.Job.Spec) // both have been checked
 	added, _ := decodeSpec(def.Spec)
-	return sameButForStart(stored, added) && (startsNow(&j) || stored.Schedule == added.Schedule)
+	if startsNow(&j) {
+		return sameButForStart(stored, added)
+	}
+	return bytes.Equal(encodeSpec(stored), encodeSpec(added))
 }
 
 // trackAdd counts a definition that addsStoredJob cannot see yet, until the result is called.

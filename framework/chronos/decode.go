@@ -66,6 +66,8 @@ func (d *decoder) warnAboutCounters(j *Job) {
 	}
 }
 
+const unknownField = "is not a field of a job"
+
 func malformed(field, message string) *Error { return &Error{http.StatusBadRequest, field, message} }
 
 func (d *decoder) ignore(field, reason string) *Error {
@@ -126,7 +128,7 @@ func (d *decoder) object(path string, fields map[string]json.RawMessage, to refl
 		switch i := fieldIndex(to.Type(), name); {
 		case i < 0 && string(fields[name]) == "null":
 		case i < 0:
-			err = d.ignore(field, "is not a field of a job")
+			err = d.ignore(field, unknownField)
 		case seen[i]:
 			err = malformed(field, "appears twice in different letter case: must appear once")
 		default:

@@ -19,7 +19,8 @@
 //   - A call that succeeds is durable. After a job is deleted or changed, no run of the old
 //     definition starts.
 //   - A target starts within the job's epsilon, or gets exactly one MISSED row in the history, with
-//     the reason. With "catchup" it runs late instead.
+//     the reason. With "catchup" it runs late instead. Without an epsilon it waits for room for up to
+//     12 hours, or until six of its launches have been refused or dropped.
 //   - A target that certainly did not start is tried again. So is one that was preempted, and one
 //     that failed or was lost, up to "retries" times, unless the job has "atMostOnce".
 //   - Runs of a job do not overlap unless it is "concurrent". Tasks have a lease, so a task on a

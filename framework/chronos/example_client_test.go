@@ -36,7 +36,7 @@ func ExampleClient() {
 
 	job := chronos.NewJob("shop-report", "echo report")
 	job.Schedule = "30 2 * * *"
-	check(jobs.AddJob(ctx, job))
+	check(jobs.EnsureJob(ctx, job))
 
 	stored, err := jobs.Job(ctx, job.Name)
 	check(err)

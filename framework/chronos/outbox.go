@@ -73,10 +73,14 @@ func (o *outbox) add(notice Notice) {
 	}
 }
 
-// places is how long a list may be for the notice to join it. Successes must not crowd out failures.
+// places is how long a list may be for the notice to join it. Failures must not be crowded out by
+// successes, or by the misses of all jobs after an outage.
 func (n *Notice) places() int {
-	if n.Succeeded {
+	switch {
+	case n.Succeeded:
 		return maxNotices / 2
+	case n.Missed:
+		return maxNotices * 9 / 10
 	}
 	return maxNotices
 }

@@ -58,11 +58,20 @@ func startsNow(j *Job) bool {
 	return strings.TrimSpace(j.Schedule) == "" || parts != nil && parts[2] == ""
 }
 
-func sameButForStart(a, b Job) bool {
-	for _, j := range []*Job{&a, &b} {
+// sameButForStart reports whether a completed job repeats the stored one, apart from their starts.
+func sameButForStart(stored, sent Job) bool {
+	// Earlier releases filled in PT60S. That is no edit of a job whose schedule ends, because whether
+	// such a job runs again depends on whether it was edited.
+	parts := repeating().FindStringSubmatch(stored.Schedule)
+	ends := parts != nil && parts[1] != ""
+	if ends && stored.Epsilon == "PT60S" && sent.Epsilon == NoEpsilon {
+		sent.Epsilon = stored.Epsilon
+	}
+
+	for _, j := range []*Job{&stored, &sent} {
 		if parts := repeating().FindStringSubmatch(j.Schedule); parts != nil {
 			j.Schedule = parts[1] + "/" + parts[3]
 		}
 	}
-	return bytes.Equal(encodeSpec(a), encodeSpec(b))
+	return bytes.Equal(encodeSpec(stored), encodeSpec(sent))
 }

@@ -21,6 +21,7 @@ func (s *Schedule) nextAfter(after int64) int64 {
 // clockSetBack moves the pending delays along with the clock, and reviews all schedules.
 func (c *Core) clockSetBack(by int64) {
 	c.writes.retryAt = 0
+	c.restoredAt = min(c.restoredAt, c.ms)
 	for _, name := range slices.Sorted(maps.Keys(c.jobs)) {
 		j := c.jobs[name]
 		for _, r := range j.runs {

@@ -21,4 +21,6 @@
 // also advances the schedule. Until then the target remains the schedule's next one, even across a
 // crash. Afterwards it is a [Run] with its own record. It ends in history rows: one MISSED row, or
 // one row for each attempt that may have started.
+//
+// A Patient job's target also gets its record when it has waited for room for a whole epsilon.
 package core

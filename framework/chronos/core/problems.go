@@ -15,7 +15,7 @@ type Problems struct{ Problems []offer.Problem }
 
 func (Problems) effect() {}
 
-// failures are the jobs whose last run has failed, or that are stalled.
+// failures are the jobs whose last run has failed, or that are stalled or late.
 type failures struct {
 	byJob    map[string]failure                       // looked up
 	byRole   ordered.Map[string, ordered.Set[string]] // the names in byJob
@@ -25,25 +25,28 @@ type failures struct {
 
 type failure struct {
 	role   string
-	reason string        // empty if it failed under an earlier leader
-	stall  offer.Problem // zero unless the job is stalled
+	reason string // empty if it failed under an earlier leader
+	delays delays
 }
+
+// delays are the results of Core.stall and Core.lateness for a job.
+type delays [2]offer.Problem
 
 // noteFailing follows a change of a job. One that its owner has disabled is no problem.
 func (c *Core) noteFailing(j *job) {
 	f := &c.failures
-	stall := c.stall(j)
-	healthy := j.state.ErrorsSince == 0 && stall.Code == ""
+	current := delays{c.stall(j), c.lateness(j)}
+	healthy := j.state.ErrorsSince == 0 && current == delays{}
 	if healthy || j.removed || j.def.Disabled {
 		if c.jobs[j.def.Name] == j || c.jobs[j.def.Name] == nil { // a new job may have taken the name
 			f.remove(j.def.Name)
 		}
-	} else if old, known := f.byJob[j.def.Name]; !known || old.role != j.def.Role || old.stall != stall {
-		f.set(j.def, old.reason, stall)
+	} else if old, known := f.byJob[j.def.Name]; !known || old.role != j.def.Role || old.delays != current {
+		f.set(j.def, old.reason, current)
 	}
 }
 
-func (f *failures) set(j *Job, reason string, stall offer.Problem) {
+func (f *failures) set(j *Job, reason string, d delays) {
 	f.remove(j.Name)
 	names, ok := f.byRole.Get(j.Role)
 	if !ok {
@@ -54,7 +57,7 @@ func (f *failures) set(j *Job, reason string, stall offer.Problem) {
 	if f.byJob == nil {
 		f.byJob = map[string]failure{}
 	}
-	f.byJob[j.Name], f.changed = failure{j.Role, reason[:min(len(reason), offer.MaxProblemText)], stall}, true
+	f.byJob[j.Name], f.changed = failure{j.Role, reason[:min(len(reason), offer.MaxProblemText)], d}, true
 }
 
 func (f *failures) remove(job string) {
@@ -92,8 +95,10 @@ func (c *Core) reportFailures() {
 	})
 	list := c.hold.problems()
 	for _, j := range fair.Pick(groups, offer.MaxProblems) {
-		if stall := f.byJob[j.def.Name].stall; stall.Code != "" {
-			list = append(list, stall)
+		for _, p := range f.byJob[j.def.Name].delays {
+			if p.Code != "" {
+				list = append(list, p)
+			}
 		}
 		if j.state.ErrorsSince == 0 {
 			continue

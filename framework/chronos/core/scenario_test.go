@@ -38,8 +38,9 @@ type player struct {
 	tasks      map[string]struct{} // launched
 	said       byte                // statuses by slaves
 
-	framework string
-	onHold    bool
+	framework  string
+	onHold     bool
+	restoredAt int64
 }
 
 func TestScenarios(t *testing.T) {
@@ -210,7 +211,7 @@ func (p *player) keep(w Write) {
 func (p *player) restart() {
 	p.core, p.commit, p.waits, p.unreleased = New(p.cfg), nil, nil, 0
 	clear(p.tasks)
-	ev := Loaded{Framework: p.framework, OnHold: p.onHold}
+	ev := Loaded{Framework: p.framework, OnHold: p.onHold, RestoredAt: p.restoredAt}
 	for _, key := range sorted(p.store) {
 		switch x := p.store[key].(type) {
 		case *Job:
@@ -322,7 +323,7 @@ func (p *player) run(d *datadriven.TestData) {
 		x, err := time.ParseDuration(name)
 		require.NoError(p.t, err)
 		p.pass(x)
-	case "restart": // [after=TIME] [rows=MOST] [disable=FAILURES] [commit=RECORDS] [framework=ID] [on-hold=yes]
+	case "restart": // [after=TIME] [rows=MOST] [disable=FAILURES] [commit=RECORDS] [framework=ID] [on-hold=yes] [restored=yes]
 		if n := arg("commit"); n != "" {
 			p.cfg.MaxCommit, _ = strconv.Atoi(n)
 		}
@@ -337,6 +338,9 @@ func (p *player) run(d *datadriven.TestData) {
 		}
 		p.now = p.now.Add(duration("after"))
 		p.onHold = arg("on-hold") != ""
+		if arg("restored") != "" {
+			p.restoredAt = p.now.UnixMilli()
+		}
 		p.restart()
 	case "resume":
 		p.step(Resumed{})
@@ -403,6 +407,8 @@ func (p *player) job(d *datadriven.TestData, name string, arg func(string) strin
 			j.Concurrent = true
 		case "once":
 			j.AtMostOnce = true
+		case "patient":
+			j.Patient, j.Epsilon = true, time.Minute
 		case "async":
 			j.Async = true
 		}

@@ -3,7 +3,10 @@ package apply
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
+	"strings"
 
+	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/internal/base/jsondiff"
 )
 
@@ -64,7 +67,11 @@ func (c *Change) Lines(dryRun bool) []string {
 	lines := []string{fmt.Sprintf("%s %s: %s", c.Kind, c.ID, outcome)}
 	if dryRun { // values may be secret, and the output of a real run often goes to a log
 		for _, d := range c.Differences {
-			lines = append(lines, fmt.Sprintf("  %s", d))
+			text := d.String()
+			if d.Field == "epsilon" {
+				text = strings.ReplaceAll(text, strconv.Quote(chronos.NoEpsilon), "(none)")
+			}
+			lines = append(lines, "  "+text)
 		}
 	}
 	for _, volume := range c.Destroys {

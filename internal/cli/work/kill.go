@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -103,10 +102,8 @@ func (r *resolver) kill(ctx context.Context, s *subject) (err error) {
 	case s.kind == kindBatch:
 		outcome, err = "cancelled", s.launcher.Cancel(ctx, s.id)
 	case s.kind == kindJob && s.api != nil:
-		// Count first, because the kill lets the next run start. An older Chronos cannot tell.
-		h, _ := readJobHistory(ctx, s.api, url.PathEscape(s.id))
-		queued = h.unstarted()
-		outcome, err = "its runs are being killed", s.api.do(ctx, http.MethodDelete, "/v1/scheduler/task/kill/"+url.PathEscape(s.id), nil, nil)
+		outcome = "its runs are being killed"
+		queued, err = killJobRuns(ctx, s.api, url.PathEscape(s.id))
 	case s.kind == kindRun: // this also ends the copies that wait
 		outcome, err = "removed from the queue", r.master.Teardown(ctx, s.framework)
 		if len(s.live()) > 0 {

@@ -4,6 +4,9 @@
 // that stand by for each other, of which the one that leads is killed, stopped or cut off. In one seed in four, another
 // framework answers no offer.
 //
+// The tests named TestFullCluster play jobs without an epsilon on a cluster that is too small for them,
+// through failovers and restores.
+//
 //	go test ./internal/tests/chronos -seed 1 -seeds 100    # a campaign: 15 minutes of virtual time for each seed
 //	go test ./internal/tests/chronos -meros.seed=7         # one seed; if it fails, with its history
 //	go test ./internal/tests/chronos -kind pair -seeds 100 # only worlds in which two instances stand by for each other

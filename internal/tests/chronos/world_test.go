@@ -210,24 +210,7 @@ func (w *world) record() {
 	for _, o := range w.ops {
 		h.Ops = append(h.Ops, *o)
 	}
-	for _, p := range w.crons[0].f.Processes() {
-		r := cronjudge.Run{Slave: h.Slaves[p.Slave], Began: p.Began.Sub(w.began), Ended: cronjudge.Never, Exit: p.Exit.Code}
-		r.Job, r.Target, r.Attempt = w.parse(p.Task.ID)
-		if !p.Ended.IsZero() {
-			r.Ended = p.Ended.Sub(w.began)
-		}
-		if p.Exit.Signal != 0 {
-			r.Exit = -1
-		}
-		for _, v := range p.Task.Command.Environment {
-			if v.Name == "RUN_TOKEN" {
-				var err error
-				r.Token, err = strconv.ParseUint(v.Value, 10, 64)
-				require.NoError(w.t, err)
-			}
-		}
-		h.Runs = append(h.Runs, r)
-	}
+	w.recordRuns(w.crons[0].f)
 	waiting := 0
 	cron := w.cron()
 	require.NotNil(w.t, cron, "nobody leads in the end")
@@ -247,6 +230,28 @@ func (w *world) record() {
 	}
 	w.cluster.Run(time.Second)
 	require.Zero(w.t, waiting, "histories that were not told")
+}
+
+func (w *world) recordRuns(f *frameworktest.Framework) {
+	h := w.history
+	for _, p := range f.Processes() {
+		r := cronjudge.Run{Slave: h.Slaves[p.Slave], Began: p.Began.Sub(w.began), Ended: cronjudge.Never, Exit: p.Exit.Code}
+		r.Job, r.Target, r.Attempt = w.parse(p.Task.ID)
+		if !p.Ended.IsZero() {
+			r.Ended = p.Ended.Sub(w.began)
+		}
+		if p.Exit.Signal != 0 {
+			r.Exit = -1
+		}
+		for _, v := range p.Task.Command.Environment {
+			if v.Name == "RUN_TOKEN" {
+				var err error
+				r.Token, err = strconv.ParseUint(v.Value, 10, 64)
+				require.NoError(w.t, err)
+			}
+		}
+		h.Runs = append(h.Runs, r)
+	}
 }
 
 func (w *world) row(job string, r chronos.Row) {

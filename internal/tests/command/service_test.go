@@ -430,8 +430,9 @@ func TestChronosTellsOwnersOfFailures(t *testing.T) {
 		"exited with status 9"} {
 		require.Contains(t, mail, want)
 	}
-	require.Contains(t, next(posts), `/slack : {"text":"[east] [Chronos] job 'bad' failed!: Job bad: after 1 attempts`)
-	require.Contains(t, next(posts), `/hook you:hidden {`)
+	both := next(posts) + next(posts) // in any order
+	require.Contains(t, both, `/slack : {"text":"[east] [Chronos] job 'bad' failed!: Job bad: after 1 attempts`)
+	require.Contains(t, both, `/hook you:hidden {`)
 }
 
 // Masters, slaves and frameworks that know only the ensemble. Of two instances either may be asked.

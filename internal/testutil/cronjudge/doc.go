@@ -25,6 +25,10 @@
 // must not overlap, and a launch for this target that was on its way to a slave when a fault struck.
 // Other frameworks are no excuse. A partition earns time for a failover only if it needs one.
 //
+// A job without an epsilon is Patient. Its target is LOST unless it runs, an earlier run is in its way, a
+// later target of the same outage stands for it, a restore intervenes, or 12 hours pass. A miss without
+// an alarm is SILENT, except behind a slow run that began in time, or before an outage's latest target.
+//
 // Histories have a text form, in which testdata has one for each of these and for what only looks like it. The worlds that make histories,
 // a simulated one and one of real processes, print theirs in it when something is wrong. Nothing here reads a clock, a file or a random source.
 package cronjudge

@@ -60,7 +60,7 @@ func (h *History) main(at, notice time.Duration) map[string]bool {
 			continue
 		}
 		switch f.Kind {
-		case Shaky:
+		case Shaky, Restored:
 			return nil
 		case Parted:
 			if at < f.From+notice && !f.Spared {

@@ -57,12 +57,13 @@ type Schedule struct {
 	Concurrent bool     // its runs may overlap
 	Once       bool     // a target never runs twice, even if that means not at all
 	CatchUp    bool     // what was missed runs later
+	Patient    bool     // it has no epsilon of its own: one run at a time waits for room beyond Epsilon
 	Parents    []string // it runs after these instead of by the clock
 }
 
 func (s *Schedule) equal(o *Schedule) bool {
 	return s.From == o.From && s.Every == o.Every && s.Count == o.Count && s.Epsilon == o.Epsilon && s.Concurrent == o.Concurrent && s.Once == o.Once &&
-		s.CatchUp == o.CatchUp && slices.Equal(s.Parents, o.Parents)
+		s.CatchUp == o.CatchUp && s.Patient == o.Patient && slices.Equal(s.Parents, o.Parents)
 }
 
 // has reports whether a time is one of the targets.
@@ -100,6 +101,10 @@ type Missed struct {
 	Job    string
 	Target time.Duration
 	Why    string
+
+	// Only Patient jobs need these.
+	At    time.Duration // when it was recorded
+	Alarm bool          // the job's alarm was raised then
 }
 
 // An Outcome is how a run ended, as the cron tells it.
@@ -129,6 +134,8 @@ const (
 	Parted FaultKind = "parted" // Nodes and all others do not hear each other
 	Down   FaultKind = "down"   // Nodes are dead or stand still
 	Shaky  FaultKind = "shaky"  // nobody can be relied on
+	// Restored is the time from the loss of the cluster until the cron may go on from a backup.
+	Restored FaultKind = "restored"
 )
 
 // A Fault is a time in which something is broken.

@@ -24,7 +24,11 @@ func (x *judge) targets(j *job) {
 				continue
 			}
 			seen[t] = true
-			x.target(j, s, t)
+			if s.Patient {
+				x.patientTarget(j, s, t)
+			} else {
+				x.target(j, s, t)
+			}
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 //	52 52.1 kill backup
 //	10.02 12 run backup target=10 attempt=0 token=1 on=s1 exit=0
 //	missed backup target=70 no slave
+//	190 alarm backup target=130 no room
 //	80 stray backup target=70 attempt=0
 //	told
 //	row backup exited target=10 attempt=0 exit=0
@@ -117,7 +118,7 @@ func (p *parser) line(h *History) {
 		}
 		p.options(map[string]any{"refused": &op.Refused, "from": &op.Schedule.From, "every": &op.Schedule.Every, "count": &op.Schedule.Count,
 			"epsilon": &op.Schedule.Epsilon, "concurrent": &op.Schedule.Concurrent, "once": &op.Schedule.Once, "catchup": &op.Schedule.CatchUp,
-			"parents": &op.Schedule.Parents})
+			"patient": &op.Schedule.Patient, "parents": &op.Schedule.Parents})
 		h.Ops = append(h.Ops, op)
 	case "run":
 		r := Run{Began: from, Ended: to, Job: p.next("the job")}
@@ -127,8 +128,8 @@ func (p *parser) line(h *History) {
 		s := Stray{At: from, Job: p.next("the job")}
 		p.options(map[string]any{"target": &s.Target, "attempt": &s.Attempt})
 		h.Strays = append(h.Strays, s)
-	case "missed":
-		m := Missed{Job: p.next("the job")}
+	case "missed", "alarm":
+		m := Missed{Job: p.next("the job"), At: from, Alarm: kind == "alarm"}
 		target := p.fields[:min(1, len(p.fields))]
 		m.Why = strings.Join(p.fields[len(target):], " ")
 		p.fields = target
@@ -141,7 +142,7 @@ func (p *parser) line(h *History) {
 		}
 		p.options(map[string]any{"target": &r.Target, "attempt": &r.Attempt, "exit": &r.Exit})
 		h.Rows = append(h.Rows, r)
-	case string(Parted), string(Down), string(Shaky):
+	case string(Parted), string(Down), string(Shaky), string(Restored):
 		f := Fault{Kind: FaultKind(kind), From: from, To: to, Spared: slices.Contains(p.fields, "spared")}
 		f.Nodes = slices.DeleteFunc(p.fields, func(n string) bool { return n == "spared" })
 		h.Faults = append(h.Faults, f)
@@ -232,7 +233,11 @@ func (h *History) String() string {
 		line("%s stray %s target=%s attempt=%d", sec(s.At), s.Job, sec(s.Target), s.Attempt)
 	}
 	for _, m := range h.Missed {
-		line("missed %s target=%s %s", m.Job, sec(m.Target), m.Why)
+		kind := "missed"
+		if m.Alarm {
+			kind = "alarm"
+		}
+		line("%s %s %s target=%s %s", sec(m.At), kind, m.Job, sec(m.Target), m.Why)
 	}
 	for _, r := range h.Rows {
 		line("row %s %s target=%s attempt=%d exit=%d", r.Job, r.Outcome, sec(r.Target), r.Attempt, r.Exit)
@@ -259,7 +264,7 @@ func (s *Schedule) text() string {
 	for _, word := range []struct {
 		is   bool
 		text string
-	}{{s.Concurrent, " concurrent"}, {s.Once, " once"}, {s.CatchUp, " catchup"}} {
+	}{{s.Concurrent, " concurrent"}, {s.Once, " once"}, {s.CatchUp, " catchup"}, {s.Patient, " patient"}} {
 		if word.is {
 			text += word.text
 		}

@@ -1,0 +1,66 @@
+package chronos_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/master/client"
+)
+
+func (x *site) client() *chronos.Client {
+	masters, err := client.New(client.Config{Masters: []string{x.master}})
+	require.NoError(x.t, err)
+	x.t.Cleanup(masters.Close)
+	return chronos.NewClient(masters, "chronos")
+}
+
+func TestEnsureJob_KeepsAJobDisabled(t *testing.T) {
+	x, ctx := startSite(t, chronos.Config{DisableAfter: 1}), t.Context()
+	jobs := x.client()
+	j := chronos.NewJob("a", "false")
+	j.Schedule, j.Retries = "R/2100-01-01T00:00:00Z/P1D", 0
+	ensure := func() chronos.Job {
+		require.NoError(t, jobs.EnsureJob(ctx, j))
+		return x.job("a")
+	}
+
+	require.NoError(t, jobs.AddJob(ctx, ensure()), "an operator sends it back as it is shown")
+	require.NoError(t, jobs.RunNow(ctx, "a", ""))
+	x.until(func() bool { return x.job("a").Disabled })
+	require.True(t, ensure().Disabled, "by the failure limit")
+	j.Command = "true"
+	require.False(t, ensure().Disabled, "it was corrected")
+
+	off := x.job("a")
+	off.Disabled = true
+	require.NoError(t, jobs.AddJob(ctx, off))
+	require.True(t, ensure().Disabled, "by an operator")
+	j.Command = "echo"
+	require.True(t, ensure().Disabled)
+	require.Equal(t, "echo", x.job("a").Command)
+
+	require.NoError(t, jobs.AddJob(ctx, j))
+	require.False(t, x.job("a").Disabled)
+}
+
+// Earlier releases stored PT60S for a job without an epsilon.
+func TestEnsureJob_UnlikeAddJobRepeatsNoOneOffJob(t *testing.T) {
+	x, ctx := startSite(t, chronos.Config{}), t.Context()
+	jobs := x.client()
+	for name, stored := range map[string]string{"new": "", "old": "PT60S"} {
+		j := chronos.NewJob(name, "true")
+		j.Epsilon = stored
+		require.NoError(t, jobs.EnsureJob(ctx, j))
+		x.until(func() bool { return x.job(name).Disabled })
+		done := x.job(name)
+
+		j.Epsilon = ""
+		require.NoError(t, jobs.EnsureJob(ctx, j))
+		require.Equal(t, done, x.job(name))
+		require.NoError(t, jobs.AddJob(ctx, j))
+		x.until(func() bool { return x.job(name).SuccessCount == 2 })
+		require.Equal(t, chronos.NoEpsilon, x.job(name).Epsilon)
+	}
+}
