@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/recovery"
+	"github.com/meros-project/meros/internal/base/sendonce"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -50,7 +51,7 @@ func (c *Client) ResumeName(ctx context.Context, name string) error {
 
 // Requeue kills a job's attempt, and queues the job again.
 func (c *Client) Requeue(ctx context.Context, id string) error {
-	return c.do(ctx, http.MethodPost, jobPath(id)+"/requeue", nil, nil)
+	return c.do(sendonce.Mark(ctx), http.MethodPost, jobPath(id)+"/requeue", nil, nil)
 }
 
 // Update changes the priority or the time limit of a job that waits.
@@ -63,7 +64,7 @@ func (c *Client) Update(ctx context.Context, id string, u job.Update) error {
 func (c *Client) SignalProcess(ctx context.Context, id string, s offer.Signal, waiting func()) error {
 	deadline := time.Now().Add(recovery.Window)
 	for {
-		err := c.do(ctx, http.MethodPost, jobPath(id)+"/signal", s, nil)
+		err := c.do(sendonce.Mark(ctx), http.MethodPost, jobPath(id)+"/signal", s, nil)
 		early := err != nil && strings.Contains(err.Error(), "it is not running yet")
 		if !early || time.Now().After(deadline) {
 			return err
