@@ -46,6 +46,9 @@ func newBatchList(use, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if slices.Contains(filter.States, jobapi.Waiting) && !slices.Contains(filter.States, jobapi.Running) {
+			filter.TopLevel = false // an array counts as running, so no row would stand for its waiting members
+		}
 		filter.Steps = filter.TopLevel && len(f.names)+len(f.states) > 0
 		found, more, err := jobs.Collect(cmd.Context(), jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, limit)
 		if err != nil {
