@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/master/pool"
@@ -70,8 +71,17 @@ func (s *search) isFutile(d int, o *option) bool {
 
 func (s *search) reason(d int) string { return reasonFor(&s.demands[d]) }
 
+// reasonFor is stored with each machine and identifies its order, so its form is fixed. Users see shownReason.
 func reasonFor(w *planner.Waiting) string {
 	return fmt.Sprintf("for demand %.64q of %.64q in role %.64s", w.ID, w.Framework, w.Role)
+}
+
+// shownReason names the job in place of its demand.
+func shownReason(reason string) string {
+	if rest, found := strings.CutPrefix(reason, "for demand "); found {
+		return "for " + withoutNumber(rest)
+	}
+	return reason
 }
 
 // choose returns the next order for a demand, which may be empty. Machines that a minimum lacks come first,

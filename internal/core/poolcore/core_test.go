@@ -141,3 +141,9 @@ func TestStore_ReadsARefusedOrder(t *testing.T) {
 	assert.Zero(t, p.suspended(now.Add(time.Hour), "a"))
 	assert.Zero(t, p.suspended(now.AddDate(-1, 0, 0), "a"), "the clock that stored it was ahead")
 }
+
+func TestShownReason_NamesTheJob(t *testing.T) {
+	stored := reasonFor(&planner.Waiting{ID: "train#1a", Framework: "meros-batch", Role: "ml"})
+	assert.Equal(t, `for demand "train#1a" of "meros-batch" in role ml`, stored, "open orders are found by this text")
+	assert.Equal(t, `for "train" of "meros-batch" in role ml`, shownReason(stored))
+}

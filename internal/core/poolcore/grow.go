@@ -389,7 +389,7 @@ func (c *Core) create(p *group, t pool.Type, why record) {
 	c.saveMachine(m)
 	// It has one timeout to be confirmed and one to boot, and elections may prolong both.
 	c.save.Tokens = append(c.save.Tokens, Token{m.Pool, m.key, c.now.Add(2*p.bootTimeout() + time.Hour)})
-	c.emit(Note{"machine creating", m.Pool, m.key, t.Name + " " + m.Added})
+	c.emit(Note{"machine creating", m.Pool, m.key, t.Name + " " + shownReason(m.Added)})
 }
 
 // keepWanted keeps the idle machines that waiting work will use, unless it could have long since.

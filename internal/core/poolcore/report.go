@@ -39,7 +39,7 @@ func (c *Core) Statuses(now time.Time) []pool.Status {
 		surplus := p.surplus()
 		for _, m := range slices.Concat(p.machines, p.unclaimed) {
 			ms := pool.MachineStatus{Key: m.key, ID: m.ID, Type: m.Type, Slave: m.slave().ID, Created: m.Created.UTC(), Hours: c.hours(m),
-				Cost: c.hours(m) * m.Price, Added: m.Added}
+				Cost: c.hours(m) * m.Price, Added: shownReason(m.Added)}
 			ms.State, ms.Kept = c.describe(p, m, p.idleTime(len(idle)-slices.Index(idle, m)))
 			if surplus[m] && ms.State == pool.Busy {
 				ms.Kept += ", and takes no more because it " + overLimit
@@ -73,7 +73,7 @@ func (c *Core) describe(p *group, m *machine, idleTime time.Duration) (pool.Stat
 	case m.reserved():
 		return pool.Idle, "has a persistent volume or a reservation"
 	case m.wantedFor != "":
-		return pool.Idle, "is needed for demand " + m.wantedFor
+		return pool.Idle, "is needed for " + withoutNumber(m.wantedFor)
 	case m.forGuarantee:
 		return pool.Idle, "is kept free for an unlent guarantee while the machines added with it are busy"
 	case left(m.idleSince, idleTime) > 0:
@@ -209,9 +209,9 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 			if o.p != &p {
 				continue
 			}
-			i := slices.IndexFunc(plan.Add, func(a pool.Addition) bool { return a.Type == o.Name && a.Reason == order.reason })
+			i := slices.IndexFunc(plan.Add, func(a pool.Addition) bool { return a.Type == o.Name && a.Reason == shownReason(order.reason) })
 			if i < 0 {
-				i, plan.Add = len(plan.Add), append(plan.Add, pool.Addition{Type: o.Name, Reason: order.reason})
+				i, plan.Add = len(plan.Add), append(plan.Add, pool.Addition{Type: o.Name, Reason: shownReason(order.reason)})
 			}
 			plan.Add[i].Count++
 		}
@@ -236,7 +236,7 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 			if s.trial.OverQuota(d) {
 				why = "the quota limit of its role leaves no room"
 			}
-			plan.Unserved = append(plan.Unserved, fmt.Sprintf("%s of demand %.64q of %.64q: %s", plural(n, "task"), w.ID, w.Framework, why))
+			plan.Unserved = append(plan.Unserved, fmt.Sprintf("%s of %.64q of %.64q: %s", plural(n, "task"), withoutNumber(string(w.ID)), w.Framework, why))
 		}
 	}
 	return plan, nil

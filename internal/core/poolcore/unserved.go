@@ -54,7 +54,7 @@ func (s *search) capacityProblem(d int) offer.Problem {
 	refusal := o.p.avoided[o.Name]
 	said := cmp.Or(refusal.said, refusal.why, o.p.Suspensions[o.Name].Error)
 	return offer.Problem{Code: "pool-capacity", Since: cmp.Or(o.p.capacityProblem.Since, s.c.now),
-		Message: fmt.Sprintf("cannot get enough machines of type %s %s: %s", o.Name, s.reason(d), said),
+		Message: fmt.Sprintf("cannot get enough machines of type %s %s: %s", o.Name, shownReason(s.reason(d)), said),
 		Advice:  "Raise your limits at the provider, or add another type. The pool tries again by itself, and at once when you set it again."}
 }
 
@@ -66,5 +66,5 @@ func (s *search) guaranteeProblem(d int) offer.Problem {
 		advice = "Raise the pool's min, or lend the unused guarantee: meros quota " + shellword.Quote(role) + " --preempt"
 	}
 	return offer.Problem{Code: "pool-guarantee", Since: cmp.Or(s.owedBy[d].p.guaranteeProblem.Since, s.c.now), Advice: advice,
-		Message: fmt.Sprintf("adds no machine %s, because the cluster would have to grow by %v to cover the guarantees of other roles too", s.reason(d), lack)}
+		Message: fmt.Sprintf("adds no machine %s, because the cluster would have to grow by %v to cover the guarantees of other roles too", shownReason(s.reason(d)), lack)}
 }
