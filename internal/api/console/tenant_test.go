@@ -58,9 +58,9 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 	status, text := admin.post("/service/marathon/v2/pods", `{"id": "/alpha/pod", "containers": [
 		{"name": "a", "exec": {"command": {"shell": "true"}}, "resources": {"cpus": 999, "mem": 32}}]}`)
 	require.Equal(t, http.StatusCreated, status, text)
-	require.NotRegexp(t, `#\w+</(span|a)>`, admin.page("queue", http.StatusOK, "3 demands"), "a demand's suffix is shown")
-	require.NotContains(t, ann.page("queue", http.StatusOK, "2 demands", "alpha_huge", "alpha_pod"), "omega")
-	require.NotContains(t, ann.page("", http.StatusOK, "Waiting demands</span><b>2<", "your tasks only"), "omega")
+	require.NotRegexp(t, `#\w+</(span|a)>`, admin.page("queue", http.StatusOK, "3 waiting jobs"), "a demand's suffix is shown")
+	require.NotContains(t, ann.page("queue", http.StatusOK, "2 waiting jobs", "alpha_huge", "alpha_pod"), "omega")
+	require.NotContains(t, ann.page("", http.StatusOK, "Waiting jobs</span><b>2<", "your tasks only"), "omega")
 
 	admin.page("usage?since=7d", http.StatusOK, "CPU hours by day", `<rect class="bar-running"`, `data-key="*"`)
 	admin.page("usage?since=never", http.StatusBadRequest, "must be a date")

@@ -73,6 +73,12 @@ func TestConsole(t *testing.T) {
 		p.inspect("job-missed")
 		p.click("nav a", "Overview")
 		p.see("main", "Leader", "Follower", "CPU allocated", "Recent events", "can never start")
+		p.resize(1300, 900)
+		require.Equal(t, "0", p.eval(`() => {
+			const [cpu, memory] = [...document.querySelectorAll("#charts .chart")].map(e => e.getBoundingClientRect().top);
+			return memory - cpu;
+		}`), "the charts are out of line")
+		p.resize(1360, 900)
 		p.inspect("overview")
 		p.eval(`() => history.back()`)
 		p.see("h1", "reindex")
