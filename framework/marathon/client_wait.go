@@ -81,7 +81,17 @@ func (c *Client) wasAvailable(ctx context.Context, id string, at spec.Time) (boo
 	_, err := c.send(ctx, id, serviceapi.Request{Method: http.MethodGet, Path: "/versions?available=true", Out: &available})
 
 	i := slices.IndexFunc(all.Versions, func(v spec.Time) bool { return v <= at })
-	return i >= 0 && slices.Contains(available.Versions, all.Versions[i]), err
+	if err != nil || i < 0 {
+		return false, err
+	}
+	if slices.Contains(available.Versions, all.Versions[i]) {
+		return true, nil
+	}
+
+	// That list omits a configuration that has only been available without instances.
+	var def struct{ Instances int }
+	_, err = c.send(ctx, id, serviceapi.Request{Method: http.MethodGet, Path: "/versions/" + all.Versions[i].String(), Out: &def})
+	return err == nil && def.Instances == 0, err
 }
 
 func (c *Client) pollDeletion(ctx context.Context, change Change) (pending string, err error) {

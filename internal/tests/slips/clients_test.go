@@ -58,6 +58,11 @@ func TestMarathonClient_Deploys(t *testing.T) {
 		var locked *marathon.Error
 		require.ErrorAs(t, errorOf(c.Scale(p.ctx(), "web", 1, false)), &locked)
 		assert.Equal(t, 409, locked.Status)
+
+		stopped, err := c.Scale(p.ctx(), "web", 0, true)
+		require.NoError(t, err)
+		require.NoError(t, errorOf(c.Scale(p.ctx(), "web", 1, true)))
+		assert.NoError(t, c.Wait(p.ctx(), stopped), "it succeeded, though the app has never run")
 	})
 }
 
