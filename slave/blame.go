@@ -11,10 +11,6 @@ import (
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
-// exhaustedBytes is the free space below which a task's writes may have been refused. A file system
-// refuses some before its last block is taken.
-const exhaustedBytes = 4 << 20
-
 // maxBlameFiles bounds the walk of a sandbox. One with more files is taken to explain a full disk.
 const maxBlameFiles = 100_000
 
@@ -29,7 +25,7 @@ func (s *Slave) assignBlame(ctx context.Context, ev *isolation.Event) {
 	space := s.collector.space(s.workDir.Path)
 	minFree := s.cfg.minFree(space)
 	switch {
-	case space.Usable() >= min(minFree, exhaustedBytes):
+	case space.Usable() >= min(minFree, workdir.ExhaustedBytes):
 		if unstarted {
 			s.countFailedStart(ctx)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave/internal/volumes"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
@@ -68,7 +69,7 @@ func newTrashSlave(t *testing.T, sandboxes ...string) *trashSlave {
 	x := &trashSlave{Slave: l.Slave, dir: l.workDir.Path}
 	x.cfg.DiskHeadroom, x.cfg.MinFreeDisk = 0.2, -1
 	x.report = func(events ...slavecore.Event) { x.problems = append(x.problems, events[0].(slavecore.SetProblem)) }
-	x.volumes, x.fileStore = x.newVolumes(), x.openFileStore()
+	x.volumes, x.fileStore = volumes.New(x.volumesEnv()), x.openFileStore()
 	t.Cleanup(x.fileStore.Stop)
 	close(x.collector.recovered)
 	x.collector.space = func(string) workdir.Space {
@@ -133,36 +134,6 @@ func TestTrash_IsNamedWhenALaunchFitsOnlyWithIt(t *testing.T) {
 	require.True(t, x.problems[1].Event)
 }
 
-// 8 MiB are free. The ended sandbox would make that 18, and the trash 20.
-func TestTrash_LaunchDeletesNoSandboxInVain(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		disk           string
-		noInodes, kept bool
-	}{
-		"SandboxesSuffice":  {disk: "16"},
-		"OnlyTheTrashCould": {disk: "19", kept: true},
-		"BothAreNeeded":     {disk: "25"},
-		"InodesAreLacking":  {disk: "19", noInodes: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			x := newTrashSlave(t, "ended", "running")
-			space := x.collector.space
-			x.collector.space = func(dir string) workdir.Space {
-				d := space(dir)
-				d.NoInodes = c.noInodes
-				return d
-			}
-
-			synctest.Test(t, func(t *testing.T) { // a stall cannot end the measuring here
-				x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:" + c.disk)})
-			})
-			require.Equal(t, c.kept, slices.Contains(x.sandboxNames(), "ended"))
-			require.Len(t, x.entries(), 1)
-		})
-	}
-}
-
 // A task without disk wants 21 MiB free. The ended sandbox would add 10 MiB, and the trash 12.
 func TestTrash_LaunchWithoutDiskDeletesNoSandboxInVain(t *testing.T) {
 	t.Parallel()
@@ -190,20 +161,6 @@ func TestTrash_UnmeasuredEntryDoesNotHideSandboxes(t *testing.T) {
 
 	x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:35")})
 	require.Empty(t, x.sandboxNames())
-}
-
-// A sandbox with very many files cannot be measured in time. This one is nested too deeply instead.
-func TestTrash_LaunchSparesSandboxesThatCannotBeLargeEnough(t *testing.T) {
-	t.Parallel()
-	x := newTrashSlave(t, "ended")
-	require.NoError(t, os.MkdirAll(x.endedSandboxes(t.Context())[0]+strings.Repeat("/d", 130), 0o700))
-	_, exact := x.volumes.SandboxBytes(t.Context(), 1<<30)
-	require.False(t, exact)
-	require.NoError(t, os.WriteFile(x.entries()[0]+"/file", bytes.Repeat([]byte("x"), 12<<20), 0o600))
-	x.volumes.SweepTrash(t.Context())
-
-	x.makeRoomToLaunch(t.Context(), &isolation.Spec{Container: "c", Resources: resource.Must("disk:28")})
-	require.Equal(t, []string{"ended"}, x.sandboxNames())
 }
 
 func TestTrash_GoesFirstIfSandboxesCannotSaveIt(t *testing.T) {

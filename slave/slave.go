@@ -122,7 +122,7 @@ func New(cfg Config) (*Slave, error) {
 	s.start = startwatch.New(s.cfg.Logger)
 	s.collector.init()
 	s.files = s.newFileReader()
-	s.volumes = s.newVolumes()
+	s.volumes = volumes.New(s.volumesEnv())
 	s.functionLogs = functionlog.New(cfg.FunctionLog, cfg.FunctionLogRate, s.files)
 	s.sampler = metering.New()
 	s.tunnels = tunnel.NewListener()

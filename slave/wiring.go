@@ -67,8 +67,8 @@ func (s *Slave) leaderRoute() *files.Route {
 	})
 }
 
-func (s *Slave) newVolumes() *volumes.Set {
-	return volumes.New(volumes.Env{
+func (s *Slave) volumesEnv() volumes.Env {
+	return volumes.Env{
 		Log:      s.cfg.Logger,
 		Report:   s.report,
 		WorkDir:  func() string { return s.workDir.Path },
@@ -84,7 +84,7 @@ func (s *Slave) newVolumes() *volumes.Set {
 		DeleteSandboxes:  s.deleteSandboxesUntil,
 		EndedSandboxes:   s.endedSandboxes,
 		DeletedSandboxes: s.deletedSandboxes,
-	})
+	}
 }
 
 func (s *Slave) openNetwork(ctx context.Context) error {

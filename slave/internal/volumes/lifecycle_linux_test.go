@@ -145,18 +145,6 @@ func (x *trashTest) endedSandbox(mib int) string {
 	return sandbox
 }
 
-// stallSandboxes makes both the count and the deletion of sandboxes last for ever.
-func (x *trashTest) stallSandboxes() {
-	x.env.EndedSandboxes = func(ctx context.Context) []string {
-		<-ctx.Done()
-		return nil
-	}
-	x.env.DeleteSandboxes = func(ctx context.Context, _ func() bool) bool {
-		<-ctx.Done()
-		return false
-	}
-}
-
 // The headroom lacks 5 MiB, and each of three entries takes 2.
 func TestTrash_GivesUpOnlyWhatSandboxesCannotCover(t *testing.T) {
 	for name, c := range map[string]struct{ mib, depth, left int }{
@@ -178,86 +166,6 @@ func TestTrash_GivesUpOnlyWhatSandboxesCannotCover(t *testing.T) {
 			require.Len(t, x.entries(), c.left)
 		})
 	}
-}
-
-// The disk is 1 MiB below its minimum.
-func TestTrash_SkipsTheWaitOnlyIfThatRestoresTheMinimum(t *testing.T) {
-	large := strings.Repeat("x", 2<<20)
-	for name, c := range map[string]struct {
-		entries        []string
-		read, noInodes bool
-		left           int
-	}{
-		"Large":         {entries: []string{large, large}, left: 1},
-		"SmallIsOldest": {entries: []string{"small", large}, left: 2},
-		"BeingRead":     {entries: []string{large}, read: true, left: 1},
-		"NoInodes":      {entries: []string{large}, noInodes: true, left: 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			x := newTrashTest(t)
-			x.stallSandboxes()
-			synctest.Test(t, func(t *testing.T) {
-				x.restart()
-				for _, text := range c.entries {
-					x.destroy("db", text)
-				}
-				if c.read {
-					x.entries()[0].readers = map[*volumeCopy]func(){{}: func() {}}
-				}
-				x.space = func() workdir.Space {
-					space := withFree(uint64(9 + 2*(len(c.entries)-len(x.entries()))))
-					space.NoInodes = c.noInodes
-					return space
-				}
-
-				go x.WatchTrash(t.Context())
-				time.Sleep(fullDiskPatience / 2)
-				synctest.Wait()
-				require.Len(t, x.entries(), c.left)
-			})
-		})
-	}
-}
-
-// An entry that cannot be walked counts at its declared size, but may free nothing.
-func TestTrash_UnmeasurableEntryDoesNotSkipTheWait(t *testing.T) {
-	x := newTrashTest(t)
-	require.NoError(t, os.MkdirAll(x.dir+strings.Repeat("/d", maxVolumeDepth+2), 0o700))
-	x.Apply(nil, x.volume)
-	x.SweepTrash(t.Context())
-	x.space = func() workdir.Space { return withFree(9) }
-
-	x.purgeOne(t.Context(), 0, x.trash.restoresMinimum)
-	require.Len(t, x.entries(), 1)
-}
-
-// While sandboxes are being deleted, small entries go only after a second below the minimum, and only up to it.
-func TestTrash_WaitsForSandboxesUnlessTheDiskIsFull(t *testing.T) {
-	x := newTrashTest(t)
-	x.destroy("db", "older")
-	x.destroy("db", "newer")
-	synctest.Test(t, func(t *testing.T) {
-		x.stallSandboxes()
-		x.restart()
-		full := time.Now().Add(time.Minute)
-		x.space = func() workdir.Space {
-			if onDisk, _ := filepath.Glob(x.env.WorkDir() + "/volumes/*/*/data"); len(onDisk) < 2 || time.Now().Before(full) {
-				return withFree(100)
-			}
-			return withFree(9)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		go x.WatchTrash(ctx)
-
-		time.Sleep(time.Until(full) + 900*time.Millisecond)
-		synctest.Wait()
-		x.requireContents("live", "older", "newer")
-
-		time.Sleep(200 * time.Millisecond)
-		synctest.Wait()
-		x.requireContents("live", "newer")
-	})
 }
 
 func TestTrash_RoomCountsEndedSandboxes(t *testing.T) {

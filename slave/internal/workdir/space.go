@@ -12,6 +12,10 @@ const (
 	lowInodes = 50_000
 )
 
+// ExhaustedBytes is the free space below which a task's writes may have been refused. A file system
+// refuses some before its last block is taken.
+const ExhaustedBytes = 4 << 20
+
 // IsDiskFull reports whether err means that a disk or a quota is full.
 func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)

@@ -22,7 +22,11 @@
 // headroom, twice the minimum, and the smaller of 256 MiB and a tenth of the disk. Below that,
 // ended sandboxes are deleted to save the trash's entries. If all ended sandboxes together are too
 // small, entries go first, until the sandboxes can cover the rest. A launch purges no entry,
-// because the task may never use its disk.
+// because the task may never use its disk. If only the trash could make up a task's disk, the launch
+// spares the ended sandboxes, unless they would add a tenth to the free space.
+//
+// Below the minimum, entries wait one second for sandboxes that are being deleted. An entry that
+// restores the minimum goes sooner if the free space falls by another quarter, or below 4 MiB.
 //
 // When a full disk has dropped a task's output, the file says how many bytes are missing once there
 // is room again, unless the task has ended by then.
