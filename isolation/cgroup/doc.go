@@ -51,6 +51,10 @@
 // cgroup, the slave itself can. The slave shares that time with its supervisors. Slaves on one host
 // share the parent, unless each has its own --cgroup-root.
 //
+// The parent has no memory.low, because systemd's mount option memory_recursiveprot would extend it
+// to the page cache of ended containers. A container's own memory.low therefore counts only at the
+// parent's limit, and not when the host as a whole is short of memory.
+//
 // The slave does not raise the limit of a --cgroup-root that exists, because its administrator may
 // have set it. It logs the file to write to instead. Without running tasks, a restart makes that
 // cgroup anew. The one exception is the margin that a slave with --lend adds while it has
