@@ -12,7 +12,6 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/slave/internal/volumes"
 )
 
 func TestVolumes_PersistentVolumeOfAnotherTask(t *testing.T) {
@@ -25,7 +24,8 @@ func TestVolumes_PersistentVolumeOfAnotherTask(t *testing.T) {
 	defer s.stop()
 	<-s.Ready()
 	data := filepath.Join(cfg.WorkDir, "volumes", "roles", "db", "v-1")
-	require.NoError(t, volumes.MakeDir(data))
+	_, volume := volumeOf("db", "v-1", 1)
+	s.volumes.Apply(volume, nil)
 	run := func(id offer.TaskID, role, line string, readOnly bool) {
 		task := command(id, line)
 		task.Volumes = []offer.Volume{{ContainerPath: "data", Persistent: "v-1", ReadOnly: readOnly}}
@@ -47,4 +47,8 @@ func TestVolumes_PersistentVolumeOfAnotherTask(t *testing.T) {
 
 	run("foreign", "web", "true", false)
 	require.Contains(t, m.state("foreign", offer.Failed).Message, `persistent "v-1": is not on this slave`)
+
+	require.NoError(t, os.RemoveAll(data))
+	run("late", "db", "true", false)
+	require.Contains(t, m.state("late", offer.Failed).Message, "its directory is missing")
 }

@@ -22,6 +22,7 @@ func (s *Slave) duties() []func(context.Context) {
 		s.watchSpace,
 		s.volumes.WatchTrash,
 		s.volumes.WatchLeftBehind,
+		s.volumes.WatchVanished,
 		s.watchWrites,
 		s.probeDisk,
 		s.watchClosedDirs,

@@ -55,7 +55,7 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 		}
 	}
 	for _, r := range spec.Resources {
-		if r.Volume == nil || r.Volume.ContainerPath == "" {
+		if r.Volume == nil {
 			continue
 		}
 		if err := x.attachVolume(spec, plan, &r); err != nil {
@@ -79,6 +79,10 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 // the task finds only those of its own.
 func (x *sandboxes) showBorrowed(spec *isolation.Spec, plan *isolation.Plan, v offer.Volume) error {
 	r := volumes.Borrowed(spec, v)
+	if err := x.s.volumes.CheckPresent(r); err != nil {
+		return err
+	}
+
 	dir, err := x.s.volumes.Dir(r)
 	if err == nil {
 		_, err = os.Stat(dir)
@@ -112,6 +116,10 @@ func (x *sandboxes) create(spec *isolation.Spec) error {
 // attachVolume mounts or links a persistent volume at its container path.
 func (x *sandboxes) attachVolume(spec *isolation.Spec, plan *isolation.Plan, r *resource.Resource) error {
 	v := r.Volume
+	if v.ContainerPath == "" { // the task only holds it
+		return x.s.volumes.CheckPresent(r)
+	}
+
 	field := fmt.Sprintf("resources: volume %.80q", v.ID)
 	refuse := func(reason offer.Reason, why string) error {
 		return offer.Refuse(reason, fmt.Sprintf("%s: containerPath %.80q: %s", field, v.ContainerPath, why))
@@ -124,10 +132,9 @@ func (x *sandboxes) attachVolume(spec *isolation.Spec, plan *isolation.Plan, r *
 	case filepath.Clean(v.ContainerPath) != v.ContainerPath || !local && !filepath.IsAbs(v.ContainerPath):
 		return refuse(offer.ReasonInvalidField, "is not plain (allowed: an absolute path, or one in the sandbox, without '.' and '..')")
 	}
-	if err := volumes.MakeDir(source); err != nil { // the disk may have been full when it was created
+	if err := x.s.volumes.Attach(source); err != nil {
 		return fmt.Errorf("%s: %w", field, err)
 	}
-	x.s.volumes.NoteLaunch(source)
 	switch {
 	case x.mounts:
 		plan.Mounts = append(plan.Mounts, isolation.Mount{Field: field, Target: v.ContainerPath, Source: source, ReadOnly: v.ReadOnly})

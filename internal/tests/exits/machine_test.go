@@ -37,6 +37,7 @@ type machine struct {
 	name, ip, token string
 	cfg             slave.Config
 	kernel          *kernel
+	attachesVolumes bool // its slave prepares containers, as for real ones
 }
 
 var (
@@ -117,6 +118,13 @@ const stopTime = 2 * time.Second
 func (m *machine) boot() {
 	m.kernel = &kernel{m: m}
 	m.kernel.up, m.kernel.halt = context.WithCancel(m.c.t.Context())
+}
+
+func (k *kernel) Enforces() []isolation.Feature {
+	if k.m.attachesVolumes {
+		return []isolation.Feature{isolation.FeatureVolumes, isolation.FeatureLease}
+	}
+	return k.Runner.Enforces()
 }
 
 type machineKey struct{}

@@ -100,7 +100,7 @@ func TestCopy_RestoresWhatWasSaved(t *testing.T) {
 }
 
 func TestSave_SaysWhatIsWrongInItsTrailer(t *testing.T) {
-	launch := func(x *trashTest) { x.whileViewed(func(*slavecore.View) { x.NoteLaunch(x.dir) }) }
+	launch := func(x *trashTest) { x.whileViewed(func(*slavecore.View) { x.noteLaunch(x.dir) }) }
 	for name, c := range map[string]struct {
 		prepare          func(*trashTest)
 		query            string
@@ -190,7 +190,7 @@ func TestRestore_ExcludesOnlyAnotherRestoreOfItsVolume(t *testing.T) {
 			return
 		}
 		nested = true
-		x.NoteLaunch(x.dir + "-other")
+		x.noteLaunch(x.dir + "-other")
 		statuses = []int{x.restore(archiveOf(t, "second")).Code, x.save("").StatusCode,
 			x.ask("ops", x.RestoreHandler(), "PUT", "role=db&id=w", nil).Code}
 	})

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"net/http"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,6 +15,7 @@ func tracedTrashTest(t *testing.T, r *disktest.Recorder) *trashTest {
 	x := newTrashTest(t)
 	x.env.WorkDir = func() string { return r.Dir }
 	x.dir = x.create(x.volume, "live")
+	require.NoError(t, os.Mkdir(r.Path("meta"), 0o700))
 	r.Reset()
 	return x
 }
@@ -36,5 +38,16 @@ func TestFlushes_TrashRecord(t *testing.T) {
 	disktest.Trace(t, func(r *disktest.Recorder) {
 		tracedTrashTest(t, r).destroy("db", "old")
 		r.RequireOrder("write volumes/trash/*/entry.json", "flush volumes/trash/*/entry.json")
+	})
+}
+
+func TestFlushes_Marker(t *testing.T) {
+	disktest.Trace(t, func(r *disktest.Recorder) {
+		x := tracedTrashTest(t, r)
+		require.NoError(t, x.Attach(x.dir))
+
+		r.RequireOrder("flush volumes/roles/db", "flush volumes/roles", "flush volumes", "flush .",
+			"flush meta/volumes/db/v", "flush meta/volumes/db", "flush meta/volumes", "flush meta")
+		r.RequireFlushed()
 	})
 }

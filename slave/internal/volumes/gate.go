@@ -54,7 +54,7 @@ func (g *Gate) Recover(_ context.Context, running []isolation.Recovered) error {
 			}
 		}
 	}
-	top := filepath.Join(g.s.env.WorkDir(), "volumes", "roles")
+	top := g.s.rolesDir()
 	roles, _ := os.ReadDir(top) // it is missing until the first volume
 	for _, role := range roles {
 		g.enforce(filepath.Join(top, role.Name()))

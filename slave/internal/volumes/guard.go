@@ -53,6 +53,9 @@ func (g *Guard) inspect(ctx context.Context, kind offer.OperationKind, volume *r
 	if g.s.copies.restoring(dir) {
 		return errors.New("is being restored")
 	}
+	if g.s.hasVanished(dir) {
+		return errVanished
+	}
 	switch empty, err := isEmptyVolume(dir); {
 	case empty || err != nil:
 		return err

@@ -33,7 +33,7 @@ var errNoView = reply.Error(http.StatusServiceUnavailable, "the slave is not run
 type volumeCopy struct {
 	volume   *resource.Resource
 	dir      string
-	before   fs.FileInfo  // of dir, when a restore began
+	before   fs.FileInfo  // of dir, when a restore began; nil if it had vanished
 	size     int64        // of the volume, in bytes
 	user     offer.TaskID // a task that had the volume when the copy began
 	restore  bool
@@ -65,8 +65,8 @@ func (c *volumeCopies) remove(v *volumeCopy) {
 	c.open = slices.DeleteFunc(c.open, func(o *volumeCopy) bool { return o == v })
 }
 
-// NoteLaunch tells the copies in progress that a container is given the volume in dir.
-func (s *Set) NoteLaunch(dir string) {
+// noteLaunch tells the copies in progress that a container is given the volume in dir.
+func (s *Set) noteLaunch(dir string) {
 	c := &s.copies
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/retry"
@@ -34,7 +33,7 @@ type foundVolume struct {
 
 // findVolumes lists the directories of volumes. It follows no links.
 func (s *Set) findVolumes() (found []foundVolume) {
-	root := filepath.Join(s.env.WorkDir(), "volumes", "roles")
+	root := s.rolesDir()
 	roles, _ := os.ReadDir(root) // it may be missing
 	for _, roleDir := range roles {
 		role, err := url.PathUnescape(roleDir.Name())
@@ -90,20 +89,27 @@ func (s *Set) WatchLeftBehind(ctx context.Context) {
 	}
 }
 
-// leftBehindProblem names as many directories as a problem's text can hold, and at least one.
-func leftBehindProblem(left []foundVolume) offer.Problem {
-	const roomForDirs = offer.MaxProblemText - 100
-	dirs := []string{left[0].Dir}
-	for _, v := range left[1:] {
-		if len(strings.Join(dirs, ", "))+len(v.Dir) > roomForDirs {
-			dirs = append(dirs, fmt.Sprintf("and %d more", len(left)-len(dirs)))
-			break
+// listDirs names as many directories as a problem's text can hold, and at least one.
+func listDirs(dirs []string) string {
+	const room = offer.MaxProblemText - 100
+	text := dirs[0]
+	for n := 1; n < len(dirs); n++ {
+		if len(text)+len(dirs[n]) > room {
+			return fmt.Sprintf("%s, and %d more", text, len(dirs)-n)
 		}
+		text += ", " + dirs[n]
+	}
+	return text
+}
+
+func leftBehindProblem(left []foundVolume) offer.Problem {
+	var dirs []string
+	for _, v := range left {
 		dirs = append(dirs, v.Dir)
 	}
 
 	return offer.Problem{Code: leftBehindCode, Severity: offer.SeverityInfo,
-		Message: "has data of volumes that it no longer offers: " + strings.Join(dirs, ", "),
+		Message: "has data of volumes that it no longer offers: " + listDirs(dirs),
 		Advice: "If a lost volume waits for these data, meros volumes prints the command that restores them. " +
 			"Otherwise remove each directory once you have checked that you do not need its data."}
 }

@@ -49,6 +49,7 @@ func (s *Set) replaceContent(conn patientConn, c *volumeCopy, fresh, source stri
 
 	// A move destroys the source after this answer. The parents may be as new as the volume.
 	unflushed := s.syncParents(c.dir)
+	s.mark(c.dir)
 	e.Pending = replacement{}
 	if unflushed == nil {
 		_ = e.storeDurably() // otherwise the inodes tell the next run
@@ -84,7 +85,11 @@ func (s *Set) stageReplacement(c *volumeCopy, fresh, source string) (*entry, err
 func (s *Set) exchange(c *volumeCopy, with string) error {
 	s.env.Launches.Lock() // no container is given the volume meanwhile
 	defer s.env.Launches.Unlock()
-	if now, gone := os.Lstat(c.dir); gone != nil || !os.SameFile(c.before, now) {
+	if c.before == nil {
+		if !s.hasVanished(c.dir) {
+			return errors.New("it was deleted meanwhile, or its directory has returned")
+		}
+	} else if now, gone := os.Lstat(c.dir); gone != nil || !os.SameFile(c.before, now) {
 		return errors.New("it was deleted meanwhile")
 	}
 	if c.launched.Load() {

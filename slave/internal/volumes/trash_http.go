@@ -159,7 +159,7 @@ func (s *Set) recoverEntry(conn patientConn, c *volumeCopy, e *entry) error {
 			return errUnchanged(http.StatusConflict, fmt.Errorf("the entry has %d bytes (allowed: the volume's %v MiB)", used, c.volume.Scalar))
 		}
 	}
-	if err := c.noteDir(); err != nil {
+	if err := s.noteDir(c); err != nil {
 		return errUnchanged(http.StatusInternalServerError, err)
 	}
 	if !s.trash.take(e) {

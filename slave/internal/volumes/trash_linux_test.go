@@ -194,7 +194,7 @@ func TestTrash_RefusalsChangeNothing(t *testing.T) {
 	x.restart() // no entry is measured yet
 	view := x.env.View
 	x.env.View = func(ctx context.Context) *slavecore.View {
-		x.NoteLaunch(x.dir)
+		x.noteLaunch(x.dir)
 		return view(ctx)
 	}
 	for i, why := range []string{`has the role "web"`, "the volume's 1 MiB", "a task has started"} {

@@ -57,6 +57,7 @@ import (
 //	meta/reservations                             a backup of the slave's ID, reservations and volumes
 //	meta/*.gone                                   those three, of a gone slave whose host was readmitted
 //	meta/instance                                 the name of its cgroups during this boot
+//	meta/volumes/ROLE/VOLUME                      an empty file for each volume that may hold data
 //	meta/history/...                              records of ended tasks
 //	slaves/SLAVE/frameworks/F/tasks/T             sandboxes of tasks,
 //	slaves/SLAVE/frameworks/F/executors/E         of executors,
