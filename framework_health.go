@@ -77,10 +77,14 @@ func (h *frameworkHealth) current() frameworkFailure {
 	return h.failure
 }
 
-// readsStores is a part of readiness, so that a release that cannot read a store stops its own rollout.
-func (n *Node) readsStores() bool {
+// frameworksReady is a part of readiness. It lets a release stop its own rollout if it cannot read a
+// store, or if the policy refuses a framework that the cluster has been running.
+func (n *Node) frameworksReady(exists func(framework string) bool) bool {
 	for _, r := range n.registrations() {
 		if hosted.CauseOf(r.health.current().err) == hosted.Unreadable {
+			return false
+		}
+		if r.admission.holdsDeploy() && exists(r.name) {
 			return false
 		}
 	}
@@ -88,7 +92,7 @@ func (n *Node) readsStores() bool {
 }
 
 var failureAdvice = map[hosted.Cause]string{
-	hosted.Denied:     "Change the policy or the limit that refuses it. The node keeps trying.",
+	hosted.Denied:     "Change the policy or the limit that refuses it. The node keeps trying, and may be unready meanwhile to stop a deploy.",
 	hosted.StoreFails: "Check the masters' disks and their limits on stores. The node keeps trying.",
 	hosted.Unreadable: "Run the release that wrote its store, or restore a backup. The node is not ready until it has read the store or restarts.",
 	hosted.Removed:    "It was torn down. Restart the nodes to start it again with an empty store, or remove it from the program.",

@@ -14,9 +14,7 @@ func (n *Node) serveProbe(w http.ResponseWriter, r *http.Request) {
 		httpguard.AnswerProbe(w, n.started.Load() && !n.ended.Load())
 		return
 	}
-	select {
-	case <-n.ready:
-	default:
+	if !n.hasBeenReady() {
 		waiting, _ := n.awaitsFounding.Load().(func() bool)
 		httpguard.AnswerProbe(w, waiting != nil && waiting())
 		return
@@ -29,6 +27,15 @@ func (n *Node) serveProbe(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	httpguard.AnswerProbe(w, !stopping)
+}
+
+func (n *Node) hasBeenReady() bool {
+	select {
+	case <-n.ready:
+		return true
+	default:
+		return false
+	}
 }
 
 // waitingHandler serves the port of a replica that has no credentials yet.

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -30,6 +31,7 @@ const (
 
 // A link keeps one connection to whoever leads, and makes a new one when it is lost.
 type link struct {
+	name     string // of the framework
 	detector election.Detector
 	own      *transport.AddressDetector // closed with the link; nil if the detector is the user's
 	dialer   transport.Dialer
@@ -51,7 +53,7 @@ type link struct {
 }
 
 func newLink(cfg Config, log *slog.Logger) *link {
-	l := &link{log: log}
+	l := &link{name: cfg.Name, log: log}
 	l.noFailover.Store(cfg.FailoverTimeout < 0)
 	exited := func(exit error) { l.exited(exit) } // which Run sets
 	l.detector = transport.GuardDetector(cfg.Detector, exited)
@@ -153,7 +155,7 @@ func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (aliv
 				l.leads(leader)
 				defer l.leads(election.Peer{})
 			}
-			l.noteHeartbeat(e.Message)
+			l.noteAdmission(ctx, e.Message)
 			events = append(events, frameworkcore.FromMaster{Conn: number, Envelope: e})
 		}
 		if err := lp.PostAll(ctx, events); err != nil {
@@ -163,13 +165,16 @@ func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (aliv
 	}
 }
 
-func (l *link) noteHeartbeat(m message.Message) {
+func (l *link) noteAdmission(ctx context.Context, m message.Message) {
 	switch m := m.(type) {
 	case *message.Subscribed:
 		l.announced.Store(int64(m.Heartbeat))
 	case *message.StandBy:
 		l.announced.Store(int64(m.Heartbeat))
+	default:
+		return
 	}
+	hosted.ReportAdmission(ctx, l.name)
 }
 
 func (l *link) heartbeat() time.Duration {

@@ -81,7 +81,9 @@ func (s *server) serve(ctx context.Context, env service.Env) (err error) {
 	if !s.client.attach(in) {
 		return errors.New("controller: Serve is already running; make a Controller for each node")
 	}
-	defer func() { s.client.detach(ctx.Err() != nil || hosted.CauseOf(err) == hosted.Removed) }()
+	defer func() {
+		s.client.detach(ctx.Err() != nil || hosted.CauseOf(err) == hosted.Removed, hosted.Explain(err))
+	}()
 	defer in.checks.Wait()
 	if env.Handle != nil {
 		env.Handle(newHandler(s.client, in, s.cfg.Access))

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -46,8 +47,8 @@ type inbox struct {
 	mu      sync.Mutex
 	letters []letter
 	session *framework.Session
-	armed   bool // the session will empty it
-	stopped bool
+	armed   bool  // the session will empty it
+	stopped error // what requests fail with once Run has returned
 }
 
 // A letter brings a new call, or says that its caller has left.
@@ -98,20 +99,20 @@ func (d *durable) add(c *call) error {
 		return offer.Refuse(offer.ReasonLimitReached,
 			fmt.Sprintf("launcher: %d requests wait for an answer (allowed: twice Config.Core.MaxTasks): try again later", limit))
 	}
-	if !d.deliver(letter{call: c}) {
+	if err := d.deliver(letter{call: c}); err != nil {
 		d.inbox.waiting.Add(-1)
-		return ErrStopped
+		return err
 	}
 	return nil
 }
 
 // deliver puts a letter in the inbox, unless Run has returned.
-func (d *durable) deliver(m letter) bool {
+func (d *durable) deliver(m letter) error {
 	in := &d.inbox
 	in.mu.Lock()
-	if in.stopped {
+	if err := in.stopped; err != nil {
 		in.mu.Unlock()
-		return false
+		return err
 	}
 	in.letters = append(in.letters, m)
 	session, armed := in.session, in.armed
@@ -125,7 +126,7 @@ func (d *durable) deliver(m letter) bool {
 	case !armed:
 		session.After(0, d.onLetters)
 	}
-	return true
+	return nil
 }
 
 func (d *durable) onLetters(ctx context.Context, s *framework.Session) error {
@@ -243,17 +244,32 @@ func (d *durable) detach() {
 	d.attach(nil)
 }
 
-// setStopped marks the start and the end of Run.
-func (d *durable) setStopped(stopped bool) {
+// A stoppedError is ErrStopped with its cause. It does not wrap the masters' refusal, which callers
+// would take for that of their request.
+type stoppedError string
+
+func (why stoppedError) Error() string { return "launcher: stopped: " + string(why) }
+func (stoppedError) Unwrap() error     { return ErrStopped }
+
+// stoppedBy returns the error for requests after Run has returned err.
+func stoppedBy(err error) error {
+	if why := hosted.Explain(err); why != "" {
+		return stoppedError(why)
+	}
+	return ErrStopped
+}
+
+// setStopped marks the end of Run, or with nil its start.
+func (d *durable) setStopped(stopped error) {
 	d.l.mu.Lock()
 	defer d.l.unlock()
 	d.inbox.mu.Lock()
 	d.inbox.stopped = stopped
 	d.inbox.mu.Unlock()
-	if stopped {
+	if stopped != nil {
 		d.emptyInbox()
 		for _, c := range d.pending() {
-			d.answer(c, queue.Answer{}, ErrStopped)
+			d.answer(c, queue.Answer{}, stopped)
 		}
 	}
 }

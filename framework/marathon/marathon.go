@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/internal/host/unitcheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -81,8 +82,9 @@ type Marathon struct {
 	streams, requests access.Slots
 	relay             *web.Relay // to the instance that leads
 
-	mu    sync.Mutex
-	reign *reign // nil while another instance leads
+	mu       sync.Mutex
+	reign    *reign // nil while another instance leads
+	endCause string // why the masters have ended Run, if they have
 }
 
 var _ interface {
@@ -167,6 +169,9 @@ func (m *Marathon) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		err := store.Serve(ctx, m.cfg.Store, m.cfg.Framework, m, m.retire)
 		if !errors.Is(err, errAbdicated) {
+			m.mu.Lock()
+			m.endCause = hosted.Explain(err)
+			m.mu.Unlock()
 			return err
 		}
 		m.log.Info("stepped down as the leader")
@@ -288,7 +293,16 @@ func (m *Marathon) Do(r Request, done func(Result, error)) {
 		})
 		return
 	}
-	done(Result{}, errNobody)
+	done(Result{}, m.whyNotLeading())
+}
+
+func (m *Marathon) whyNotLeading() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.endCause != "" {
+		return spec.Errorf(503, "This instance has stopped: %s", m.endCause)
+	}
+	return errNobody
 }
 
 // guardAuthorize keeps a request's Authorize from changing the core's definitions, and from exiting

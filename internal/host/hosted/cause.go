@@ -42,3 +42,15 @@ func CauseOf(err error) Cause {
 	}
 	return Program
 }
+
+// Explain says to a framework's callers why the masters have ended it with err. It returns "" for any
+// other error, which might name another tenant's work.
+func Explain(err error) string {
+	switch CauseOf(err) {
+	case Denied:
+		return "the masters refuse the framework: " + err.Error()
+	case Removed:
+		return "the framework was torn down"
+	}
+	return ""
+}

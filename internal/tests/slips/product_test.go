@@ -42,6 +42,7 @@ type product struct {
 	network  *memtransport.Network
 	replicas [3]replica
 	atStart  func(*chronos.Chronos) // called before each Run, if set
+	register func(*meros.Node)      // adds frameworks to each node that starts, if set
 }
 
 type replica struct {
@@ -96,6 +97,10 @@ func (p *product) start(n int) {
 		env.Handle(c.Handler())
 		return c.Run(ctx)
 	}))
+
+	if p.register != nil {
+		p.register(node)
+	}
 
 	r.masters, err = meros.NewClient(node)
 	require.NoError(t, err)
