@@ -35,7 +35,7 @@ func TestVisibleProblems_OfAProgramsLauncher(t *testing.T) {
 	require.False(t, sees("other", "launcher-memory-low", "framework", "f-2"))
 	require.False(t, sees("other", "jobs-paused", "job", "shop-mail"))
 
-	for _, code := range []string{"calls-parked", "steps-failing", "calls-without-worker", "cleanup-failed"} {
+	for _, code := range []string{"calls-parked", "steps-failing", "calls-without-worker", "cleanup-failed", "signals-refused"} {
 		require.False(t, sees("jobs", code, "job", "lab-mail"), code)
 		require.False(t, sees("other", code, "job", "shop-mail"), code)
 

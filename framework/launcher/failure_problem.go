@@ -35,5 +35,10 @@ func (ld *leader) reportFailures(e queue.Failures) {
 			Message: fmt.Sprintf("keeps failing as a step, and its workflows wait: %s; retrying: %d", f.Error, f.Count),
 			Advice:  advice})
 	}
+	for _, f := range e.FullRounds {
+		list = append(list, offer.Problem{Code: "signals-refused", Severity: offer.SeverityWarning, Kind: "job", Subject: f.Name,
+			Message: fmt.Sprintf("has calls with no room for the signal that they wait for; waiting: %d", f.Count),
+			Advice:  "Deploy a workflow that calls task.Continue instead of this wait. Then run: meros batch skip " + shellword.Quote(f.ID) + flag})
+	}
 	ld.l.note("report problems", ld.session.SetProblems("failures", list))
 }

@@ -64,7 +64,8 @@ type Report struct {
 	Fault string `json:"fault,omitempty"`
 	// Difference would let the job go on past its Fault. It is nil if no Waiver would.
 	Difference *Waiver `json:"difference,omitempty"`
-	// Workflow makes a Suspended attempt one that marks its job as a call of a task.Workflow.
+	// Workflow makes a Suspended attempt one that marks its job as a call of a task.Workflow. In a
+	// Running report, it asks the slave to deliver the checkpoint even if the process succeeds at once.
 	Workflow bool `json:"workflow,omitempty"`
 	// Program is the digest of the function's program. It comes with each suspension and Fault,
 	// with the failure of a job that has a version, and the progress of one that was parked. Earlier

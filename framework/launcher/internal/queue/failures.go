@@ -18,10 +18,10 @@ const (
 	maxCleanupScan = 2000
 )
 
-// Failures is the effect that lists the functions with failed clean-ups, those whose calls all fail, and
-// those whose steps keep workflows waiting, whenever a list changes. All follow from the records, so a
-// new leader reports them too.
-type Failures struct{ Cleanups, Failing, Retrying []FailedCalls }
+// Failures is the effect that lists the functions with failed clean-ups, those whose calls all fail,
+// those whose steps keep workflows waiting, and those whose calls have no room for an awaited signal,
+// whenever a list changes. All follow from the records, so a new leader reports them too.
+type Failures struct{ Cleanups, Failing, Retrying, FullRounds []FailedCalls }
 
 func (Failures) effect() {}
 
@@ -115,6 +115,21 @@ func (s *stuckCalls) retryingSteps() (list []FailedCalls) {
 		visited++
 		return visited < maxCleanupScan
 	})
+	return list
+}
+
+// listFullRounds also forgets the jobs whose waits have ended.
+func (q *Queue) listFullRounds() (list []FailedCalls) {
+	for _, j := range q.fullRounds.Values() {
+		switch i := slices.IndexFunc(list, func(f FailedCalls) bool { return f.Name == j.name() }); {
+		case !j.hasFullRound():
+			q.fullRounds.Delete(j.seq)
+		case i >= 0:
+			list[i].Count++
+		case len(list) < maxFailures:
+			list = append(list, FailedCalls{Name: j.name(), ID: j.id, Count: 1})
+		}
+	}
 	return list
 }
 

@@ -373,3 +373,23 @@ func TestRefresh_OpensFixture(t *testing.T) {
 	require.Contains(t, p.job("a:y").Why, "has already run")
 	require.True(t, p.q.jobs["b"].parking().Crashed)
 }
+
+func TestRefresh_RetryReachesNestedWorkflows(t *testing.T) {
+	for _, between := range []string{"workflow=1", ""} {
+		p := runningWorkflow(t)
+		p.run("suspend a children=b\nsuspend a:b children=c " + between)
+		p.run("suspend a:b:c workflow=1 children=x input=1\nfail a:b:c:x")
+		require.Contains(t, p.run("retry a"), "launch a:b:c.2 job=a:b:c x:restart")
+
+		p.run("suspend a:b:c.2 children=x input=2\npass for=2s")
+		require.Equal(t, "2", p.inputOf("a:b:c:x.2"))
+	}
+}
+
+func TestRefresh_RetryLeavesANestedStepThatHasRun(t *testing.T) {
+	p := runningWorkflow(t)
+	p.run("suspend a children=b\nsuspend a:b workflow=1 children=x")
+	p.report("a:b:x", offer.Failed, envelope.Report{Kind: envelope.TooLarge}.Encode())
+	p.settle()
+	require.NotContains(t, p.run("retry a\nsuspend a:b.2 children=x\npass for=1m"), "launch a:b:x")
+}
