@@ -47,6 +47,16 @@ func (s *Slave) addResult(ev *slavecore.Exited) {
 		if r := envelope.ParseReport(ev.Result); r != nil && r.Kind != envelope.Killed {
 			ev.Message, ev.Yielded = r.Message(), r.Yields()
 		}
+	case len(ev.Result) > 0 && ev.Exit.Success():
+		s.reportFinalCheckpoint(spec)
+	}
+}
+
+// reportFinalCheckpoint passes on the state that a workflow has saved since watchProgress last looked.
+func (s *Slave) reportFinalCheckpoint(spec *isolation.Spec) {
+	data, _ := function.ReadProgress(spec.Sandbox, spec.Container) // only the task can spoil the file
+	if r := envelope.ParseReport(data); r != nil && r.Workflow {
+		s.loop.Complete(slavecore.Progressed{Container: spec.Container, Data: data, Final: true})
 	}
 }
 

@@ -9,8 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 type countdownState struct {
@@ -21,6 +25,9 @@ type countdownState struct {
 // countdown has a step in each round, and returns the result of the last. Its later inputs are as large as allowed.
 var countdown = task.Workflow("countdown", func(ctx context.Context, s countdownState) (string, error) {
 	receipt, err := chargeFee.Start(ctx, "fee", "paid").Wait()
+	if err == nil {
+		err = task.SaveCheckpoint(ctx, s.Left)
+	}
 	if err != nil || s.Left == 0 {
 		return receipt, err
 	}
@@ -37,10 +44,38 @@ func TestContinue_CallerGetsTheLastRoundsResult(t *testing.T) {
 			require.Equal(t, "paid in a:@1:fee", out)
 		}
 
+		ended, err := jobs.Inspect(ctx, "a")
+		require.NoError(t, err)
+		require.Equal(t, "0", string(ended.Checkpoint), "it was saved just before the end")
+
 		step, err := jobs.Inspect(ctx, "a:@1:fee")
 		require.NoError(t, err)
 		require.Equal(t, o.Warm, step.Log().Task == "a.4", "a local step has the log of its workflow: %s", step.Log().Task)
 	})
+}
+
+// The master's word that all instances know hashes must reach the queue.
+func TestContinue_StoresSignalIDsAsHashes(t *testing.T) {
+	t.Parallel()
+	cluster, stored := clustertest.Start(t, clustertest.Config{}), store.InCluster()
+	jobs, err := launcher.New(launcher.Config{Store: stored})
+	require.NoError(t, err)
+	ctx, ended := deadline(t), make(chan error, 1)
+	go func() { ended <- jobs.Run(ctx, cluster.Framework("functions")) }()
+	t.Cleanup(func() { require.NoError(t, <-ended) })
+
+	require.NoError(t, subscription.Submit(ctx, jobs, "ann", Month{Number: 7}))
+	require.NoError(t, jobs.SendSignal(ctx, "ann", job.Signal{Name: "paid", ID: "paid-in-july", Payload: []byte("7")}))
+	testenv.Eventually(t, "the next round has a step", func() bool {
+		_, err := jobs.Lookup(ctx, "ann:@1:bill")
+		return err == nil
+	})
+
+	listed := make(chan []store.Entry, 1)
+	stored.List("launcher/task/ann", func(entries []store.Entry, _ error) { listed <- entries })
+	entries := <-listed
+	require.NotEmpty(t, entries)
+	require.NotContains(t, string(entries[0].Value), "paid-in-july")
 }
 
 func TestContinue_Inline(t *testing.T) {

@@ -261,7 +261,8 @@ func TestOnFailure_FailedCleanupIsAProblem(t *testing.T) {
 	jobs, _ := startLauncher(t, cluster)
 	ctx := deadline(t)
 	require.NoError(t, trip.Submit(ctx, jobs, "t", ""))
-	require.NoError(t, jobs.SendSignal(ctx, "t", job.Signal{Name: "paid", Payload: []byte(`"no bool"`)}))
+	await(ctx, t, jobs, "t", func(j job.Job) bool { return len(j.Children) > 0 })
+	require.NoError(t, jobs.Cancel(ctx, "t"))
 	_, err := trip.Wait(ctx, jobs, "t")
 	require.ErrorContains(t, err, "clean-ups that did not succeed: room")
 
@@ -299,8 +300,12 @@ func TestDocsSnippetsOfWorkflowsRun(t *testing.T) {
 
 	page, err := os.ReadFile("../../docs/workflows.md")
 	require.NoError(t, err)
-	source, err := os.ReadFile("workflows_docs_test.go")
-	require.NoError(t, err)
+	var source []byte
+	for _, path := range []string{"workflows_docs_test.go", "../../examples/account/account.go", "../../examples/account/client.go"} {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		source = append(source, text...)
+	}
 	flat := func(b []byte) string { return strings.Join(strings.Fields(string(b)), " ") }
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(page, -1) {
 		if !strings.HasPrefix(flat(block[1]), "package main") { // TestDocsPrograms runs those

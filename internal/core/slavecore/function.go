@@ -7,14 +7,17 @@ import (
 )
 
 // progressed reports a function task's progress, unless its framework has it already or has yet to
-// acknowledge an update. Progress therefore never piles up.
+// acknowledge an update. Progress therefore never piles up, except for a final one.
 func (c *Core) progressed(ev Progressed) {
 	ct := c.containers[ev.Container]
 	if ct == nil || ct.task == nil {
 		return
 	}
 	t := ct.task
-	if t.phase != phaseRunning || t.state != offer.Running || t.stream.head() != nil || t.last != nil && bytes.Equal(t.last.Data, ev.Data) {
+	running := t.phase == phaseRunning && t.state == offer.Running
+	canWait := t.stream.head() != nil && !ev.Final
+	known := t.last != nil && bytes.Equal(t.last.Data, ev.Data)
+	if !running || canWait || known {
 		return
 	}
 	st := c.report(t, offer.Running, offer.ReasonNone, "")
