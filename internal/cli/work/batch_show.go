@@ -18,7 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
-// maxShownData bounds a job's input and result, except with --json.
+// maxShownData bounds a job's input, result and checkpoint, except with --json.
 const maxShownData = 500
 
 // defaultBatchLimit is how many jobs a list has.
@@ -125,6 +125,11 @@ func wayOn(cmd *cobra.Command, j *jobapi.Job) (rows [][]string) {
 			{"Way on:", "to give the step its new input, run: meros batch retry " + target},
 			{"Or:", "to keep its stored input, run: meros batch skip " + target},
 		}
+	case parkedFor(envelope.ParkedForSignal):
+		rows = [][]string{
+			{"Way on:", "deploy code that can read the signal, and the call goes on by itself"},
+			{"Or:", "to drop the signal, run: meros batch skip " + target},
+		}
 	case j.Reason == jobapi.ReasonWait:
 		rows = [][]string{{"Way on:", "if the deployed code no longer has this wait, run: meros batch skip " + target}}
 	case j.Reason == jobapi.ReasonChildren && j.Children[jobapi.BackingOff] > 0:
@@ -163,6 +168,10 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 		{"Directory:", j.Directory}, {"Stdout:", j.Stdout}, {"Stderr:", j.Stderr}, {"Reason:", string(j.Reason)},
 		{"Role:", j.Role}, {"Resources:", j.Resources}, {"Submitted:", batchTime(j.Submitted)}, {"Started:", batchTime(j.Started)},
 		{"Ended:", batchTime(j.Ended)}, {"Time:", batchRunTime(&j)}, {"Input:", batchData(j.Input)}, {"Result:", batchData(j.Result)}}
+	if j.Round != 0 {
+		rows = append(rows, []string{"Round:", strconv.Itoa(j.Round)})
+	}
+	rows = append(rows, []string{"Checkpoint:", batchData(j.Checkpoint)})
 	rows = append(rows, []string{"Kept steps:", strings.Join(j.KeptSteps, ", ")})
 	rows = append(rows, wayOn(cmd, &j)...)
 	if j.Held {

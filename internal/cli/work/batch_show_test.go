@@ -31,13 +31,17 @@ func TestPrintBatchJob_AdviceForAStuckCall(t *testing.T) {
 		require.Contains(t, out, "a renamed step runs again")
 		require.Contains(t, out, "run: meros batch abandon o-1 --launcher orders\n")
 	})
+	t.Run("RoundAndCheckpoint", func(t *testing.T) {
+		require.Regexp(t, `Round: +3\nCheckpoint: +\{"Balance":5\}\n`, show(jobapi.Job{ID: "ann", Round: 3, Checkpoint: []byte(`{"Balance":5}`)}))
+	})
 	t.Run("ParkedStep", func(t *testing.T) {
 		out := show(jobapi.Job{ID: "o-1:ship", Parent: "o-1", State: jobapi.BackingOff, Reason: jobapi.ReasonParked})
 		require.NotContains(t, out, "abandon", "the workflow would get an error, and run its clean-ups")
 	})
 	t.Run("Causes", func(t *testing.T) {
 		for cause, want := range map[envelope.ParkCause]string{envelope.ParkedForInput: "run: meros batch retry o-1 --launcher orders\n",
-			envelope.ParkedForResult: "run: meros batch retry o-1 --launcher orders\n", envelope.ParkedUnstable: "look for goroutines"} {
+			envelope.ParkedForResult: "run: meros batch retry o-1 --launcher orders\n", envelope.ParkedUnstable: "look for goroutines",
+			envelope.ParkedForSignal: "to drop the signal, run: meros batch skip o-1 --launcher orders\n"} {
 			out := show(jobapi.Job{ID: "o-1", State: jobapi.BackingOff, Reason: jobapi.ReasonParked, Why: cause.Why() + ": details"})
 			require.Contains(t, out, want)
 			require.NotContains(t, out, "roll back")

@@ -31,7 +31,7 @@ func retryBatchJob(cmd *cobra.Command, jobs *jobclient.Client, j *jobapi.Job, wi
 }
 
 // hasStuckStep reports whether a workflow waits for a step that is being retried or fits no slave,
-// or the job is itself a step that fits none.
+// at any depth, or the job is itself a step that fits none.
 func hasStuckStep(ctx context.Context, jobs *jobclient.Client, j *jobapi.Job) bool {
 	if j.Reason == jobapi.ReasonInfeasible && j.Parent != "" && strings.HasPrefix(j.ID, j.Parent+":") {
 		return true
@@ -42,7 +42,7 @@ func hasStuckStep(ctx context.Context, jobs *jobclient.Client, j *jobapi.Job) bo
 	filter := jobapi.Filter{Parent: j.ID, States: slices.DeleteFunc(jobapi.States(), jobapi.State.Ended)}
 	steps, _, _ := jobs.Collect(ctx, jobapi.Query{Filter: filter}, 0) // without a list, none is known
 	return slices.ContainsFunc(steps, func(step jobapi.Job) bool {
-		return step.Error != "" || step.State == jobapi.BackingOff || step.Reason == jobapi.ReasonInfeasible
+		return step.Error != "" || step.State == jobapi.BackingOff || hasStuckStep(ctx, jobs, &step)
 	})
 }
 
