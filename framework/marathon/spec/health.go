@@ -303,7 +303,7 @@ func (c *checker) ready(a *App, r *ReadinessCheck, path string) {
 	c.need(r.Protocol == HTTP || r.Protocol == HTTPS, path+"/protocol", "is %s, must be HTTP or HTTPS", clip(r.Protocol))
 	c.need(a.PortNamed(r.PortName) >= 0, path+"/portName", "is %s, must be the name of one of portDefinitions", clip(r.PortName))
 	c.seconds(path+"/intervalSeconds", r.IntervalSeconds, 1, 24*3600)
-	c.need(r.TimeoutSeconds >= 1 && r.TimeoutSeconds < r.IntervalSeconds, path+"/timeoutSeconds", "is %d, must be at least 1 and less than intervalSeconds (%d)",
+	c.need(r.TimeoutSeconds >= 1 && r.TimeoutSeconds < r.IntervalSeconds, path+"/timeoutSeconds", "is %d, must be at least 1 and less than intervalSeconds (%d); the default is 10",
 		r.TimeoutSeconds, r.IntervalSeconds)
 	c.need(len(r.HTTPStatusCodesForReady) >= 1 && len(r.HTTPStatusCodesForReady) <= maxList, path+"/httpStatusCodesForReady", "has %d, must have 1 to %d",
 		len(r.HTTPStatusCodesForReady), maxList)

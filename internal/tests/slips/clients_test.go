@@ -48,7 +48,7 @@ func TestMarathonClient_Deploys(t *testing.T) {
 		assert.NoError(t, c.Wait(p.ctx(), first), "it succeeded before it was replaced")
 
 		app.CPUs = resource.Units(1000)
-		assert.ErrorContains(t, wait(c.Put(p.ctx(), app, false)), "rolled back")
+		assert.ErrorIs(t, wait(c.Put(p.ctx(), app, false)), marathon.ErrRolledBack)
 		assert.NoError(t, wait(c.Restart(p.ctx(), "web", true)))
 		assert.NoError(t, wait(c.Scale(p.ctx(), "web", 0, false)))
 		assert.NoError(t, wait(c.Delete(p.ctx(), "web")))

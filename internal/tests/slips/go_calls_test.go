@@ -72,6 +72,13 @@ const (
 var operations = []operation{
 	{apps, `PATCH /v2/apps/$ID?force=true {"instances":1}`, "/shop/web", callMarathon(marathon.Request{Do: marathon.Patch, Body: []byte(`{"instances":1}`)}),
 		func(p *product, r *replica, id string) error { return errorOf(r.apps().Scale(p.ctx(), id, 1, true)) }},
+	{apps, `PATCH /v2/apps/$ID {"cmd":"other"}`, "/shop/web", callMarathon(marathon.Request{Do: marathon.Patch, Body: []byte(`{"cmd":"other"}`)}),
+		func(p *product, r *replica, id string) error {
+			return errorOf(r.apps().Update(p.ctx(), id, func(app *spec.App) error {
+				app.Cmd = "other"
+				return nil
+			}))
+		}},
 	{apps, "POST /v2/apps/$ID/restart?force=true", "/shop/web", callMarathon(marathon.Request{Do: marathon.Restart}),
 		func(p *product, r *replica, id string) error { return errorOf(r.apps().Restart(p.ctx(), id, true)) }},
 	{apps, "DELETE /v2/apps/$ID", "/shop/web", callMarathon(marathon.Request{Do: marathon.Delete}),
