@@ -44,6 +44,7 @@ func newGuest(t *testing.T) *vm.Systemd {
 func TestUnitsInVM(t *testing.T) {
 	guest := newGuest(t)
 	guest.Write(aliceUnit, aliceService)
+	addHostServices(guest)
 	guest.Boot("TestFirstBoot")
 	guest.Boot("TestSecondBoot")
 }
@@ -62,7 +63,8 @@ func TestFirstBoot(t *testing.T) {
 	// The slave starts with its tasks where the released versions put them.
 	command := regexp.MustCompile(`ExecStart=.*`).FindString(read(t, "/deploy/systemd/meros-slave.service"))
 	write(t, dropIn, "[Service]\nExecStart=\n"+command+" --cgroup-root meros\n")
-	run(t, "/deploy/install", "/kit", "slave", "127.0.0.1", token("slave ADDRESS"))
+	installSlave := func() { run(t, "/deploy/install", "/kit", "slave", "127.0.0.1", token("slave ADDRESS")) }
+	withOlderTasksUnit(t, installSlave)
 	awaitRegistration(t, 1)
 	run(t, "meros", "login", token("meros login"))
 	assert.Equal(t, "NRestarts=0\n", run(t, "systemctl", "show", "--property=NRestarts", "meros-master"))
@@ -79,10 +81,10 @@ func TestFirstBoot(t *testing.T) {
 	run(t, "meros", "kill", "--wait", "old")
 	await(t, "the old place is removed", func() bool { _, err := os.Stat(cgroups + "/meros"); return err != nil })
 
-	t.Log("a task keeps its limits and its memory charges through reloads, restarts and crashes")
+	t.Log("a task keeps its limits and its memory charges through new units, restarts and crashes")
 	charged := read(t, cgroups+fresh.cgroup+"/memory.peak")
-	run(t, "systemctl", "daemon-reload")
-	run(t, "systemctl", "restart", "meros-slave")
+	write(t, tasksCgroup+"/containers/memory.low", "max") // as older slaves did
+	installSlave()
 	fresh.requireLimited(t)
 	awaitRegistration(t, 3)
 	run(t, "systemctl", "kill", "--kill-who=main", "--signal=KILL", "meros-slave")
@@ -90,6 +92,9 @@ func TestFirstBoot(t *testing.T) {
 	require.Error(t, exec.Command("systemctl", "restart", "meros-tasks").Run(), "it would end the tasks")
 	fresh.requireLimited(t)
 	require.Equal(t, charged, read(t, cgroups+fresh.cgroup+"/memory.peak"))
+
+	t.Log("the page cache of an ended job gives way to the host's programs")
+	checkCacheIsReclaimed(t)
 
 	t.Log("a slave without root leaves alone a cgroup that would block its restart, and uses a scope")
 	write(t, "/etc/alice.token", token("slave ADDRESS"))
@@ -118,7 +123,8 @@ func TestFirstBoot(t *testing.T) {
 
 // saveOnTerm dies of a second SIGTERM. It counts before it forks, because systemd also signals the
 // processes that appear while it sends the first.
-const saveOnTerm = `trap 'trap - TERM; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done; sleep 2; : > saved; exit' TERM; : > trapped; sleep 1000 & wait`
+const saveOnTerm = `trap 'trap - TERM; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done; sleep 2; ` +
+	`cat /usr/lib/network.up && : > had-network; cat /usr/lib/remote-fs.up && : > had-mounts; : > saved; exit' TERM; : > trapped; sleep 1000 & wait`
 
 func inAnySandbox(file string) bool {
 	found, _ := filepath.Glob("/var/lib/meros-slave/slaves/*/frameworks/*/tasks/*/" + file)
@@ -129,6 +135,7 @@ func TestSecondBoot(t *testing.T) {
 	inGuest(t)
 	require.True(t, inAnySandbox("saved"), "the shutdown let the task save its state")
 	awaitRegistration(t, 8)
+	checkUnitOrder(t)
 	start(t, "after", "guest", "/meros-tasks.service/containers")
 	require.NotRegexp(t, ` new +TASK_`, run(t, "meros", "tasks"), "the reboot has ended it")
 	ids := regexp.MustCompile(`"id": *"[^"]+"`)
