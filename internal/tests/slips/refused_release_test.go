@@ -125,6 +125,7 @@ func TestTeardown_IsNamedToCallers(t *testing.T) {
 		assert.ErrorContains(t, p.callError(jobs), "torn down")
 		assert.ErrorContains(t, errorOf(objects.List(p.ctx())), "torn down")
 		for _, r := range p.replicas {
+			assert.ErrorContains(t, p.await(func(done func(error)) { r.chronos.DeleteJob("job", done) }), "torn down")
 			assert.ErrorContains(t, errorOf(r.marathon.Call(p.ctx(), marathon.Request{})), "torn down")
 		}
 	})
