@@ -5,31 +5,6 @@
 //
 // On the host the short path is a symbolic link, which tar and find follow only if "/." is
 // appended. Images and Slurm jobs get no short path.
-//
-// # Making room
-//
-// Every minute the slave deletes all ended sandboxes if less than --disk-headroom of the blocks or
-// inodes is free. It also deletes them, oldest first, until this much is free:
-//
-//   - before a launch, the task's disk; if it asks for none, the smaller of 256 MiB and half the
-//     disk;
-//   - every second, twice the minimum (--min-free-disk);
-//   - when the journal cannot be written, 1 MiB.
-//
-// In each case, 5 % of the inodes must be free too: at least 64 and at most 50,000.
-//
-// The slave keeps the volumes' trash while the free space exceeds each of three amounts: the
-// headroom, twice the minimum, and the smaller of 256 MiB and a tenth of the disk. Below that,
-// ended sandboxes are deleted to save the trash's entries. If all ended sandboxes together are too
-// small, entries go first, until the sandboxes can cover the rest. A launch purges no entry,
-// because the task may never use its disk. If only the trash could make up a task's disk, the launch
-// spares the ended sandboxes, unless they would add a tenth to the free space.
-//
-// Below the minimum, entries wait one second for sandboxes that are being deleted. An entry that
-// restores the minimum goes sooner if the free space falls by another quarter, or below 4 MiB.
-//
-// When a full disk has dropped a task's output, the file says how many bytes are missing once there
-// is room again, unless the task has ended by then.
 package workdir
 
 import (
