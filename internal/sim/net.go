@@ -179,12 +179,17 @@ func (l *link) handDown(e message.Envelope) {
 
 // isKeepAlive reports whether a message would only crowd the events out of the trace.
 func isKeepAlive(m message.Message) bool {
-	switch m.(type) {
-	case *message.Ping, *message.Pong, *message.Heartbeat:
+	switch m := m.(type) {
+	case *message.Ping, *message.Pong, *message.Heartbeat, *message.Renew, *message.Renewed:
 		return true
+	case *message.Alive:
+		return !m.Leaving
 	}
 	return false
 }
+
+// maxDescribed is about how many bytes of a long message the trace shows.
+const maxDescribed = 600
 
 // describe is a message in a few words.
 func describe(m message.Message) string {
@@ -225,10 +230,25 @@ func describe(m message.Message) string {
 			}
 		}
 		return text
+	case *message.Relay:
+		return fmt.Sprintf("%s %d %#.80q", name, m.Instance, m.Data)
+	case *message.CommitStore:
+		text := fmt.Sprintf("%s %d", name, m.Seq)
+		for _, commit := range m.Commits {
+			for _, change := range commit {
+				text += fmt.Sprintf(" %q", change.Key)
+				if len(text) > maxDescribed {
+					return text + " ..."
+				}
+			}
+		}
+		return text
+	case *message.StoreAnswer:
+		return fmt.Sprintf("%s %d %v outcomes=%+v entries=%d", name, m.Seq, m.Reason, m.Outcomes, len(m.Entries))
 	case *message.ToExecutor, *message.SlaveRegister:
 		return name
 	}
-	return fmt.Sprintf("%s %.600v", name, fmt.Sprintf("%+v", m))
+	return fmt.Sprintf("%s %.*v", name, maxDescribed, fmt.Sprintf("%+v", m))
 }
 
 // unblock delivers what has waited, once the ways are open again, and dooms what is blocked.

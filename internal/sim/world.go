@@ -289,11 +289,17 @@ func (w *World) show(who, format string, args ...any) {
 	}
 }
 
-// maxIdleLines is how many offers and declines in a row are kept. An idle scheduler makes them for ever.
+// maxIdleLines is how many routine lines in a row are kept. An idle scheduler makes them for ever.
 const maxIdleLines = 10
 
 func (l traceLine) isEvent() bool {
-	return !strings.HasPrefix(l.text, "Offers ") && !strings.HasPrefix(l.text, "Decline ")
+	switch name, _, _ := strings.Cut(l.text, " "); name {
+	case "Offers", "Decline", "Relay", "Reconcile":
+		return false
+	case "Update":
+		return !strings.HasSuffix(l.text, " TASK_RUNNING 00000000") // without a UUID, it answers a Reconcile
+	}
+	return true
 }
 
 func (t *trace) add(l traceLine) {

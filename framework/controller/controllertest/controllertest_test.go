@@ -3,6 +3,7 @@ package controllertest
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"testing"
 	"time"
@@ -52,10 +53,11 @@ func upgrade(c *cluster) {
 
 type recorder struct {
 	testing.TB
-	text string
+	text, log string
 }
 
-func (r *recorder) Log(...any) {}
+func (r *recorder) Log(args ...any) { r.log += fmt.Sprintln(args...) }
+
 func (r *recorder) Fatalf(format string, args ...any) {
 	r.text = fmt.Sprintf(format, args...)
 	panic(r)
@@ -106,6 +108,30 @@ func TestRun_ReportsFailures(t *testing.T) {
 		return nil
 	}
 	require.Regexp(t, `(?s)not a pure function.*"Status":1.*"Status":2`, failure(t, kind, Config{}, apply("a", 1)))
+}
+
+// A task fails early, and the wait ends much later, while another task renews its lease.
+func TestRun_ShowsTheTaskThatFailed(t *testing.T) {
+	starts := 0
+	runs := func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) {
+		starts++
+		if starts == 1 {
+			return time.Second, offer.Exit{Code: 3}
+		}
+		return 24 * time.Hour, offer.Exit{}
+	}
+	r := &recorder{TB: t}
+	require.PanicsWithValue(t, r, func() {
+		Run(r, singleton(20*time.Second), Config{Cluster: frameworktest.Config{Runs: runs, Patience: 20 * time.Minute}}, func(c *cluster) {
+			c.Apply("a", spec{1})
+			c.Run(3 * time.Second)
+			c.Apply("a", spec{2})
+			c.Eventually("the impossible", func() bool { return false })
+		})
+	})
+	require.Regexp(t, `process singleton~a~main~\S+ exited with status 3`, r.text)
+	require.Contains(t, r.log, "TASK_FAILED")
+	require.NotRegexp(t, `Renew|\[\d+ \d+ \d+`, r.log)
 }
 
 func TestTrouble_InjectsEachFault(t *testing.T) {

@@ -9,5 +9,6 @@
 //
 // Two instances of the real controller run on a [frameworktest.Cluster]. Time is virtual, tasks are
 // models, and a seed always gives the same run. Each pass is run twice, to catch one that is not a
-// pure function. A failure prints the objects, the seed and the command that repeats it.
+// pure function. A failure prints the objects, the last processes that failed, the seed and the
+// command that repeats it.
 package controllertest

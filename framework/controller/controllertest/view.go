@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/controller/internal/core"
@@ -87,12 +88,32 @@ func (c *harness) describe() string {
 		fmt.Fprintf(&b, "\n%s: spec %.500s, status %.500s %s", name, in.Spec, in.Status, in.Error)
 		for _, t := range in.Tasks[:min(len(in.Tasks), most)] {
 			fmt.Fprintf(&b, "\n\ttask %s, revision %q: %s on %q, ready=%t stopping=%t ended=%t %s",
-				t.Key, t.Revision, t.Status.State, t.At.Hostname, t.Ready, t.Stopping, t.Ended, t.Why)
+				t.Key, t.Revision, t.Status.State, t.At.Hostname, t.Ready, t.Stopping, t.Ended, cmp.Or(t.Why, t.Status.Message))
 		}
 		live := c.live(name)
 		for _, p := range live[:min(len(live), most)] {
 			fmt.Fprintf(&b, "\n\tprocess %s runs on s%d", p.Task.ID, p.Slave+1)
 		}
 	}
-	return b.String()
+	return b.String() + c.describeFailedProcesses()
+}
+
+// describeFailedProcesses lists the last ones, which the controller may have replaced long ago.
+func (c *harness) describeFailedProcesses() string {
+	const most = 10
+	var exited, signalled []string // apart, or routine kills would crowd out the failures
+	for _, p := range c.instances[0].process.Processes() {
+		if p.Ended.IsZero() || p.Exit.Success() {
+			continue
+		}
+		line := fmt.Sprintf("\nprocess %s %v on s%d, %v ago", p.Task.ID, p.Exit, p.Slave+1, c.Now().Sub(p.Ended).Round(time.Second))
+		if p.Exit.Signal == 0 {
+			exited = append(exited, line)
+		} else {
+			signalled = append(signalled, line)
+		}
+	}
+
+	last := func(lines []string) string { return strings.Join(lines[max(0, len(lines)-most):], "") }
+	return last(exited) + last(signalled)
 }
