@@ -6,6 +6,7 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,6 +61,9 @@ func (r *repeatFilter) allow(level slog.Level, msg string, args []any) bool {
 	return true
 }
 
+// reservedKeys are slog's own. The library uses "time" too, which a JSON line would then have twice.
+var reservedKeys = []string{slog.TimeKey, slog.LevelKey, slog.MessageKey, slog.SourceKey}
+
 func (h hcLogger) Log(level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch level {
@@ -77,6 +81,9 @@ func (h hcLogger) Log(level hclog.Level, msg string, args ...any) {
 		return
 	}
 	for i, a := range args {
+		if key, _ := a.(string); i%2 == 0 && slices.Contains(reservedKeys, key) {
+			args[i] = "raft_" + key
+		}
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			if format, ok := f[0].(string); ok {
 				args[i] = fmt.Sprintf(format, f[1:]...)

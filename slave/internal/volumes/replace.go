@@ -60,7 +60,7 @@ func (s *Set) replaceContent(conn patientConn, c *volumeCopy, fresh, source stri
 	} else {
 		s.removeEntry(e)
 	}
-	s.env.Log.Info("replaced a volume's content", "volume", e.Volume, "role", e.Role, "source", source, callerOf(conn.r))
+	s.env.Log.Info("replaced a volume's content", "volume", e.Volume, "role", e.Role, "from", source, callerOf(conn.r))
 
 	if unflushed != nil {
 		return reply.Error(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", unflushed))
