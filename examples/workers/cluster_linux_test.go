@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -105,14 +106,16 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(s.run("admin", "tenant", "add", "shop", "--user", "nobody", "--json")), &tenant))
 	s.run("shop", "login", tenant.Token.Token)
 	app := filepath.Join(s.dir, "app.json")
-	text := `{"id": "/shop/workers", "cmd": "exec ` + bin + `/workers -count 2", "cpus": 0.1, "mem": 128, "principal": "shop"}`
+	readme, err := os.ReadFile("README.md")
+	require.NoError(t, err)
+	text := strings.Replace(string(regexp.MustCompile(`\{"id".*`).Find(readme)), "/opt", bin, 1)
 	require.NoError(t, os.WriteFile(app, []byte(text), 0o644))
 	testenv.Eventually(t, "Marathon refuses the principal", func() bool {
 		out, _ := s.command("shop", "apply", "-f", app).CombinedOutput()
 		return strings.Contains(string(out), "is not allowed principal.use")
 	})
 	s.run("admin", "tenant", "add", "shop", "--user", "nobody", "--frameworks")
-	testenv.Eventually(t, "Marathon takes the app", func() bool { return s.command("shop", "apply", "-f", app).Run() == nil })
+	testenv.Eventually(t, "Marathon takes the app", func() bool { return s.command("admin", "apply", "-f", app).Run() == nil })
 	scheduler := s.awaitScheduler(0, 0)
 	workers := s.processes("-executor")
 	require.Len(t, workers, 2)
@@ -121,4 +124,5 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 	require.NoError(t, syscall.Kill(scheduler, syscall.SIGKILL))
 	s.awaitScheduler(scheduler, 2)
 	require.Equal(t, workers, s.processes("-executor"))
+	testenv.Eventually(t, "the tenant may apply it too", func() bool { return s.command("shop", "apply", "-f", app).Run() == nil })
 }
