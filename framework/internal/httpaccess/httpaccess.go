@@ -8,24 +8,26 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer/access"
 )
 
 // Wrap authenticates requests with checker. Without one, a caller that an outer access.Checker has
 // authenticated stays who it is, and everybody else may do everything, except that tasks only read.
-// /ping is always open.
+// /ping is always open. A node lets viewers reach /metrics and /metrics/prometheus of the result.
 func Wrap(guard httpguard.Config, checker *access.Checker, next http.Handler) http.Handler {
 	checked := localChecker().Handler(next)
 	if checker != nil {
 		checked = checker.Handler(httpguard.CapConnections(httpguard.Reauthenticate(checker.Authenticator, httpguard.KeepSlavesOut(next))))
 	}
-	return httpguard.Wrap(guard, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	guarded := httpguard.Wrap(guard, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, known := access.PrincipalFrom(r.Context()); known && checker == nil || r.URL.Path == "/ping" {
 			next.ServeHTTP(w, r)
 			return
 		}
 		checked.ServeHTTP(w, r)
 	}))
+	return &hosted.OwnAPI{Handler: guarded}
 }
 
 func localChecker() *access.Checker {

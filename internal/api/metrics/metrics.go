@@ -49,6 +49,14 @@ func WithFigures(h http.Handler, figures func() []Figure) http.Handler {
 	return &sourceHandler{h, figures}
 }
 
+// WithoutFigures undoes WithFigures, and returns any other handler as it is.
+func WithoutFigures(h http.Handler) http.Handler {
+	if source, is := h.(*sourceHandler); is {
+		return source.Handler
+	}
+	return h
+}
+
 type sourceHandler struct {
 	http.Handler
 	figures func() []Figure
