@@ -18,7 +18,6 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // controllerFlag gives the address of a controller.
@@ -27,21 +26,8 @@ const controllerFlag = "controller"
 var errNoKind = errors.New("no running controller serves it")
 
 // kinds lists the kinds whose frameworks the caller may see. A tenant may use others too.
-func (s *restSession) kinds(ctx context.Context) (names []string, err error) {
-	var answer struct {
-		Frameworks []struct {
-			Name   string
-			Labels []resource.Label
-		}
-	}
-	err = s.master.Do(ctx, http.MethodGet, "/frameworks", nil, &answer)
-	for _, f := range answer.Frameworks {
-		if (&offer.Framework{Name: f.Name, Labels: f.Labels}).ServesKind() {
-			names = append(names, f.Name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names), err
+func (s *restSession) kinds(ctx context.Context) ([]string, error) {
+	return serviceapi.Kinds(ctx, s.master)
 }
 
 // findKind returns the API of a controller. A framework that merely has the kind's name gets no spec.

@@ -1,0 +1,28 @@
+package volumeapi
+
+import (
+	"errors"
+)
+
+// The causes of errors that only the command tells apart, to add its advice. Package volumes exports
+// those that a program would act on.
+var (
+	ErrNotMovable     = errors.New("only its framework can move the volume")
+	ErrNoNewWork      = errors.New("the slave takes no new work")
+	ErrNeedlessTarget = errors.New("the volume still has a slave")
+	ErrChosenTarget   = errors.New("the chosen slave did not create the volume")
+	ErrOtherRole      = errors.New("the entry has another role")
+	ErrNeedsOperator  = errors.New("only an operator may delete the volume")
+	ErrStillAwaited   = errors.New("the controller may not know that the volume is filled")
+	ErrUploadInDoubt  = errors.New("the slave's answer to an archive is missing")
+)
+
+// Mark returns an error that reads like err, and also matches cause.
+func Mark(err, cause error) error { return marked{err, cause} }
+
+type marked struct {
+	error
+	cause error
+}
+
+func (e marked) Unwrap() []error { return []error{e.cause, e.error} }
