@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/master/volumes"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -54,6 +55,8 @@ type volume struct {
 type volumeList struct {
 	cmd       *cobra.Command
 	master    *client.Client
+	config    volumes.Config
+	entry     *trashEntry
 	marathon  marathonapi.Client
 	volumes   []*volume
 	connected []client.Slave // those with an HTTP address
@@ -98,7 +101,7 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 	if err := s.master.Do(ctx, http.MethodGet, "/slaves", nil, &answer); err != nil {
 		return nil, err
 	}
-	inv := &volumeList{cmd: cmd, master: s.master}
+	inv := &volumeList{cmd: cmd, master: s.master, config: volumes.Config{MarathonAddress: *s.addresses[marathonName]}}
 	var sets []marathonapi.Volumes
 	complete := false
 	api, err := s.find(ctx, marathonName)

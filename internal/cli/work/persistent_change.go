@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -37,11 +37,9 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 			return err
 		}
 		v, named, err := inv.find(args[0], whole)
-		if err != nil && cmd.Name() == "save" && strings.HasPrefix(args[0], "trash-") {
-			var e *trashEntry
-			if e, err = inv.findEntry(args[0]); err == nil {
-				v = &volume{ID: e.ID, Role: e.Role, Bytes: e.Bytes, host: e.host, entry: e}
-			}
+		if err != nil && cmd.Name() == "save" && strings.HasPrefix(args[0], volumeapi.EntryPrefix) {
+			v = &volume{ID: args[0]}
+			inv.entry, err = inv.findEntry(args[0])
 		}
 		switch {
 		case err != nil && cmd.Name() == "recover":
@@ -54,7 +52,12 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 		case v.State == "deleting" || v.State == "filling":
 			return fmt.Errorf("%v is %s: Marathon takes care of it", v, v.State)
 		}
-		if err = run(inv, v, named, args); err != nil && cmd.Context().Err() != nil {
+
+		err = run(inv, v, named, args)
+		if errors.Is(err, errDryRun) {
+			return nil
+		}
+		if err != nil && cmd.Context().Err() != nil {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "interrupted: %s", afterInterruption[cmd.Name()])
 			return cmdutil.Interrupted(cmd.Context())
 		}
@@ -94,68 +97,6 @@ func (inv *volumeList) checkTarget(to client.Slave) error {
 // printVolumeCopy tells a script where the data are now, since a new volume has a new ID.
 func printVolumeCopy(cmd *cobra.Command, id string, host client.Slave, copied int64) error {
 	return cmdutil.PrintIfJSON(cmd, map[string]any{"id": id, "slave_id": host.ID, "hostname": host.Hostname, "copied_bytes": copied})
-}
-
-func newVolumeSave() *cobra.Command {
-	var stop bool
-	const long = `Write a volume to FILE as a tar archive; - is standard output. The files of a running database do
-not fit together: use --stop, or the database's own backup. An operator may also name an entry of the trash.`
-	cmd := volumeCommand("save VOLUME FILE", "Write a volume as a tar archive", long, false, func(inv *volumeList, v *volume, _ string, args []string) error {
-		out, errs := inv.cmd.OutOrStdout(), inv.cmd.ErrOrStderr()
-		switch {
-		case args[1] == "-" && cmdutil.WantsJSON(inv.cmd):
-			return cmdutil.Usagef("save: the archive and --json cannot share standard output: name a file")
-		case args[1] == "-" && cmdutil.TerminalWidth(out) > 0:
-			return cmdutil.Usagef("save: standard output is a terminal: redirect it, or name a file")
-		case v.State == "lost":
-			return fmt.Errorf("the data of %v are lost", v)
-		}
-		if err := inv.checkReach(v); err != nil {
-			return err
-		}
-		if keeps, err := inv.keepsAttributes(v.host); err == nil && !keeps {
-			cmdutil.PrintNotice(errs, "warning: %s", dropsAttributes(v.host))
-		}
-		var size int64
-		copyTo := func(ctx context.Context, w io.Writer) error {
-			archive, err := inv.download(ctx, v, v.ID, stop)
-			if err != nil {
-				return err
-			}
-			defer archive.Body.Close()
-			size, err = io.Copy(w, inv.progress(archive, "saving", v.Bytes))
-			inv.printWarning(archive.Trailer)
-			return err
-		}
-		write := func(w io.Writer) error {
-			if !stop {
-				if v.State == "in-use" {
-					cmdutil.PrintNotice(errs, "%v is in use; --stop stops its instance during the save", v)
-				}
-				return copyTo(inv.cmd.Context(), w)
-			}
-			return inv.withHold(v, marathonapi.VolumeRequest{}, func(ctx context.Context, h *volumeHold) error {
-				if err := h.stop(ctx); err != nil {
-					return err
-				}
-				return copyTo(ctx, w)
-			})
-		}
-		var err error
-		if args[1] == "-" {
-			err = write(out)
-		} else {
-			err = writeWhole(args[1], write)
-		}
-		if err != nil {
-			return err
-		}
-		cmdutil.PrintNotice(errs, "saved %v: %s", v, byteSize(size))
-		return printVolumeCopy(inv.cmd, v.ID, v.host, size)
-	})
-	cmdutil.AddJSON(cmd)
-	cmd.Flags().BoolVar(&stop, "stop", false, "stop the instance during the save, so that the archive is consistent")
-	return cmd
 }
 
 func newVolumeRestore() *cobra.Command {

@@ -10,13 +10,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strconv"
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
@@ -155,29 +152,4 @@ func (p *progressReader) Read(b []byte) (int, error) {
 		cmdutil.PrintNotice(p.out, "%s: %s%s", p.verb, byteSize(done), of)
 	}
 	return n, err
-}
-
-// writeWhole gives a regular file its name only when write has succeeded, so a failed save keeps an
-// earlier one.
-func writeWhole(name string, write func(io.Writer) error) error {
-	if st, err := os.Stat(name); err == nil && !st.Mode().IsRegular() {
-		f, err := os.OpenFile(name, os.O_WRONLY, 0)
-		if err != nil {
-			return err
-		}
-		return errors.Join(write(f), f.Close())
-	}
-	if real, err := filepath.EvalSymlinks(name); err == nil {
-		name = real
-	}
-	created := false
-	options := osfile.ReplaceOptions{Temp: filepath.Join(filepath.Dir(name), ".meros-save-"), Unique: true}
-	err := osfile.Replace(name, options, func(f *os.File) error {
-		created = true
-		return write(f)
-	})
-	if !created { // the temporary name would mean nothing to the user
-		return fmt.Errorf("create %s: %w", name, errors.Unwrap(err))
-	}
-	return err
 }
