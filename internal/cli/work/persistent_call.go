@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -86,4 +87,12 @@ func (c *volumeCall) conclude(result volumes.Result, err error) (volumes.Result,
 // printVolumeCopy tells a script where the data are now, since a new volume has a new ID.
 func (c *volumeCall) printVolumeCopy(r volumes.Result) error {
 	return cmdutil.PrintIfJSON(c.cmd, map[string]any{"id": r.ID, "slave_id": r.Slave, "hostname": r.Hostname, "copied_bytes": r.Bytes})
+}
+
+// confirm is confirmDestruction for a step.
+func (c *volumeCall) confirm(typed, named, what string) error {
+	if goOn, err := confirmDestruction(c.cmd, typed, named, what); !goOn {
+		return cmp.Or(err, errDryRun)
+	}
+	return nil
 }

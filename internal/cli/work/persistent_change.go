@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
@@ -97,56 +96,6 @@ func (inv *volumeList) checkTarget(to client.Slave) error {
 // printVolumeCopy tells a script where the data are now, since a new volume has a new ID.
 func printVolumeCopy(cmd *cobra.Command, id string, host client.Slave, copied int64) error {
 	return cmdutil.PrintIfJSON(cmd, map[string]any{"id": id, "slave_id": host.ID, "hostname": host.Hostname, "copied_bytes": copied})
-}
-
-func newVolumeRestore() *cobra.Command {
-	const long = `Replace a volume's content with the tar archive in FILE, which may be gzipped; - is standard input.
-The archive is checked first, and then the instance stops until the restore is over. If the volume's slave
-is gone, a new volume is created on another. A restore that fails leaves the old data whole. After one
-that succeeds they are in the trash, for meros volumes recover.`
-	cmd := volumeCommand("restore VOLUME FILE", "Replace a volume's content with a tar archive", long, false, func(inv *volumeList, v *volume, named string, args []string) (err error) {
-		first, err := inv.planRestore(v)
-		if err != nil {
-			return err
-		}
-		in := inv.cmd.InOrStdin()
-		if args[1] != "-" {
-			f, err := os.Open(args[1])
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			if st, err := f.Stat(); err == nil && st.IsDir() {
-				return cmdutil.Usagef("restore: FILE %.200q: is a directory (allowed: a tar archive)", args[1])
-			}
-			in = f
-		}
-		saved, err := inv.openBackup(in, v)
-		if err != nil {
-			return fmt.Errorf("nothing was changed: FILE %.200q: %w", args[1], err)
-		}
-
-		incoming := v.sizeInBytes() // the most that a pipe can bring
-		if saved.summary != nil {
-			incoming = saved.summary.Data
-		}
-		what := fmt.Sprintf("This replaces all data of %v; %s", v, inv.wayBack(v, incoming))
-		if goOn, err := confirmDestruction(inv.cmd, args[0], named, what); !goOn {
-			return err
-		}
-
-		check := func(host client.Slave) error { return inv.checkRestore(host, v, saved) }
-		return inv.fillVolume(v, first, check, func(ctx context.Context, host client.Slave, id string) (int64, string, error) {
-			archive := inv.progress(saved, "restoring", saved.size)
-			err := inv.upload(ctx, host, v.Role, id, archive)
-			return archive.done.Load(), byteSize(archive.done.Load()), err
-		})
-	})
-	cmd.Flags().String("to", "", "the `slave` for the new volume, if the old one's is gone; by default any that fits")
-	cmdutil.AddJSON(cmd)
-	addTargetFlags(cmd)
-	cmdutil.AddConfirmationFlags(cmd)
-	return cmd
 }
 
 // planRestore returns the hold for replacing v's content. It has a target if v no longer exists.

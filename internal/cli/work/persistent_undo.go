@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/master/volumes"
 )
 
 // What commands that destroy volumes say about undoing that.
@@ -54,6 +55,18 @@ func (inv *volumeList) wayBack(v *volume, incoming int64) string {
 		return undoByArchive
 	}
 	return fmt.Sprintf("its slave keeps the old data for up to %v: meros volumes lists the entry, and an operator gives it back with meros volumes recover VOLUME ENTRY", period)
+}
+
+// wayBack says whether the slave will keep the data that a step loses, and prints a warning if not.
+func (c *volumeCall) wayBack(step volumes.Step) string {
+	switch {
+	case step.NotKept != nil:
+		warnOfLoss(c.cmd, step.NotKept)
+		return undoByArchive
+	case step.KeptFor == 0:
+		return "it holds no data now"
+	}
+	return fmt.Sprintf("its slave keeps the old data for up to %v: meros volumes lists the entry, and an operator gives it back with meros volumes recover VOLUME ENTRY", step.KeptFor)
 }
 
 // wayBackOfOwners is wayBack for all volumes of some apps or objects, before these are deleted.
