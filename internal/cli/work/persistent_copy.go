@@ -80,19 +80,6 @@ func (s savedVolume) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// download with idle fails if a task has the volume at any time meanwhile.
-func (inv *volumeList) download(ctx context.Context, v *volume, id string, idle bool) (savedVolume, error) {
-	if v.entry != nil {
-		return inv.downloadEntry(ctx, v.entry)
-	}
-	query := url.Values{"role": {v.Role}, "id": {id}}
-	if idle {
-		query.Set("idle", "true")
-	}
-	resp, err := inv.request(ctx, http.MethodGet, v.host, archivePath, query, nil)
-	return savedVolume{resp}, err
-}
-
 func (inv *volumeList) upload(ctx context.Context, to client.Slave, role, id string, archive io.Reader) error {
 	// The transport waits for a read of the body, which for standard input may never return.
 	body, send := io.Pipe()
