@@ -12,7 +12,6 @@ import (
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/volumeapi"
-	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
@@ -65,102 +64,6 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 	cmd.Long = long + "\n\nVOLUME is a volume's ID, or the name of an app or an object that has only one."
 	cmdutil.AddCommandTimeout(cmd, "", "that acts as an interrupt does")
 	return cmd
-}
-
-// addTargetFlags adds the flags that checkTarget, checkAttributes and upload read.
-func addTargetFlags(cmd *cobra.Command) {
-	cmd.Flags().Bool("reclaimable", false, "accept an ephemeral slave, or one that its provider may take back, with the data")
-	cmd.Flags().Bool("allow-attribute-loss", false, "accept a slave that drops extended attributes, as older ones do")
-	cmd.Flags().Bool("numeric-owner", false, "keep the numbers of owners and ignore their names, for an app with an image or a numeric user")
-}
-
-// checkTarget refuses a slave that is too old, reclaimable or ephemeral. Naming a slave lifts the
-// rules that keep volumes off those.
-func (inv *volumeList) checkTarget(to client.Slave) error {
-	if to.Old {
-		return fmt.Errorf("slave %s is too old to receive a volume; upgrade it, or choose another", to.Hostname)
-	}
-
-	accepted, _ := inv.cmd.Flags().GetBool("reclaimable")
-	anyPermanent := slices.ContainsFunc(inv.connected, func(s client.Slave) bool { return !s.Ephemeral })
-	switch {
-	case accepted:
-	case to.Attributes[poolnames.Reclaimable] == "true":
-		return fmt.Errorf("slave %s is reclaimable: its provider may take it back, with the data; choose another, or add --reclaimable", to.Hostname)
-	case to.Ephemeral && anyPermanent:
-		return fmt.Errorf("slave %s is ephemeral: it will not return once it is lost, nor will the data; choose another, or add --reclaimable", to.Hostname)
-	}
-	return nil
-}
-
-// printVolumeCopy tells a script where the data are now, since a new volume has a new ID.
-func printVolumeCopy(cmd *cobra.Command, id string, host client.Slave, copied int64) error {
-	return cmdutil.PrintIfJSON(cmd, map[string]any{"id": id, "slave_id": host.ID, "hostname": host.Hostname, "copied_bytes": copied})
-}
-
-// planRestore returns the hold for replacing v's content. It has a target if v no longer exists.
-func (inv *volumeList) planRestore(v *volume) (first marathonapi.VolumeRequest, err error) {
-	to, _ := inv.cmd.Flags().GetString("to")
-	gone := v.host.State == "gone" || v.State == "lost" && v.disk.Empty()
-	first.Target = gone
-	switch {
-	case to != "" && !gone && v.host.State != "connected":
-		return first, fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
-	case to != "" && !gone:
-		return first, cmdutil.BadFlag("to", to, "is only for a volume whose slave is gone; use meros volumes move")
-	case to != "":
-		host, err := inv.master.FindSlave(inv.cmd.Context(), to)
-		if err == nil {
-			err = inv.checkTarget(host)
-		}
-		if err != nil {
-			return first, cmdutil.WithHint(err, "meros slaves")
-		}
-		first.Slave = host.ID
-	case !gone:
-		if err = inv.checkReach(v); err != nil && v.host.State != "connected" {
-			return first, fmt.Errorf("%w; if it will not come back, run meros gone %s first", err, v.Slave)
-		}
-	}
-	return first, err
-}
-
-// A volumeWriter replaces the content of a volume. It returns the bytes that it has copied, and a
-// description of the new content.
-type volumeWriter func(ctx context.Context, host client.Slave, id string) (int64, string, error)
-
-// fillVolume stops v's instance, writes v or the hold's target, and lets the instance start on that.
-// check may refuse the slave.
-func (inv *volumeList) fillVolume(v *volume, first marathonapi.VolumeRequest, check func(client.Slave) error, write volumeWriter) error {
-	if !first.Target {
-		if err := check(v.host); err != nil {
-			return err
-		}
-	}
-	return inv.withHold(v, first, func(ctx context.Context, h *volumeHold) (err error) {
-		host, id := v.host, v.ID
-		if err = h.stop(ctx); err == nil && first.Target {
-			if host, err = h.awaitTarget(ctx); err == nil {
-				err = check(host)
-			} else if host.ID != "" || first.Slave != "" {
-				err = fmt.Errorf("%w, or choose another slave with --to", err)
-			}
-			id = fmt.Sprint(h.Target, ".", v.n)
-		}
-		if err != nil {
-			return err
-		}
-
-		copied, content, err := write(ctx, host, id)
-		if err != nil {
-			return err
-		}
-		if err := h.finish(marathonapi.VolumeRequest{Filled: []int{v.n}, Restored: true, Gone: first.Target}); err != nil {
-			return err
-		}
-		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "restored volume %s on %s: %s", id, host.Hostname, content)
-		return printVolumeCopy(inv.cmd, id, host, copied)
-	})
 }
 
 func newVolumeDelete() *cobra.Command {

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -103,71 +101,4 @@ func (h *volumeHold) stop(ctx context.Context) (err error) {
 		}
 		retry.Sleep(ctx, 100*time.Millisecond)
 	}
-}
-
-// awaitTarget returns the slave of the new volumes, once it has created them.
-func (h *volumeHold) awaitTarget(ctx context.Context) (to client.Slave, err error) {
-	progress := cmdutil.NewProgress(h.cmd.ErrOrStderr())
-	for began := time.Now(); time.Since(began) < targetWait; retry.Sleep(ctx, 100*time.Millisecond) {
-		if h.Hold, err = h.send(ctx, marathonapi.VolumeRequest{Action: "renew"}); err != nil {
-			return to, err
-		}
-		if h.TargetSlave == "" {
-			if h.Why != "" && time.Since(began) > time.Second {
-				progress.Say("the new volume", "", h.Why)
-			}
-			continue
-		}
-		if to, err = h.master.FindSlave(ctx, string(h.TargetSlave)); err != nil {
-			return to, err
-		}
-		last := &volume{ID: fmt.Sprint(h.Target, ".", len(h.v.set.Paths)-1), Role: h.v.Role, Slave: to.ID}
-		if err := (&volumeList{master: h.master, volumes: []*volume{last}}).measure(ctx, to, last.ID); err != nil || last.Bytes != nil {
-			return to, err
-		}
-	}
-	return to, fmt.Errorf("nothing was changed: the new volume was not created within %v: %s", targetWait, h.whyNoTarget())
-}
-
-func (h *volumeHold) whyNoTarget() string {
-	switch {
-	case h.TargetSlave != "": // as when the master had taken the offer back
-		return fmt.Sprintf("slave %s was chosen and does not have it; run the command again", h.TargetSlave)
-	case strings.Contains(h.Why, "it is behind tasks"): // a new time limit would not end those
-		return fmt.Sprintf("%s. To take the room from running tasks, have an operator run "+
-			"meros quota %s --guarantee RESOURCES --preempt, and try again", h.Why, h.v.Role)
-	}
-	return cmdutil.OrDash(h.Why)
-}
-
-// finish lets the instance start on what was written, and makes Marathon destroy what that replaces.
-func (h *volumeHold) finish(q marathonapi.VolumeRequest) error {
-	if h.v.awaitedByObject() {
-		if _, err := h.send(h.cmd.Context(), q); err != nil {
-			return fmt.Errorf("%w; the volume has its content, and if its task still waits, this starts it on that: meros volumes delete %s", err, h.v.ID)
-		}
-	}
-	if h.v.set == nil {
-		return nil
-	}
-	ctx := h.cmd.Context() // the hold's own ends with the hold
-	q.Action = "finish"
-	_, err := h.send(ctx, q)
-	if err == nil {
-		return nil
-	}
-	// The answer may have been lost, or be that to a repeated request.
-	sets, _, unknown := h.marathon.Volumes(ctx)
-	if unknown != nil {
-		return fmt.Errorf("%w; the outcome is unknown, and meros volumes shows it", err)
-	}
-	if slices.ContainsFunc(sets, func(s marathonapi.Volumes) bool {
-		if h.Target != "" {
-			return s.ID == h.Target && s.State != "filling" && s.State != "deleting"
-		}
-		return s.ID == h.v.set.ID && !slices.Contains(s.Empty, h.v.n)
-	}) {
-		return nil
-	}
-	return err
 }

@@ -183,11 +183,6 @@ func printTrash(cmd *cobra.Command, entries []*trashEntry) error {
 	})
 }
 
-func (inv *volumeList) downloadEntry(ctx context.Context, e *trashEntry) (savedVolume, error) {
-	resp, err := inv.request(ctx, http.MethodGet, e.host, "/volumes/trash/archive", url.Values{"entry": {e.ID}}, nil)
-	return savedVolume{resp}, err
-}
-
 // confirmDestruction reports whether to go on. A dry run prints what the prompt would say.
 func confirmDestruction(cmd *cobra.Command, typed, id, what string) (bool, error) {
 	if cmdutil.IsDryRun(cmd) {
