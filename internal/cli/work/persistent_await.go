@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/apply"
@@ -24,27 +23,13 @@ const (
 	detachedTrashWait = 300 * time.Millisecond
 )
 
+// emptyVolumeWait is how long an apply waits for a controller to create the volumes that await data.
+const emptyVolumeWait = time.Minute
+
 // awaitedByObject reports whether the volume exists, but its controller starts no task on it before
 // it has its data.
 func (v *volume) awaitedByObject() bool {
 	return v.controller != nil && v.State == "lost" && !v.disk.Empty()
-}
-
-// startWithoutData ends an object's wait for a volume. There is nothing to destroy.
-func (inv *volumeList) startWithoutData(v *volume) error {
-	if cmdutil.IsDryRun(inv.cmd) {
-		return cmdutil.PrintDryRun(inv.cmd, fmt.Sprintf("This ends the wait for the data of %v", v))
-	}
-	return inv.withHold(v, marathonapi.VolumeRequest{}, func(ctx context.Context, h *volumeHold) error {
-		if err := h.stop(ctx); err != nil {
-			return err
-		}
-		if _, err := h.send(ctx, marathonapi.VolumeRequest{Filled: []int{v.n}}); err != nil {
-			return err
-		}
-		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "%v is used as it is", v)
-		return nil
-	})
 }
 
 // lookAtVolumes returns an empty list if the masters do not answer soon.
@@ -134,7 +119,7 @@ func (f *applyFlags) adviseRecovery(cmd *cobra.Command, s *restSession, owners [
 		return true, nil
 	}
 
-	inv, err := awaitEmptyVolumes(cmd, s, owners, cmp.Or(f.timeout, targetWait))
+	inv, err := awaitEmptyVolumes(cmd, s, owners, cmp.Or(f.timeout, emptyVolumeWait))
 	if err != nil {
 		return true, err
 	}

@@ -1,20 +1,14 @@
 package work
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
-	"github.com/meros-project/meros/master/client"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // afterInterruption is what an interrupted command leaves behind.
@@ -64,69 +58,4 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 	cmd.Long = long + "\n\nVOLUME is a volume's ID, or the name of an app or an object that has only one."
 	cmdutil.AddCommandTimeout(cmd, "", "that acts as an interrupt does")
 	return cmd
-}
-
-func newVolumeDelete() *cobra.Command {
-	const long = `Destroy a volume and its data. For a Marathon app this destroys all volumes of the instance, which
-restarts on empty ones. The data wait in the trash, for meros volumes recover or meros volumes purge.`
-	cmd := volumeCommand("delete VOLUME", "Destroy a volume and its data", long, true, func(inv *volumeList, v *volume, named string, args []string) error {
-		if v.awaitedByObject() {
-			return inv.startWithoutData(v)
-		}
-		what := v.String()
-		if v.set != nil && len(v.set.Paths) > 1 {
-			what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.set.Paths)
-		}
-		if v.set != nil && v.host.State != "connected" && v.host.State != "gone" {
-			return fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
-		}
-		what += "; " + inv.wayBack(v, 0)
-		if goOn, err := confirmDestruction(inv.cmd, args[0], named, "This destroys "+what); !goOn {
-			return err
-		}
-
-		v.controller = nil // no hold: an object's volume is deleted only while no task has it
-		return inv.withHold(v, marathonapi.VolumeRequest{}, func(ctx context.Context, h *volumeHold) error {
-			err := h.stop(ctx)
-			if err == nil && v.set != nil {
-				_, err = h.send(inv.cmd.Context(), marathonapi.VolumeRequest{Action: "delete", Gone: v.host.State == "gone"})
-			} else if err == nil {
-				err = inv.destroy(ctx, v)
-			}
-			if err == nil {
-				cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "deleted %s", what)
-			}
-			return err
-		})
-	})
-	cmdutil.AddConfirmationFlags(cmd)
-	return cmd
-}
-
-// destroy has the masters destroy a volume. With an orphan's last volume goes all that was reserved for
-// its instance, whose ID is a label of the reservation. Other reservations are their frameworks'.
-func (inv *volumeList) destroy(ctx context.Context, v *volume) error {
-	operate := func(verb string, rs resource.Resources) error {
-		return inv.master.Do(ctx, http.MethodPost, "/operate", map[string]any{"verb": verb, "slave_id": v.Slave, "resources": rs}, nil)
-	}
-	disk := v.disk[0]
-	err := operate("destroy-volumes", v.disk)
-	if e, refused := errors.AsType[*client.Error](err); refused && e.Status == http.StatusForbidden {
-		return fmt.Errorf("%w; no app of yours has this volume, so ask an operator to run meros volumes delete %s", err, v.ID)
-	}
-	if err != nil || v.State != "orphaned" || len(disk.Reservations[len(disk.Reservations)-1].Labels) == 0 {
-		return err
-	}
-	rest := v.all.Filter(func(r resource.Resource) bool {
-		return (r.Volume == nil || r.Volume.ID != v.ID) &&
-			slices.EqualFunc(r.Reservations, disk.Reservations, func(x, y resource.Reservation) bool { return x.Compare(y) == 0 })
-	})
-	if !rest.Volumes().Empty() {
-		rest = nil
-	}
-	disk.Volume = nil
-	if err := operate("unreserve", rest.Add(resource.Resources{disk})); err != nil {
-		return errors.Join(errors.New("the volume is destroyed, but its reservation remains"), err)
-	}
-	return nil
 }

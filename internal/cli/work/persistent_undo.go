@@ -44,19 +44,6 @@ func warnOfLoss(cmd *cobra.Command, why error) {
 	cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: the present data may be lost for good: %s", cmdutil.OneLine(why))
 }
 
-// wayBack says whether v's slave will keep the present data, and prints a warning if not.
-func (inv *volumeList) wayBack(v *volume, incoming int64) string {
-	if v.State == "lost" {
-		return "it holds no data now"
-	}
-	period, err := inv.trashPeriod(inv.cmd.Context(), v.host, incoming)
-	if err != nil {
-		warnOfLoss(inv.cmd, err)
-		return undoByArchive
-	}
-	return fmt.Sprintf("its slave keeps the old data for up to %v: meros volumes lists the entry, and an operator gives it back with meros volumes recover VOLUME ENTRY", period)
-}
-
 // wayBack says whether the slave will keep the data that a step loses, and prints a warning if not.
 func (c *volumeCall) wayBack(step volumes.Step) string {
 	switch {

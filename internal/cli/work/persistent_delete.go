@@ -1,0 +1,49 @@
+package work
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/volumes"
+)
+
+func newVolumeDelete() *cobra.Command {
+	const long = `Destroy a volume and its data. For a Marathon app this destroys all volumes of the instance, which
+restarts on empty ones. The data wait in the trash, for meros volumes recover or meros volumes purge.`
+	cmd := volumeCommand("delete VOLUME", "Destroy a volume and its data", long, true, deleteVolume)
+	cmdutil.AddConfirmationFlags(cmd)
+	return cmd
+}
+
+func deleteVolume(inv *volumeList, v *volume, named string, args []string) error {
+	what := v.String()
+	if v.set != nil && len(v.set.Paths) > 1 {
+		what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.set.Paths)
+	}
+	c := inv.newCall(v, volumes.Options{}, "")
+	c.onStep(func(step volumes.Step) error {
+		switch destroys := len(step.Loses) > 0; {
+		case destroys && v.awaitedByObject():
+			return fmt.Errorf("nothing was changed: %v may have got its data meanwhile; see meros volumes", v)
+		case destroys:
+			what += "; " + c.wayBack(step)
+			return c.confirm(args[0], named, "This destroys "+what)
+		case cmdutil.IsDryRun(inv.cmd):
+			return c.confirm(args[0], named, fmt.Sprintf("This ends the wait for the data of %v", v))
+		}
+		return nil
+	})
+
+	result, err := c.conclude(c.Delete(inv.cmd.Context(), v.ID, c.options))
+	if err != nil {
+		return err
+	}
+	if len(result.Deleted) == 0 {
+		c.notice("%v is used as it is", v)
+	} else {
+		c.notice("deleted %s", what)
+	}
+	return nil
+}
