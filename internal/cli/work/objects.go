@@ -194,8 +194,8 @@ func nameObjectVolumes(cmd *cobra.Command, s *restSession, o *kindapi.Object) st
 	if s.master == nil {
 		return names
 	}
-	for _, v := range surveyVolumes(cmd, s.master).volumes {
-		if v.ownerOfKind(kindObject) == o.Kind+"/"+o.Name {
+	for _, v := range surveyVolumes(cmd, s.master).Volumes {
+		if v.Object() == o.Kind+"/"+o.Name {
 			names += ", " + v.String()
 		}
 	}

@@ -65,3 +65,15 @@ func withRoomAdvice(err error, role string) error {
 	return fmt.Errorf("%w. To take the room from running tasks, have an operator run "+
 		"meros quota %s --guarantee RESOURCES --preempt, and try again", err, role)
 }
+
+// explainSilentMarathon words a survey's error as the commands for apps do.
+func (s *restSession) explainSilentMarathon(err error, address string) error {
+	if address == "" {
+		api := &restAPI{name: marathonName, flag: marathonName}
+		return api.explainUnreachable(inVolumeFlagTerms(err))
+	}
+	if _, badFlag := s.open(marathonName, address); badFlag != nil {
+		return fmt.Errorf("ask Marathon for its volumes: %w", badFlag)
+	}
+	return err
+}

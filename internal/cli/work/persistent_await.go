@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/apply"
@@ -26,26 +27,20 @@ const (
 // emptyVolumeWait is how long an apply waits for a controller to create the volumes that await data.
 const emptyVolumeWait = time.Minute
 
-// awaitedByObject reports whether the volume exists, but its controller starts no task on it before
-// it has its data.
-func (v *volume) awaitedByObject() bool {
-	return v.controller != nil && v.State == "lost" && !v.disk.Empty()
-}
-
 // lookAtVolumes returns an empty list if the masters do not answer soon.
 func (s *restSession) lookAtVolumes(cmd *cobra.Command) *volumeList {
 	ctx, cancel := silence.Limit(cmd.Context(), 5*time.Second)
 	defer cancel()
 	inv, err := findVolumes(ctx, cmd, s)
 	if err != nil {
-		return &volumeList{cmd: cmd, unasked: err}
+		return &volumeList{cmd: cmd, Survey: volumeapi.Survey{MarathonErr: err}}
 	}
 	return inv
 }
 
 // deletedData returns the entries that deletions of an owner's volumes have left, newest first.
-func deletedData(trash []*trashEntry, owner string) []*trashEntry {
-	return slices.DeleteFunc(slices.Clone(trash), func(e *trashEntry) bool { return e.Owner != owner || e.Reason != "deleted" })
+func deletedData(trash []*volumeapi.Entry, owner string) []*volumeapi.Entry {
+	return slices.DeleteFunc(slices.Clone(trash), func(e *volumeapi.Entry) bool { return e.Owner != owner || e.Reason != volumeapi.Deleted })
 }
 
 // nameDeletedData follows a plain apply, which starts empty because scripts reset databases in that way.
@@ -61,13 +56,13 @@ func (f *applyFlags) nameDeletedData(cmd *cobra.Command, s *restSession, owners 
 	inv := s.lookAtVolumes(cmd)
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 	defer cancel()
-	trash, failures := inv.askForTrash(ctx, "")
+	trash, failures := inv.AskForTrash(ctx, "")
 
 	for _, owner := range owners {
 		entries := deletedData(trash, owner)
 		if len(entries) == 0 {
 			const unknown = "%s starts on empty volumes; if it was deleted before, its data may be in the trash"
-			if inv.trashHidden {
+			if inv.TrashHidden {
 				cmdutil.PrintNotice(cmd.ErrOrStderr(), unknown+", which an operator lists with meros volumes --trash", owner)
 			} else if len(failures) > 0 {
 				cmdutil.PrintNotice(cmd.ErrOrStderr(), unknown+" of a slave that did not answer within %v; see meros volumes --trash", owner, wait)
@@ -126,7 +121,7 @@ func (f *applyFlags) adviseRecovery(cmd *cobra.Command, s *restSession, owners [
 	trash := inv.findTrashUnlessHidden()
 	for _, owner := range owners {
 		for _, v := range inv.emptyVolumesOf(owner) {
-			entries := slices.DeleteFunc(deletedData(trash, owner), func(e *trashEntry) bool { return e.Path != v.Path })
+			entries := slices.DeleteFunc(deletedData(trash, owner), func(e *volumeapi.Entry) bool { return e.Path != v.Path })
 			if len(entries) == 0 {
 				cmdutil.PrintNotice(out, "%s waits for its data; an operator brings them back with: meros volumes recover %s", owner, v.ID)
 			} else {
@@ -139,18 +134,18 @@ func (f *applyFlags) adviseRecovery(cmd *cobra.Command, s *restSession, owners [
 }
 
 // findTrashUnlessHidden is findTrash, but spares a tenant the wait for silent slaves and the warnings.
-func (inv *volumeList) findTrashUnlessHidden() []*trashEntry {
+func (inv *volumeList) findTrashUnlessHidden() []*volumeapi.Entry {
 	ctx, cancel := context.WithTimeout(inv.cmd.Context(), trashWait)
 	defer cancel()
-	entries, _ := inv.askForTrash(ctx, "")
-	if inv.trashHidden || len(inv.trashUnknown) == 0 {
+	entries, _ := inv.AskForTrash(ctx, "")
+	if inv.TrashHidden || len(inv.TrashUnknown) == 0 {
 		return entries
 	}
 	return inv.findTrash("")
 }
 
-func (inv *volumeList) emptyVolumesOf(owner string) []*volume {
-	return inv.matching(false, func(v *volume) bool { return v.State == "lost" && v.ownerOfKind("") == owner })
+func (inv *volumeList) emptyVolumesOf(owner string) []*volumeapi.Volume {
+	return inv.matching(false, func(v *volumeapi.Volume) bool { return v.State == volumeapi.Lost && volumeOwner(v, "") == owner })
 }
 
 // awaitEmptyVolumes returns a list in which each owner has a volume that can receive data. A controller

@@ -18,17 +18,17 @@ var errDryRun = errors.New("dry run")
 type volumeCall struct {
 	*volumes.Client
 	cmd     *cobra.Command
-	v       *volume
+	v       *volumeapi.Volume
 	options volumes.Options
 	copying func(path string) string // names a copy in a line of progress
 	warned  int                      // how many warnings have been printed
 }
 
-func (inv *volumeList) newCall(v *volume, flags volumes.Options, copying string) *volumeCall {
-	c := &volumeCall{Client: volumes.New(inv.master, inv.config), cmd: inv.cmd, v: v, options: flags}
+func (inv *volumeList) newCall(v *volumeapi.Volume, flags volumes.Options, copying string) *volumeCall {
+	c := &volumeCall{Client: volumes.New(inv.Masters, inv.config), cmd: inv.cmd, v: v, options: flags}
 	c.copying = func(string) string { return copying }
 	c.options.On = v.Slave
-	c.options.AllowUnheld = v.set == nil // an operator may be cleaning up after a framework
+	c.options.AllowUnheld = v.Set == nil // an operator may be cleaning up after a framework
 	c.options.Progress = c.printProgress
 	return c
 }
@@ -58,7 +58,7 @@ func (c *volumeCall) printWarnings(all []string) {
 func (c *volumeCall) printProgress(p volumes.Progress) {
 	switch {
 	case p.Phase == volumes.Stopping:
-		c.notice("stopping the instance of %s on %s", c.v.ownerName(), c.v.Hostname)
+		c.notice("stopping the instance of %s on %s", c.v.OwnerName(), c.v.Hostname)
 	case p.Phase == volumes.Waiting:
 		cmdutil.PrintLine(c.cmd.ErrOrStderr(), "the new volume: %s", p.Why)
 	case p.Bytes == 0: // a short copy prints nothing

@@ -22,7 +22,7 @@ var afterInterruption = map[string]string{
 }
 
 // volumeCommand returns a command whose first argument names a volume. Named is that name in full.
-func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList, v *volume, named string, args []string) error) *cobra.Command {
+func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList, v *volumeapi.Volume, named string, args []string) error) *cobra.Command {
 	cmd := restCommand(use, short, []string{marathonName}, func(cmd *cobra.Command, s *restSession, args []string) error {
 		inv, err := findVolumes(cmd.Context(), cmd, s)
 		if err != nil {
@@ -30,7 +30,7 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 		}
 		v, named, err := inv.find(args[0], whole)
 		if err != nil && cmd.Name() == "save" && strings.HasPrefix(args[0], volumeapi.EntryPrefix) {
-			v = &volume{ID: args[0]}
+			v = &volumeapi.Volume{ID: args[0]}
 			inv.entry, err = inv.findEntry(args[0])
 		}
 		switch {
@@ -39,10 +39,10 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 			return fmt.Errorf("%w; VOLUME receives the data, so run meros apply --await-data FILE first, or name its successor", err)
 		case err != nil:
 			return err
-		case inv.unasked != nil && (cmd.Name() != "save" || cmd.Flags().Changed("stop")):
-			return inv.unasked
-		case v.State == "deleting" || v.State == "filling":
-			return fmt.Errorf("%v is %s: Marathon takes care of it", v, v.State)
+		case inv.MarathonErr != nil && (cmd.Name() != "save" || cmd.Flags().Changed("stop")):
+			return inv.MarathonErr
+		case v.Transient():
+			return v.CheckSettled()
 		}
 
 		err = run(inv, v, named, args)

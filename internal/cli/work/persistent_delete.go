@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/volumes"
 )
@@ -17,15 +18,15 @@ restarts on empty ones. The data wait in the trash, for meros volumes recover or
 	return cmd
 }
 
-func deleteVolume(inv *volumeList, v *volume, named string, args []string) error {
+func deleteVolume(inv *volumeList, v *volumeapi.Volume, named string, args []string) error {
 	what := v.String()
-	if v.set != nil && len(v.set.Paths) > 1 {
-		what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.set.Paths)
+	if v.Set != nil && len(v.Set.Paths) > 1 {
+		what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.Set.Paths)
 	}
 	c := inv.newCall(v, volumes.Options{}, "")
 	c.onStep(func(step volumes.Step) error {
 		switch destroys := len(step.Loses) > 0; {
-		case destroys && v.awaitedByObject():
+		case destroys && v.AwaitedByObject():
 			return fmt.Errorf("nothing was changed: %v may have got its data meanwhile; see meros volumes", v)
 		case destroys:
 			what += "; " + c.wayBack(step)

@@ -3,6 +3,7 @@ package work
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/volumes"
 )
@@ -11,8 +12,8 @@ func newVolumeMove() *cobra.Command {
 	var flags volumes.Options
 	const long = `Move an instance of a Marathon app, with all of its volumes, to another slave. It stops once that slave
 has room, and starts there when the copy is on disk. A move that fails leaves it on its old volumes.`
-	cmd := volumeCommand("move VOLUME SLAVE", "Move an instance and its volumes to another slave", long, true, func(inv *volumeList, v *volume, _ string, args []string) error {
-		to, err := inv.master.FindSlave(inv.cmd.Context(), args[1])
+	cmd := volumeCommand("move VOLUME SLAVE", "Move an instance and its volumes to another slave", long, true, func(inv *volumeList, v *volumeapi.Volume, _ string, args []string) error {
+		to, err := inv.Masters.FindSlave(inv.cmd.Context(), args[1])
 		if err != nil {
 			return err
 		}

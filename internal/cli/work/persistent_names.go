@@ -6,40 +6,39 @@ import (
 	"path"
 	"strings"
 
-	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/master/client"
-	"github.com/meros-project/meros/offer"
 )
 
 // find returns the volume with an ID or a unique prefix of one, or the only volume of an app or an object.
 // With whole, any one of an instance's volumes will do. The string is the name that was matched, in full.
 // An app's whole ID and a unique prefix come before other names, because scripts rely on them.
-func (inv *volumeList) find(name string, whole bool) (*volume, string, error) {
+func (inv *volumeList) find(name string, whole bool) (*volumeapi.Volume, string, error) {
 	kind, owner := splitKind(name)
 	if strings.HasPrefix(owner, "/") {
 		kind = cmp.Or(kind, kindApp)
 	}
-	ownedBy := func(kind string) []*volume {
-		return inv.matching(whole, func(v *volume) bool {
-			id := strings.TrimPrefix(v.ownerOfKind(kind), "/")
+	ownedBy := func(kind string) []*volumeapi.Volume {
+		return inv.matching(whole, func(v *volumeapi.Volume) bool {
+			id := strings.TrimPrefix(volumeOwner(v, kind), "/")
 			return id != "" && strings.EqualFold(id, strings.TrimPrefix(owner, "/"))
 		})
 	}
-	withID := inv.matching(whole, func(v *volume) bool { return v.ID == name })
-	for _, found := range [][]*volume{withID, ownedBy(cmp.Or(kind, kindApp)), ownedBy(kind)} {
+	withID := inv.matching(whole, func(v *volumeapi.Volume) bool { return v.ID == name })
+	for _, found := range [][]*volumeapi.Volume{withID, ownedBy(cmp.Or(kind, kindApp)), ownedBy(kind)} {
 		if len(found) > 0 {
 			return onlyVolume(name, name, found)
 		}
 	}
 
-	withPrefix := inv.matching(whole, func(v *volume) bool { return name != "" && strings.HasPrefix(v.ID, name) })
-	hasShortName := func(v *volume) bool {
-		id := v.ownerOfKind(kind)
+	withPrefix := inv.matching(whole, func(v *volumeapi.Volume) bool { return name != "" && strings.HasPrefix(v.ID, name) })
+	hasShortName := func(v *volumeapi.Volume) bool {
+		id := volumeOwner(v, kind)
 		return id != "" && strings.EqualFold(path.Base(id), owner)
 	}
 	withShortName := inv.matching(whole, hasShortName)
 	if len(withShortName) > 0 {
-		fullName := withShortName[0].ownerOfKind(kind)
+		fullName := volumeOwner(withShortName[0], kind)
 		if len(withPrefix) != 1 {
 			return onlyVolume(name, fullName, withShortName)
 		}
@@ -50,13 +49,13 @@ func (inv *volumeList) find(name string, whole bool) (*volume, string, error) {
 	if len(withPrefix) > 0 {
 		return onlyVolume(name, withPrefix[0].ID, withPrefix)
 	}
-	return nil, "", cmp.Or(inv.unasked, fmt.Errorf("volume %.200q: no such volume, and no app with one; meros volumes lists them", name))
+	return nil, "", cmp.Or(inv.MarathonErr, fmt.Errorf("volume %.200q: no such volume, and no app with one; meros volumes lists them", name))
 }
 
 // matching returns the volumes that pass a test. With whole, the first stands for all of its instance.
-func (inv *volumeList) matching(whole bool, matches func(*volume) bool) (found []*volume) {
-	for _, v := range inv.volumes {
-		covered := whole && v.set != nil && len(found) > 0 && found[0].set == v.set
+func (inv *volumeList) matching(whole bool, matches func(*volumeapi.Volume) bool) (found []*volumeapi.Volume) {
+	for _, v := range inv.Volumes {
+		covered := whole && v.Set != nil && len(found) > 0 && found[0].Set == v.Set
 		if matches(v) && !covered {
 			found = append(found, v)
 		}
@@ -64,7 +63,7 @@ func (inv *volumeList) matching(whole bool, matches func(*volume) bool) (found [
 	return found
 }
 
-func onlyVolume(name, matched string, found []*volume) (*volume, string, error) {
+func onlyVolume(name, matched string, found []*volumeapi.Volume) (*volumeapi.Volume, string, error) {
 	if len(found) == 1 {
 		return found[0], matched, nil
 	}
@@ -75,18 +74,15 @@ func onlyVolume(name, matched string, found []*volume) (*volume, string, error) 
 	return nil, "", several
 }
 
-// ownerOfKind returns the ID of the app or the object whose data the volume holds, or "". An empty
+// volumeOwner returns the ID of the app or the object whose data a volume holds, or "". An empty
 // kind stands for both.
-func (v *volume) ownerOfKind(kind string) string {
-	if v.State == "deleting" || v.State == "filling" {
-		return ""
-	}
-	if v.set != nil && cmp.Or(kind, kindApp) == kindApp {
+func volumeOwner(v *volumeapi.Volume, kind string) string {
+	switch {
+	case v.Transient():
+	case v.Set != nil && cmp.Or(kind, kindApp) == kindApp:
 		return v.Owner
-	}
-	controller, name, _, ofObject := kindapi.ParseTaskID(offer.TaskID(v.task()))
-	if ofObject && v.State != "orphaned" && cmp.Or(kind, kindObject) == kindObject {
-		return controller + "/" + name
+	case cmp.Or(kind, kindObject) == kindObject:
+		return v.Object()
 	}
 	return ""
 }

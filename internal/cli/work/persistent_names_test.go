@@ -7,13 +7,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/api/volumeapi"
 )
 
 func TestVolumeList_FindsTheNamesOfStatus(t *testing.T) {
 	t.Parallel()
-	ofApp := func(id, app string) *volume { return &volume{ID: id, Owner: app, set: &marathonapi.Volumes{}} }
+	ofApp := func(id, app string) *volumeapi.Volume {
+		return &volumeapi.Volume{ID: id, Owner: app, Set: &marathonapi.Volumes{}}
+	}
 	const object = "cache~sessions~main~1.0"
-	inv := &volumeList{volumes: []*volume{ofApp("shop_db.0", "/shop/db"), ofApp("db2.0", "/db2"), ofApp("a_q.0", "/a/q"), ofApp("b_q.0", "/b/q"), {ID: object}}}
+	inv := &volumeList{}
+	inv.Volumes = []*volumeapi.Volume{ofApp("shop_db.0", "/shop/db"), ofApp("db2.0", "/db2"), ofApp("a_q.0", "/a/q"), ofApp("b_q.0", "/b/q"), {ID: object}}
 	for name, want := range map[string]struct{ id, matched string }{
 		"DB":             {"shop_db.0", "/shop/db"}, // an abbreviation, which deletes nothing without a terminal
 		"app:db":         {"shop_db.0", "/shop/db"},
@@ -41,7 +45,7 @@ func TestVolumeList_FindsTheNamesOfStatus(t *testing.T) {
 	}
 	require.Equal(t, "db2.0", find("db"), "a unique prefix wins, as in earlier releases")
 	require.Contains(t, notices.String(), "if you meant /shop/db")
-	inv.volumes = append(inv.volumes, ofApp("db3.0", "/db3"), ofApp("cache_sessions.0", "/cache/sessions"))
+	inv.Volumes = append(inv.Volumes, ofApp("db3.0", "/db3"), ofApp("cache_sessions.0", "/cache/sessions"))
 	require.Equal(t, "shop_db.0", find("db"), "the prefix is ambiguous")
 	require.Equal(t, "cache_sessions.0", find("cache/sessions"), "an app wins over an object")
 	require.Equal(t, object, find("object:cache/sessions"))

@@ -23,7 +23,7 @@ data back if there is no doubt; otherwise the entries of its owner are listed. O
 
 The instance stops meanwhile, and the volume's present content goes to the trash. On the entry's own
 slave this is a rename, which needs no room. To another slave the data are copied, and the entry stays.`
-	cmd := volumeCommand("recover VOLUME [ENTRY]", "Bring a volume's data back from the trash", long, false, func(inv *volumeList, v *volume, named string, args []string) error {
+	cmd := volumeCommand("recover VOLUME [ENTRY]", "Bring a volume's data back from the trash", long, false, func(inv *volumeList, v *volumeapi.Volume, named string, args []string) error {
 		return inv.recoverVolume(v, flags, named, args)
 	})
 	cmd.Flags().StringVar((*string)(&flags.To), "to", "", "the `slave` for the new volume, if the old one is lost; by default the entry's")
@@ -33,13 +33,13 @@ slave this is a rename, which needs no room. To another slave the data are copie
 	return cmd
 }
 
-func (inv *volumeList) recoverVolume(v *volume, flags volumes.Options, named string, args []string) error {
+func (inv *volumeList) recoverVolume(v *volumeapi.Volume, flags volumes.Options, named string, args []string) error {
 	e, err := inv.chooseEntry(v, args[1:])
 	if err != nil {
 		return err
 	}
 	c := inv.newCall(v, flags, "copying from "+e.Hostname)
-	if err := c.resolveTarget(inv.master); err != nil {
+	if err := c.resolveTarget(inv.Masters); err != nil {
 		return err
 	}
 	c.onStep(func(step volumes.Step) error {
@@ -62,8 +62,8 @@ func (inv *volumeList) recoverVolume(v *volume, flags volumes.Options, named str
 
 // chooseEntry returns the named entry. Without a name it chooses only where no data are replaced,
 // and only an entry that shows no sign of being outdated.
-func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, error) {
-	isRival := func(l leftVolume) bool { return l.mayBeOf(v) }
+func (inv *volumeList) chooseEntry(v *volumeapi.Volume, names []string) (*volumeapi.Entry, error) {
+	isRival := func(l volumeapi.LeftVolume) bool { return l.MayBeOf(v) }
 	if len(names) > 0 {
 		e, err := inv.findEntry(names[0])
 		inv.nameLeftBehind(isRival)
@@ -72,41 +72,41 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 
 	all := inv.findTrash("")
 	rivals := inv.nameLeftBehind(isRival)
-	if rivals > 0 && v.State == "lost" {
+	if rivals > 0 && v.State == volumeapi.Lost {
 		return nil, cmdutil.Usagef("recover: nothing was changed: entries of the trash may be older than the data that %v has left behind; "+
 			"restore those, or name an ENTRY from meros volumes --trash", v)
 	}
-	entries := slices.DeleteFunc(slices.Clone(all), func(e *trashEntry) bool {
-		return e.Role != v.Role || e.Volume != v.ID && !e.sharesOwner(v.ID, v.Role, v.Path)
+	entries := slices.DeleteFunc(slices.Clone(all), func(e *volumeapi.Entry) bool {
+		return e.Role != v.Role || e.Volume != v.ID && !e.SharesOwner(v.ID, v.Role, v.Path)
 	})
-	deleted := slices.DeleteFunc(slices.Clone(entries), func(e *trashEntry) bool { return e.Reason != "deleted" })
-	own := slices.IndexFunc(deleted, func(e *trashEntry) bool { return e.Volume == v.ID })
+	deleted := slices.DeleteFunc(slices.Clone(entries), func(e *volumeapi.Entry) bool { return e.Reason != volumeapi.Deleted })
+	own := slices.IndexFunc(deleted, func(e *volumeapi.Entry) bool { return e.Volume == v.ID })
 
 	// Volumes that await data have new IDs. For any other volume, an entry with another ID
 	// may be an outdated copy, or another instance's.
-	revived := v.Slave == "" || v.awaitedByObject()
-	hasReplica := slices.ContainsFunc(inv.volumes, func(w *volume) bool {
-		return w != v && w.ownerName() == v.ownerName() && w.Path == v.Path && w.State != "deleting"
+	revived := v.Slave == "" || v.AwaitedByObject()
+	hasReplica := slices.ContainsFunc(inv.Volumes, func(w *volumeapi.Volume) bool {
+		return w != v && w.OwnerName() == v.OwnerName() && w.Path == v.Path && w.State != volumeapi.Deleting
 	})
-	var candidate *trashEntry
+	var candidate *volumeapi.Entry
 	switch {
-	case v.State == "lost" && own >= 0:
+	case v.State == volumeapi.Lost && own >= 0:
 		candidate = deleted[own]
 	case revived && !hasReplica && len(deleted) == 1:
 		candidate = deleted[0]
 	}
-	if candidate != nil && inv.whyOutdated(candidate) == "" {
+	if candidate != nil && inv.WhyOutdated(candidate) == "" {
 		return candidate, nil
 	}
 
 	if len(entries) == 0 { // its owner may have had another ID
-		entries = slices.DeleteFunc(all, func(e *trashEntry) bool { return e.Role != v.Role || inv.hasVolumes(e.Owner) })
+		entries = slices.DeleteFunc(all, func(e *volumeapi.Entry) bool { return e.Role != v.Role || inv.hasVolumes(e.Owner) })
 	}
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("found no entry for %v; only operators see the trash, and meros volumes lists all of it", v)
 	}
 	inv.offerEntries(entries, v.ID)
-	if len(inv.trashUnknown) > 0 {
+	if len(inv.TrashUnknown) > 0 {
 		return nil, cmdutil.Usagef("recover: nothing was changed: try again when every slave answers, or name the ENTRY for %v "+
 			"if its time is that of the last deletion", v)
 	}
@@ -114,10 +114,10 @@ func (inv *volumeList) chooseEntry(v *volume, names []string) (*trashEntry, erro
 }
 
 func (inv *volumeList) hasVolumes(owner string) bool {
-	return owner != "" && slices.ContainsFunc(inv.volumes, func(v *volume) bool { return v.ownerOfKind("") == owner })
+	return owner != "" && slices.ContainsFunc(inv.Volumes, func(v *volumeapi.Volume) bool { return volumeOwner(v, "") == owner })
 }
 
-func (inv *volumeList) offerEntries(entries []*trashEntry, target string) {
+func (inv *volumeList) offerEntries(entries []*volumeapi.Entry, target string) {
 	for _, e := range entries[:min(len(entries), maxEntriesOffered)] {
 		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "for %s, run: meros volumes recover %s %s", inv.describeEntry(e), target, e.ID)
 	}
@@ -125,12 +125,20 @@ func (inv *volumeList) offerEntries(entries []*trashEntry, target string) {
 
 // offerEntriesOf prints the entries of an app, an object or a volume that no longer exists.
 func (inv *volumeList) offerEntriesOf(name string) {
-	entries := slices.DeleteFunc(inv.findTrash(""), func(e *trashEntry) bool {
+	entries := slices.DeleteFunc(inv.findTrash(""), func(e *volumeapi.Entry) bool {
 		return e.Owner != name && e.Owner != "/"+name && e.Volume != name
 	})
 	inv.offerEntries(entries, "VOLUME")
-	inv.nameLeftBehind(func(l leftVolume) bool {
-		owner := ownerOfVolume(l.Volume)
+	inv.nameLeftBehind(func(l volumeapi.LeftVolume) bool {
+		owner := volumeapi.OwnerOfVolume(l.Volume)
 		return owner == name || owner == "/"+name || l.Volume == name
 	})
+}
+
+// describeEntry names an entry in advice to recover it.
+func (inv *volumeList) describeEntry(e *volumeapi.Entry) string {
+	if why := inv.WhyOutdated(e); why != "" {
+		return fmt.Sprintf("%v, which may be outdated because %s", e, why)
+	}
+	return e.String()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/master/volumes"
@@ -18,9 +19,9 @@ func newVolumeRestore() *cobra.Command {
 The archive is checked first, and then the instance stops until the restore is over. If the volume's slave
 is gone, a new volume is created on another. A restore that fails leaves the old data whole. After one
 that succeeds they are in the trash, for meros volumes recover.`
-	cmd := volumeCommand("restore VOLUME FILE", "Replace a volume's content with a tar archive", long, false, func(inv *volumeList, v *volume, named string, args []string) error {
+	cmd := volumeCommand("restore VOLUME FILE", "Replace a volume's content with a tar archive", long, false, func(inv *volumeList, v *volumeapi.Volume, named string, args []string) error {
 		c := inv.newCall(v, flags, "restoring")
-		if err := c.resolveTarget(inv.master); err != nil {
+		if err := c.resolveTarget(inv.Masters); err != nil {
 			return err
 		}
 		c.onStep(func(step volumes.Step) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/volumes"
@@ -18,7 +19,7 @@ func newVolumeSave() *cobra.Command {
 	var flags volumes.Options
 	const long = `Write a volume to FILE as a tar archive; - is standard output. The files of a running database do
 not fit together: use --stop, or the database's own backup. An operator may also name an entry of the trash.`
-	cmd := volumeCommand("save VOLUME FILE", "Write a volume as a tar archive", long, false, func(inv *volumeList, v *volume, _ string, args []string) error {
+	cmd := volumeCommand("save VOLUME FILE", "Write a volume as a tar archive", long, false, func(inv *volumeList, v *volumeapi.Volume, _ string, args []string) error {
 		what := fmt.Stringer(v)
 		if inv.entry != nil {
 			what = inv.entry

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/base/silence"
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/master/volumes"
@@ -22,23 +20,6 @@ const (
 	undoByTrash   = "run meros apply --await-data FILE, so that nothing starts on empty volumes, and have an operator run meros volumes recover VOLUME ENTRY; " +
 		"meros volumes lists the entries, which last for up to a day by default, while the disk has room and no pool removes the machine"
 )
-
-// trashPeriod returns how long a slave will keep deleted data if so many bytes are written beside
-// them, or why it may not.
-func (inv *volumeList) trashPeriod(ctx context.Context, s client.Slave, incoming int64) (time.Duration, error) {
-	ctx, cancel := silence.Limit(ctx, lookupTimeout)
-	defer cancel()
-	answer, err := inv.askSlave(ctx, s, url.Values{"id": {noVolume}})
-	switch {
-	case err != nil:
-		return 0, err
-	case answer.TrashSeconds == 0:
-		return 0, fmt.Errorf("slave %s keeps no deleted data", s.Hostname)
-	case answer.TrashRoom < incoming:
-		return 0, fmt.Errorf("the disk of slave %s is too full to keep them", s.Hostname)
-	}
-	return time.Duration(answer.TrashSeconds) * time.Second, nil
-}
 
 func warnOfLoss(cmd *cobra.Command, why error) {
 	cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: the present data may be lost for good: %s", cmdutil.OneLine(why))
@@ -63,20 +44,20 @@ func (s *restSession) wayBackOfOwners(cmd *cobra.Command, owners ...string) stri
 		inv = surveyVolumes(cmd, s.master)
 	}
 	var hosts []client.Slave
-	for _, v := range inv.volumes {
-		owned := slices.Contains(owners, cmp.Or(v.Owner, ownerOfVolume(v.ID)))
+	for _, v := range inv.Volumes {
+		owned := slices.Contains(owners, cmp.Or(v.Owner, volumeapi.OwnerOfVolume(v.ID)))
 		listed := slices.ContainsFunc(hosts, func(host client.Slave) bool { return host.ID == v.Slave })
-		if owned && !listed && v.State != "lost" && v.State != "orphaned" {
-			hosts = append(hosts, v.host)
+		if owned && !listed && v.State != volumeapi.Lost && v.State != volumeapi.Orphaned {
+			hosts = append(hosts, v.Host)
 		}
 	}
 
-	failures := askSlaves(cmd.Context(), hosts, func(ctx context.Context, host client.Slave) error {
-		_, err := inv.trashPeriod(ctx, host, 0)
+	failures := volumeapi.AskSlaves(cmd.Context(), hosts, func(ctx context.Context, host client.Slave) error {
+		_, err := inv.TrashPeriod(ctx, host, 0)
 		return err
 	})
-	for _, err := range failures {
-		warnOfLoss(cmd, err)
+	for _, f := range failures {
+		warnOfLoss(cmd, f.Err)
 	}
 
 	switch {
