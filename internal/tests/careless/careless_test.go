@@ -77,6 +77,7 @@ var stories = map[string]story{
 	"storeOfMarathon":     {play: playStoreOfMarathon},
 	"backups":             {play: playBackups},
 	"files":               {play: playFiles, direct: true},
+	"volumes":             {play: playVolumes, direct: true},
 	"secured":             {play: playSecured},
 	"runner":              {play: playRunner},
 	"watcher":             {play: playWatcher, realTime: true},

@@ -1,0 +1,106 @@
+//go:build linux
+
+package volumes_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/marathon"
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/master/volumes"
+	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave"
+)
+
+// Back up the volume of an app, and restore the backup.
+func Example() {
+	ctx := context.Background()
+	cluster, stop := startDatabase(ctx)
+	defer stop()
+	dir, err := os.MkdirTemp("", "backups")
+	check(err)
+	defer os.RemoveAll(dir)
+
+	disks := volumes.New(cluster, volumes.Config{})
+	inventory, err := disks.List(ctx)
+	check(err)
+	for _, silent := range inventory.Unanswered {
+		log.Print("volumes may be missing: ", silent.Err)
+	}
+
+	for _, v := range inventory.Of("/db") {
+		name := filepath.Join(dir, v.ID+".tar")
+		check(save(ctx, disks, v.ID, name))
+
+		backup, err := os.Open(name)
+		check(err)
+		_, err = disks.Restore(ctx, v.ID, backup, volumes.Options{Confirm: func(step volumes.Step) error {
+			fmt.Println("replacing", step.Volume.Path, "of", step.Volume.Owner)
+			return nil // an error would change nothing
+		}})
+		check(errors.Join(err, backup.Close()))
+	}
+	// Output: replacing data of /db
+}
+
+// save replaces the previous backup only once the new one is whole.
+func save(ctx context.Context, disks *volumes.Client, id, name string) error {
+	f, err := os.CreateTemp(filepath.Dir(name), "partial-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+
+	_, err = disks.Save(ctx, id, f, volumes.Options{Stop: true})
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), name)
+}
+
+// startDatabase runs a node with Marathon and the app /db. slave.Supervise comes first in main.
+func startDatabase(ctx context.Context) (cluster *client.Client, stop func()) {
+	node, err := meros.New(meros.Config{Slave: slave.Config{Isolators: []string{"process"}}})
+	check(err)
+	roles := framework.Config{Roles: []string{"db"}} // a volume needs a role other than *
+	check(node.Register("marathon", marathon.Service(marathon.Config{Framework: roles})))
+
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { check(node.Run(ctx)) })
+	<-node.Ready()
+	cluster, err = meros.NewClient(node)
+	check(err)
+
+	app := spec.NewApp("/db")
+	app.Cmd = "date >>data/starts; exec sleep 3600"
+	app.CPUs = resource.Units(1) / 10
+	app.Container = &spec.Container{Type: "MESOS", Volumes: []spec.Volume{
+		{ContainerPath: "data", Mode: "RW", Persistent: &spec.Persistent{Type: "root", Size: 8, OnLoss: "wait"}},
+	}}
+	apps := marathon.NewClient(cluster, "marathon")
+	change, err := apps.Put(ctx, app, false)
+	check(err)
+	check(apps.Wait(ctx, change))
+
+	return cluster, func() {
+		cluster.Close()
+		cancel()
+		running.Wait()
+	}
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
