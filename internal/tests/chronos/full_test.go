@@ -54,7 +54,7 @@ func (w *fullWorld) next() *chronos.Chronos {
 		if r.Status == "MISSED" {
 			m := &w.history.Missed[len(w.history.Missed)-1]
 			m.At = w.now()
-			m.Alarm = w.hasAlarm(job)
+			m.Alarm = w.hasAlarm(job) || w.failedSince(job, r.End)
 		}
 	}})
 	require.NoError(w.t, err)
@@ -63,6 +63,14 @@ func (w *fullWorld) next() *chronos.Chronos {
 
 func (w *fullWorld) hasAlarm(job string) bool {
 	return slices.ContainsFunc(w.current.Summaries(), func(s chronos.Summary) bool { return s.Name == job && s.Missed && s.Status == "failure" })
+}
+
+// failedSince reports whether a failure has replaced an alarm before the miss was durable. That happens
+// when a run in a backup turns out to be gone.
+func (w *fullWorld) failedSince(job string, since time.Time) bool {
+	j, _ := w.current.Job(job)
+	at, err := time.Parse(time.RFC3339, j.LastError)
+	return err == nil && !at.Before(since)
 }
 
 func (w *fullWorld) add(name string, seconds int, s cronjudge.Schedule) {
