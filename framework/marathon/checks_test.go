@@ -196,6 +196,20 @@ func TestSickSlave_ReplacementGoesElsewhere(t *testing.T) {
 	}
 }
 
+// The replacement would rather go elsewhere, but waiting jobs must not get the room that is kept for it.
+func TestSickSlave_KeptRoomIsTheLastResort(t *testing.T) {
+	t.Parallel()
+	s := serveChecked(t, "HTTP", 2)
+	s.put(map[string]any{"id": "/web", "cmd": "web", "healthChecks": []any{map[string]any{"intervalSeconds": 5}}})
+	s.await("web", 1)
+	s.fillWithJobs()
+
+	first := s.f.Processes()[0].Task.ID
+	s.passes = func(p frameworktest.Process) bool { return p.Task.ID != first }
+	s.await("web", 0)
+	require.Less(t, s.await("web", 1), 30*time.Second)
+}
+
 func TestSickSlave_AnAppThatFailsEverywhereRestartsAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, slaves := range []int{1, 5} {
