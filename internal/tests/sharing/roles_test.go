@@ -164,3 +164,26 @@ func TestTimeLimits_BindATaskOfAnEndlessDemand(t *testing.T) {
 	require.Equal(t, 1, x.killed())
 	require.Zero(t, x.holds())
 }
+
+// eng/ci streams small jobs under the limit that it shares with eng/web.
+func TestSharedLimit_LargeJobIsNotStarved(t *testing.T) {
+	start := func(t *testing.T, slave string, roles ...frameworktest.Role) (ci, web tenant) {
+		c := newCluster(t, frameworktest.Config{SlaveGroups: []frameworktest.SlaveGroup{slaves(4, slave, "a")}, Roles: roles})
+		ci = c.tenant("eng/ci")
+		ci.stagger(64, 5*time.Second, limited("first", 1, 320*time.Second))
+		ci.submit(copies(400, limited("next", 1, 320*time.Second))...)
+		return ci, c.tenant("eng/web", limited("large", 8, time.Minute))
+	}
+
+	t.Run("FreeSlaves", func(t *testing.T) {
+		ci, web := start(t, "cpus:32", frameworktest.Role{Name: "eng", Limit: cpus(64)})
+		web.startsWithin("large", 10*time.Minute)
+		ci.c.Run(70 * time.Second)
+		require.GreaterOrEqual(t, ci.holds(), 63)
+	})
+	t.Run("FullSlavesAndAGuarantee", func(t *testing.T) {
+		_, web := start(t, "cpus:16", frameworktest.Role{Name: "eng", Limit: cpus(64), Guarantee: cpus(8)},
+			frameworktest.Role{Name: "eng/web", Guarantee: cpus(8), Preempt: offer.PreemptGuarantee})
+		web.startsWithin("large", time.Minute)
+	})
+}
