@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/allocator"
 )
 
@@ -36,6 +37,7 @@ func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) state
 		Allocator:         alloc,
 		Registry:          view,
 		Seed:              seed,
+		BatchName:         access.BatchName,
 		OverdueAfter:      m.cfg.OverdueAfter,
 		ResumeAfter:       m.cfg.ResumeAfter,
 		MaxPreemptGrace:   m.cfg.MaxPreemptGrace,

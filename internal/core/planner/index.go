@@ -23,7 +23,7 @@ type index struct {
 	booked         amounts // likewise
 	smallest       amounts // no slave has less in total
 	noRoom         noRoom
-	shortlists     shortlists
+	matches        matchCache
 	cursor         uint32   // where the next search for slaves to plan on begins
 	reserving      int      // open slaves with reservations, which quotas may not apply to
 	scheduled      []uint32 // open slaves with a maintenance window, ascending
