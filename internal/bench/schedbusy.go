@@ -10,10 +10,12 @@ import (
 	"github.com/meros-project/meros/internal/bench/sched"
 )
 
-// busyBenchmark measures preemption in a large cluster that has more work than room.
+// busyBenchmark measures preemption in a large cluster that has more work than room, and
+// fragmentation in a small one at half load.
 func busyBenchmark() benchmark {
 	return benchmark{name: "sched/busy", what: "a large, overloaded cluster in the simulator: the master's longest step, waits within guarantees, lost work",
-		goals: []goal{{key: "step_max_ms", limit: 500, most: true}, {key: "wait_p99_s", limit: 70, most: true}, {key: "broken", most: true}},
+		goals: []goal{{key: "step_max_ms", limit: 500, most: true}, {key: "wait_p99_s", limit: 70, most: true}, {key: "broken", most: true},
+			{key: "whole_slave_wait_s", limit: 1, most: true}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			slaves := fs.Int("slaves", 2000, "slaves of 16 cpus")
 			roles := fs.Int("roles", 60, "roles with work, half of which have guarantees")
@@ -24,6 +26,13 @@ func busyBenchmark() benchmark {
 				if err != nil {
 					return err
 				}
+
+				wait, err := sched.WholeSlaveWait(ctx, *seed, 0.5)
+				if err != nil {
+					return err
+				}
+				r.set("whole_slave_wait_s", wait.Seconds())
+
 				return runBusyDay(ctx, r, sched.GenerateDay(*seed, *slaves, *roles, time.Duration(*minutes)*time.Minute))
 			}
 		}}

@@ -23,6 +23,7 @@ func TestSchedTrace_File(t *testing.T) {
 func TestSchedBusy_Small(t *testing.T) {
 	f := figures(t, "sched/busy", "-slaves", "20", "-roles", "4", "-minutes", "2")
 	require.Zero(t, f["broken"])
+	require.Contains(t, f, "whole_slave_wait_s")
 	require.Positive(t, f["utilization"])
 	require.Positive(t, f["step_max_ms"])
 }

@@ -6,6 +6,7 @@
 // from the tables of a production trace ([ParseNodes], [ParsePods]) or from [GeneratePods], and
 // [PlayPods] reports utilization, waits and lost work. [GenerateDay] makes a large, overloaded
 // cluster, and [PlayDay] checks that it keeps the promises of docs/reference/sharing-rules.md.
+// [WholeSlaveWait] shows whether small jobs leave room for large ones.
 //
 // Give each new bound of the planner a day below and past it, in busy_bounds_test.go. Large days need
 // the tag integration. With -busy.seed 7 -busy.seeds 1, TestBusyDay_Seeds draws a day of up to 2,000
