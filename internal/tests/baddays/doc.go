@@ -5,6 +5,7 @@
 // A seeded world combines two or three incidents: a release, a bad release with its forced fix or
 // rollback, scaling, a crash, a drain, a lost or sick slave, a lost zone, a database's outage and a
 // failover. Persistent volumes, leases and network partitions are left to other suites.
+// In every fifth world, a release meets zones that are uneven, full, flapping or start one by one.
 //
 // The checker never asks Marathon. It knows what the world did, which processes ran, and the
 // masters' lists of endpoints and problems. A process serves if it works and is an endpoint.
@@ -18,6 +19,9 @@
 //   - complete: 10 minutes after the last change, each app has exactly its instances, of the release
 //     that was last asked for, unless a cause lasts. One sick slave among others is no such cause.
 //   - named: if a cause lasts, a problem names the app, or the broken app that holds up its release.
+//   - spread: in the end, no zone has two more instances of an app with GROUP_BY than another, unless
+//     a fault explains it. A restart then repairs it.
+//   - uneven: service-uneven names each such app within 12 minutes, and no other.
 //
 // The files:
 //
@@ -27,6 +31,7 @@
 //   - play_test.go, command_test.go: running a world, and the command in it.
 //   - observe_test.go: which processes work and serve.
 //   - rules_test.go, excuses_test.go: the rules, and their exceptions.
+//   - zones_test.go: the worlds about zones, and the last two rules.
 //   - baddays_test.go, fixed_test.go, plants_test.go: the campaign, known outages, and planted bugs.
 //
 // To play other seeds and see the rate of failures, or one world with its log:

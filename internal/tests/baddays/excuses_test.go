@@ -1,9 +1,6 @@
 package baddays
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // The functions here return why a rule does not apply, or "" if it does.
 
@@ -116,11 +113,9 @@ func (r *run) runsHarmed(p *process) bool { return !p.ended && r.harmed(p) }
 // fits reports whether the slaves without a fault can hold an app.
 func (r *run) fits(a *app) bool {
 	sound := 0
-	var soundZones [zones]bool
-	for i, h := range r.hosts {
-		if now := r.now(); !h.lost.covers(now) && !h.drained.covers(now) && !h.sick.covers(now) {
+	for _, h := range r.hosts {
+		if r.isSound(h) {
 			sound++
-			soundZones[i%zones] = true
 		}
 	}
 
@@ -130,7 +125,7 @@ func (r *run) fits(a *app) bool {
 	case twoPerHost:
 		return a.instances <= 2*sound
 	case allZones:
-		return !slices.Contains(soundZones[:], false)
+		return r.hasItsZones()
 	}
 	return true
 }

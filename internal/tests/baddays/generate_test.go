@@ -39,6 +39,16 @@ func generate(seed uint64) world {
 	g.apps = []appSpec{api, web, cache}
 	g.victim = pick(g, g.apps...).name
 
+	if seed%zoneWorldEvery == 0 {
+		g.addZoneTrouble(seed / zoneWorldEvery)
+	} else {
+		g.addIncidents()
+	}
+	slices.SortStableFunc(g.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
+	return g.world
+}
+
+func (g *generator) addIncidents() {
 	count := pick(g, 2, 3)
 	if g.IntN(4) > 0 {
 		g.addRelease()
@@ -47,8 +57,6 @@ func generate(seed uint64) world {
 	for _, i := range g.Perm(len(incidents))[:count] {
 		incidents[i](g)
 	}
-	slices.SortStableFunc(g.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
-	return g.world
 }
 
 func (g *generator) app(name string) appSpec {

@@ -29,11 +29,19 @@ func TestRules_FindPlantedBugs(t *testing.T) {
 	undoRelease := func(r *run) { r.meros("", "apps", "rollback", api.id()) }
 	stopOne := func(r *run) { r.meros("", "apps", "scale", api.id(), "2") }
 
+	zoned := service("api", func(s *appSpec) { s.constraint = anyZones })
+	drainZoneUnseen := func(r *run) {
+		r.cluster.DrainSlave(0, time.Minute)
+		r.cluster.DrainSlave(zones, time.Minute)
+	}
+
 	for rule, w := range map[string]world{
 		"minimum":  story(api, stopOne),
 		"returns":  story(api, neverPublish, loseDatabase("api", 15*time.Second)),
 		"refills":  story(api, neverPublish, badRelease, crash("api", 1)),
 		"complete": story(api, goodRelease, undoRelease),
+		"spread":   story(zoned, drainZoneUnseen),
+		"uneven":   story(zoned, neverReport, loseZone(0, 3*time.Minute)),
 		"named":    story(api, neverReport, badRelease),
 	} {
 		t.Run(rule, func(t *testing.T) {

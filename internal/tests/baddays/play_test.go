@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A run is a world being played.
@@ -35,6 +36,7 @@ type run struct {
 	hosts                    [slaves]host
 	processes                map[offer.TaskID]*process
 	masterAway, marathonAway period
+	zoneFull                 period
 	faultsToEnd              int
 	began, changedAt         time.Time
 
@@ -71,12 +73,15 @@ func play(t *testing.T, w world) *run {
 	r := &run{tick: cmp.Or(w.tick, time.Second), processes: map[offer.TaskID]*process{}, excuses: map[string]bool{}}
 	synctest.Test(t, func(t *testing.T) {
 		r.t = t
-		r.startCluster(w.seed)
+		r.startCluster(w)
 		r.serveCommands()
 
 		for _, spec := range w.apps {
 			r.apps = append(r.apps, &app{appSpec: spec, release: release{1, works}})
 			r.logf("%+v", spec)
+		}
+		for _, do := range w.before {
+			do(r)
 		}
 		r.applyFile()
 		r.watchUntil(func() bool { return !slices.ContainsFunc(r.apps, r.incomplete) })
@@ -91,11 +96,12 @@ func play(t *testing.T, w world) *run {
 			}
 		}
 		r.watchUntil(func() bool { return r.faultsToEnd == 0 && r.since(r.changedAt) > completeWithin+time.Minute })
+		r.checkZones()
 	})
 	return r
 }
 
-func (r *run) startCluster(seed uint64) {
+func (r *run) startCluster(w world) {
 	// The simulator's slaves have no IP, and without one their tasks are not published.
 	r.plant.SlaveEvent = func(node string, ev slavecore.Event) (slavecore.Event, bool) {
 		if connected, is := ev.(slavecore.Connected); is {
@@ -105,11 +111,15 @@ func (r *run) startCluster(seed uint64) {
 		return ev, true
 	}
 
-	cfg := sim.Config{Seed: seed, Frameworks: -1, Faults: sim.NoFaults, CheckEvery: 500, Plant: &r.plant,
+	cfg := sim.Config{Seed: w.seed, Frameworks: -1, Faults: sim.NoFaults, CheckEvery: 500, Plant: &r.plant,
 		Runs: r.startProcess, Probes: r.answerSlave}
 	for i := range slaves {
 		zone := offer.Attribute{Name: "zone", Text: fmt.Sprint("z", i%zones)}
-		cfg.Machines = append(cfg.Machines, sim.Machine{Attributes: []offer.Attribute{zone}})
+		machine := sim.Machine{Attributes: []offer.Attribute{zone}}
+		if cpus := w.cpus[i%zones]; cpus > 0 {
+			machine.Resources = resource.Must(fmt.Sprintf("cpus:%v;mem:4096;disk:4096;ports:[31000-31099]", cpus))
+		}
+		cfg.Machines = append(cfg.Machines, machine)
 	}
 	r.cluster = sim.New(cfg)
 	r.cluster.Calm()

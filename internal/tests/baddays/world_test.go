@@ -11,10 +11,12 @@ const slaves, zones = 6, 3
 
 // A world is the group /shop, and what happens once all its apps serve.
 type world struct {
-	seed  uint64
-	apps  []appSpec
-	steps []step
-	tick  time.Duration // between two observations; defaults to a second
+	seed   uint64
+	apps   []appSpec
+	cpus   [zones]float64 // of each slave in a zone; 0 for the default
+	before []action       // the apps are created after these
+	steps  []step
+	tick   time.Duration // between two observations; defaults to a second
 }
 
 // Kinds of check. Marathon makes the first and the last.
