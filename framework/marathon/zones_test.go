@@ -277,7 +277,7 @@ func TestZones_ANewAppWaitsForZonesThatStartLate(t *testing.T) {
 }
 
 func TestZones_AWaitForQuotaCrowdsNoZone(t *testing.T) {
-	s := serveZones(t, 1, 32, 16, 4)
+	s := serveZones(t, 6, 32, 16, 4)
 	app := zonedApp(3, "zone:GROUP_BY:3")
 	app["role"] = "db"
 	s.deploy(app)
@@ -287,8 +287,11 @@ func TestZones_AWaitForQuotaCrowdsNoZone(t *testing.T) {
 	s.c.Run(3 * time.Minute)
 	require.Equal(t, []int{1, 1, 1}, s.spread())
 
-	s.c.SetRole(frameworktest.Role{Name: "db"})
-	s.awaitSpread(time.Minute, 3, 3, 3)
+	for cpus := 4; cpus <= 9; cpus++ {
+		s.c.SetRole(frameworktest.Role{Name: "db", Limit: resource.Must(fmt.Sprint("cpus:", cpus)).Quantities()})
+		s.c.Until(time.Minute, func() bool { return s.c.Running() == cpus })
+	}
+	require.Equal(t, []int{3, 3, 3}, s.spread())
 }
 
 func TestZones_ASuccessorStaysInItsZone(t *testing.T) {
