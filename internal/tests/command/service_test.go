@@ -490,8 +490,8 @@ func TestAFrameworksFlagsAreChecked(t *testing.T) {
 		`--mail-from "a@example.org": needs --mail-server`:             {"--mail-from", "a@example.org"},
 		`--mail-ssl "true": needs --mail-server`:                       {"--mail-ssl"},
 		`--mail-password "/x": needs --mail-user`:                      {"--mail-server", "localhost:25", "--mail-from", "a@example.org", "--mail-password", "/x"},
-		`--slack-url "example.org/hook": must be http:// or https://`:  {"--slack-url", "example.org/hook"},
-		`--http-notification-url "https:///x": must be http://`:        {"--http-notification-url", "https:///x"},
+		`--slack-url: must be http:// or https://`:                     {"--slack-url", "example.org/hook"},
+		`--http-notification-url: must be http://`:                     {"--http-notification-url", "https:///x"},
 		`--http-notification-credentials "/x": needs --http-notificat`: {"--http-notification-credentials", "/x"},
 	} {
 		_, errs, code := meros(t, append([]string{"chronos"}, args...)...)
