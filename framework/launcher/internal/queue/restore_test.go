@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
 )
@@ -42,6 +43,22 @@ func TestRestore_LostStepAfterASignalRunsAnew(t *testing.T) {
 		require.Contains(t, p.act("a", "suspend children=pay input=2"), "kill a:pay\n", next)
 		require.Equal(t, "2", p.inputOf("a:pay.2"))
 	}
+}
+
+func TestRestore_LostAtMostOnceStepWaitsForARetry(t *testing.T) {
+	p := restoreDuringPayment(t)
+	p.q.cfg.Core.Retry.Losses = core.Never
+	p.run("send a signal=op id=A")
+	require.Contains(t, p.act("a", "suspend children=pay input=1"), "kill a:pay\n")
+	p.run("takeover\npass for=1m")
+	require.Equal(t, []offer.TaskID{"a.3"}, p.runningIDs(), "the workflow gets the error")
+	require.Equal(t, job.Failed, p.job("a:pay").State)
+	require.Contains(t, p.job("a:pay").Error, "restore")
+
+	p.act("a", "fail")
+	p.run("retry a")
+	p.act("a", "suspend children=pay input=1")
+	require.Equal(t, []offer.TaskID{"a:pay.2"}, p.runningIDs())
 }
 
 func TestRestore_ResultOfALostStepIsIgnored(t *testing.T) {
