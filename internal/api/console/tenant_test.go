@@ -52,15 +52,15 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 
 	// Her waiting app and pod are in the queue, although their demands are Marathon's.
 	for _, name := range []string{"alpha", "omega"} {
-		status, text := admin.post("/service/marathon/v2/apps", `{"id": "/`+name+`/huge", "cmd": "true", "cpus": 999, "mem": 32}`)
+		status, text := admin.post("/service/marathon/v2/apps", `{"id": "/`+name+`/huge", "cmd": "true", "cpus": 999, "mem": 32, "instances": 5}`)
 		require.Equal(t, http.StatusCreated, status, text)
 	}
 	status, text := admin.post("/service/marathon/v2/pods", `{"id": "/alpha/pod", "containers": [
 		{"name": "a", "exec": {"command": {"shell": "true"}}, "resources": {"cpus": 999, "mem": 32}}]}`)
 	require.Equal(t, http.StatusCreated, status, text)
-	require.NotRegexp(t, `#\w+</(span|a)>`, admin.page("queue", http.StatusOK, "3 waiting jobs"), "a demand's suffix is shown")
-	require.NotContains(t, ann.page("queue", http.StatusOK, "2 waiting jobs", "alpha_huge", "alpha_pod"), "omega")
-	require.NotContains(t, ann.page("", http.StatusOK, "Waiting jobs</span><b>2<", "your tasks only"), "omega")
+	require.NotRegexp(t, `#\w+</(span|a)>`, admin.page("queue", http.StatusOK, "3 items in the queue"), "a demand's suffix is shown")
+	require.NotContains(t, ann.page("queue", http.StatusOK, "2 items in the queue", "alpha_huge", "alpha_pod"), "omega")
+	require.NotContains(t, ann.page("", http.StatusOK, "Waiting tasks</span><b>6<", "your tasks only"), "omega")
 
 	admin.page("usage?since=7d", http.StatusOK, "CPU hours by day", `<rect class="bar-running"`, `data-key="*"`)
 	admin.page("usage?since=never", http.StatusBadRequest, "must be a date")
