@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/recovery"
+	"github.com/meros-project/meros/internal/base/sendonce"
 )
 
 func TestAwaitRecovery(t *testing.T) {
@@ -63,4 +64,21 @@ func TestDo_SaysThatAnInterruptedChangeMayHaveWorked(t *testing.T) {
 	require.ErrorContains(t, remove(func(http.ResponseWriter) { panic(http.ErrAbortHandler) }), outcomeUnknown)
 	require.ErrorContains(t, remove(unavailable("the master lost leadership; the outcome is unknown")), outcomeUnknown)
 	require.NotContains(t, remove(unavailable("no master is the leader")).Error(), outcomeUnknown)
+}
+
+// A standby answers 502 if the leader dies while it relays a request.
+func TestDo_SaysThatARelayedRunMayHaveStarted(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{http.StatusBadGateway, http.StatusGatewayTimeout, http.StatusConflict} {
+		standby := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		defer standby.Close()
+
+		err := newClient(t, Config{}, standby.URL).Do(sendonce.Mark(t.Context()), http.MethodPut, "/job/a", nil, nil)
+		require.ErrorAs(t, err, new(*Error))
+		if status == http.StatusConflict {
+			require.NotContains(t, err.Error(), outcomeUnknown)
+		} else {
+			require.ErrorContains(t, err, outcomeUnknown)
+		}
+	}
 }
