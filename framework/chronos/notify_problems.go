@@ -79,7 +79,7 @@ func (c *Chronos) notifierProblems(id offer.FrameworkID) []offer.Problem {
 	return []offer.Problem{{Code: "notification-failing", Severity: offer.SeverityWarning, Kind: "framework", Subject: string(id),
 		Since:   slices.MinFunc(times, time.Time.Compare),
 		Message: "cannot deliver its notifications by " + strings.Join(distinct(kinds), " or "),
-		Advice:  "Its log has the error. Check the mail server or the webhook."}}
+		Advice:  "Its log has the error. Check the mail server, or the webhook and any HTTP proxy."}}
 }
 
 // ownerProblems also forgets the addresses that their jobs no longer have.

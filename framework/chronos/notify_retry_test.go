@@ -149,3 +149,24 @@ func TestNotifier_OwnNotifiersTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// At the stop, one notice waits for its retry, one is being sent, and one is queued.
+func TestNotifier_LogsWhatAStopDrops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var log strings.Builder
+		o := newOutbox(notifierFunc(func(n Notice) error {
+			if n.Subject == "second" {
+				stop()
+			}
+			return &temporaryError{error: errors.New("502")}
+		}), slog.New(slog.NewTextHandler(&log, nil)))
+
+		for _, subject := range []string{"first", "second", "third"} {
+			o.add(Notice{Subject: subject})
+		}
+		require.NoError(t, o.run(ctx))
+		require.Contains(t, log.String(), "count=3")
+	})
+}

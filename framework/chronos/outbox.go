@@ -92,6 +92,7 @@ func (o *outbox) run(ctx context.Context) (err error) {
 			err = fmt.Errorf("chronos: Notifier.Notify: panic: %v\n%s", cause, debug.Stack())
 		}
 	}()
+	defer o.logUnsent()
 
 	for retry.Sleep(ctx, time.Until(o.pausedUntil)) {
 		var due <-chan time.Time
@@ -112,12 +113,21 @@ func (o *outbox) run(ctx context.Context) (err error) {
 
 		err := o.send(ctx, d.notice)
 		if ctx.Err() != nil { // a shutdown is no failure of the Notifier
+			if err != nil {
+				o.retries = append(o.retries, d)
+			}
 			return nil
 		}
 		o.settle(d, err)
 		o.report(&d, err, o.failingSince())
 	}
 	return nil
+}
+
+func (o *outbox) logUnsent() {
+	if n := len(o.queue) + len(o.retries); n > 0 {
+		o.log.Warn("dropping unsent notifications: Chronos is stopping", "notifier", kindOf(o.to), "count", n)
+	}
 }
 
 func (o *outbox) send(ctx context.Context, notice Notice) error {
