@@ -114,7 +114,7 @@ func (c *call) confirm(ctx context.Context, v *volumeapi.Volume, incoming int64,
 		return ctx.Err()
 	}
 
-	step := Step{Warnings: slices.Clone(c.result.Warnings)}
+	var step Step
 	if v != nil {
 		step.Volume = exportVolume(v)
 	}

@@ -3,6 +3,7 @@ package volumes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -15,9 +16,8 @@ import (
 // of the instance, which restarts on empty ones. Any other volume must not be in use. A repeated
 // call fails with [client.ErrNotFound] if the first has done the work.
 //
-// If a controller's object awaits the volume's data, Delete only ends that wait, and the task starts
-// on the volume as it is. Step.Loses and Result.Deleted are then empty. A second call would destroy
-// the volume, so repeat this kind of call only with an Options.Confirm that refuses any loss.
+// Delete refuses a volume whose data a controller's object awaits. With Options.EndWait it ends that
+// wait instead, and the task starts on the volume as it is. Repeating such a call changes nothing.
 func (c *Client) Delete(ctx context.Context, id string, o Options) (Result, error) {
 	return c.run(ctx, id, o, func(c *call) error { return c.deleteVolume(ctx, id) })
 }
@@ -27,31 +27,33 @@ func (c *call) deleteVolume(ctx context.Context, id string) error {
 	switch {
 	case err != nil:
 		return err
-	case v.AwaitedByObject():
+	case c.options.EndWait:
 		return c.endWait(ctx, v)
+	case v.AwaitedByObject():
+		return refuse(ErrLost, "%v awaits its data; to start on it as it is, set Options.EndWait", v)
 	case v.Set != nil && v.Host.State != volumeapi.SlaveConnected && v.Host.State != volumeapi.SlaveGone:
 		return errAway(v)
 	}
-	loses := c.survey.Siblings(v)
-	if err := c.confirm(ctx, v, 0, loses...); err != nil {
+	if err := c.confirm(ctx, v, 0, c.survey.Siblings(v)...); err != nil {
 		return err
 	}
 
 	if v.Set != nil {
-		err = c.deleteInstance(ctx, v)
-	} else {
-		err = c.destroy(ctx, v)
+		return c.deleteInstance(ctx, v)
 	}
-	if err != nil {
-		return err
-	}
-	for _, w := range loses {
-		c.result.Deleted = append(c.result.Deleted, w.ID)
-	}
-	return nil
+	return c.destroy(ctx, v)
 }
 
 func (c *call) endWait(ctx context.Context, v *volumeapi.Volume) error {
+	switch silence := c.ownerSilence(v.ID); {
+	case silence != nil:
+		return silence
+	case v.Controller == nil || v.State == volumeapi.Orphaned:
+		return fmt.Errorf("%v belongs to no object (allowed with Options.EndWait: a volume of a controller's object)", v)
+	case !v.AwaitedByObject():
+		return nil
+	}
+
 	if err := c.confirm(ctx, v, 0); err != nil {
 		return err
 	}

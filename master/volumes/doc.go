@@ -16,5 +16,6 @@
 //
 // A server's refusal unwraps to a [*client.Error]. Its Status is 504 if a change may have been made.
 // An ID that does not exist matches [client.ErrNotFound], and one that exists twice is a
-// [*client.AmbiguousError].
+// [*client.AmbiguousError]. If the volume's framework is disconnected, the error matches
+// [client.ErrNoLeader].
 package volumes

@@ -54,6 +54,10 @@ func withDoubt(err error) error {
 	if !mayHaveWorked(err) {
 		return err
 	}
+	return asDoubt(err)
+}
+
+func asDoubt(err error) error {
 	if !strings.Contains(err.Error(), outcomeUnknown) {
 		err = fmt.Errorf("%w; %s", err, outcomeUnknown)
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -139,6 +140,9 @@ func strikeEachRequest(t *testing.T, prepare func(*testing.T, *volumecluster.Clu
 
 func (p procedure) checkOutcome(t *testing.T, c *volumecluster.Cluster, err error) {
 	if err != nil {
+		if strings.Contains(err.Error(), "outcome is unknown") && !inDoubt(err) {
+			require.ErrorContains(t, err, "no data have changed")
+		}
 		if now := p.observe(); !inDoubt(err) || now != p.after {
 			require.Equal(t, p.before, now)
 		}
@@ -276,18 +280,10 @@ func TestDelete_FaultsOfAnOrphan(t *testing.T) {
 }
 
 func TestDelete_FaultsOfAWaitingObject(t *testing.T) {
-	errWouldDestroy := fmt.Errorf("the wait is over: %w", client.ErrNotFound)
-	keepData := volumes.Options{Confirm: func(step volumes.Step) error {
-		if len(step.Loses) > 0 {
-			return errWouldDestroy
-		}
-		return nil
-	}}
 	strikeEachRequest(t, func(t *testing.T, c *volumecluster.Cluster) procedure {
 		v := startObject(c, true)
 		c.Write(v, "restored")
 		return procedure{observe: onVolumesOf(c, "store/db"), before: "lost", after: "s-2:restored", kept: []string{"restored"},
-			call:   func() error { return errorOf(c.Delete(t.Context(), v.ID, volumes.Options{})) },
-			repeat: unlessNotFound(func() error { return errorOf(c.Delete(t.Context(), v.ID, keepData)) })}
+			call: func() error { return errorOf(c.Delete(t.Context(), v.ID, volumes.Options{EndWait: true})) }}
 	})
 }

@@ -37,11 +37,16 @@ func (h *hold) commit(ctx context.Context, q marathonapi.VolumeRequest, isDone f
 		return nil
 	}
 
+	// Even a refusal leaves doubt, because a restore has replaced the data by now.
 	now, unknown := h.client.survey(ctx, h.v.ID) // Marathon may have a new leader
 	if unknown != nil {
-		return err
+		return asDoubt(err)
 	}
 	defer now.CloseIdle()
+	if now.Marathon == nil || now.MarathonErr != nil {
+		return asDoubt(err)
+	}
+
 	settled := map[string]*volumeapi.Volume{}
 	for _, v := range now.Volumes {
 		if v.Set == nil {
@@ -52,7 +57,7 @@ func (h *hold) commit(ctx context.Context, q marathonapi.VolumeRequest, isDone f
 			settled[v.ID] = v
 		}
 	}
-	if now.Marathon != nil && now.MarathonErr == nil && isDone(settled) {
+	if isDone(settled) {
 		return nil
 	}
 	return err

@@ -72,9 +72,9 @@ func (c *call) withHold(ctx context.Context, v *volumeapi.Volume, first marathon
 	return err
 }
 
-func (h *hold) begin(ctx context.Context, q marathonapi.VolumeRequest) (err error) {
+func (h *hold) begin(ctx context.Context, q marathonapi.VolumeRequest) error {
 	q.Action = "hold"
-	h.Hold, err = h.send(ctx, q)
+	err := h.update(ctx, q)
 	if err == nil {
 		return nil
 	}
@@ -82,6 +82,15 @@ func (h *hold) begin(ctx context.Context, q marathonapi.VolumeRequest) (err erro
 	h.release(ctx) // only the answer may have been lost
 	if statusOf(err) == http.StatusConflict && strings.Contains(strings.ToLower(err.Error()), "another command") {
 		return volumeapi.Mark(err, ErrHeld) // released frameworks have no code for this
+	}
+	return err
+}
+
+// update sends a request that comes before any change of data, and records the hold's state.
+func (h *hold) update(ctx context.Context, q marathonapi.VolumeRequest) (err error) {
+	h.Hold, err = h.send(ctx, q)
+	if mayHaveWorked(err) {
+		return fmt.Errorf("no data have changed, but the volume may stay held for 30 s: %w", err)
 	}
 	return err
 }
@@ -118,7 +127,7 @@ func (h *hold) send(ctx context.Context, q marathonapi.VolumeRequest) (held mara
 }
 
 // stop ends the instance, and waits until its volumes are free.
-func (h *hold) stop(ctx context.Context) (err error) {
+func (h *hold) stop(ctx context.Context) error {
 	if h.token == "" || h.Stopped {
 		return nil
 	}
@@ -127,7 +136,7 @@ func (h *hold) stop(ctx context.Context) (err error) {
 	}
 
 	for checked := time.Now(); ; retry.Sleep(ctx, holdPoll) {
-		h.Hold, err = h.send(ctx, marathonapi.VolumeRequest{Action: "renew", Stop: true})
+		err := h.update(ctx, marathonapi.VolumeRequest{Action: "renew", Stop: true})
 		if err != nil || h.Stopped {
 			return err
 		}

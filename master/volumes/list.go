@@ -34,7 +34,7 @@ type Standing string
 // The standings of a volume.
 const (
 	Conflict   Standing = "conflict"   // an operator must choose between this copy and another
-	Outdated   Standing = "outdated"   // the app has a later generation
+	Outdated   Standing = "outdated"   // the app has a later copy
 	Unfinished Standing = "unfinished" // the move that made it may not have finished
 )
 
@@ -50,9 +50,8 @@ type Volume struct {
 	Bytes    int64           // in its files; -1 if it was not measured
 	State    State
 
-	Lineage    string // identifies an app's instance across moves
-	Generation int    // rises with each move; zero if it is unknown
-	Standing   Standing
+	Lineage  string // identifies an app's instance across moves
+	Standing Standing
 }
 
 // A Reason says why data are in the trash.
@@ -159,7 +158,7 @@ func listUnanswered(sv *volumeapi.Survey, failures []volumeapi.Failure) (all []U
 func exportVolume(v *volumeapi.Volume) Volume {
 	return Volume{ID: v.ID, Owner: v.OwnerName(), Role: v.Role, Path: v.Path, Slave: v.Slave, Hostname: v.Hostname,
 		Size: v.Size, Bytes: measured(v.Bytes), State: State(v.State),
-		Lineage: v.Lineage, Generation: v.Generation, Standing: Standing(v.Standing)}
+		Lineage: v.Lineage, Standing: Standing(v.Standing)}
 }
 
 func exportEntry(sv *volumeapi.Survey, e *volumeapi.Entry) Entry {

@@ -27,6 +27,8 @@ type Options struct {
 	// NumericOwner makes Restore, Recover and Move keep the numbers of the files' owners and ignore
 	// their names. Set it for an app with an image or a numeric user.
 	NumericOwner bool
+	// EndWait makes Delete destroy nothing, and only end an object's wait for the volume's data.
+	EndWait bool
 
 	// AllowInUse lets Save copy the files of a running task, which may not fit together.
 	AllowInUse bool
@@ -44,14 +46,12 @@ type Step struct {
 	// Volume is the volume that the call names. It is zero if Save names an entry of the trash.
 	Volume Volume
 	// Loses lists the volumes whose present data are replaced or destroyed. It is empty for Save,
-	// for Move, and for a Delete that only ends a wait.
+	// for Move, and with Options.EndWait.
 	Loses []Volume
 	// KeptFor is the longest time for which the trash will keep those data. If it may not keep
 	// them, NotKept says why. Both are zero if there are no data to lose.
 	KeptFor time.Duration
 	NotKept error
-	// Warnings are the first of Result.Warnings.
-	Warnings []string
 }
 
 // A Phase is a part of a call that may take long.
@@ -87,8 +87,6 @@ type Result struct {
 	Replaced string
 	// Awaited has the IDs of the other lost volumes for which an app's instance still waits.
 	Awaited []string
-	// Deleted has the IDs of the volumes that Delete has destroyed.
-	Deleted []string
 	// Warnings say, for example, what an archive lacks.
 	Warnings []string
 }

@@ -33,7 +33,7 @@ func TestList_NamesWhoDidNotAnswer(t *testing.T) {
 		inv := c.Inventory()
 		require.Empty(t, inv.Unanswered)
 		require.Equal(t, []volumes.Volume{{ID: id, Owner: "/db", Role: "db", Path: "data0", Slave: ash, Hostname: "host2", Size: resource.Units(8),
-			Bytes: 3, State: volumes.InUse, Lineage: strings.TrimSuffix(id, ".0"), Generation: 1}}, inv.Volumes)
+			Bytes: 3, State: volumes.InUse, Lineage: strings.TrimSuffix(id, ".0")}}, inv.Volumes)
 
 		startObject(c, false)
 		c.StopAsh()
@@ -86,6 +86,7 @@ func TestConfirm_ComesBeforeAnyChange(t *testing.T) {
 		require.Equal(t, declined, errorOf(c.Move(ctx, id, birch, o)))
 		require.Equal(t, declined, errorOf(c.Recover(ctx, id, restored.Replaced, o)))
 		require.Equal(t, declined, errorOf(c.Delete(ctx, id, o)))
+		o.EndWait = true
 		require.Equal(t, declined, errorOf(c.Delete(ctx, waiting.ID, o)))
 		require.Equal(t, []int{0, 1, 0, 1, 2, 0}, losses)
 	})
@@ -183,6 +184,22 @@ func TestRestore_StopsNothingForABadArchive(t *testing.T) {
 	})
 }
 
+// The data are replaced before Marathon hears of it, so its refusal does not mean "unchanged".
+func TestRestore_IsInDoubtIfMarathonFailsDuringTheCopy(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
+		id := c.StartApp("/db", "old")
+		_, err := c.Restore(t.Context(), id, c.Pack("new"), volumes.Options{Progress: func(p volumes.Progress) {
+			if p.Phase == volumes.Copying {
+				c.Intercept(answering("/service/", http.StatusInternalServerError, "broken"))
+			}
+		}})
+
+		c.Intercept(nil)
+		require.Equal(t, "new", c.Contents()[id])
+		require.True(t, inDoubt(err), err)
+	})
+}
+
 type readerFunc func()
 
 func (f readerFunc) Read([]byte) (int, error) {
@@ -243,6 +260,32 @@ func TestDelete_NeedsTheVolumesOwnMarathon(t *testing.T) {
 		require.Equal(t, "old", c.Contents()[id])
 
 		require.NoError(t, errorOf(misnamed.Delete(t.Context(), id, volumes.Options{AllowUnheld: true})))
+	})
+}
+
+func TestSave_ReportsADisconnectedMarathonAsNoLeader(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
+		id := c.StartApp("/db", "old")
+		c.Intercept(answering("/frameworks", http.StatusOK, `{"frameworks":[{"name":"away"}]}`))
+		disks := volumes.New(c.Masters, volumes.Config{Marathon: "away"})
+		require.ErrorIs(t, errorOf(disks.Save(t.Context(), id, io.Discard, volumes.Options{Stop: true})), client.ErrNoLeader)
+	})
+}
+
+func TestDelete_EitherEndsAWaitOrDestroys(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
+		ctx, endWait := t.Context(), volumes.Options{EndWait: true}
+		ofApp, waiting := c.StartApp("/db", "old"), startObject(c, true).ID
+		require.ErrorContains(t, errorOf(c.Delete(ctx, waiting, volumes.Options{})), "Options.EndWait")
+
+		c.Intercept(answering("/v1/objects/db", http.StatusInternalServerError, "silent"))
+		require.ErrorContains(t, errorOf(c.Delete(ctx, waiting, volumes.Options{EndWait: true, AllowUnheld: true})), "silent")
+		c.Intercept(nil)
+		require.NoError(t, errorOf(c.Delete(ctx, waiting, endWait)))
+
+		forbidChanges(t, c)
+		require.NoError(t, errorOf(c.Delete(ctx, waiting, endWait)))
+		require.ErrorContains(t, errorOf(c.Delete(ctx, ofApp, endWait)), "Options.EndWait")
 	})
 }
 

@@ -52,6 +52,7 @@ func inVolumeFlagTerms(err error) error {
 		"set Options.AllowAttributeLoss", "add --allow-attribute-loss",
 		"Config.MarathonAddress", "--marathon",
 		"; correct Config.Marathon, or set Options.AllowUnheld", "",
+		"set Options.EndWait", "run the command again",
 		"repeat the call", "run the command again",
 	).Replace(err.Error())
 	return volumeapi.Mark(errors.New(text), err)

@@ -21,14 +21,13 @@ type volumeCall struct {
 	v       *volumeapi.Volume
 	options volumes.Options
 	copying func(path string) string // names a copy in a line of progress
-	warned  int                      // how many warnings have been printed
 }
 
 func (inv *volumeList) newCall(v *volumeapi.Volume, flags volumes.Options, copying string) *volumeCall {
 	c := &volumeCall{Client: volumes.New(inv.Masters, inv.config), cmd: inv.cmd, v: v, options: flags}
 	c.copying = func(string) string { return copying }
 	c.options.On = v.Slave
-	c.options.AllowUnheld = v.Set == nil // an operator may be cleaning up after a framework
+	c.options.AllowUnheld = v.Set == nil && !v.AwaitedByObject() // an operator may be cleaning up after a framework
 	c.options.Progress = c.printProgress
 	return c
 }
@@ -39,20 +38,12 @@ func (c *volumeCall) onStep(confirm func(volumes.Step) error) {
 		if step.Volume.State == volumes.InUse { // only its slave may have known the task
 			c.v.Owner = step.Volume.Owner
 		}
-		c.printWarnings(step.Warnings)
 		return confirm(step)
 	}
 }
 
 func (c *volumeCall) notice(format string, args ...any) {
 	cmdutil.PrintNotice(c.cmd.ErrOrStderr(), format, args...)
-}
-
-func (c *volumeCall) printWarnings(all []string) {
-	for _, warning := range all[c.warned:] {
-		c.notice("warning: %s", warning)
-	}
-	c.warned = len(all)
 }
 
 func (c *volumeCall) printProgress(p volumes.Progress) {
@@ -73,7 +64,9 @@ func (c *volumeCall) printProgress(p volumes.Progress) {
 
 // conclude prints what matters even after a failure, and adds advice to the error.
 func (c *volumeCall) conclude(result volumes.Result, err error) (volumes.Result, error) {
-	c.printWarnings(result.Warnings)
+	for _, warning := range result.Warnings {
+		c.notice("warning: %s", warning)
+	}
 	if result.Replaced != "" {
 		c.notice("the replaced data are in the trash while the disk has room; an operator brings them back with: meros volumes recover %s %s",
 			result.ID, result.Replaced)

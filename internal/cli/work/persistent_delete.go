@@ -23,12 +23,10 @@ func deleteVolume(inv *volumeList, v *volumeapi.Volume, named string, args []str
 	if v.Set != nil && len(v.Set.Paths) > 1 {
 		what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.Set.Paths)
 	}
-	c := inv.newCall(v, volumes.Options{}, "")
+	c := inv.newCall(v, volumes.Options{EndWait: v.AwaitedByObject()}, "")
 	c.onStep(func(step volumes.Step) error {
-		switch destroys := len(step.Loses) > 0; {
-		case destroys && v.AwaitedByObject():
-			return fmt.Errorf("nothing was changed: %v may have got its data meanwhile; see meros volumes", v)
-		case destroys:
+		switch {
+		case !c.options.EndWait:
 			what += "; " + c.wayBack(step)
 			return c.confirm(args[0], named, "This destroys "+what)
 		case cmdutil.IsDryRun(inv.cmd):
@@ -37,11 +35,10 @@ func deleteVolume(inv *volumeList, v *volumeapi.Volume, named string, args []str
 		return nil
 	})
 
-	result, err := c.conclude(c.Delete(inv.cmd.Context(), v.ID, c.options))
-	if err != nil {
+	if _, err := c.conclude(c.Delete(inv.cmd.Context(), v.ID, c.options)); err != nil {
 		return err
 	}
-	if len(result.Deleted) == 0 {
+	if c.options.EndWait {
 		c.notice("%v is used as it is", v)
 	} else {
 		c.notice("deleted %s", what)
