@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -162,7 +163,7 @@ func exportVolume(v *volumeapi.Volume) Volume {
 }
 
 func exportEntry(sv *volumeapi.Survey, e *volumeapi.Entry) Entry {
-	why := sv.WhyOutdated(e)
+	why := cmp.Or(sv.WhyOutdated(e), whySuperseded(sv, e))
 	for _, l := range sv.LeftBehind {
 		if l.MayBeOf(&volumeapi.Volume{ID: e.Volume, Role: e.Role}) {
 			why = fmt.Sprintf("a former slave has left %v", l)
@@ -173,6 +174,24 @@ func exportEntry(sv *volumeapi.Survey, e *volumeapi.Entry) Entry {
 	}
 	return Entry{ID: e.ID, Volume: e.Volume, Owner: e.Owner, Role: e.Role, Path: e.Path, Slave: e.Slave, Hostname: e.Hostname,
 		Size: e.Size, Bytes: measured(e.Bytes), Reason: Reason(e.Reason), Time: e.Time, WhyOutdated: why}
+}
+
+// whySuperseded warns of a deleted entry whose owner has data again, and waits for none. Those data
+// may be from a newer entry, which their recovery has used up.
+func whySuperseded(sv *volumeapi.Survey, e *volumeapi.Entry) (why string) {
+	if e.Reason != volumeapi.Deleted {
+		return ""
+	}
+	for _, v := range sv.Volumes {
+		switch {
+		case v.Transient() || !e.SharesOwner(v.ID, v.Role, v.Path):
+		case v.State == volumeapi.Lost:
+			return ""
+		case measured(v.Bytes) != 0:
+			why = fmt.Sprintf("the data of %v may be newer", v)
+		}
+	}
+	return why
 }
 
 const unknownBytes = -1

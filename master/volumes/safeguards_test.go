@@ -66,6 +66,24 @@ func TestList_MarksOutdatedEntries(t *testing.T) {
 	})
 }
 
+// A recovery uses up the newer entry, which was the only sign that the older one is of a move.
+func TestList_KeepsAnEntryOutdatedAfterARecovery(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
+		require.NoError(t, errorOf(c.Move(t.Context(), c.StartApp("/db", "old"), birch, volumes.Options{})))
+		c.Await("/db", volumes.InUse)
+		c.Send(http.MethodDelete, "/service/apps/v2/apps/db?force=true", "")
+		time.Sleep(5 * time.Second)
+		c.PutApp("/db", "?awaitData=true", 1)
+		id := c.Await("/db", volumes.Lost)[0].ID
+		require.Empty(t, c.Inventory().Trash[0].WhyOutdated)
+
+		require.NoError(t, recovering(t, c, id, volumes.Options{})())
+		trash := c.Inventory().Trash
+		require.Len(t, trash, 1)
+		require.Contains(t, trash[0].WhyOutdated, "may be newer")
+	})
+}
+
 func TestConfirm_ComesBeforeAnyChange(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
 		ctx, id := t.Context(), c.StartApp("/db", "old", "log")
