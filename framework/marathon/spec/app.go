@@ -87,6 +87,8 @@ type Fetch struct {
 
 // A Container is what an instance sees instead of its machine's files.
 type Container struct {
+	// Type is "DOCKER", the default, which requires an image, or "MESOS". For volumes without an
+	// image, set "MESOS".
 	Type    string   `json:"type"`
 	Docker  *Docker  `json:"docker,omitempty"`
 	Volumes []Volume `json:"volumes"`
