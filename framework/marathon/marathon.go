@@ -34,7 +34,7 @@ type (
 	Result = core.Result
 	// Probe is a health or readiness check of an instance.
 	Probe = core.Probe
-	// Probed is the outcome of a Probe. Instance and Check are filled in.
+	// Probed is the outcome of a Probe. Instance, Check and Recheck are filled in.
 	Probed = core.Probed
 	// App is an app's definition and current state.
 	App = core.App

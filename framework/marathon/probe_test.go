@@ -81,6 +81,26 @@ func TestProber_HangingProbes(t *testing.T) {
 	}
 }
 
+// The bound on open probes bounds descriptors only if each has one socket.
+func TestProber_OneSocketAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open atomic.Int32
+		p := fakeProber(1024, func(ctx context.Context, address string) error {
+			if open.Add(1) > 1 {
+				t.Errorf("%s was dialled beside another socket", address)
+			}
+			defer open.Add(-1)
+			<-ctx.Done()
+			return ctx.Err()
+		})
+
+		began := time.Now()
+		result, _ := p.attempt(t.Context(), Probe{Host: "lost", SlaveAddress: "lost:5051", Protocol: spec.TCP, Timeout: 20 * time.Second})
+		require.True(t, result.Unreached)
+		require.Equal(t, 23*time.Second, time.Since(began))
+	})
+}
+
 func TestProber_LackOfDescriptorsIsNoResult(t *testing.T) {
 	shortages := []error{syscall.EMFILE, syscall.ENFILE, &net.DNSError{Err: "socket: " + syscall.EMFILE.Error()}}
 	for _, shortage := range shortages {
