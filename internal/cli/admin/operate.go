@@ -119,7 +119,11 @@ func newDrain() *cobra.Command {
 	cmd.Long = `Kill the tasks of a slave, so that their frameworks start them elsewhere, and give it no new ones
 until meros reactivate. SLAVE is an id or a host name. A task with a disruption budget, such as a
 Marathon instance, stays until its service has enough others available, or until the deadline.
-With --finish, a task whose time limit ends before the deadline, such as a short batch job, runs to its end.`
+With --finish, a task whose time limit ends before the deadline, such as a short batch job, runs to its end.
+
+With --wait, the exit status is 1 if the deadline leaves a Marathon app or pod below its minimum after a
+replacement has failed, or with no available instance while one is starting elsewhere. The slave is drained
+all the same. This does not apply to apps with persistent volumes, or with --deadline 0.`
 	cmd.Flags().BoolVar(&wait, "wait", false, "print the progress until the slave is empty")
 	cmdutil.AddTimeout(cmd, "wait", "the drain continues")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "the longest that a task may take to shut down; by default its own grace period")
