@@ -119,6 +119,19 @@ func TestSuccessor_DisplacesAnEarlierBadRelease(t *testing.T) {
 	require.Empty(t, w.staying("bad"))
 }
 
+// Until then the new version may be starting, or migrating its data.
+func TestSuccessor_WaitsForTheGracePeriod(t *testing.T) {
+	w := servingWorld(t, "")
+	w.force(`"cmd":"bad","healthChecks":[{"path":"/","gracePeriodSeconds":100}]`)
+	w.play("place; run web3; pass 5s; ill web3; end web1 web2; pass 62s")
+	require.Empty(t, w.staying("good"))
+	require.Equal(t, []string{"service-unavailable", "deployment-stuck"}, w.problemCodes())
+	require.Contains(t, w.c.problems[1].Message, "its HTTP health check failed", "and not how the old instances ended")
+
+	w.play("pass 40s; ill web3")
+	require.Equal(t, "web5 web6", w.staying("good"))
+}
+
 func TestSuccessor_NoneInARollback(t *testing.T) {
 	w := servingWorld(t, "")
 	first := w.c.latest("/web").at
