@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 func (w *world) release(api, web string, force bool) string {
@@ -69,6 +71,17 @@ func TestForce_ReportsAPodThatItLeavesBehind(t *testing.T) {
 	w.forcePod("v2", 1)
 	w.play("place; run web3/c; kill-done web1/c; pass 5s")
 	require.Empty(t, w.problemCodes())
+}
+
+// A new leader has seen no failure, only new instances in their grace period.
+func TestStuckDeployment_SeverityAfterAFailover(t *testing.T) {
+	for minimum, critical := range map[string]bool{"1": true, "0": false} {
+		w := servingWorld(t, `,"upgradeStrategy":{"minimumHealthCapacity":`+minimum+`}`)
+		w.force(`"cmd":"bad","healthChecks":[{"path":"/"}]`)
+		w.play("place; run web3 web4; end web1 web2; next-leader; run web3 web4; pass 5s; ill web3 web4; pass 35s")
+		require.Equal(t, []string{"service-unavailable"}, w.problemCodes())
+		require.Equal(t, critical, w.c.problems[0].Severity == offer.SeverityCritical, "minimum %s", minimum)
+	}
 }
 
 func TestStuckDeployment_NamesTheReadinessCheck(t *testing.T) {
