@@ -63,7 +63,7 @@ func (w *drainWatch) checkDeadline(cmd *cobra.Command, c *client.Client) error {
 		return nil
 	}
 	shown := outages[:min(len(outages), cmdutil.MaxProblemsShown)]
-	return fmt.Errorf("slave %s is drained, but %s; before you drain another slave, check with meros apps", w.slave, strings.Join(shown, "; "))
+	return fmt.Errorf("slave %s is drained, but %s; before you drain another slave, check with meros status", w.slave, strings.Join(shown, "; "))
 }
 
 // wait prints the progress of the drain until the slave is empty.

@@ -78,7 +78,7 @@ func (d OverdueDrain) outage(hold client.DrainHold, k marathonapi.Capacity) stri
 		return fmt.Sprintf("%s has %d available (minimum %d), and a replacement failed with %.200q",
 			hold.Budget, k.Available, minimum, k.LastFailure.Message)
 	case k.Available == 0 && k.Starting > 0:
-		return hold.Budget + " has no available instance until its replacement has started"
+		return hold.Budget + " has no available instance until its replacement is ready"
 	}
 	return ""
 }

@@ -31,7 +31,7 @@ func TestDrainWait_ASlowReplacement(t *testing.T) {
 		c.join("birch", permanent)
 
 		out, err := c.try("", "drain --wait --deadline 5s ash")
-		require.ErrorContains(t, err, "/web has no available instance until its replacement has started", out)
+		require.ErrorContains(t, err, "/web has no available instance until its replacement is ready", out)
 		c.run("reactivate ash")
 		time.Sleep(20 * time.Second)
 
