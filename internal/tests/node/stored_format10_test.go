@@ -39,9 +39,8 @@ var savings = task.Workflow("savings", func(ctx context.Context, receipts []stri
 }).With(task.Options{Warm: true})
 
 // The stored workflow has continued twice. It has a finished step, an unread signal, and the IDs of
-// signals from earlier rounds.
+// signals from earlier rounds. Not parallel: the node takes the default port.
 func TestStoredRounds(t *testing.T) {
-	t.Parallel()
 	dir := testenv.WorkDir(t)
 	if *writeFixture == "" {
 		unpackFixture(t, "v10/rounds", dir)
