@@ -20,6 +20,7 @@ const (
 // An Account is the input of each round.
 type Account struct {
 	Name    string
+	Bank    string // its URL
 	Balance int64
 	Replies []Reply // the latest, oldest first
 }
@@ -34,16 +35,7 @@ type Reply struct {
 // A View is what the account shows to readers.
 type View struct{ Balance int64 }
 
-// A Transfer is a request to the bank, which carries out each Key only once.
-type Transfer struct {
-	Key   string
-	Cents int32
-}
-
-var transfer = task.Func("transfer", func(ctx context.Context, t Transfer) (struct{}, error) {
-	task.Logger(ctx).Info("a real program would call its bank here", "key", t.Key, "cents", t.Cents)
-	return struct{}{}, nil
-}).With(task.Options{Warm: true})
+var transfer = task.Func("transfer", callBank).With(task.Options{Warm: true})
 
 var account = task.Workflow("account", func(ctx context.Context, a Account) (int64, error) {
 	// Saving on the way out keeps a replay from showing the earlier balances again.
@@ -60,15 +52,18 @@ var account = task.Workflow("account", func(ctx context.Context, a Account) (int
 		}
 		timeout = -1 // take only what has arrived, because the replies appear when the round ends
 
-		accepted := a.Balance+int64(s.Payload) >= 0
-		if accepted {
-			t := Transfer{Key: a.Name + "/transfer/" + s.ID, Cents: s.Payload}
-			if _, err := transfer.Start(ctx, fmt.Sprint("transfer-", i), t).Wait(); err != nil {
-				return 0, err
-			}
-			a.Balance += int64(s.Payload)
+		t := Transfer{Bank: a.Bank, Key: a.Name + "/transfer/" + s.ID, Cents: s.Payload}
+		balance, err := transfer.Start(ctx, fmt.Sprint("transfer-", i), t).Wait()
+		_, stepFailed := errors.AsType[*task.Error](err)
+		switch {
+		case err == nil:
+			a.Balance = balance // not a sum, because the bank ignores a repeated key
+		case !stepFailed:
+			return 0, err // such as task.ErrSuspended
+		case errors.Is(err, task.ErrKilled):
+			continue // no reply, because the bank may have carried it out
 		}
-		a.addReply(Reply{ID: s.ID, Accepted: accepted, Balance: a.Balance})
+		a.addReply(Reply{ID: s.ID, Accepted: err == nil, Balance: a.Balance})
 	}
 	return 0, task.Continue(ctx, a)
 }).With(task.Options{Warm: true})

@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	errNoReply = errors.New("the account has read this request, but has no reply to it any more")
+	errNoReply = errors.New("the account has read this request, but has no reply to it")
 	errEnded   = errors.New("the account has ended without answering this request")
 )
 
@@ -24,17 +24,17 @@ func query(ctx context.Context, jobs *launcher.Launcher, name string) (v View, e
 	return v, err
 }
 
-// signalOrStart sends a signal to an account, which it opens if necessary.
-func signalOrStart(ctx context.Context, jobs *launcher.Launcher, name string, s job.Signal) error {
-	err := jobs.SendSignal(ctx, name, s)
+// signalOrStart sends a signal to an account, which it opens with the state a if necessary.
+func signalOrStart(ctx context.Context, jobs *launcher.Launcher, a Account, s job.Signal) error {
+	err := jobs.SendSignal(ctx, a.Name, s)
 	if !errors.Is(err, launcher.ErrUnknownTask) {
 		return err
 	}
-	err = account.Submit(ctx, jobs, name, Account{Name: name})
+	err = account.Submit(ctx, jobs, a.Name, a)
 	if err != nil && !errors.Is(err, launcher.ErrIDReused) { // another replica may have been faster
 		return err
 	}
-	return jobs.SendSignal(ctx, name, s)
+	return jobs.SendSignal(ctx, a.Name, s)
 }
 
 // awaitReply returns the reply to a signal that the launcher has accepted.

@@ -11,6 +11,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/signal"
 
@@ -54,7 +55,10 @@ func run(ctx context.Context, listener net.Listener) error {
 		return err
 	}
 
-	server := &http.Server{Handler: newHandler(jobs), ReadTimeout: 2 * requestTimeout}
+	bank := httptest.NewServer(newBank())
+	defer bank.Close()
+
+	server := &http.Server{Handler: newHandler(jobs, bank.URL), ReadTimeout: 2 * requestTimeout}
 	defer server.Close()
 	go server.Serve(listener)
 	return node.Run(ctx)

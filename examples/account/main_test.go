@@ -7,8 +7,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
+	"slices"
 	"sync"
 	"testing"
 
@@ -20,6 +22,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -45,6 +48,12 @@ func startLauncher(t *testing.T) *launcher.Launcher {
 
 func request(id, payload string) job.Signal {
 	return job.Signal{Name: "transfer", ID: id, Payload: []byte(payload)}
+}
+
+func newAccount(t *testing.T) Account {
+	bank := httptest.NewServer(newBank())
+	t.Cleanup(bank.Close)
+	return Account{Name: "ann", Bank: bank.URL}
 }
 
 func TestHandler(t *testing.T) {
@@ -82,14 +91,47 @@ func TestAccount_KeysDoNotDependOnTheOrder(t *testing.T) {
 	for _, signals := range [][]job.Signal{{a, b}, {b, a}} {
 		inline := &task.Inline{Signals: map[string][]job.Signal{"ann": signals}}
 		var got []Transfer
-		transfer.StandIn(inline, func(_ context.Context, t Transfer) (struct{}, error) {
+		transfer.StandIn(inline, func(_ context.Context, t Transfer) (int64, error) {
 			got = append(got, t)
-			return struct{}{}, nil
+			return 0, nil
 		})
 		_, err := account.RunInline(t.Context(), inline, "ann", Account{Name: "ann"})
 		require.ErrorContains(t, err, "would never end")
-		require.ElementsMatch(t, []Transfer{{"ann/transfer/a", 1}, {"ann/transfer/b", 2}}, got)
+		require.ElementsMatch(t, []Transfer{{Key: "ann/transfer/a", Cents: 1}, {Key: "ann/transfer/b", Cents: 2}}, got)
 	}
+}
+
+// The bank has seen each request, and the launcher knows none of their IDs, as after 100 later ones.
+func TestAccount_ForgottenRequestKeepsItsOutcome(t *testing.T) {
+	t.Parallel()
+	ctx, jobs := t.Context(), startLauncher(t)
+	ann := newAccount(t)
+	requests := []struct {
+		id       string
+		cents    int32
+		accepted bool
+	}{{"declined", -1, false}, {"deposit", 500, true}, {"withdrawal", -400, true}}
+	for _, r := range requests {
+		ann.Balance, _ = callBank(ctx, Transfer{Bank: ann.Bank, Key: "ann/transfer/" + r.id, Cents: r.cents})
+	}
+
+	for _, r := range slices.Backward(requests) {
+		require.NoError(t, signalOrStart(ctx, jobs, ann, request(r.id, fmt.Sprint(r.cents))))
+		reply, err := awaitReply(ctx, jobs, "ann", r.id)
+		require.NoError(t, err, r.id)
+		assert.Equal(t, Reply{ID: r.id, Accepted: r.accepted, Balance: 100}, reply)
+	}
+}
+
+func TestAccount_CancelledStepGetsNoReply(t *testing.T) {
+	t.Parallel()
+	ctx, jobs := t.Context(), startLauncher(t)
+	ann := Account{Name: "ann"} // without a bank, the step keeps failing
+	require.NoError(t, signalOrStart(ctx, jobs, ann, request("a", "1")))
+	testenv.Eventually(t, "the step is cancelled", func() bool { return jobs.Cancel(ctx, "ann:transfer-0") == nil })
+
+	_, err := awaitReply(ctx, jobs, "ann", "a")
+	require.ErrorIs(t, err, errNoReply)
 }
 
 func TestAccount_RepliesAreBounded(t *testing.T) {
@@ -107,8 +149,9 @@ func TestAccount_RepliesAreBounded(t *testing.T) {
 func TestAccount_OutlivesABadSignal(t *testing.T) {
 	t.Parallel()
 	ctx, jobs := t.Context(), startLauncher(t)
+	ann := newAccount(t)
 	park := func(id string) {
-		require.NoError(t, signalOrStart(ctx, jobs, "ann", request(id, `"2"`)))
+		require.NoError(t, signalOrStart(ctx, jobs, ann, request(id, `"2"`)))
 		for j, err := range jobs.Watch(ctx, "ann") {
 			require.NoError(t, err)
 			require.False(t, j.State.Ended(), j.Error)
@@ -119,7 +162,7 @@ func TestAccount_OutlivesABadSignal(t *testing.T) {
 	}
 
 	park("bad")
-	require.NoError(t, signalOrStart(ctx, jobs, "ann", request("good", "2")))
+	require.NoError(t, signalOrStart(ctx, jobs, ann, request("good", "2")))
 	require.NoError(t, jobs.Skip(ctx, "ann"))
 	reply, err := awaitReply(ctx, jobs, "ann", "good")
 	require.NoError(t, err)
@@ -128,7 +171,7 @@ func TestAccount_OutlivesABadSignal(t *testing.T) {
 	require.ErrorIs(t, err, errNoReply)
 
 	park("worse")
-	require.NoError(t, signalOrStart(ctx, jobs, "ann", request("unread", "1")))
+	require.NoError(t, signalOrStart(ctx, jobs, ann, request("unread", "1")))
 	require.NoError(t, jobs.Cancel(ctx, "ann"))
 	_, err = awaitReply(ctx, jobs, "ann", "unread")
 	require.ErrorIs(t, err, errEnded)
