@@ -26,6 +26,9 @@ type claimants struct {
 	drawn  time.Time // when it last used that
 	stale  bool      // the reserve may have to move
 
+	// firstHolder got the reserve when it last passed from one branch to another.
+	firstHolder *record
+
 	// These have the failed jobs that may give way, oldest first. The launcher's lack those of tenants.
 	intact, trimmed heap
 }
