@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -145,8 +146,29 @@ func TestAFrameworkLeavesOthersHalfOfTheSlots(t *testing.T) {
 	testenv.Eventually(t, "it asks, too", func() bool { return s.asked.Load() == 3 })
 	cancel()
 	wg.Wait()
-	require.Empty(t, f.shares)
-	require.Empty(t, f.slots)
+	require.Empty(t, f.slots.shares)
+}
+
+// All batch jobs belong to one framework.
+func TestATenantDoesNotWaitForAnothersDownloads(t *testing.T) {
+	s := newBusy(t, 100)
+	f := fetcher(t, Config{Allow: loopback, AtOnce: 4})
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	download := func(role, user, path string) error {
+		command := &offer.Command{Value: "true", URIs: []offer.URI{{Value: s.URL + path}}}
+		spec := &isolation.Spec{Container: "c", Framework: "batch", Role: role, User: user, Sandbox: sandbox(t), Command: command}
+		return f.Provide(ctx, spec, &isolation.Plan{User: nobody()})
+	}
+
+	for range 6 {
+		wg.Go(func() { assert.Error(t, download("research", "first", "/silent")) })
+	}
+	testenv.Eventually(t, "they ask", func() bool { return s.asked.Load() == 2 })
+	require.NoError(t, download("shop", "first", "/x?now"))
+	require.NoError(t, download("research", "second", "/x?now"))
 }
 
 func TestTheCacheIsBounded(t *testing.T) {

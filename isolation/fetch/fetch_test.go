@@ -348,7 +348,7 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 		})
 	}
 	_, err := get(t, fetcher(t, Config{}), offer.URI{Value: "file:///etc/hostname"})
-	require.ErrorContains(t, err, "this slave allows no file URIs")
+	require.ErrorContains(t, err, "this slave allows no file URIs (see its --fetch-files)")
 	if u := nobody(); u != nil {
 		_, err = get(t, fetcher(t, cfg), offer.URI{Value: "file://" + files + "/secret"})
 		require.ErrorContains(t, err, "/secret: permission denied", "the task's user reads it, not the slave's")

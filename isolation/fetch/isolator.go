@@ -21,7 +21,7 @@ import (
 type Isolator struct {
 	cfg   Config
 	cache *cache
-	slots chan struct{}
+	slots slots
 
 	fetchers atomic.Int64 // so far
 
@@ -29,15 +29,6 @@ type Isolator struct {
 	// the same URIs.
 	extendsTimeout bool
 	timeouts       streak.Set
-
-	mu     sync.Mutex
-	shares map[offer.FrameworkID]*share
-}
-
-// A share is the slots that a framework may have at once: half of them, so that its tasks cannot keep all others from fetching.
-type share struct {
-	slots chan struct{}
-	users int
 }
 
 var (
@@ -54,8 +45,8 @@ func New(cfg Config) (*Isolator, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	f := &Isolator{cfg: cfg.withDefaults(), shares: map[offer.FrameworkID]*share{}, extendsTimeout: cfg.Timeout == 0}
-	f.slots = make(chan struct{}, f.cfg.AtOnce)
+	f := &Isolator{cfg: cfg.withDefaults(), extendsTimeout: cfg.Timeout == 0}
+	f.slots.total = f.cfg.AtOnce
 	if f.cfg.Cache != "" {
 		f.cache = newCache(f.cfg.Cache, f.cfg.CacheBytes)
 	}
@@ -127,7 +118,8 @@ func (f *Isolator) Provide(ctx context.Context, spec *isolation.Spec, plan *isol
 		return err
 	}
 	key := sha256.Sum256(fmt.Append(nil, spec.Command.URIs))
-	t := &turns{f: f, framework: spec.Framework, timeout: f.cfg.Timeout * time.Duration(f.timeouts.Factor(key))}
+	owner := tenant{framework: spec.Framework, role: spec.Role, user: spec.User}
+	t := &turns{f: f, tenant: owner, timeout: f.cfg.Timeout * time.Duration(f.timeouts.Factor(key))}
 	err = f.fetch(ctx, t, spec, plan, items)
 	if f.extendsTimeout && (err == nil || t.spent >= t.timeout) {
 		f.timeouts.Record(key, err)
@@ -170,9 +162,9 @@ func volumeLinks(spec *isolation.Spec) (links []string) {
 
 // turns are those of one task, whose time runs while it has one.
 type turns struct {
-	f         *Isolator
-	framework offer.FrameworkID
-	timeout   time.Duration
+	f       *Isolator
+	tenant  tenant
+	timeout time.Duration
 
 	mu    sync.Mutex
 	has   int
@@ -198,43 +190,9 @@ func (t *turns) end() {
 	}
 }
 
-// await waits for a slot, which the caller gives back with done.
-func (t *turns) await(ctx context.Context) (done func(), err error) {
-	f := t.f
-	f.mu.Lock()
-	s := f.shares[t.framework]
-	if s == nil {
-		s = &share{slots: make(chan struct{}, max(1, f.cfg.AtOnce/2))}
-		f.shares[t.framework] = s
-	}
-	s.users++
-	f.mu.Unlock()
-	var taken []chan struct{}
-	done = func() {
-		for _, slots := range taken {
-			<-slots
-		}
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if s.users--; s.users == 0 {
-			delete(f.shares, t.framework)
-		}
-	}
-	for _, slots := range []chan struct{}{s.slots, f.slots} {
-		select {
-		case slots <- struct{}{}:
-			taken = append(taken, slots)
-		case <-ctx.Done():
-			done()
-			return nil, ctx.Err()
-		}
-	}
-	return done, nil
-}
-
 // work waits for its turn.
 func (t *turns) work(ctx context.Context, j *job, files []*os.File, room func(int64) bool) error {
-	done, err := t.await(ctx)
+	done, err := t.f.slots.acquire(ctx, t.tenant)
 	if err != nil {
 		return err
 	}
