@@ -122,7 +122,7 @@ func (c *call) confirm(ctx context.Context, v *volumeapi.Volume, incoming int64,
 		step.Loses = append(step.Loses, exportVolume(w))
 	}
 	if slices.ContainsFunc(step.Loses, func(w Volume) bool { return w.State != Lost }) {
-		step.KeptFor, step.NotKept = c.survey.TrashPeriod(ctx, v.Host, incoming)
+		step.KeptFor, step.NotKept = c.survey.TrashPeriod(ctx, v.Host, incoming, loses)
 	}
 
 	if err := c.options.Confirm(step); err != nil {

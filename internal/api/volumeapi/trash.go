@@ -135,15 +135,23 @@ func (sv *Survey) FindEntry(ctx context.Context, id string) (*Entry, error) {
 	return nil, fmt.Errorf("entry %.200q: %w in the trash of any connected slave (allowed: a whole ID)", id, client.ErrNotFound)
 }
 
-// TrashPeriod returns how long a slave will keep deleted data if so many bytes are written beside
-// them, or why it may not.
-func (sv *Survey) TrashPeriod(ctx context.Context, s client.Slave, incoming int64) (time.Duration, error) {
+// TrashPeriod returns how long a slave will keep the data of deleted volumes if so many bytes are
+// written beside them, or why it may not.
+func (sv *Survey) TrashPeriod(ctx context.Context, s client.Slave, incoming int64, deleted []*Volume) (time.Duration, error) {
 	ctx, cancel := silence.Limit(ctx, lookupTimeout)
 	defer cancel()
-	answer, err := sv.askSlave(ctx, s, url.Values{"id": {noVolume}})
-	switch {
-	case err != nil:
+	answer, err := sv.askSlave(ctx, s, url.Values{"id": {noVolume}, "missing": {""}})
+	if err != nil {
 		return 0, err
+	}
+
+	for _, v := range deleted {
+		if v.Slave == s.ID && slices.Contains(answer.Missing, v.ID) {
+			return 0, fmt.Errorf("the directory of volume %s is missing on slave %s, so the trash cannot keep it", v.ID, s.Hostname)
+		}
+	}
+
+	switch {
 	case answer.TrashSeconds == 0:
 		return 0, fmt.Errorf("slave %s keeps no deleted data", s.Hostname)
 	case answer.TrashRoom < incoming:

@@ -44,8 +44,12 @@ func (s *restSession) wayBackOfOwners(cmd *cobra.Command, owners ...string) stri
 		inv = surveyVolumes(cmd, s.master)
 	}
 	var hosts []client.Slave
+	var deleted []*volumeapi.Volume
 	for _, v := range inv.Volumes {
 		owned := slices.Contains(owners, cmp.Or(v.Owner, volumeapi.OwnerOfVolume(v.ID)))
+		if owned {
+			deleted = append(deleted, v)
+		}
 		listed := slices.ContainsFunc(hosts, func(host client.Slave) bool { return host.ID == v.Slave })
 		if owned && !listed && v.State != volumeapi.Lost && v.State != volumeapi.Orphaned {
 			hosts = append(hosts, v.Host)
@@ -53,7 +57,7 @@ func (s *restSession) wayBackOfOwners(cmd *cobra.Command, owners ...string) stri
 	}
 
 	failures := volumeapi.AskSlaves(cmd.Context(), hosts, func(ctx context.Context, host client.Slave) error {
-		_, err := inv.TrashPeriod(ctx, host, 0)
+		_, err := inv.TrashPeriod(ctx, host, 0, deleted)
 		return err
 	})
 	for _, f := range failures {

@@ -54,6 +54,9 @@ func TestReboot_WithoutTheVolumesDisk(t *testing.T) {
 					out, err := c.try(archive.String(), "volumes restore "+id+" -")
 					require.NoError(t, err, out)
 				case "delete":
+					out := c.run("volumes delete --dry-run " + id)
+					require.Regexp(t, "may be lost for good: .* is missing", out)
+					require.NotContains(t, out, "keeps the old data")
 					c.run("volumes delete --yes " + id)
 				}
 
@@ -62,6 +65,7 @@ func TestReboot_WithoutTheVolumesDisk(t *testing.T) {
 				require.NotContains(t, c.run("status"), "volume-directory-missing, critical")
 				if remedy != "delete" {
 					require.FileExists(t, dir+"/table")
+					require.Contains(t, c.run("volumes delete --dry-run "+id), "keeps the old data")
 				}
 			})
 		})

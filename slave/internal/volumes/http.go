@@ -116,7 +116,7 @@ func isVolume(r *resource.Resource, role, id string) bool {
 // ServeList answers with the volumes that the caller may copy, or with the one that the parameter
 // "id" names. The bytes in a volume's files are left out if there was no time to add them up.
 // The parameter "trash" adds the entries of the trash, or the one that it names, and the volumes that
-// were left behind.
+// were left behind. The parameter "missing" adds the IDs of the volumes whose directories have vanished.
 func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 	type row struct {
 		ID    string       `json:"id"`
@@ -161,7 +161,24 @@ func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 		answer["left_behind"] = s.listLeftBehind(r.Context(), v)
 		answer["trash_hidden"] = !seesTrash(r.Context())
 	}
+	if r.URL.Query().Has("missing") {
+		answer["missing"] = s.listVanished(r.Context(), v)
+	}
 	reply.JSON(w, answer)
+}
+
+// listVanished returns the IDs of the vanished volumes that the caller may copy.
+func (s *Set) listVanished(ctx context.Context, v *slavecore.View) []string {
+	ids := []string{}
+	for _, volume := range v.Slave.Resources.Volumes() {
+		if s.CheckPresent(&volume) == nil {
+			continue
+		}
+		if a, o := volumeRight(ctx, volume.Role(), volume.Volume.ID); access.Can(ctx, a, o) {
+			ids = append(ids, volume.Volume.ID)
+		}
+	}
+	return ids
 }
 
 // checkParameters refuses a parameter that would be ignored, such as one that asks for a dry run.
