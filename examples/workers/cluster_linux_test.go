@@ -11,7 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/harness"
@@ -100,7 +102,9 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 		return members.Voters() == 3 && members.Leader() != ""
 	})
 	token := s.run("admin", "token", "create", "marathon", "--join", "--group", "framework")
-	s.start("marathon", "marathon", "--http", harness.Address(t), "--tls-dir", s.dir+"/marathon", "--join-token", strings.TrimSpace(token))
+	// Marathon is given only the master that dies below, and must learn of the others.
+	s.start("marathon", "marathon", "--master", members.Leader(),
+		"--http", harness.Address(t), "--tls-dir", s.dir+"/marathon", "--join-token", strings.TrimSpace(token))
 
 	var tenant struct{ Token struct{ Token string } }
 	require.NoError(t, json.Unmarshal([]byte(s.run("admin", "tenant", "add", "shop", "--user", "nobody", "--json")), &tenant))
@@ -124,5 +128,8 @@ func TestWorkers_UnderMarathon(t *testing.T) {
 	require.NoError(t, syscall.Kill(scheduler, syscall.SIGKILL))
 	s.awaitScheduler(scheduler, 2)
 	require.Equal(t, workers, s.processes("-executor"))
-	testenv.Eventually(t, "the tenant may apply it too", func() bool { return s.command("shop", "apply", "-f", app).Run() == nil })
+	require.EventuallyWithT(t, func(t *assert.CollectT) { // Marathon caches the tenant's old rules for seconds
+		out, err := s.command("shop", "apply", "-f", app).CombinedOutput()
+		assert.NoError(t, err, "the tenant may apply it too: %s", out)
+	}, testenv.Timeout, 100*time.Millisecond)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
@@ -21,6 +22,9 @@ func ClusterAccess(cfg framework.Config) *access.Checker {
 	dialer := transport.Dialer{Network: cfg.Network, TLS: cfg.TLS, Domain: cfg.TLSDomain, Insecure: cfg.Insecure}
 	client := review.New(review.Config{
 		Masters: func(ctx context.Context) []string {
+			if id := ca.Of(cfg.TLS); cfg.Detector == nil && id.BuiltIn() { // it names masters that joined later
+				return ca.Union(cfg.Masters, id.Masters())
+			}
 			if cfg.Detector == nil {
 				return cfg.Masters
 			}
