@@ -53,17 +53,15 @@ var account = task.Workflow("account", func(ctx context.Context, a Account) (int
 		timeout = -1 // take only what has arrived, because the replies appear when the round ends
 
 		t := Transfer{Bank: a.Bank, Key: a.Name + "/transfer/" + s.ID, Cents: s.Payload}
-		balance, err := transfer.Start(ctx, fmt.Sprint("transfer-", i), t).Wait()
-		_, stepFailed := errors.AsType[*task.Error](err)
-		switch {
-		case err == nil:
-			a.Balance = balance // not a sum, because the bank ignores a repeated key
-		case !stepFailed:
-			return 0, err // such as task.ErrSuspended
-		case errors.Is(err, task.ErrKilled):
+		decision, err := transfer.Start(ctx, fmt.Sprint("transfer-", i), t).Wait()
+		if _, stepFailed := errors.AsType[*task.Error](err); stepFailed {
 			continue // no reply, because the bank may have carried it out
 		}
-		a.addReply(Reply{ID: s.ID, Accepted: err == nil, Balance: a.Balance})
+		if err != nil {
+			return 0, err // such as task.ErrSuspended
+		}
+		a.Balance = decision.Balance // not a sum, because the bank ignores a repeated key
+		a.addReply(Reply{ID: s.ID, Accepted: decision.Accepted, Balance: a.Balance})
 	}
 	return 0, task.Continue(ctx, a)
 }).With(task.Options{Warm: true})

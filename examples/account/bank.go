@@ -3,13 +3,10 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"sync"
-
-	"github.com/meros-project/meros/framework/task"
 )
 
 // A Transfer is a request to the bank.
@@ -19,26 +16,31 @@ type Transfer struct {
 	Cents int32
 }
 
-// callBank returns the account's current balance. A declined transfer is a permanent error.
-func callBank(ctx context.Context, t Transfer) (balance int64, err error) {
+// A Decision is the bank's answer to a Transfer.
+type Decision struct {
+	Accepted bool
+	Balance  int64 // the current one, also for a repeated key
+}
+
+// callBank returns an error only if the decision is unknown.
+func callBank(ctx context.Context, t Transfer) (d Decision, err error) {
 	r, err := http.NewRequestWithContext(ctx, "PUT", fmt.Sprintf("%s/%s?cents=%d", t.Bank, t.Key, t.Cents), nil)
 	if err != nil {
-		return 0, err
+		return d, err
 	}
 	response, err := http.DefaultClient.Do(r)
 	if err != nil {
-		return 0, err
+		return d, err
 	}
 	defer response.Body.Close()
 
-	switch response.StatusCode {
-	case http.StatusOK:
-		err = json.NewDecoder(response.Body).Decode(&balance)
-		return balance, err
-	case http.StatusPaymentRequired:
-		return 0, task.Permanent(errors.New("insufficient funds"))
+	d.Accepted = response.StatusCode == http.StatusOK
+	declined := response.StatusCode == http.StatusPaymentRequired
+	if !d.Accepted && !declined {
+		return d, fmt.Errorf("the bank answered %s", response.Status)
 	}
-	return 0, fmt.Errorf("the bank answered %s", response.Status)
+	err = json.NewDecoder(response.Body).Decode(&d.Balance)
+	return d, err
 }
 
 // newBank stands in for a real bank. It decides each key only once.

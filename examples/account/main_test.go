@@ -91,9 +91,9 @@ func TestAccount_KeysDoNotDependOnTheOrder(t *testing.T) {
 	for _, signals := range [][]job.Signal{{a, b}, {b, a}} {
 		inline := &task.Inline{Signals: map[string][]job.Signal{"ann": signals}}
 		var got []Transfer
-		transfer.StandIn(inline, func(_ context.Context, t Transfer) (int64, error) {
+		transfer.StandIn(inline, func(_ context.Context, t Transfer) (Decision, error) {
 			got = append(got, t)
-			return 0, nil
+			return Decision{}, nil
 		})
 		_, err := account.RunInline(t.Context(), inline, "ann", Account{Name: "ann"})
 		require.ErrorContains(t, err, "would never end")
@@ -112,7 +112,9 @@ func TestAccount_ForgottenRequestKeepsItsOutcome(t *testing.T) {
 		accepted bool
 	}{{"declined", -1, false}, {"deposit", 500, true}, {"withdrawal", -400, true}}
 	for _, r := range requests {
-		ann.Balance, _ = callBank(ctx, Transfer{Bank: ann.Bank, Key: "ann/transfer/" + r.id, Cents: r.cents})
+		decision, err := callBank(ctx, Transfer{Bank: ann.Bank, Key: "ann/transfer/" + r.id, Cents: r.cents})
+		require.NoError(t, err)
+		ann.Balance = decision.Balance
 	}
 
 	for _, r := range slices.Backward(requests) {

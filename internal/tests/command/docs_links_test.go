@@ -55,12 +55,14 @@ func followLink(file, anchor string) error {
 func TestDocsLinks(t *testing.T) {
 	t.Parallel()
 	links := regexp.MustCompile(`\]\(([^)#,"]*)(?:#([^)]*))?\)`) // a comma or quote marks the call of a generic function
+	goBlocks := regexp.MustCompile("(?ms)^```go\n.*?^```$")
 	paths := regexp.MustCompile("`((?:internal|offer|examples|election|isolation|cmd|framework)/[a-z0-9/._]+|(?:master|slave)/\\w+\\.go)`")
 	for _, page := range manualPages(t) {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 
-		for _, link := range links.FindAllStringSubmatch(string(text), -1) {
+		prose := goBlocks.ReplaceAllString(string(text), "")
+		for _, link := range links.FindAllStringSubmatch(prose, -1) {
 			target, anchor := link[1], link[2]
 			if target == "" {
 				target = filepath.Base(page)
