@@ -40,6 +40,9 @@ func TestScrape_AdmitsAViewerOnlyToOurMetrics(t *testing.T) {
 		return marathon.Service(marathon.Config{})(ctx, env)
 	}))
 	viewer := r.token(viewerToken)
+	policy, err := r.node.Master().Policy()
+	require.NoError(t, err)
+	require.NotNil(t, policy, "a new cluster's first token must not precede its policy")
 
 	r.awaitText("/service/marathon/metrics", r.token(adminToken), "elected")
 	r.awaitText("/service/apps/metrics", viewer, "elected")
@@ -52,8 +55,6 @@ func TestScrape_AdmitsAViewerOnlyToOurMetrics(t *testing.T) {
 	assert.Equal(t, http.StatusForbidden, status)
 
 	// With the rule from docs/access.md, Prometheus can discover apps.
-	policy, err := r.node.Master().Policy()
-	require.NoError(t, err)
 	policy.Rules = append(policy.Rules, access.Rule{Principals: []string{"prometheus"},
 		Actions: []access.Action{access.UseService}, Frameworks: []string{"name:marathon"}})
 	require.NoError(t, r.node.Master().SetPolicy(bounded(t), policy))

@@ -135,10 +135,26 @@ func (s *Service) keepAuthority(ctx context.Context) error {
 		s.env.RevokeFormerMasters(ctx))
 }
 
+// storeFirstAuthority does at once what the first upkeep of a new cluster would. The initial policy is
+// stored with the authority, and until then a caller has the open rules of a cluster without one.
+func (s *Service) storeFirstAuthority(ctx context.Context) error {
+	_, stored := s.env.Items.Current().Get(items.AuthorityKind, "")
+	if stored || !s.env.Identity.BuiltIn() {
+		return nil
+	}
+	if !s.env.Leads() {
+		return s.env.NotLeading()
+	}
+	return s.storeAuthority(ctx)
+}
+
 // storeAuthority commits this master's copy of the authority if the registry has none or an older
 // one. That is so in a new cluster, and after a restore, which thus undoes no rotation or
 // revocation.
 func (s *Service) storeAuthority(ctx context.Context) error {
+	s.storing.Lock()
+	defer s.storing.Unlock()
+
 	own, _ := s.env.Identity.State()
 	if it, ok := s.env.Items.Current().Get(items.AuthorityKind, ""); ok && s.stored == [2]uint64{it.Version, uint64(own.Version)} {
 		return nil // decoding it takes milliseconds with a long list of revoked certificates
