@@ -80,6 +80,9 @@ func placeClause(place string) string {
 
 // Problem rewords a sentence that tells of p. Marathon reports its own problems under its root group.
 func Problem(p offer.Problem, sentence string) string {
+	if p.Kind == "demand" { // not "job", because it may stand for many, and outlive the one that it is named for
+		return strings.Replace(sentence, "demand "+p.Subject, "work queued as "+p.Subject, 1)
+	}
 	if p.Kind != "service" || p.Subject != "/" {
 		return sentence
 	}

@@ -69,3 +69,8 @@ func TestCauseFirst_KeepsTheTasksOwnText(t *testing.T) {
 	}
 	assert.Equal(t, "cannot start: it is too large; last attempt: "+own, CauseFirst("is infeasible: it is too large; last attempt: "+own))
 }
+
+func TestProblem_CallsADemandQueuedWork(t *testing.T) {
+	p := offer.Problem{Kind: "demand", Subject: "on-demand#2", Message: "can never start"}
+	assert.Equal(t, "work queued as on-demand#2 can never start", Problem(p, p.String()))
+}
