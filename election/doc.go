@@ -4,6 +4,9 @@
 // Every master runs an [Elector]. Slaves and frameworks find the leader with a [Detector]. One
 // period of leadership is a [Term]; its number, the reign, is a leader epoch that only rises.
 //
+// A meros.Node sets these up by itself. Import this package to assemble a master by hand, or to
+// choose another elector; see docs/embedding.md.
+//
 // # Implementations
 //
 //   - [Standalone], in this package, is for a cluster with one master.
