@@ -41,6 +41,10 @@ func (s *Service) NewSignIn(ctx context.Context, p access.Principal) (code strin
 // storeSession stores a token that a sign-in has made, and deletes its principal's oldest beyond
 // maxSessions.
 func (s *Service) storeSession(ctx context.Context, id string, g ca.Grant) error {
+	if err := s.storeFirstAuthority(ctx); err != nil {
+		return err
+	}
+
 	var own []*registry.Item
 	for it, other := range items.Decoded[ca.Grant](s.env.Items.Current(), items.TokenKind) {
 		if other.Principal == g.Principal && (other.SSO || other.Kind == ca.KindSignIn || other.Kind == ca.KindSession) {

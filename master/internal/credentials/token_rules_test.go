@@ -304,3 +304,10 @@ func TestPoolToken_AdmitsOneSlaveWhileItsMachineIsWanted(t *testing.T) {
 		require.Empty(t, l.PoolJoinToken(poolcore.Create{}))
 	})
 }
+
+func TestIssueForSSO_StoresTheInitialPolicyFirst(t *testing.T) {
+	l := newUnstoredLeader(t)
+	_, err := l.IssueForSSO(t.Context(), access.Principal{Name: "alice"}, time.Hour, false)
+	require.NoError(t, err)
+	require.True(t, l.has(items.PolicyKind, items.PolicyKey))
+}

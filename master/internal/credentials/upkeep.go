@@ -135,11 +135,16 @@ func (s *Service) keepAuthority(ctx context.Context) error {
 		s.env.RevokeFormerMasters(ctx))
 }
 
-// storeFirstAuthority does at once what the first upkeep of a new cluster would. The initial policy is
-// stored with the authority, and until then a caller has the open rules of a cluster without one.
-func (s *Service) storeFirstAuthority(ctx context.Context) error {
+// AwaitsAuthority reports whether this master's registry still lacks the built-in authority. The initial
+// policy comes with it, and until then a caller has the open rules of a cluster without one.
+func (s *Service) AwaitsAuthority() bool {
 	_, stored := s.env.Items.Current().Get(items.AuthorityKind, "")
-	if stored || !s.env.Identity.BuiltIn() {
+	return s.env.Identity.BuiltIn() && !stored
+}
+
+// storeFirstAuthority does at once what the first upkeep of a new cluster would.
+func (s *Service) storeFirstAuthority(ctx context.Context) error {
+	if !s.AwaitsAuthority() {
 		return nil
 	}
 	if !s.env.Leads() {
