@@ -54,6 +54,7 @@ func TestForce_ReportsAnAppThatItLeavesBehind(t *testing.T) {
 	require.Equal(t, "web1", w.staying("v1"))
 	require.Equal(t, []string{"service-outdated"}, w.problemCodes())
 	require.Contains(t, w.c.problems[0].Advice, "meros apps restart /web")
+	require.Contains(t, w.c.problems[0].Advice, "meros apps rollback /web", "its new version may be broken too")
 
 	w.play("restart /web; place; run web2; kill-done web1; pass 5s")
 	require.Empty(t, w.problemCodes())
