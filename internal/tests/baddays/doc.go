@@ -39,9 +39,10 @@
 //	go test ./internal/tests/baddays -run 'TestWorlds$' -v -baddays.seed 1000 -baddays.seeds 500
 //	go test ./internal/tests/baddays -run 'TestWorlds$' -v -baddays.seed 1007 -baddays.seeds 1
 //
-// Fewer than 1 % of worlds may fail. One kind of failure is known, in about one world of 400. If an
-// upgrade begins before a lost slave is noticed, Marathon may stop an instance too many. The master
-// holds that kill for 10 minutes, and an upgrade without a spare place stands still meanwhile.
+// Fewer than 1 % of worlds may fail. About one in 400 fails in this way: if an upgrade begins before a
+// lost slave is noticed, Marathon may stop an instance too many. The master holds that kill for
+// 10 minutes, and an upgrade without a spare place stands still meanwhile.
+// Also, an app with a plain GROUP_BY can end uneven after all its instances crash (seed 270103338).
 //
 // The checker also reports two waits in error: that of an app which a forced request has taken over,
 // behind a broken one (seed 100076), and that of a plain GROUP_BY for a full zone (seed 100385).
