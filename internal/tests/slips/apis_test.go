@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -203,8 +204,9 @@ func fillMaster(w *world) {
 }
 
 func fillSecured(w *world) {
-	w.learn("$LOGIN", w.must("", `POST /access/tokens {"principal":"alice","groups":["admin"]}`), `"(?:token|secret)":"(.*?)"`)
-	w.login = w.values["$LOGIN"]
+	admin, err := w.nodes[0].Master().CreateToken(w.t.Context(), pki.TokenSpec{Principal: "alice", Groups: []string{"admin"}})
+	require.NoError(w.t, err)
+	w.login = admin.Token
 	w.must("", `PUT /access/policy {"rules":[{"principals":["alice"],"grant":"admin"}]}`)
 	w.must("", `PUT /secrets/team {"value":"eA=="}`, `PUT /secrets/team/db {"value":"eA=="}`)
 	w.learn("$TOKEN", w.must("", `POST /access/tokens {"principal":"ci","groups":["viewer"]}`), `"id":"(.*?)"`)
