@@ -162,6 +162,17 @@ func (t *Trial) Holds(demand, slave int) bool {
 	})
 }
 
+// Missing returns the abilities that a kind of slave lacks for the waiting units of a demand.
+func (t *Trial) Missing(demand int, support offer.Support) (missing offer.Abilities) {
+	units := t.demands[demand].units
+	for i := range units {
+		if units[i].waiting() > 0 {
+			missing |= support.Missing(units[i].needs)
+		}
+	}
+	return missing
+}
+
 // Place puts what it can of a demand on some slaves, in their order, and a gang whole or not at all.
 // It returns the slaves that it has used and the scalars that it has taken.
 func (t *Trial) Place(demand int, on []int) (used []int, taken resource.Quantities) {

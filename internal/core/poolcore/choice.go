@@ -41,9 +41,23 @@ func (s *search) candidates(d int) (list []*option) {
 		s.limits[d] = cmp.Or(s.limits[d], "pool "+o.p.def.Name+" "+why)
 	}
 	if len(list) == 0 && s.limits[d] == "" && len(s.coming[d]) == 0 && slices.ContainsFunc(s.budgets, func(b *budget) bool { return b.p.serves(w.Role) }) {
-		s.limits[d] = "no machine type of a pool can hold it"
+		s.limits[d] = "no machine type of a pool can hold it" + s.missingAbilities(d)
 	}
 	return list
+}
+
+// missingAbilities names what a type's machines have proved to lack for a demand, or returns "".
+// Once those machines are removed, the planner has no slave from which to tell.
+func (s *search) missingAbilities(d int) string {
+	for _, o := range s.options {
+		if !o.p.serves(s.demands[d].Role) {
+			continue
+		}
+		if missing := s.trial.Missing(d, o.p.supports[o.Name].Support); missing != 0 {
+			return fmt.Sprintf("; it needs %v, which type %s is not", missing, o.Name)
+		}
+	}
+	return ""
 }
 
 // isFutile reports whether a real machine of a type has proved useless to a demand, whatever the type

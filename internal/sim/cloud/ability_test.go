@@ -54,6 +54,7 @@ func TestPool_StopsAddingMachinesThatCannotRunTheTask(t *testing.T) {
 	r.pass(time.Minute)
 	assert.Len(t, r.cloud.Instances, 1)
 	assert.Empty(t, r.cloud.Running())
+	r.says("needs a slave with a bridge") // although the machine that showed it is gone
 }
 
 func TestPool_TypeWithoutDiskIsTriedOnce(t *testing.T) {
