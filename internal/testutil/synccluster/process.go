@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -50,6 +51,12 @@ func RunMaster(t *testing.T, cfg master.Config) (m *master.Master, stop func()) 
 
 // MemoryDir is t.TempDir in memory, where the system allows: flushes take no virtual time, but much real time.
 func MemoryDir(t *testing.T) string {
+	const enough = 256 << 20 // in a container's 64 MiB, a master finds its store full
+	var fs syscall.Statfs_t
+	if syscall.Statfs("/dev/shm", &fs) != nil || fs.Blocks*uint64(fs.Bsize) < enough {
+		return t.TempDir()
+	}
+
 	dir, err := os.MkdirTemp("/dev/shm", "synccluster-")
 	if err != nil {
 		return t.TempDir()
