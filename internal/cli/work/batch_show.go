@@ -2,6 +2,7 @@ package work
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,11 +47,8 @@ func newBatchList(use, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if slices.Contains(filter.States, jobapi.Waiting) && !slices.Contains(filter.States, jobapi.Running) {
-			filter.TopLevel = false // an array counts as running, so no row would stand for its waiting members
-		}
 		filter.Steps = filter.TopLevel && len(f.names)+len(f.states) > 0
-		found, more, err := jobs.Collect(cmd.Context(), jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, limit)
+		found, more, err := collectBatchJobs(cmd.Context(), jobs, jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, limit)
 		if err != nil {
 			return err
 		}
@@ -65,6 +63,34 @@ func newBatchList(use, short string) *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", defaultBatchLimit, "the most jobs to list, or 0 for all")
 	cmdutil.AddJSON(cmd)
 	return cmd
+}
+
+// collectBatchJobs adds the waiting members of arrays to a list that has no row for their arrays, which
+// count as running. Members get only the rows that other jobs leave free.
+func collectBatchJobs(ctx context.Context, jobs *jobclient.Client, q jobapi.Query, limit int) (found []jobapi.Job, more bool, err error) {
+	needsMembers := q.TopLevel && slices.Contains(q.States, jobapi.Waiting) && !slices.Contains(q.States, jobapi.Running)
+	if !needsMembers {
+		return jobs.Collect(ctx, q, limit)
+	}
+
+	withMembers := q
+	withMembers.TopLevel, withMembers.Steps = false, false
+	newest, more, err := jobs.Collect(ctx, withMembers, limit)
+	if err != nil || !more {
+		return newest, more, err
+	}
+
+	found, _, err = jobs.Collect(ctx, q, limit)
+	listed := make(map[string]bool, len(found))
+	for _, j := range found {
+		listed[j.ID] = true
+	}
+	for _, j := range newest {
+		if len(found) < limit && !listed[j.ID] {
+			found = append(found, j)
+		}
+	}
+	return found, true, err
 }
 
 func printBatchJobs(cmd *cobra.Command, found []jobapi.Job) error {
