@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
-// A slave that was told of no policy would use the open rules while the masters are away.
+// A slave that knows of no policy would use the open rules while the masters are away.
 func TestSlaveRegistered_AnnouncesTheInitialPolicyBeforeItIsStored(t *testing.T) {
 	dir := t.TempDir()
 	_, err := pki.Init(pki.InitConfig{Dir: dir, Address: "m1:5050"})
