@@ -76,6 +76,7 @@ type Admin struct {
 	Peek       bool          `json:",omitempty"` // an Inspect does not count as reading the result
 	History    bool          `json:",omitempty"` // an Inspect is answered with Details.History
 	AllSteps   bool          `json:",omitempty"` // a Retry includes the failed steps that were handled
+	Unordered  bool          `json:",omitempty"` // a survey need not see the unanswered submissions before it
 	Query      job.Query     `json:",omitzero"`
 	Periodic   *job.Periodic `json:",omitempty"`
 	Owner      *Owner        `json:",omitempty"`
