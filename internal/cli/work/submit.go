@@ -129,7 +129,7 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 		if !cmdutil.WantsJSON(cmd) {
 			cmdutil.PrintLine(cmd.OutOrStdout(), "%s", ids[0])
 		}
-		f.run.warnOfNoRoom(cmd, s.master, ids[0], &spec)
+		f.run.warnOfNoRoom(cmd, s.master, jobs, ids[0], &spec)
 		if !f.wait {
 			return cmdutil.PrintIfJSON(cmd, map[string]string{"id": ids[0]})
 		}
