@@ -77,6 +77,7 @@ func TestAccessOfEveryRoute(t *testing.T) {
 			{"GET /job/stat/{name}", "", owners},
 			{"GET /history/{name}", "", owners},
 			{"PUT /job/{name}", "", owners},
+			{"PATCH /job/{name}", `{"disabled":false}`, owners},
 			{"PUT /job/success/{name}", "", owners},
 			{"PUT /task/{id}", `{"statusCode":0}`, owners + " task"}, // a run reports for itself
 			{"POST /job/{name}/task/{id}/progress", "{}", owners + " task"},

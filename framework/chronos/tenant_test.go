@@ -81,6 +81,13 @@ func TestTenant_FinishedTaskRoleAndCaps(t *testing.T) {
 	require.Equal(t, 403, status, body)
 	status, body = call("b", "PUT", "/v1/scheduler/job/b-0?arguments=x", "")
 	require.Equal(t, 204, status, body)
+
+	for name, resumed := range map[string]int{"b-operator": 403, "b-0": 200} {
+		status, body = call("b", "PATCH", "/v1/scheduler/job/"+name, `{"disabled":true}`)
+		require.Equal(t, 200, status, body)
+		status, body = call("b", "PATCH", "/v1/scheduler/job/"+name, `{"disabled":false}`)
+		require.Equal(t, resumed, status, body)
+	}
 }
 
 func TestRole_QuotaBoundsRuns(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 type change struct {
 	id                 uint64
 	name               string
-	def                *Job // nil: the job is removed
+	def                *Job         // nil: the job is removed
+	toggle             *SetDisabled // if set, def is derived from the stored job when the change is written
 	sent               time.Time
 	at                 int64 // when it was written
 	deletedJobRanUntil int64 // a deleted job of this name may have run the targets up to this time

@@ -270,6 +270,15 @@ func (p *player) run(d *datadriven.TestData) {
 		j := p.job(d, name, arg, duration)
 		p.specs[string(j.Spec)] = &j
 		p.step(Put{p.id, j, p.now})
+	case "pause", "unpause":
+		disabled := d.Cmd == "pause"
+		p.step(SetDisabled{p.id, name, disabled, func(spec []byte) []byte {
+			j := *p.specs[string(spec)]
+			j.Disabled = disabled
+			j.Spec = fmt.Appendf(nil, "%s %v", spec, j.Disabled)
+			p.specs[string(j.Spec)] = &j
+			return j.Spec
+		}})
 	case "delete":
 		p.step(Delete{p.id, name})
 	case "now":

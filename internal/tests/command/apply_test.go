@@ -60,7 +60,8 @@ func TestApplyManual(t *testing.T) {
 		"(?s)app /shop/web: created\njob backup: created\n.*/shop/web: done, 2 of 2 running\n$",
 		`/shop/web +app +2/2 +- +running`, "done, 3 of 3 running\n$", "done, 3 of 3 running\n$", `"instances": 3`,
 		`\n0 +\S+ +yes +-\n1 +\S+ +yes +instances\n2 +\S+ +yes +-\n$`, "^instances: 2 -> 3\n$", "done, 2 of 2 running\n$",
-		`backup +0 3 \* \* \* +\S+T03:00\S+ +- +idle`, "job backup: a run is queued", "job backup: deleted", "/shop/web: deleted\n$",
+		`backup +0 3 \* \* \* +\S+T03:00\S+ +- +idle`, "job backup: paused", "job backup: resumed",
+		"job backup: a run is queued", "job backup: deleted", "/shop/web: deleted\n$",
 	}
 	lines := commandsOf(t, applySection)
 	require.Len(t, lines, len(want))

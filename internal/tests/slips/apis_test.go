@@ -51,7 +51,7 @@ var apis = []*api{
 		{apps, "/v2/groups/news", "id", nil}})},
 	{name: "marathon-events", prefix: apps, fill: fillSubscriptions, probes: []probe{{apps, "/v2/eventSubscriptions", "", nil}}},
 	{name: "chronos", prefix: cron, fill: fillChronos, probes: []probe{
-		{cron, "/v1/scheduler/jobs", "name", []string{"command", "schedule", "parents", "successCount", "errorCount"}}}},
+		{cron, "/v1/scheduler/jobs", "name", []string{"command", "schedule", "parents", "disabled", "successCount", "errorCount"}}}},
 	{name: "launcher", prefix: queue, fill: fillLauncher, probes: []probe{
 		{queue, "/v1/jobs", "id", []string{"revision", "priority", "state", "reason"}},
 		{queue, "/v1/periodic", "name", []string{"every", "status"}}}},
