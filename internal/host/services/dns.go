@@ -147,9 +147,14 @@ func (s *Server) answer(ctx context.Context, query *dns.Msg, client netip.Addr, 
 	}
 	local := client.IsLoopback() || client == s.resolver() || s.cfg.Bridge.Contains(client)
 	reply.RecursionAvailable = local
-	if query.IsEdns0() != nil {
+	if opt := query.IsEdns0(); opt != nil {
 		reply.SetEdns0(maxUDPBytes, false)
+		if opt.Version() != 0 {
+			reply.Rcode = dns.RcodeBadVers
+			return reply
+		}
 	}
+
 	q := query.Question[0]
 	switch {
 	case dns.IsSubDomain(zone, dns.CanonicalName(q.Name)):

@@ -215,3 +215,60 @@ func FuzzParseQuestion(f *testing.F) {
 		}
 	})
 }
+
+// Some resolvers cut an answer at the size limit, in the middle of a record.
+func TestDNS_ForwardsATruncatedAnswerThatDoesNotParse(t *testing.T) {
+	for name, test := range map[string]struct {
+		spoil     func(reply *dns.Msg)
+		truncated bool
+	}{
+		"truncated":        {func(reply *dns.Msg) { reply.Truncated = true }, true},
+		"only damaged":     {func(*dns.Msg) {}, false},
+		"of another query": {func(reply *dns.Msg) { reply.Truncated, reply.Id = true, reply.Id+1 }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
+			require.NoError(t, err)
+			started := make(chan struct{})
+			resolver := &dns.Server{PacketConn: conn, NotifyStartedFunc: func() { close(started) }}
+			resolver.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+				reply := new(dns.Msg).SetReply(q)
+				reply.Answer = []dns.RR{recordA(q.Question[0].Name, otherHost, 1)}
+				test.spoil(reply)
+				packed, _ := reply.Pack()
+				_, _ = w.Write(packed[:len(packed)-2])
+			})
+			go func() { _ = resolver.ActivateAndServe() }()
+			<-started
+			defer resolver.Shutdown()
+
+			s := offline(t, Config{Resolvers: []string{conn.LocalAddr().String()}})
+			query := new(dns.Msg).SetQuestion("large.test.", dns.TypeA).SetEdns0(512, false)
+			reply := s.answer(t.Context(), query, task, "udp")
+			require.Equal(t, test.truncated, reply.Truncated)
+			require.Equal(t, test.truncated, reply.Rcode == dns.RcodeSuccess)
+			require.Equal(t, query.Id, reply.Id)
+			require.Equal(t, query.Question, reply.Question)
+			require.Empty(t, reply.Answer)
+			require.NotNil(t, reply.IsEdns0())
+		})
+	}
+}
+
+// RFC 6891, section 6.1.3.
+func TestDNS_UnknownEDNSVersion(t *testing.T) {
+	s := offline(t, Config{})
+	s.take(t, fullCopy("db", up("a", "10.0.0.1", 31000)))
+	for _, name := range []string{"db.meros.", "example.test."} {
+		query := new(dns.Msg).SetQuestion(name, dns.TypeA).SetEdns0(1232, false)
+		query.IsEdns0().SetVersion(1)
+		packed, err := s.answer(t.Context(), query, task, "udp").Pack()
+		require.NoError(t, err)
+
+		var reply dns.Msg
+		require.NoError(t, reply.Unpack(packed))
+		require.Equal(t, dns.RcodeBadVers, reply.Rcode, name)
+		require.Zero(t, reply.IsEdns0().Version())
+		require.Empty(t, reply.Answer)
+	}
+}

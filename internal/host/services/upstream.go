@@ -93,6 +93,11 @@ func (u *upstream) ask(ctx context.Context, query *dns.Msg, network, server stri
 	var alive atomic.Bool
 	defer time.AfterFunc(upstreamTimeout/2, func() { alive.Store(probe(ctx, server, upstreamTimeout/2)) }).Stop()
 	answer, _, err := (&dns.Client{Net: network, Timeout: upstreamTimeout}).ExchangeContext(ctx, query, server)
+	cutInRecord := err != nil && answer != nil && answer.Truncated && answer.Id == query.Id
+	if cutInRecord {
+		answer, err = truncatedReply(query), nil
+	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if err == nil || alive.Load() {
@@ -101,6 +106,17 @@ func (u *upstream) ask(ctx context.Context, query *dns.Msg, network, server stri
 		u.silent[server] = began
 	}
 	return answer, err
+}
+
+// truncatedReply returns an empty answer that makes the client ask again over TCP.
+func truncatedReply(query *dns.Msg) *dns.Msg {
+	reply := new(dns.Msg).SetReply(query)
+	reply.Truncated = true
+	reply.RecursionAvailable = true
+	if query.IsEdns0() != nil {
+		reply.SetEdns0(maxUDPBytes, false)
+	}
+	return reply
 }
 
 // probe reports whether a resolver answers a query that needs no other server.
