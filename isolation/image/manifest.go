@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -72,6 +73,15 @@ func document(ctx context.Context, src source, d descriptor) ([]byte, error) {
 	return b, nil
 }
 
+// declaredType returns the media type that a manifest or index gives itself, if any.
+func declaredType(b []byte) string {
+	var own struct {
+		MediaType string `json:"mediaType"`
+	}
+	_ = json.Unmarshal(b, &own) // the caller refuses a document of unknown type
+	return own.MediaType
+}
+
 // plan finds out what an image is made of.
 func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 	d, b, err := src.top(ctx)
@@ -79,18 +89,22 @@ func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 		return nil, err
 	}
 	top := d.Digest
+	if !d.isIndex() && !d.isManifest() { // as from a static file server, which says application/json
+		d.MediaType = cmp.Or(declaredType(b), d.MediaType)
+	}
+
 	for range 4 { // an index may hold an index
-		if d.MediaType != indexType && d.MediaType != dockerList {
+		if !d.isIndex() {
 			break
 		}
-		if d, err = c.choose(b); err != nil {
+		if d, err = c.choose(ctx, src, b); err != nil {
 			return nil, err
 		}
 		if b, err = document(ctx, src, d); err != nil {
 			return nil, fmt.Errorf("manifest: %w", err)
 		}
 	}
-	if d.MediaType != manifestType && d.MediaType != dockerManifest {
+	if !d.isManifest() {
 		return nil, fmt.Errorf("its manifest is of type %.80q (allowed: those of OCI and of Docker's second version)", d.MediaType)
 	}
 	var m manifest

@@ -8,6 +8,9 @@ const (
 	dockerManifest = "application/vnd.docker.distribution.manifest.v2+json"
 	dockerList     = "application/vnd.docker.distribution.manifest.list.v2+json"
 
+	configType   = "application/vnd.oci.image.config.v1+json"
+	dockerConfig = "application/vnd.docker.container.image.v1+json"
+
 	layoutFile = "oci-layout"
 	indexFile  = "index.json"
 	nameOfTag  = "org.opencontainers.image.ref.name" // the annotation
@@ -19,6 +22,12 @@ type descriptor struct {
 	Size        int64             `json:"size"`
 	Annotations map[string]string `json:"annotations"`
 	Platform    *platform         `json:"platform"`
+}
+
+func (d descriptor) isIndex() bool { return d.MediaType == indexType || d.MediaType == dockerList }
+
+func (d descriptor) isManifest() bool {
+	return d.MediaType == manifestType || d.MediaType == dockerManifest
 }
 
 type platform struct {

@@ -2,6 +2,7 @@ package image
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"path"
@@ -30,36 +31,91 @@ func variantLevel(architecture, variant string) (level int, ok bool) {
 
 func (c StoreConfig) platform() string { return path.Join("linux", c.Architecture, c.Variant) }
 
-// choose picks from an index the image with the highest variant that this machine runs.
-func (c StoreConfig) choose(b []byte) (descriptor, error) {
+// rank orders the platforms that this machine runs. It is negative for all others.
+func (c StoreConfig) rank(p platform) int {
+	ours, _ := variantLevel(c.Architecture, c.Variant)
+	level, ordered := variantLevel(p.Architecture, p.Variant)
+	if !ordered { // such as power9: only if there is nothing else
+		level = 0
+	}
+	if p.OS != "linux" || p.Architecture != c.Architecture || level > ours {
+		return -1
+	}
+	return level
+}
+
+// maxUnlabelled bounds the entries without a platform whose documents choose reads.
+const maxUnlabelled = 16
+
+// choose picks from an index the image with the highest variant that this machine runs. Failing
+// that, it picks the first entry without a platform that may run here.
+func (c StoreConfig) choose(ctx context.Context, src source, b []byte) (descriptor, error) {
 	var all index
 	if err := json.Unmarshal(b, &all); err != nil {
 		return descriptor{}, fmt.Errorf("index: %w", err)
 	}
-	ours, _ := variantLevel(c.Architecture, c.Variant)
-	best, bestLevel := descriptor{}, -1
+	if len(all.Manifests) == 1 && all.Manifests[0].Platform == nil {
+		return all.Manifests[0], nil
+	}
+
+	best, bestRank := descriptor{}, -1
+	var unlabelled []descriptor
 	var have []string
 	for _, m := range all.Manifests {
 		p := m.Platform
 		if p == nil {
-			if len(all.Manifests) == 1 {
-				return m, nil
-			}
+			unlabelled = append(unlabelled, m)
 			continue
 		}
-		level, ordered := variantLevel(p.Architecture, p.Variant)
-		if !ordered { // such as power9: only if there is nothing else
-			level = 0
-		}
-		if p.OS == "linux" && p.Architecture == c.Architecture && level <= ours && level > bestLevel {
-			best, bestLevel = m, level
+		if rank := c.rank(*p); rank > bestRank {
+			best, bestRank = m, rank
 		}
 		if len(have) < 10 {
 			have = append(have, strings.TrimSuffix(fmt.Sprintf("%.20s/%.20s/%.20s", p.OS, p.Architecture, p.Variant), "/"))
 		}
 	}
-	if bestLevel < 0 {
-		return descriptor{}, fmt.Errorf("has no image for %s (there: %s)", c.platform(), strings.Join(have, ", "))
+	if bestRank >= 0 {
+		return best, nil
 	}
-	return best, nil
+
+	for _, m := range unlabelled[:min(len(unlabelled), maxUnlabelled)] {
+		if fits, err := c.mayRun(ctx, src, m); fits || err != nil {
+			return m, err
+		}
+	}
+	if len(unlabelled) > 0 {
+		have = append(have, fmt.Sprintf("%d without a platform", len(unlabelled)))
+	}
+	return descriptor{}, fmt.Errorf("has no image for %s (there: %s)", c.platform(), strings.Join(have, ", "))
+}
+
+// mayRun reports whether an index's entry is another index, or an image whose configuration names
+// this machine's platform or none. Signatures and other artifacts are neither.
+func (c StoreConfig) mayRun(ctx context.Context, src source, d descriptor) (bool, error) {
+	if !d.isManifest() {
+		return d.isIndex(), nil
+	}
+	var m manifest
+	if err := readJSON(ctx, src, d, &m); err != nil {
+		return false, fmt.Errorf("manifest: %w", err)
+	}
+	if m.Config.MediaType != configType && m.Config.MediaType != dockerConfig {
+		return false, nil
+	}
+
+	var p platform
+	if err := readJSON(ctx, src, m.Config, &p); err != nil {
+		return false, fmt.Errorf("configuration: %w", err)
+	}
+	p.OS = cmp.Or(p.OS, "linux")
+	runsAnywhere := p.OS == "linux" && p.Architecture == ""
+	return runsAnywhere || c.rank(p) >= 0, nil
+}
+
+func readJSON(ctx context.Context, src source, d descriptor, into any) error {
+	b, err := document(ctx, src, d)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(b, into)
 }

@@ -63,11 +63,11 @@ func TestChooseVariant(t *testing.T) {
 	for machine, want := range map[string]string{"arm/": "arm/v7", "arm/v6": "arm/v6", "arm/v8": "arm/v7", "amd64/": "amd64/", "amd64/v2": "amd64/v2",
 		"amd64/v4": "amd64/v3", "arm64/": "arm64/v8", "arm64/v8.2": "arm64/v8", "arm64/v9": "arm64/v9", "ppc64le/": "ppc64le/power9"} {
 		architecture, variant, _ := strings.Cut(machine, "/")
-		got, err := StoreConfig{Architecture: architecture, Variant: variant}.choose(jsonOf(all))
+		got, err := StoreConfig{Architecture: architecture, Variant: variant}.choose(t.Context(), nil, jsonOf(all))
 		require.NoError(t, err, machine)
 		require.Equal(t, want, got.Digest, machine)
 	}
-	_, err := StoreConfig{Architecture: "arm", Variant: "v4"}.choose(jsonOf(all))
+	_, err := StoreConfig{Architecture: "arm", Variant: "v4"}.choose(t.Context(), nil, jsonOf(all))
 	require.ErrorContains(t, err, "has no image for linux/arm/v4 (there: linux/arm/v5, ")
 	require.ErrorContains(t, StoreConfig{Dir: "/x", Variant: "fast"}.Validate(), `Variant is "fast"`)
 }

@@ -94,12 +94,13 @@ func Open(client *http.Client, plain bool, reference, user, password string, mos
 		return d.MediaType, string(d.Digest), b, err
 	}
 	open = func(ctx context.Context, mediaType, hash string, size int64) (io.ReadCloser, error) {
-		d := ocispec.Descriptor{MediaType: mediaType, Digest: digest.Digest(hash), Size: size}
 		switch mediaType {
 		case ocispec.MediaTypeImageManifest, ocispec.MediaTypeImageIndex, dockerManifest, dockerList:
-			return repo.Manifests().Fetch(ctx, d)
+			// Fetch would refuse a Content-Type such as application/json. The reader checks the digest.
+			_, r, err := repo.Manifests().FetchReference(ctx, hash)
+			return r, err
 		}
-		return repo.Blobs().Fetch(ctx, d)
+		return repo.Blobs().Fetch(ctx, ocispec.Descriptor{MediaType: mediaType, Digest: digest.Digest(hash), Size: size})
 	}
 	return top, open, nil
 }
