@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -24,7 +25,10 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-const urlLife = 15 * time.Minute
+const (
+	urlLife            = 15 * time.Minute
+	recheckBucketAfter = time.Minute
+)
 
 // Config says where the files are.
 type Config struct {
@@ -60,6 +64,7 @@ type store struct {
 	partSize       int64      // the constant, or less in tests
 	uploading      sync.Map   // has the IDs of this process's multipart uploads
 	leftovers      leftovers
+	bucketSeen     atomic.Value // the time.Time of the last check that did not find the bucket missing
 }
 
 // New returns a store. It does not connect.
@@ -100,11 +105,13 @@ func (s *store) Argument() string {
 
 func (s *store) String() string { return "s3://" + s.bucket + "/" + s.prefix }
 
-func translate(err error) error {
-	if minio.ToErrorResponse(err).Code == "InvalidObjectState" {
+func (s *store) translate(err error) error {
+	switch answer := minio.ToErrorResponse(err); {
+	case answer.Code == "InvalidObjectState":
 		return fmt.Errorf("%w: %v", filestore.ErrArchived, err)
-	}
-	if err != nil && minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
+	case answer.Code == minio.NoSuchBucket:
+		return fmt.Errorf("bucket %q does not exist: %w", s.bucket, err)
+	case answer.StatusCode == http.StatusNotFound:
 		return fmt.Errorf("%w: %v", fs.ErrNotExist, err)
 	}
 	return err
@@ -120,7 +127,7 @@ func (s *store) Get(ctx context.Context, key string, offset int64) (io.ReadClose
 		return nil, err
 	}
 	r, _, _, err := client.GetObject(ctx, s.bucket, s.prefix+key, options)
-	return r, translate(err)
+	return r, s.translate(err)
 }
 
 func (s *store) Size(ctx context.Context, key string) (int64, error) {
@@ -132,7 +139,28 @@ func (s *store) Size(ctx context.Context, key string) (int64, error) {
 	if minio.ToErrorResponse(err).StatusCode == http.StatusForbidden && s.isUnlisted(ctx, key) {
 		return 0, fmt.Errorf("%w: %v", fs.ErrNotExist, err)
 	}
-	return info.Size, translate(err)
+	if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
+		err = cmp.Or(s.checkBucket(ctx, client, key), err)
+	}
+	return info.Size, s.translate(err)
+}
+
+// checkBucket returns an error if the server says that the bucket is missing. A 404 to HEAD does not
+// say what is missing, so it repeats the request as a GET, unless it has seen the bucket recently.
+func (s *store) checkBucket(ctx context.Context, client minio.Core, key string) error {
+	if seen, ok := s.bucketSeen.Load().(time.Time); ok && time.Since(seen) < recheckBucketAfter {
+		return nil
+	}
+
+	r, _, _, err := client.GetObject(ctx, s.bucket, s.prefix+key, minio.GetObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchBucket {
+		return err
+	}
+	if err == nil { // the file has just been stored
+		_ = r.Close()
+	}
+	s.bucketSeen.Store(time.Now())
+	return nil
 }
 
 // isUnlisted reports whether a listing works and lacks the key. Amazon answers 403 for a missing

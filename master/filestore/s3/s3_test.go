@@ -200,3 +200,26 @@ func TestSize_ForbiddenIsMissingOnlyIfAListingSaysSo(t *testing.T) {
 		require.Equal(t, missing, errors.Is(err, fs.ErrNotExist), listing)
 	}
 }
+
+func TestMissingBucketIsNoMissingFile(t *testing.T) {
+	for code, missingFile := range map[string]bool{"NoSuchKey": true, "NoSuchBucket": false} {
+		requests := 0
+		m := mock{intercept: func(w http.ResponseWriter, _ *http.Request) bool {
+			requests++
+			return refuse(w, http.StatusNotFound, code) // the answer to HEAD loses its body
+		}}
+		s := m.open(t, Config{Region: "r"})
+
+		_, getErr := s.Get(t.Context(), "k", 0)
+		_, sizeErr := s.Size(t.Context(), "k")
+		_, repeatedErr := s.Size(t.Context(), "k")
+		for i, err := range []error{getErr, sizeErr, repeatedErr} {
+			require.Error(t, err)
+			assert.Equal(t, missingFile, errors.Is(err, fs.ErrNotExist), "%s, call %d: %v", code, i, err)
+			assert.Equal(t, !missingFile, strings.Contains(err.Error(), `bucket "jobs" does not exist`), "call %d: %v", i, err)
+		}
+		if missingFile {
+			assert.LessOrEqual(t, requests, 4, "the bucket is not checked for every missing file")
+		}
+	}
+}
