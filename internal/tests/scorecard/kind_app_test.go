@@ -1,0 +1,32 @@
+package scorecard
+
+import (
+	"strconv"
+
+	"github.com/meros-project/meros/framework/marathon"
+)
+
+// Marathon probes an app with the protocol HTTP itself. The slave probes one with MESOS_HTTP.
+func init() {
+	for _, protocol := range []string{"HTTP", "MESOS_HTTP"} {
+		addKind(kind{name: protocol, base: true, groups: true, subject: "/" + serviceName, start: func(w *world) func() {
+			return func() { submitApp(w, protocol) }
+		}})
+	}
+}
+
+func submitApp(w *world, protocol string) {
+	r := w.request
+	app := appDefinition(serviceName, r.version, r.instances, protocol)
+	app["cpus"] = r.cpus
+	if r.zoned {
+		app["constraints"] = [][]string{{"zone", "GROUP_BY", strconv.Itoa(zones)}}
+	}
+
+	var file []object
+	if r.unrelated != "" {
+		app["dependencies"] = []string{"/base"}
+		file = []object{appDefinition("base", "v1", 1, "HTTP"), appDefinition("other", r.unrelated, 1, "HTTP")}
+	}
+	w.askMarathon(marathon.PutAll, "", append(file, app))
+}

@@ -1,0 +1,48 @@
+package scorecard
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim"
+)
+
+// ignore plants a master that ignores some messages.
+func ignore[M message.Message](matches func(M) bool) func(*sim.Plant) {
+	return func(plant *sim.Plant) {
+		plant.MasterEvent = func(_ string, ev mastercore.Event) (mastercore.Event, bool) {
+			received, _ := ev.(mastercore.Received)
+			m, is := received.Message.(M)
+			return ev, !is || !matches(m)
+		}
+	}
+}
+
+// A planted bug makes a cell worse than the stored table, in the column that a user would notice.
+func TestPlantedBugs(t *testing.T) {
+	neverPublish := ignore(func(m *message.SetReady) bool { return m.Ready })
+	neverReport := ignore(func(*message.Problems) bool { return true })
+	neverLaunch := ignore(func(*message.Accept) bool { return true })
+
+	stored := readTable(t, tableFile)
+	for _, test := range []struct {
+		cell    string
+		plant   func(*sim.Plant)
+		columns []int
+	}{
+		{"release/plain/HTTP", neverPublish, []int{dark, missing, done}},
+		{"bad-503/plain/pod", neverReport, []int{unnamed}},
+		{"power-cut/plain/MESOS_HTTP", neverLaunch, []int{bystanderLoss, cronMissed}},
+	} {
+		t.Run(test.cell, func(t *testing.T) {
+			cells := selectCells(t, "^"+test.cell+"$")
+			played := playCells(t, cells, stored, 1, options{plant: test.plant})
+
+			require.Len(t, compare(cells, stored, played).worse, 1)
+			require.Subset(t, exceeds(played[test.cell], stored[test.cell]), test.columns)
+		})
+	}
+}
