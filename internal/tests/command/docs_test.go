@@ -182,6 +182,16 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	for _, flags := range []string{" -since main", " -n 20 -seed 7 ./slave/internal/journal"} {
 		table["go run ./internal/tests/mutate"+flags] = there("internal/tests/mutate/*_test.go") // which runs it on a small module
 	}
+	const scorecard = "go test ./internal/tests/scorecard -v -run "
+	table[scorecard+"Compare -cells ."] = func(t *testing.T, line string) {
+		require.Contains(t, shell(t, line+"/lock/pod"), "sums") // .ci/run plays all cells
+	}
+	table[scorecard+"Story -cells overload/sheds/pod"] = func(t *testing.T, line string) {
+		require.Contains(t, shell(t, line), "4 serve:")
+	}
+	table[scorecard+"Compare -cells . -rewrite"] = func(t *testing.T, line string) {
+		shell(t, line+" -run NoSuchTest") // the flags are known; nothing is written
+	}
 	table["go test -tags integration ./internal/tests/deploys"] = there("internal/tests/deploys/*_test.go")
 	table["go test ./framework/launcher -run 'TestDeploys$' -deploys.seed 100 -deploys.seeds 500"] = func(t *testing.T, line string) {
 		shell(t, strings.Replace(line, "500", "1", 1))
