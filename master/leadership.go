@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
@@ -212,7 +213,7 @@ func (ep *epoch) end(err error) {
 	ep.conns, ep.calls = nil, nil
 	ep.mu.Unlock()
 	for _, done := range calls {
-		done(offer.Refuse(offer.ReasonNotLeader, "the master lost leadership; the outcome is unknown"))
+		done(offer.Refuse(offer.ReasonNotLeader, "the master lost leadership; "+doubt.Unknown))
 	}
 	leader, _ := ep.m.leaderMessage()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/duty"
@@ -198,6 +199,6 @@ func (ep *epoch) commitOnce(ctx context.Context, key registry.Key, op registry.O
 		}
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the outcome is unknown: %w", ctx.Err())
+		return doubt.Because(ctx.Err())
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/host/hosted"
@@ -323,6 +324,14 @@ func (r *reign) guardAuthorize(authorize func(core.Claim) *spec.Error) func(core
 
 var errNobody = spec.Errorf(503, "This instance is not the leader. Try again in a moment; in Go, a marathon.Client finds the leader.")
 
+func deposedInDoubt() *Error {
+	return spec.Errorf(503, "This instance is no longer the leader. The request may have been %s.", doubt.CarriedOut)
+}
+
+func timedOutInDoubt(cause error) *Error {
+	return spec.Errorf(503, "The request timed out and may still be %s: %v", doubt.CarriedOut, cause)
+}
+
 // Call submits a request and waits for the result. If ctx ends first, the outcome is unknown. Do not
 // call it from a scheduler's handler. Unlike Do, it asks the cluster before it resizes an app with
 // persistent volumes, and refuses a change after which an instance could not run on them.
@@ -366,7 +375,7 @@ func (m *Marathon) await(ctx context.Context, r Request) (Result, error) {
 	case a := <-answers:
 		return a.result, a.err
 	case <-ctx.Done():
-		return Result{}, spec.Errorf(503, "The request timed out and may still be carried out: %v", context.Cause(ctx))
+		return Result{}, timedOutInDoubt(context.Cause(ctx))
 	}
 }
 

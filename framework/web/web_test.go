@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/base/doubt"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -167,4 +168,29 @@ func TestRequestsGoToTheInstanceThatLeadsAndToNobodyElse(t *testing.T) {
 	cfg.StandBy = false
 	status, _ := ask(web.NewRelay(cfg, "Via", refuse))
 	require.Equal(t, http.StatusServiceUnavailable, status, "one that stands by for nobody has no other instance")
+}
+
+func TestRelay_PassesDoubtOn(t *testing.T) {
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/died":
+			panic(http.ErrAbortHandler)
+		case "/deposed":
+			w.Header().Set(doubt.Header, "true")
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer leader.Close()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"frameworks":[{"name":"web","connected":true,"webui_url":%q,"principal":"web","stand_by":true}]}`, leader.URL)
+	}))
+	defer master.Close()
+	cfg := framework.Config{Name: "web", Principal: "web", StandBy: true, Masters: []string{master.Listener.Addr().String()}}
+	relay := web.NewRelay(cfg, "Via", func(w http.ResponseWriter, _ *http.Request, status int, _ string) { w.WriteHeader(status) })
+
+	for path, want := range map[string]string{"/deposed": "503 true", "/died": "502 true", "/busy": "503 "} {
+		w := httptest.NewRecorder()
+		relay.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, nil))
+		require.Equal(t, want, fmt.Sprint(w.Code, " ", w.Header().Get(doubt.Header)), path)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/recovery"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/silence"
 )
 
@@ -39,16 +40,11 @@ func (c *Client) send(ctx context.Context, first endpoint, method, path string, 
 	return c.sendWithHeader(ctx, first, method, path, nil, body)
 }
 
-// unanswered marks the failure of a request that the server may have carried out.
-type unanswered struct{ error }
-
-func (u unanswered) Unwrap() error { return u.error }
-
-// markUnanswered marks the failure of a connection, unless that came before the request.
+// markUnanswered puts a request in doubt whose connection failed, unless that came before the request.
 func markUnanswered(err error) error {
 	op, isOp := errors.AsType[*net.OpError](err)
 	if isOp && op.Op == "dial" || errors.As(err, new(*SecurityError)) {
 		return err
 	}
-	return unanswered{err}
+	return doubt.Mark(err)
 }

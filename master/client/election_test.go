@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/recovery"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/sendonce"
 )
 
@@ -61,9 +63,13 @@ func TestDo_SaysThatAnInterruptedChangeMayHaveWorked(t *testing.T) {
 	unavailable := func(why string) func(http.ResponseWriter) {
 		return func(w http.ResponseWriter) { http.Error(w, why, http.StatusServiceUnavailable) }
 	}
-	require.ErrorContains(t, remove(func(http.ResponseWriter) { panic(http.ErrAbortHandler) }), outcomeUnknown)
-	require.ErrorContains(t, remove(unavailable("the master lost leadership; the outcome is unknown")), outcomeUnknown)
-	require.NotContains(t, remove(unavailable("no master is the leader")).Error(), outcomeUnknown)
+	require.ErrorContains(t, remove(func(http.ResponseWriter) { panic(http.ErrAbortHandler) }), doubt.Unknown)
+	require.ErrorContains(t, remove(unavailable("the master lost leadership; the outcome is unknown")), doubt.Unknown)
+	require.ErrorContains(t, remove(func(w http.ResponseWriter) {
+		w.Header().Set(doubt.Header, "true")
+		unavailable("in other words")(w)
+	}), doubt.Unknown)
+	require.NotContains(t, remove(unavailable("no master is the leader")).Error(), doubt.Unknown)
 }
 
 // A standby answers 502 if the leader dies while it relays a request.
@@ -76,9 +82,27 @@ func TestDo_SaysThatARelayedRunMayHaveStarted(t *testing.T) {
 		err := newClient(t, Config{}, standby.URL).Do(sendonce.Mark(t.Context()), http.MethodPut, "/job/a", nil, nil)
 		require.ErrorAs(t, err, new(*Error))
 		if status == http.StatusConflict {
-			require.NotContains(t, err.Error(), outcomeUnknown)
+			require.NotContains(t, err.Error(), doubt.Unknown)
 		} else {
-			require.ErrorContains(t, err, outcomeUnknown)
+			require.ErrorContains(t, err, doubt.Unknown)
 		}
+	}
+}
+
+// Package volumes relies on this, and programs on getting a bare *Error.
+func TestDo_ErrorCarriesTheServersDoubt(t *testing.T) {
+	t.Parallel()
+	for _, inDoubt := range []bool{true, false} {
+		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if inDoubt {
+				w.Header().Set(doubt.Header, "true")
+			}
+			http.Error(w, "in other words", http.StatusInternalServerError)
+		}))
+		defer master.Close()
+
+		err := newClient(t, Config{}, master.URL).Do(t.Context(), http.MethodPut, "/secrets/a", nil, nil)
+		require.IsType(t, new(Error), err)
+		require.Equal(t, inDoubt, errors.Is(err, doubt.Err))
 	}
 }

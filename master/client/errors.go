@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/offer"
 )
@@ -34,6 +35,8 @@ type Error struct {
 	Reason  offer.Reason // if the server gave one
 	Message string
 	Body    []byte // the server's answer, up to 64 KiB
+
+	inDoubt bool // by the whole answer, including its header
 }
 
 // Error names the server and its message.
@@ -41,6 +44,9 @@ func (e *Error) Error() string { return e.Address + ": " + e.Message }
 
 // Is matches ErrNotFound.
 func (e *Error) Is(target error) bool {
+	if target == doubt.Err { // other packages make an Error from a status and a message
+		return e.inDoubt || doubt.InAnswer(e.Status, nil, e.Message)
+	}
 	return target == ErrNotFound && e.Status == http.StatusNotFound
 }
 
@@ -57,6 +63,7 @@ func errorOf(resp *http.Response) *Error {
 	if e.Message == "" {
 		e.Message = fmt.Sprintf("%s %s: %s: %.300s", resp.Request.Method, resp.Request.URL.Path, resp.Status, bytes.TrimSpace(body))
 	}
+	e.inDoubt = doubt.InAnswer(e.Status, resp.Header, e.Message)
 	return e
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/volumeapi"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/master/client"
 )
@@ -24,8 +25,6 @@ var (
 	ErrNoRoom          = errors.New("no slave had room for the new volume in time")
 	ErrBadArchive      = errors.New("the archive is unreadable, damaged or too large")
 )
-
-const outcomeUnknown = "the outcome is unknown"
 
 // refuse returns an error that matches cause, but has its own text.
 func refuse(cause error, format string, args ...any) error {
@@ -42,11 +41,8 @@ func statusOf(err error) int {
 
 // mayHaveWorked reports whether a request has failed without a definite refusal.
 func mayHaveWorked(err error) bool {
-	switch statusOf(err) {
-	case 0, http.StatusBadGateway, http.StatusGatewayTimeout:
-		return err != nil
-	}
-	return strings.Contains(err.Error(), outcomeUnknown) || strings.Contains(err.Error(), "carried out")
+	unanswered := err != nil && statusOf(err) == 0
+	return unanswered || errors.Is(err, doubt.Err)
 }
 
 // withDoubt gives the status 504 to the error of a change that may have been made.
@@ -58,8 +54,8 @@ func withDoubt(err error) error {
 }
 
 func asDoubt(err error) error {
-	if !strings.Contains(err.Error(), outcomeUnknown) {
-		err = fmt.Errorf("%w; %s", err, outcomeUnknown)
+	if !strings.Contains(err.Error(), doubt.Unknown) {
+		err = fmt.Errorf("%w; %s", err, doubt.Unknown)
 	}
 	return volumeapi.Mark(err, &client.Error{Address: "volumes", Status: http.StatusGatewayTimeout, Message: err.Error()})
 }
@@ -67,17 +63,17 @@ func asDoubt(err error) error {
 // insist sends the last request of a procedure up to three times, since giving up would undo or
 // strand the earlier work. The request must be safe to repeat.
 func insist(ctx context.Context, send func() error) error {
-	var doubt error
+	var inDoubt error
 	for attempt := 1; ; attempt++ {
 		err := send()
 		if err == nil {
 			return nil
 		}
 		if mayHaveWorked(err) {
-			doubt = withDoubt(err)
+			inDoubt = withDoubt(err)
 		}
 		if isFinal(err) || attempt == 3 || !retry.Sleep(ctx, time.Second) {
-			return cmp.Or(doubt, err)
+			return cmp.Or(inDoubt, err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -110,6 +111,7 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request, kind mesosv1.Op
 			w.Header().Set("Retry-After", "1")
 			code = http.StatusServiceUnavailable
 		}
+		doubt.Announce(w.Header(), code, err)
 		http.Error(w, text, code)
 		return
 	}

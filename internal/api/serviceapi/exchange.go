@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/master/client"
@@ -103,12 +104,10 @@ func (a *answer) classifyRefusal() {
 		a.outcome = failed
 	case a.status == http.StatusNotFound && !fromFramework:
 		a.outcome = absent
-	case a.status == http.StatusBadGateway, a.status == http.StatusGatewayTimeout:
+	case doubt.InAnswer(a.status, a.header, text):
 		a.outcome = interrupted
 	case a.status != http.StatusServiceUnavailable, strings.Contains(text, "the store is full"):
 		a.outcome = answered
-	case strings.Contains(text, "carried out"), strings.Contains(text, "the outcome is unknown"):
-		a.outcome = interrupted
 	default:
 		a.outcome = unavailable
 	}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/master/client"
 )
@@ -117,7 +118,7 @@ func (s Service) decode(a answer, out any) error {
 func (s Service) giveUp(inDoubt bool, cause error) error {
 	status, text := http.StatusServiceUnavailable, fmt.Sprintf("framework %.80q is not available: %v", s.Name, cause)
 	if inDoubt {
-		status, text = http.StatusGatewayTimeout, "the outcome is unknown: "+text
+		status, text = http.StatusGatewayTimeout, doubt.Unknown+": "+text
 	}
 	return withCause{s.NewError(status, messageBody(text)), cause}
 }

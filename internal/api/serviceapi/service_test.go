@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/serviceapi"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/master/client"
 )
@@ -41,6 +42,13 @@ func refuse(status int, message string) http.HandlerFunc {
 	}
 }
 
+func inDoubt(answer http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(doubt.Header, "true")
+		answer(w, r)
+	}
+}
+
 func TestDo_RepeatsOnlyWhatIsSafe(t *testing.T) {
 	const success, unknown = "<nil>", "504.*the outcome is unknown"
 	for name, c := range map[string]struct {
@@ -49,6 +57,7 @@ func TestDo_RepeatsOnlyWhatIsSafe(t *testing.T) {
 	}{
 		"no leader":  {refuse(503, "no leader is known"), success, success},
 		"deposed":    {refuse(503, "The request may have been carried out."), unknown, success},
+		"reworded":   {inDoubt(refuse(503, "in other words")), unknown, success},
 		"relay":      {refuse(502, "does not answer"), unknown, success},
 		"died":       {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, unknown, success},
 		"cut body":   {func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "9") }, unknown, success},
