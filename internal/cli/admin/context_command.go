@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
@@ -30,8 +31,8 @@ Without a subcommand, list the contexts.`,
 	}
 	cmdutil.AddJSON(cmd)
 	cmd.AddCommand(newContextSet(),
-		editContext("use NAME", "Make a context the current one", func(file *cmdutil.ContextFile, name string) { file.Current = name }),
-		editContext("delete NAME", "Delete a context, but not the files that it names", func(file *cmdutil.ContextFile, name string) {
+		editContext("use NAME", "Make a context the current one", func(file *connection.ContextFile, name string) { file.Current = name }),
+		editContext("delete NAME", "Delete a context, but not the files that it names", func(file *connection.ContextFile, name string) {
 			delete(file.Contexts, name)
 			if file.Current == name {
 				file.Current = ""
@@ -43,7 +44,7 @@ Without a subcommand, list the contexts.`,
 var zkPassword = regexp.MustCompile(`(://[^:@/]*):.*@`)
 
 func listContexts(cmd *cobra.Command, _ []string) error {
-	file, err := cmdutil.LoadContexts()
+	file, err := connection.LoadContexts()
 	if err != nil {
 		return err
 	}
@@ -77,12 +78,12 @@ func newContextSet() *cobra.Command {
 				return err
 			}
 			settings := map[string]string{"master": strings.Join(f.Addresses, ",")}
-			for _, name := range cmdutil.ConnectionFlags {
+			for _, name := range connection.Flags {
 				if name != "master" && cmd.Flags().Changed(name) {
 					settings[name] = cmd.Flags().Lookup(name).Value.String()
 				}
 			}
-			path, err := cmdutil.SaveContext(args[0], settings, false)
+			path, err := connection.SaveContext(args[0], settings, false)
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "saved context %s in %s\n", args[0], path)
 			}
@@ -96,9 +97,9 @@ func newContextSet() *cobra.Command {
 	return cmd
 }
 
-func editContext(use, short string, edit func(file *cmdutil.ContextFile, name string)) *cobra.Command {
+func editContext(use, short string, edit func(file *connection.ContextFile, name string)) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Args: cmdutil.ArgsOfUse, RunE: func(_ *cobra.Command, args []string) error {
-		file, err := cmdutil.LoadContexts()
+		file, err := connection.LoadContexts()
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/base/settings"
 )
 
 const (
@@ -21,7 +21,7 @@ func blameNoBreakSpace(text []byte, err error) error {
 	if !bytes.ContainsAny(text, noBreakSpaces) {
 		return err
 	}
-	if doc, unparsed := cmdutil.ParseMapping(text); unparsed == nil {
+	if doc, unparsed := settings.ParseMapping(text); unparsed == nil {
 		if line := misreadLine(doc); line > 0 {
 			return fmt.Errorf("line %d: %s", line, noBreakAdvice)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/server"
@@ -158,7 +159,7 @@ func lockedOut(status pki.Status) string {
 // ownCredentials returns the directory of the command's certificate, if meros login made that.
 func ownCredentials(cmd *cobra.Command) (dir string, ok bool) {
 	cert, _ := cmd.Flags().GetString("tls-cert")
-	return filepath.Dir(cert), cmdutil.IsLogin(cert)
+	return filepath.Dir(cert), connection.IsLogin(cert)
 }
 
 func renewIfOwn(cmd *cobra.Command, c *client.Client) error {
@@ -193,7 +194,7 @@ func renewCertificate(cmd *cobra.Command, _ *client.Client, _ []string) error {
 		return err
 	}
 	cmdutil.PrintLine(cmdutil.TextOut(cmd), "renewed the certificate of %s until %s", c.Principal(), c.Expires().Format(time.DateOnly))
-	file, err := cmdutil.LoadContexts()
+	file, err := connection.LoadContexts()
 	if err != nil {
 		return err
 	}

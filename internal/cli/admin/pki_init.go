@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/server"
@@ -150,8 +151,8 @@ func login(cmd *cobra.Command, text, name string, masters []string) error {
 		return cmdutil.Usagef("TOKEN: the file is empty")
 	}
 	// Whatever can fail here is tried before the token is spent.
-	file, err := cmdutil.LoadContexts()
-	if err = cmp.Or(err, cmdutil.CheckContextName(cmp.Or(name, "default"))); err != nil {
+	file, err := connection.LoadContexts()
+	if err = cmp.Or(err, connection.CheckContextName(cmp.Or(name, "default"))); err != nil {
 		return err
 	}
 	if file.Path == "" {
@@ -167,7 +168,7 @@ func login(cmd *cobra.Command, text, name string, masters []string) error {
 	name = cmp.Or(name, contextNameFor(c.Principal(), token.Masters[0]))
 	files := c.Files()
 	masters = ca.Union(masters, c.Masters())
-	path, err := cmdutil.SaveContext(name, map[string]string{"master": strings.Join(masters, ","), "tls-ca": files.CA, "tls-cert": files.Cert,
+	path, err := connection.SaveContext(name, map[string]string{"master": strings.Join(masters, ","), "tls-ca": files.CA, "tls-cert": files.Cert,
 		"tls-key": files.Key, "tls-domain": files.Domain}, true)
 	if err == nil {
 		err = printLoggedIn(cmd, c.Principal(), c.Expires(), name, path)

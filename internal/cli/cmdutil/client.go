@@ -2,9 +2,7 @@ package cmdutil
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -15,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/api/recovery"
 	"github.com/meros-project/meros/master/client"
 )
@@ -47,7 +46,7 @@ func (f *MasterFlags) Add(cmd *cobra.Command) {
 
 // AddOwn adds the flags that servers have too.
 func (f *MasterFlags) AddOwn(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&f.Addresses, "master", []string{"127.0.0.1:5050"}, "`HOST:PORT` of one or more masters, separated by commas, or zk://HOST,.../PATH")
+	cmd.Flags().StringSliceVar(&f.Addresses, "master", []string{connection.DefaultMaster}, "`HOST:PORT` of one or more masters, separated by commas, or zk://HOST,.../PATH")
 	f.TLS.Add(cmd)
 	f.zk.Add(cmd)
 }
@@ -119,12 +118,11 @@ func (f *MasterFlags) With(do func(*client.Client) error) (err error) {
 	if !f.Hurried {
 		cfg.AwaitRecovery = announceRecovery(os.Stderr)
 	}
-	if cfg.Token, err = f.readToken(); err != nil {
+	if cfg.Token, err = connection.ReadToken(f.TokenFile, f.Token); err != nil {
 		return err
 	}
 	if (cfg.Token != "" || f.Anonymous) && f.TLS.CA != "" && f.TLS.Cert == "" && f.TLS.Key == "" {
-		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS13}
-		cfg.TLS.RootCAs, err = f.TLS.pool()
+		cfg.TLS, err = connection.TrustOnly(f.TLS.CA)
 	} else {
 		cfg.TLS, err = f.TLS.Config()
 	}
@@ -167,37 +165,6 @@ func announceRecovery(out io.Writer) func(string, time.Duration) {
 // Ask sends one request to the leader, as client.Client.Do does.
 func (f *MasterFlags) Ask(ctx context.Context, method, path string, in, out any) error {
 	return f.With(func(c *client.Client) error { return c.Do(ctx, method, path, in, out) })
-}
-
-const maxTokenFile = 8 << 10
-
-func (f *MasterFlags) readToken() (string, error) {
-	if f.TokenFile == "" {
-		return strings.TrimSpace(f.Token), nil
-	}
-	content, err := ReadAtMost(f.TokenFile, maxTokenFile)
-	token := strings.TrimSpace(string(content))
-	if err == nil && token == "" {
-		err = errors.New("the file is empty")
-	}
-	if err != nil {
-		return "", BadFlag("token-file", f.TokenFile, err.Error())
-	}
-	return token, nil
-}
-
-// ReadAtMost reads a small text file, without its byte order mark.
-func ReadAtMost(path string, limit int) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, int64(limit)+1))
-	if len(content) > limit {
-		return nil, fmt.Errorf("%s is too large (allowed: %d KiB)", path, limit>>10)
-	}
-	return []byte(strings.TrimPrefix(string(content), "\ufeff")), err
 }
 
 // ClientCommand returns a command with the connection flags that calls run with a client. The words

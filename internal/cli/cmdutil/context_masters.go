@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/master/client"
 )
@@ -25,12 +26,12 @@ type masterLearner struct {
 
 // learn asks the leader through c, which verifies it. It fails silently: a later command tries again.
 func (l *masterLearner) learn(c *client.Client) {
-	if info, err := os.Stat(ContextFilePath()); err != nil || info.Mode()&0o200 == 0 {
+	if info, err := os.Stat(connection.ContextFilePath()); err != nil || info.Mode()&0o200 == 0 {
 		return
 	} else if inode, ok := osfile.InodeOf(info); ok && inode.UID != os.Geteuid() {
 		return // under sudo, the user would lose the file
 	}
-	stamp := filepath.Join(filepath.Dir(ContextFilePath()), ".masters-"+l.name)
+	stamp := filepath.Join(filepath.Dir(connection.ContextFilePath()), ".masters-"+l.name)
 	if info, err := os.Stat(stamp); err == nil && !l.always && time.Since(info.ModTime()).Abs() < time.Hour {
 		return
 	}
@@ -61,7 +62,7 @@ func (l *masterLearner) learn(c *client.Client) {
 	// The members' own addresses may be out of reach for a user of a tunnel or a balancer.
 	working := answering(c, known)
 	addresses = append(working, slices.DeleteFunc(addresses, func(a string) bool { return slices.Contains(working, a) })...)
-	if file, err := LoadContexts(); err == nil && len(working) > 0 && file.Contexts[l.name]["master"] == l.masters {
+	if file, err := connection.LoadContexts(); err == nil && len(working) > 0 && file.Contexts[l.name]["master"] == l.masters {
 		file.Contexts[l.name]["master"] = strings.Join(addresses[:min(len(addresses), maxContextMasters)], ",")
 		_ = file.Write()
 	}

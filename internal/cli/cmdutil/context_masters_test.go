@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -22,12 +23,12 @@ func TestLearn_KeepsWorkingAddressesFirst(t *testing.T) {
 	tunnel := server.Listener.Addr().String()
 	l := masterLearner{name: "a", masters: "127.0.0.1:1," + tunnel}
 	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "config.yaml"))
-	require.NoError(t, os.WriteFile(ContextFilePath(), fmt.Appendf(nil, "contexts: {a: {master: %q}}", l.masters), 0o600))
+	require.NoError(t, os.WriteFile(connection.ContextFilePath(), fmt.Appendf(nil, "contexts: {a: {master: %q}}", l.masters), 0o600))
 	c, err := client.New(client.Config{Masters: []string{tunnel}})
 	require.NoError(t, err)
 	defer c.Close()
 	l.learn(c)
-	file, err := LoadContexts()
+	file, err := connection.LoadContexts()
 	require.NoError(t, err)
 	require.Equal(t, tunnel+",127.0.0.1:2,127.0.0.1:1", file.Contexts["a"]["master"])
 }

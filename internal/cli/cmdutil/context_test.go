@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/api/connection"
+	"github.com/meros-project/meros/internal/base/settings"
 )
 
 const contextFixture = "testdata/contexts/config.yaml"
@@ -64,7 +66,7 @@ func TestContextFileKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	stored, err := os.ReadFile(contextFixture)
 	require.NoError(t, err)
-	file, err := ParseContexts(stored)
+	file, err := connection.ParseContexts(stored)
 	require.NoError(t, err)
 	file.Path = filepath.Join(t.TempDir(), "meros", "config.yaml")
 	require.NoError(t, file.Write())
@@ -87,7 +89,7 @@ func TestContextBadInput(t *testing.T) {
 		"- a":                                 "line 1: expected entries",
 		"current: a\n---\ncurrent: b":         "a second YAML document",
 		"\ufeffCurrent: a\r\ncontexts: {a: {INSECURE: maybe}}": `context a: insecure: --insecure "maybe": must be true or false`,
-		strings.Repeat("#", maxSettingsFile+1):                 "is too large (allowed: 1024 KiB)",
+		strings.Repeat("#", settings.MaxFile+1):                "is too large (allowed: 1024 KiB)",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 		_, err := resolved()

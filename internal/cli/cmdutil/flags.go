@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -50,26 +49,13 @@ func (f *TLSFlags) Config() (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := checkLoginExpiry(loaded, time.Now()); err != nil {
+		if err := connection.CheckLoginExpiry(loaded, time.Now()); err != nil {
 			return nil, err
 		}
 		remindToRenew(os.Stderr, loaded, time.Now())
 		f.Credentials = loaded
 	}
 	return f.Credentials.TLS(), nil
-}
-
-// pool loads --tls-ca.
-func (f *TLSFlags) pool() (*x509.CertPool, error) {
-	pem, err := os.ReadFile(f.CA)
-	if err != nil {
-		return nil, BadFlag("tls-ca", f.CA, err.Error())
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, BadFlag("tls-ca", f.CA, "must hold at least one PEM certificate")
-	}
-	return pool, nil
 }
 
 func CheckAddresses(flag string, addresses []string) error {
@@ -108,16 +94,7 @@ func (f *TLSFlags) IsSet() bool { return f.CA != "" || f.Cert != "" || f.Key != 
 
 // Load reads the files of --tls-ca, --tls-cert and --tls-key. Without a logger it prints warnings.
 func (f *TLSFlags) Load(log *slog.Logger) (*pki.Credentials, error) {
-	for _, need := range []struct{ name, value string }{{"tls-ca", f.CA}, {"tls-cert", f.Cert}, {"tls-key", f.Key}} {
-		if need.value == "" {
-			return nil, BadFlag(need.name, "", "must be set: --tls-ca, --tls-cert and --tls-key go together")
-		}
-	}
-	c, err := pki.Load(pki.Files{CA: f.CA, Cert: f.Cert, Key: f.Key, Domain: f.Domain, Logger: cmp.Or(log, Warnings())})
-	if bad, ok := errors.AsType[*ca.FileError](err); ok {
-		return nil, BadFlag("tls-"+strings.ToLower(bad.Field), bad.Path, bad.Err.Error())
-	}
-	return c, err
+	return connection.LoadCredentials(pki.Files{CA: f.CA, Cert: f.Cert, Key: f.Key, Domain: f.Domain, Logger: cmp.Or(log, Warnings())})
 }
 
 // MayListen refuses plain text beyond loopback.

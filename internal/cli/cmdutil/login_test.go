@@ -28,19 +28,3 @@ func TestRemindToRenew(t *testing.T) {
 		require.Equal(t, c.reminded, strings.Contains(out.String(), "meros ca renew"), "%+v", c)
 	}
 }
-
-func TestCheckLoginExpiry(t *testing.T) {
-	for want, subject := range map[string]ca.Subject{
-		"meros login --sso": {Principal: "alice", Lifetime: time.Hour, SSO: true},
-		"meros login TOKEN": {Principal: "alice", Lifetime: time.Hour},
-	} {
-		dir := filepath.Join(t.TempDir(), "credentials", "token")
-		_, err := ca.Found(dir, subject, "m:1", nil)
-		require.NoError(t, err)
-		login, err := pki.Open(t.Context(), pki.Config{Dir: dir})
-		require.NoError(t, err)
-
-		require.NoError(t, checkLoginExpiry(login, login.Expires()))
-		require.ErrorContains(t, checkLoginExpiry(login, login.Expires().Add(time.Second)), want)
-	}
-}

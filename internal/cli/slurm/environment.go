@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/base/shellword"
@@ -125,8 +126,8 @@ func (v variables) exported(export string) variables {
 
 // connectionVariables say where the cluster, the user's context and the certificates are.
 var connectionVariables = sync.OnceValue(func() (all []string) {
-	for _, setting := range append([]string{"config", "context"}, cmdutil.ConnectionFlags...) {
-		all = append(all, cmdutil.VariableOf(setting))
+	for _, setting := range append([]string{"config", "context"}, connection.Flags...) {
+		all = append(all, connection.VariableOf(setting))
 	}
 	return all
 })
@@ -146,7 +147,7 @@ func (c *call) inherited() variables {
 	if len(withheld) > 0 {
 		c.warn("the job does not get %s, because of a token of Meros or bytes that are not UTF-8", strings.Join(withheld, ", "))
 	}
-	v := connection(own)
+	v := clusterVariables(own)
 	for _, k := range kept {
 		v[k.Name] = k.Value
 	}
@@ -162,8 +163,8 @@ func (c *call) inherited() variables {
 	return v
 }
 
-// connection returns the variables that lead a job's commands to the submitter's cluster.
-func connection(own variables) variables {
+// clusterVariables returns the variables that lead a job's commands to the submitter's cluster.
+func clusterVariables(own variables) variables {
 	v := variables{}
 	for _, name := range connectionVariables() {
 		if _, rest, _ := strings.Cut(own[name], "://"); !strings.Contains(rest, "@") { // or it has a password
@@ -171,7 +172,7 @@ func connection(own variables) variables {
 		}
 	}
 	// The user may choose another current context before the job runs.
-	if file, err := cmdutil.LoadContexts(); err == nil && own["MEROS_MASTER"]+own["MEROS_CONTEXT"] == "" {
+	if file, err := connection.LoadContexts(); err == nil && own["MEROS_MASTER"]+own["MEROS_CONTEXT"] == "" {
 		v.set("MEROS_CONTEXT", file.Current)
 	}
 	return v

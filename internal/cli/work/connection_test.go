@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
@@ -12,9 +13,9 @@ func FuzzSettings(f *testing.F) {
 	f.Add("current: a\ncontexts:\n  a: &x {master: [a, b]}\n  b: *x\n")
 	f.Add("master: [a:1]\ninsecure: true")
 	f.Fuzz(func(t *testing.T, content string) {
-		if file, err := cmdutil.ParseContexts([]byte(content)); err == nil {
+		if file, err := connection.ParseContexts([]byte(content)); err == nil {
 			for name := range file.Contexts {
-				require.NoError(t, cmdutil.CheckContextName(name))
+				require.NoError(t, connection.CheckContextName(name))
 			}
 		}
 		_ = cmdutil.ApplyConfig(newTasks(), []byte(content))

@@ -1,6 +1,7 @@
 package archtest
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -39,4 +40,23 @@ func TestLinking_TheCommandHasNoSimulator(t *testing.T) {
 	files := tree(t)
 	require.NotEmpty(t, reaches(files, "framework/frameworktest", "internal/sim"))
 	assert.Empty(t, reaches(files, "cmd/meros", "internal/sim"))
+}
+
+func TestLinking_ContextsHaveNeitherTheCommandNorZooKeeper(t *testing.T) {
+	files := tree(t)
+	require.NotEmpty(t, reaches(files, "master/client/contexts", "internal/api/connection"))
+	assert.Empty(t, reaches(files, "master/client/contexts", "election/zookeeper"))
+
+	usesCobra := map[string]bool{}
+	for _, f := range files {
+		for _, imported := range f.imports {
+			if strings.HasPrefix(imported, "github.com/spf13/") {
+				usesCobra[f.pkg] = true
+			}
+		}
+	}
+	require.NotEmpty(t, usesCobra)
+	for pkg := range usesCobra {
+		assert.Empty(t, reaches(files, "master/client/contexts", pkg))
+	}
 }

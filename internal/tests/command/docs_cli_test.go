@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -28,7 +28,7 @@ func TestDocsCLI(t *testing.T) {
 	page := manualText(t, "docs/cli.md")
 	files := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1)
 	require.Len(t, files, 2)
-	_, err := cmdutil.ParseContexts([]byte(files[0][1]))
+	_, err := connection.ParseContexts([]byte(files[0][1]))
 	require.NoError(t, err)
 	config := filepath.Join(dir, "slave.yaml")
 	require.NoError(t, os.WriteFile(config, []byte(local.Replace(files[1][1])), 0o600))
