@@ -19,6 +19,8 @@ const (
 	// DrainConfirmation is how long a known drain outlives a reconnection unless the master reports it
 	// again: its cancellation may have been missed.
 	DrainConfirmation = 30 * time.Second
+	// LongRun is how long a service's task must have run for its end not to count as a failed start.
+	LongRun = 2 * time.Minute
 )
 
 // RolledBack reports whether a snapshot was restored between two leader epochs.
