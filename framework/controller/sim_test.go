@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
@@ -115,6 +116,8 @@ type sim struct {
 	f     *frameworktest.Framework
 	in    seam.Instance
 	store *faultyStore
+
+	maxObjects int // from the next restart; defaults to 20
 }
 
 // A faultyStore refuses commits, or keeps quiet about them as if the process had died.
@@ -157,7 +160,7 @@ func simulate(t *testing.T, seed uint64, kind Kind[script, tally]) *sim {
 
 // restart replaces the process with one that runs s.kind, and waits until it leads.
 func (s *sim) restart() {
-	c, err := New(s.kind, Config{MaxObjects: 20})
+	c, err := New(s.kind, Config{MaxObjects: cmp.Or(s.maxObjects, 20)})
 	require.NoError(s.t, err)
 	s.store = &faultyStore{Store: store.InCluster()}
 	s.in = seam.Of(c).Instance(s.store, seam.Hooks{})

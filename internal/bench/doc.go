@@ -37,6 +37,7 @@
 //     package efficiency, with the tag integration
 //   - dials for each slave after all masters restart: TestLink_RestartStaysWithinItsBudgetOfDials
 //     in internal/proto/transport/uplink
+//   - bytes that a burst of new objects writes: TestBurst_StaysWithinItsBudget in framework/controller
 //   - growth of Marathon's requests with their lists: framework/marathon/core/growth_test.go, to
 //     which each new request is added
 package main
