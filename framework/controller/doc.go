@@ -24,6 +24,8 @@
 // One call of Reconcile is a [Pass], and is a transaction. It sees all that the pass before has done.
 // Its edits and its status are stored together, and launches and kills follow the commit.
 //
+// For a service, [Pass.Replicas] starts and stops the tasks, with rolling updates.
+//
 // A pass does no I/O. Measurements reach it as a [Value] and requests as an [Event], from clients or
 // from Kind.Lead.
 //
@@ -65,7 +67,7 @@
 //   - A spec has up to 100 levels and 65,536 entries of lists.
 //   - A task or a gang has up to 1 MiB of JSON, and 1 MiB of results.
 //   - An object gets 20 passes at once, and then 10 a second.
-//   - Running tasks follow a change of Pass.Protect in up to 10,000 objects.
+//   - Running tasks follow a changed minimum in up to 10,000 objects and named sets of replicas.
 //   - Wiped volumes are destroyed if their slave answers within 90 days.
 //   - An instance serves 256 requests and 256 watches at once. A request has 1 MiB and 20 s.
 //

@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,7 +26,13 @@ import (
 func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
 	testenv.Integration(t)
 	dir := t.TempDir()
-	l := startLive(t, scriptKind(), clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Raft.Dir = dir }})
+	var knowsOfRestore atomic.Bool
+	kind := scriptKind()
+	kind.Reconcile = func(o *scripted, p *Pass) error {
+		knowsOfRestore.Store(!p.Restored().IsZero())
+		return follow(o, p)
+	}
+	l := startLive(t, kind, clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Raft.Dir = dir }})
 	scale := func(keys ...string) {
 		_, err := l.of[0].Apply(l.ctx, "a", script{Keys: keys})
 		require.NoError(t, err)
@@ -42,6 +50,7 @@ func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
 	require.NoError(t, l.of[0].client.instance.(*instance).session.Load().Kill(reply.Object.Tasks[0].ID, ""))
 	shows("GET v1/objects/a", secondAttempt)
 	scale("old", "lost")
+	require.False(t, knowsOfRestore.Load())
 
 	l.Kill(0)
 	path := filepath.Join(t.TempDir(), "snapshot")
@@ -59,9 +68,31 @@ func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
 	shows("GET /tasks", "~lost~")
 
 	scale("old", "new")
+	require.True(t, knowsOfRestore.Load())
 	shows("GET v1/objects/a", secondAttempt)
 	testenv.Eventually(t, "the unknown task is killed", func() bool {
 		running := l.ask(0, "", "GET /tasks", "")
 		return strings.Contains(running, "~old~") && !strings.Contains(running, "~lost~")
 	})
+}
+
+// The restore happened under a clock that was far ahead.
+func TestRestored_IsNeverInTheFuture(t *testing.T) {
+	var seen time.Time
+	kind := scriptKind()
+	kind.Reconcile = func(o *scripted, p *Pass) error {
+		seen = p.Restored()
+		return follow(o, p)
+	}
+	s := simulate(t, 1, kind)
+	s.put("restored", `"2999-01-01T00:00:00Z"`)
+	s.restart()
+	s.apply("a", script{})
+	s.Run(time.Hour)
+	corrected := seen
+	require.WithinDuration(t, s.Now().Add(-time.Hour), corrected, time.Minute)
+
+	s.restart()
+	s.Run(time.Minute)
+	require.Equal(t, corrected, seen)
 }

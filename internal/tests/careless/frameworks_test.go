@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer"
 )
 
 func playController(h *host) {
@@ -41,6 +42,8 @@ func playController(h *host) {
 			h.callInside(p.Start, "a", "1", newJob(""))
 			h.callInside(p.Replace, "b", "1", newJob(""))
 			h.callInside(p.StartGroup, "c", "1", launcher.Group{Tasks: []launcher.Task{{Task: newTask("")}}})
+			h.callInside(p.Replicas, "d", controller.Replicas{Task: newJob(""), Count: 1})
+			h.callInside(p.Problem, offer.Problem{Code: "careless", Message: "is tested"})
 			h.callInside(p.Tasks)
 			ready.Store(h.callInside(p.Task, "a").(controller.Task).Ended)
 			h.invoke("controller.Value.Get", reflect.ValueOf(value.Get), []any{p})

@@ -21,6 +21,7 @@ const objectsPage = "docs/controllers.md#Objects on the command line"
 
 type daemonSpec struct {
 	Command string `json:"command"`
+	Count   int    `json:"count,omitzero"`
 	Version int    `json:"version,omitzero"`
 	Once    bool   `json:"once,omitzero"`
 }

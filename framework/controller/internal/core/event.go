@@ -1,6 +1,8 @@
 package core
 
 import (
+	"time"
+
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -61,6 +63,8 @@ type (
 	}
 	// Draining is a drain notice.
 	Draining offer.DrainNotice
+	// ClockSetBack says that a pass has found the time of the last restore to be after the present one.
+	ClockSetBack struct{ To time.Time }
 	// Resubscribed says that the session has a master again.
 	Resubscribed struct{}
 	// Unblocked says that a blocked callback has returned, in this process if Local. It is repeated.

@@ -3,6 +3,7 @@ package core
 import (
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -135,8 +136,15 @@ func (c *Core) chargeResult(ref memberRef, size int) error {
 	return nil
 }
 
-// checkUsage refuses an object's growth beyond a limit. An object that is over one may still shrink.
-func (c *Core) checkUsage(o *object, owner string, next Usage, share *Share) *offer.Refusal {
+// A bound is a limit that applies to an object, and the usage that counts against it.
+type bound struct {
+	who        string
+	has, limit Usage
+	taskField  string // the setting that limits the tasks
+}
+
+// bounds returns all limits of an object, as they would be used if the object had the usage next.
+func (c *Core) bounds(o *object, owner string, next Usage, share *Share) [4]bound {
 	growth := next.plus(o.charged.Usage, -1)
 	all, own := c.accounts.all.plus(growth, 1), c.accounts.byOwner[owner].plus(growth, 1)
 	if owner != o.charged.owner {
@@ -149,11 +157,20 @@ func (c *Core) checkUsage(o *object, owner string, next Usage, share *Share) *of
 	if c.cfg.SplitPasses {
 		ownTasks = maxSplitTasks
 	}
+
+	return [...]bound{
+		{"it", next, Usage{Tasks: ownTasks}, "the limit of one object"},
+		{"the kind", all, c.cfg.Limits, "Config.MaxTasks"},
+		{"its owner", own, share.Own, `the cap "instances"`},
+		{"all tenants", all, share.All, "their part of Config.MaxTasks"},
+	}
+}
+
+// checkUsage refuses an object's growth beyond a limit. An object that is over one may still shrink.
+func (c *Core) checkUsage(o *object, owner string, next Usage, share *Share) *offer.Refusal {
+	growth := next.plus(o.charged.Usage, -1)
 	counts := func(u Usage) [4]int { return [...]int{u.Objects, u.Tasks, u.Bytes, u.ServiceNames} }
-	for _, l := range [...]struct {
-		who        string
-		has, limit Usage
-	}{{"it", next, Usage{Tasks: ownTasks}}, {"the kind", all, c.cfg.Limits}, {"its owner", own, share.Own}, {"all tenants", all, share.All}} {
+	for _, l := range c.bounds(o, owner, next, share) {
 		for i, what := range [...]string{"objects", "tasks", "bytes", "service names"} {
 			if has, limit := counts(l.has)[i], counts(l.limit)[i]; counts(growth)[i] > 0 && limit > 0 && has > limit {
 				return c.refusal(offer.ReasonLimitReached, o.name, "%s would have %d %s (allowed: at most %d)", l.who, has, what, limit)
@@ -161,4 +178,36 @@ func (c *Core) checkUsage(o *object, owner string, next Usage, share *Share) *of
 		}
 	}
 	return nil
+}
+
+// A TaskLimit is the tightest limit on the number of an object's tasks. The zero value is no limit.
+type TaskLimit struct{ tightest bound }
+
+// taskLimit uses the caps as of the object's last authorization. Before the first it knows none, so a
+// pass may fail once.
+func (c *Core) taskLimit(o *object) (l TaskLimit) {
+	for _, b := range c.bounds(o, o.Owner.Name, o.charged.Usage, o.share) {
+		if next := (TaskLimit{b}); next.RoomAfter(nil) < l.RoomAfter(nil) {
+			l = next
+		}
+	}
+	return l
+}
+
+// RoomAfter returns how many more tasks fit beside these starts. It is negative beyond the limit.
+func (l TaskLimit) RoomAfter(starts []Start) int {
+	if l.tightest.limit.Tasks == 0 {
+		return math.MaxInt
+	}
+
+	room := l.tightest.limit.Tasks - l.tightest.has.Tasks
+	for i := range starts {
+		room -= len(starts[i].Tasks())
+	}
+	return room
+}
+
+// String says whose limit it is, and where it is set.
+func (l TaskLimit) String() string {
+	return fmt.Sprintf("%s may have at most %d tasks (%s)", l.tightest.who, l.tightest.limit.Tasks, l.tightest.taskField)
 }

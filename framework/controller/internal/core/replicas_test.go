@@ -1,0 +1,114 @@
+package core
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+)
+
+// openShop loads an object with one ready copy in its set web. The fixture must never change.
+func openShop(t *testing.T, epoch uint64, pass func(Input, *Result)) *world {
+	return openFile(t, "testdata/store-replicas.txt", "", epoch, pass)
+}
+
+func (w *world) setCopyState(state offer.State) {
+	const id = "script~shop~web-1~in69ofpnhm"
+	w.step(Reported{1, []launcher.Outcome{{Kind: launcher.Changed, Task: id, Progress: &launcher.Progress{},
+		Placed: launcher.Placed{Task: id, Slave: "s-1"}, Status: offer.Status{State: state}}}})
+}
+
+func (w *world) stored(key string) (last string) {
+	for _, commit := range effectsOf[Commit](w) {
+		for _, change := range commit.Changes {
+			if change.Key == key {
+				last = string(change.Value)
+			}
+		}
+	}
+	return last
+}
+
+func TestLoad_OpensFixtureWithReplicas(t *testing.T) {
+	w := openShop(t, 2, nil)
+	budget := offer.Budget{Name: "shop~web", MinRunning: 1}
+	require.Equal(t, []SetBudget{SetBudget(budget)}, effectsOf[SetBudget](w))
+	require.Equal(t, budget, effectsOf[Launch](w)[0].Saved.Task.Task.Budget)
+
+	in, _ := w.Input("shop")
+	require.Equal(t, "web", in.Histories[0].Set)
+	require.Equal(t, time.Date(2029, 12, 31, 22, 0, 0, 0, time.UTC), in.Restored)
+	require.JSONEq(t, string(w.entries[0].Value), string(entry("", &in.Record).Value))
+}
+
+func TestShortage_IsListedAfterAMinute(t *testing.T) {
+	w := openShop(t, 2, nil)
+	w.run(time.Hour)
+	w.setCopyState(offer.Unreachable)
+	w.run(shortAllowance - time.Second)
+	require.Empty(t, w.problems.reported)
+
+	w.run(2 * reviewEvery)
+	require.Len(t, w.problems.reported, 1)
+	p := w.problems.reported[0]
+	require.Equal(t, "object script/shop has 0 of at least 1 tasks ready in its set web", p.String())
+	require.Equal(t, "object-unavailable", p.Code)
+	require.Equal(t, offer.SeverityCritical, p.Severity)
+
+	w.setCopyState(offer.Running)
+	w.run(Settled + 2*reviewEvery)
+	require.Empty(t, w.problems.reported)
+}
+
+// A kind that only calls Protect gets the problem too. A slow first start is a notice at first.
+func TestShortage_OfProtectedTasks(t *testing.T) {
+	w := openShop(t, 2, func(in Input, r *Result) {
+		r.Protect = new(5)
+		if len(in.Tasks) == 1 {
+			r.Starts = []Start{{Key: "main", Template: Template{Task: &launcher.Task{Task: offer.Task{Endless: true}}}}}
+		}
+	})
+	w.run(shortAllowance + 2*reviewEvery)
+	require.Equal(t, "has 0 of at least 1 tasks ready", w.problems.reported[0].Message)
+	require.Equal(t, offer.SeverityInfo, w.problems.reported[0].Severity)
+	w.run(stuckAfter)
+	require.Equal(t, offer.SeverityCritical, w.problems.reported[0].Severity)
+}
+
+func TestProblems_OfAPass(t *testing.T) {
+	notices := slices.Repeat([]offer.Problem{{Code: "notice", Subject: "another", Severity: offer.SeverityInfo}}, offer.MaxProblems)
+	next := Result{Problems: append(notices, offer.Problem{Code: "run-missed", Message: "has missed a run"})}
+	w := openShop(t, 2, func(_ Input, r *Result) { r.Problems, r.Err = next.Problems, next.Err })
+	passAgain := func(r Result) {
+		next = r
+		w.step(Draining{Slave: "s-1", Cancelled: w.drains.Has("s-1")})
+		w.run(time.Minute)
+	}
+
+	w.run(reviewEvery)
+	require.Equal(t, "object script/shop has missed a run", w.problems.reported[0].String(), "notices do not crowd it out")
+	require.Equal(t, "script/shop", w.problems.reported[1].Subject)
+
+	passAgain(Result{Err: "broken"})
+	require.Equal(t, "run-missed", w.problems.reported[1].Code, "only a successful pass ends it")
+	passAgain(Result{})
+	require.Empty(t, w.problems.reported)
+}
+
+func TestRestored_IsTheTimeOfTheResume(t *testing.T) {
+	var seen time.Time
+	w := openShop(t, 2, func(in Input, _ *Result) { seen = in.Restored })
+	w.Core = New(w.cfg)
+	w.step(Loaded{Entries: w.entries, Epoch: 1 << 20, OnHold: true})
+	w.run(time.Hour)
+
+	resumed := w.time
+	w.step(Resumed{})
+	w.run(time.Minute)
+	require.Equal(t, resumed, seen)
+	require.Equal(t, `"2030-01-01T01:00:30Z"`, w.stored(restoredKey))
+}
