@@ -22,11 +22,15 @@ type Spec struct {
 	CatchUp time.Duration `json:"catch_up"`
 }
 
-// Status has the due time of the last run, and counts the ended ones.
+// Status counts the ended runs.
 type Status struct {
+	// Last is the time up to which runs were started or skipped.
 	Last      time.Time `json:"last,omitzero"`
 	Succeeded int       `json:"succeeded"`
 	Failed    int       `json:"failed"`
+	// Missed is the first due time of the latest gap, and Noticed is when a pass found that gap.
+	Missed  time.Time `json:"missed,omitzero"`
+	Noticed time.Time `json:"noticed,omitzero"`
 }
 
 const maxRuns = 5 // of one object at a time
@@ -82,11 +86,8 @@ func reconcile(o *controller.Object[Spec, Status], p *controller.Pass) error {
 
 	// So are Last and its Start: no failover repeats a due time, or drops one.
 	o.Status.Last = cmp.Or(o.Status.Last, o.Updated)
-	due := next(o.Status.Last)
-	if oldest := p.Now().Add(-o.Spec.CatchUp); due.Before(oldest) {
-		due = next(oldest)
-	}
-	for ; !due.IsZero() && running < maxRuns; due = next(due) {
+	skipOverdue(o, p, next(o.Status.Last))
+	for due := next(o.Status.Last); !due.IsZero() && running < maxRuns; due = next(due) {
 		if due.After(p.Now()) {
 			p.Wake(due)
 			break
@@ -95,7 +96,26 @@ func reconcile(o *controller.Object[Spec, Status], p *controller.Pass) error {
 		o.Status.Last = due
 		running++
 	}
+
+	if o.Status.Last.Before(o.Status.Noticed) { // until the next regular run
+		p.Problem(offer.Problem{Code: "run-missed", Message: "has skipped its run of " + o.Status.Missed.Format(time.RFC3339),
+			Advice: "If the cluster was restored from a backup, the run may have taken place. Otherwise run the command yourself."})
+	}
 	return nil
+}
+
+// skipOverdue skips the runs that are too late. After a restore it also skips those that were due
+// before it: the backup does not say whether they took place.
+func skipOverdue(o *controller.Object[Spec, Status], p *controller.Pass, due time.Time) {
+	oldest := p.Now().Add(-o.Spec.CatchUp)
+	if p.Restored().After(oldest) {
+		oldest = p.Restored()
+	}
+	if !due.IsZero() && due.Before(oldest) {
+		o.Status.Last = oldest
+		o.Status.Missed = due
+		o.Status.Noticed = p.Now()
+	}
 }
 
 func run(s Spec, due time.Time) launcher.Task {

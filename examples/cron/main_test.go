@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestLength(t *testing.T) { demotest.MaxLines(t, "cron.go", 120) }
+func TestLength(t *testing.T) { demotest.MaxLines(t, "cron.go", 140) }
 
 func TestDemo(t *testing.T) {
 	testenv.Integration(t) // it waits for real timers
@@ -89,4 +89,26 @@ func TestPass_WaitsForTheLocalTime(t *testing.T) {
 	edits, err := controllertest.Pass(t, kind, o, controllertest.Input{Now: now})
 	require.NoError(t, err)
 	require.Equal(t, controllertest.Edits{Wake: 20 * time.Minute}, edits)
+}
+
+func TestPass_RepeatsNoRunAfterARestore(t *testing.T) {
+	at := func(hour, minute int) time.Time { return time.Date(2030, 7, 1, hour, minute, 0, 0, time.UTC) }
+	backup := controller.Object[Spec, Status]{Spec: Spec{Command: "bill", Every: time.Hour, CatchUp: time.Hour}, Status: Status{Last: at(1, 0)}}
+	pass := func(o *controller.Object[Spec, Status], now, restored time.Time) controllertest.Edits {
+		edits, err := controllertest.Pass(t, kind, o, controllertest.Input{Now: now, Restored: restored})
+		require.NoError(t, err)
+		return edits
+	}
+	require.Len(t, pass(new(backup), at(2, 6), time.Time{}).Starts, 1, "after a mere outage")
+
+	o, restored := new(backup), at(2, 5)
+	for _, now := range []time.Time{at(2, 6), at(2, 59)} {
+		edits := pass(o, now, restored)
+		require.Empty(t, edits.Starts)
+		require.Equal(t, "has skipped its run of 2030-07-01T02:00:00Z", edits.Problems[0].Message)
+	}
+
+	edits := pass(o, at(3, 0), restored)
+	require.Len(t, edits.Starts, 1)
+	require.Empty(t, edits.Problems)
 }

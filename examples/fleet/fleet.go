@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/meros-project/meros/framework/controller"
@@ -40,7 +38,6 @@ type Status struct {
 	Ready    int     `json:"ready"`    // of Stable
 	Canaries int     `json:"canaries"` // of the spec's release, while that is on trial
 	Outgoing int     `json:"outgoing"`
-	Started  int     `json:"started"` // ever; it numbers the keys
 }
 
 type (
@@ -117,28 +114,20 @@ func reconcile(o *fleet, p *controller.Pass) error {
 	measured, _, _ := load.Get(p)
 	needed := (measured + o.Spec.PerInstance - 1) / o.Spec.PerInstance
 	s.Wanted = min(max(needed, o.Spec.Min), o.Spec.Max)
-	p.Protect(s.Wanted)
 
-	// Ready tasks come first, so that scaling in keeps them.
-	tasks := p.Tasks()
-	slices.SortStableFunc(tasks, func(a, b controller.Task) int { return countReady(b) - countReady(a) })
-	s.Ready, tasks = keep(o, p, tasks, s.Stable, s.Wanted)
-	s.Canaries = 0
+	// The canary was the release's trial, so the stable set needs none.
+	stable := p.Replicas("", controller.Replicas{Task: instance(s.Stable), Revision: controller.Revision(s.Stable), Count: s.Wanted, Trial: -1})
+
+	// Nothing depends on the canary, so a drain or the next release may stop it first.
+	next := controller.Replicas{Task: instance(o.Spec.Release), Revision: controller.Revision(o.Spec.Release), MaxUnavailable: 1, MaxSurge: -1}
 	if onTrial(o) {
-		s.Canaries, tasks = keep(o, p, tasks, o.Spec.Release, 1)
+		next.Count = 1
 	}
+	canary := p.Replicas("canary", next)
 
-	// The others serve until their replacements are ready.
-	s.Outgoing = len(tasks)
-	serving := s.Ready
-	for _, t := range tasks {
-		aborted := t.Revision == controller.Revision(s.Aborted)
-		if t.Ready && !aborted && serving < s.Wanted {
-			serving++
-		} else {
-			p.Stop(t.Key)
-		}
-	}
+	s.Ready = stable.Updated
+	s.Canaries = canary.Updated
+	s.Outgoing = stable.Outgoing + canary.Outgoing
 	return nil
 }
 
@@ -165,39 +154,9 @@ func decideRelease(o *fleet, p *controller.Pass) {
 	}
 }
 
-// keep runs count instances of a release. It returns how many are ready, and the tasks that it does
-// not need.
-func keep(o *fleet, p *controller.Pass, tasks []controller.Task, r Release, count int) (ready int, rest []controller.Task) {
-	revision := controller.Revision(r)
-	var kept []controller.Task
-	for _, t := range tasks {
-		usable := t.Revision == revision && !t.Draining && !t.Stopping
-		if usable && len(kept) < count {
-			kept = append(kept, t)
-		} else {
-			rest = append(rest, t)
-		}
-	}
-	for range count - len(kept) {
-		o.Status.Started++
-		p.Start(strconv.Itoa(o.Status.Started), revision, instance(r))
-	}
-	return countReady(kept...), rest
-}
-
-func countReady(tasks ...controller.Task) (n int) {
-	for _, t := range tasks {
-		if t.Ready {
-			n++
-		}
-	}
-	return n
-}
-
 func instance(r Release) launcher.Task {
-	return launcher.Task{Policy: launcher.Spread, Task: offer.Task{
+	return launcher.Task{Task: offer.Task{
 		Command:   &offer.Command{Shell: true, Value: r.Command},
 		Resources: resource.Must("cpus:0.1;mem:32"),
-		Endless:   true,
 	}}
 }

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestLength(t *testing.T) { demotest.MaxLines(t, "fleet.go", 210) }
+func TestLength(t *testing.T) { demotest.MaxLines(t, "fleet.go", 170) }
 
 func TestDemo(t *testing.T) {
 	t.Parallel()

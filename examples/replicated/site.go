@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/meros-project/meros/framework/controller"
@@ -39,27 +38,14 @@ func validateSite(_, s *Site) error {
 	return nil
 }
 
-// reconcileSite replaces all servers at once when the text changes. For rolling updates, see
-// examples/replicas.
+// reconcileSite replaces the servers in a rolling update when the text changes.
 func reconcileSite(o *controller.Object[Site, SiteStatus], p *controller.Pass) error {
-	revision := controller.Revision(o.Spec.Text)
-	o.Status.Ready = 0
-	for _, t := range p.Tasks() {
-		index, _ := strconv.Atoi(t.Key)
-		if t.Revision != revision || index >= o.Spec.Count {
-			p.Stop(t.Key)
-		} else if t.Ready {
-			o.Status.Ready++
-		}
-	}
-	for index := range o.Spec.Count {
-		p.Start(strconv.Itoa(index), revision, launcher.Task{Ports: 1, Policy: launcher.Spread, Task: offer.Task{
-			Command:   &offer.Command{Value: program, Arguments: []string{program, "-serve-site", o.Spec.Text}},
-			Resources: resource.Must("cpus:0.1;mem:32"),
-			Discovery: &offer.Discovery{Name: o.Name + ".site", Ports: []offer.DiscoveryPort{{Number: controller.FirstPort}}},
-			Endless:   true,
-		}})
-	}
+	server := launcher.Task{Ports: 1, Task: offer.Task{
+		Command:   &offer.Command{Value: program, Arguments: []string{program, "-serve-site", o.Spec.Text}},
+		Resources: resource.Must("cpus:0.1;mem:32"),
+		Discovery: &offer.Discovery{Name: o.Name + ".site", Ports: []offer.DiscoveryPort{{Number: controller.FirstPort}}},
+	}}
+	o.Status.Ready = p.Replicas("", controller.Replicas{Task: server, Count: o.Spec.Count, Trial: 5 * time.Second}).Updated
 	return nil
 }
 
