@@ -205,6 +205,11 @@ func (ep *epoch) quarantine(ev mastercore.Received) {
 	c.close()
 }
 
+// lostLeadership is the answer to a change that a later leader may still commit.
+func lostLeadership() *offer.Refusal {
+	return offer.Refuse(offer.ReasonNotLeader, "the master lost leadership; "+doubt.Unknown)
+}
+
 // end fails the pending operator calls, and closes each connection after sending it the new leader.
 func (ep *epoch) end(err error) {
 	ep.mu.Lock()
@@ -213,7 +218,7 @@ func (ep *epoch) end(err error) {
 	ep.conns, ep.calls = nil, nil
 	ep.mu.Unlock()
 	for _, done := range calls {
-		done(offer.Refuse(offer.ReasonNotLeader, "the master lost leadership; "+doubt.Unknown))
+		done(lostLeadership())
 	}
 	leader, _ := ep.m.leaderMessage()
 	if err != nil {

@@ -192,6 +192,8 @@ func (ep *epoch) commitOnce(ctx context.Context, key registry.Key, op registry.O
 	select {
 	case a := <-done:
 		switch {
+		case errors.Is(a.err, election.ErrUnknown):
+			return lostLeadership()
 		case a.err != nil || len(a.results) != 1:
 			return ep.m.notLeading()
 		case a.results[0].Err != nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
 )
@@ -269,7 +270,7 @@ func (d *durable) setStopped(stopped error) {
 	if stopped != nil {
 		d.emptyInbox()
 		for _, c := range d.pending() {
-			d.answer(c, queue.Answer{}, stopped)
+			d.answer(c, queue.Answer{}, doubt.Mark(stopped))
 		}
 	}
 }
