@@ -20,7 +20,7 @@ type executorProcess struct {
 	policies map[offer.TaskID]offer.KillPolicy
 }
 
-func (cfg Config) startExecutor(info offer.Executor, host *sim.ExecutorHost) sim.ExecutorProgram {
+func startExecutor(cfg Config, info offer.Executor, host *sim.ExecutorHost) sim.ExecutorProgram {
 	if cfg.NewExecutor == nil {
 		return nil
 	}

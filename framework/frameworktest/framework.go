@@ -13,7 +13,7 @@ import (
 type Framework struct {
 	c         *Cluster
 	cfg       framework.Config
-	guest     *sim.Guest
+	guest     guest
 	scheduler framework.Scheduler
 	session   *framework.Session
 

@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -43,7 +44,7 @@ func TestLauncher_OnHold(t *testing.T) {
 			Command: &offer.Command{Value: "work"}}}}})
 	}
 	announced := func() (list []string) {
-		for _, held := range c.world.Hold().Frameworks {
+		for _, held := range c.world.(*sim.World).Hold().Frameworks {
 			list = append(append(list, held.Starts...), held.Ends...)
 		}
 		return list
@@ -51,11 +52,11 @@ func TestLauncher_OnHold(t *testing.T) {
 	submit("long")
 	submit("short")
 	c.Until(time.Minute, func() bool { return c.Running() == 2 })
-	saved := c.world.SaveSnapshot()
+	saved := c.world.(*sim.World).SaveSnapshot()
 	c.Run(2 * time.Minute)
 
 	f.Kill()
-	c.world.RestoreOnHold(saved)
+	c.world.(*sim.World).RestoreOnHold(saved)
 	l = newLauncher()
 	f.Restart(l)
 	c.Run(time.Minute)
@@ -76,17 +77,17 @@ func TestLauncher_OnHold(t *testing.T) {
 	l.Send(launcher.Request{Resume: true}, func(_ launcher.Result, err error) { refusal = err })
 	send(launcher.Request{Cancel: "short"})
 	require.ErrorIs(t, refusal, &offer.Refusal{Reason: offer.ReasonOnHold})
-	c.world.Resume()
+	c.world.(*sim.World).Resume()
 	for range 5 {
 		c.Run(2 * time.Second)
-		for _, p := range c.world.Leading().Problems() {
+		for _, p := range c.world.(*sim.World).Leading().Problems() {
 			require.NotEqual(t, "resume-starts-work", p.Code)
 		}
 	}
-	require.False(t, c.world.Hold().OnHold)
+	require.False(t, c.world.(*sim.World).Hold().OnHold)
 	require.Zero(t, starts["new"], "the slaves' time to report begins at the resume")
 	c.Run(2 * time.Minute)
 	require.Equal(t, map[offer.TaskID]int{"long": 1, "short": 1, "new": 1}, starts)
 	require.Equal(t, 1, c.Running())
-	require.Empty(t, c.world.Leading().Problems())
+	require.Empty(t, c.world.(*sim.World).Leading().Problems())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -31,7 +32,7 @@ func TestLauncher_ReportsTasksThatWaitForALostSlave(t *testing.T) {
 	}
 	reportedAfter := func(d time.Duration) (list []string) {
 		c.Run(d)
-		for _, p := range c.world.Leading().Problems() {
+		for _, p := range c.world.(*sim.World).Leading().Problems() {
 			if p.Code == "tasks-unreachable" {
 				list = append(list, p.Subject+" "+p.Message)
 			}
@@ -70,7 +71,7 @@ func TestLauncher_DoesNotReportKilledTasksOfALostSlave(t *testing.T) {
 	c.Until(time.Minute, func() bool { return c.Running() == 1 })
 	codesAfter := func(d time.Duration) (codes []string) {
 		c.Run(d)
-		for _, p := range c.world.Leading().Problems() {
+		for _, p := range c.world.(*sim.World).Leading().Problems() {
 			codes = append(codes, p.Code)
 		}
 		return codes

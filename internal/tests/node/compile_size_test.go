@@ -29,6 +29,7 @@ func TestImporterCompilesLittle(t *testing.T) {
 	}
 	const productLimit = 5_000_000
 	assert.Less(t, archiveSize("embedder", ""), 4_000_000)
+	assert.Less(t, archiveSize("tester", ""), 1_500_000)
 	assert.Less(t, archiveSize("product", ""), productLimit)
 	assert.Greater(t, archiveSize("product", "planted"), productLimit, "the limit catches one reachable core")
 }
