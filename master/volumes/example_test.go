@@ -21,7 +21,7 @@ import (
 	"github.com/meros-project/meros/slave"
 )
 
-// Back up the volume of an app, and restore the backup.
+// Back up the volumes of an app.
 func Example() {
 	ctx := context.Background()
 	cluster, stop := startDatabase(ctx)
@@ -38,18 +38,42 @@ func Example() {
 	}
 
 	for _, v := range inventory.Of("/db") {
-		name := filepath.Join(dir, v.ID+".tar")
-		check(save(ctx, disks, v.ID, name))
-
-		backup, err := os.Open(name)
-		check(err)
-		_, err = disks.Restore(ctx, v.ID, backup, volumes.Options{Confirm: func(step volumes.Step) error {
-			fmt.Println("replacing", step.Volume.Path, "of", step.Volume.Owner)
-			return nil // an error would change nothing
-		}})
-		check(errors.Join(err, backup.Close()))
+		check(save(ctx, disks, v.ID, filepath.Join(dir, v.ID+".tar")))
+		fmt.Println("saved", v.Path, "of", v.Owner)
 	}
+	// Output: saved data of /db
+}
+
+// Replace a volume's data with a backup. What the app has written since the backup is replaced too.
+func ExampleClient_Restore() {
+	ctx := context.Background()
+	cluster, stop := startDatabase(ctx)
+	defer stop()
+	dir, err := os.MkdirTemp("", "backups")
+	check(err)
+	defer os.RemoveAll(dir)
+	disks := volumes.New(cluster, volumes.Config{})
+	id, name := earlierBackup(ctx, disks, dir)
+
+	backup, err := os.Open(name)
+	check(err)
+	defer backup.Close()
+	_, err = disks.Restore(ctx, id, backup, volumes.Options{Confirm: func(step volumes.Step) error {
+		fmt.Println("replacing", step.Volume.Path, "of", step.Volume.Owner)
+		return nil // an error would change nothing
+	}})
+	check(err)
 	// Output: replacing data of /db
+}
+
+// earlierBackup stands for last night's backup of /db. It returns the volume's ID and the file.
+func earlierBackup(ctx context.Context, disks *volumes.Client, dir string) (id, name string) {
+	inventory, err := disks.List(ctx)
+	check(err)
+	id = inventory.Of("/db")[0].ID
+	name = filepath.Join(dir, id+".tar")
+	check(save(ctx, disks, id, name))
+	return id, name
 }
 
 // save replaces the previous backup only once the new one is whole.
