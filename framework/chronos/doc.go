@@ -21,12 +21,14 @@
 //   - A target starts within the job's epsilon, or gets exactly one MISSED row in the history, with
 //     the reason. With "catchup" it runs late instead. Without an epsilon it waits for room for up to
 //     12 hours, or until six of its launches have been refused or dropped.
-//   - A target that certainly did not start is tried again. So is one that was preempted, and one
-//     that failed or was lost, up to "retries" times, unless the job has "atMostOnce".
+//   - A target that certainly did not start is tried again. Unless the job has "atMostOnce", so is
+//     one that was preempted, and up to "retries" times one that failed or was lost.
 //   - Runs of a job do not overlap unless it is "concurrent". Tasks have a lease, so a task on a
 //     slave that is cut off ends before another starts. A lease cannot cover a suspended machine;
 //     for that, each run has a rising RUN_TOKEN to use as a fencing token.
-//   - A job that an operator has disabled stays disabled.
+//   - A disabled job stays disabled through [Client.EnsureJob], and through meros apply of a file
+//     that lacks "disabled". AddJob, and a POST or PUT of a definition, replace the whole job: they
+//     enable it unless they set "disabled". [Client.PauseJob] and [Client.ResumeJob] change only that field.
 //
 // # Use from Go
 //
@@ -44,7 +46,7 @@
 // Passing arguments to a shell command takes the rights to replace the job.
 //
 // The runs of a job with highPriority are placed before those of other jobs. An asynchronous run
-// that never reports is not retried.
+// that never reports is retried only if its job has a maxCompletionTime.
 //
 // # Reading definitions
 //
