@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/volumecluster"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/master/volumes"
@@ -111,23 +112,35 @@ func strike(c *volumecluster.Cluster, f fault, n int, call func() error) (o outc
 	return o
 }
 
-// strikeEachRequest runs a procedure once for each fault of each of its requests.
+// strikeEachRequest runs a procedure once for each fault of each of its requests. In the plain tier
+// the faults take turns, so that each strikes every third request.
 func strikeEachRequest(t *testing.T, prepare func(*testing.T, *volumecluster.Cluster) procedure) {
-	for _, f := range []fault{requestFails, answerIsLost, programDies} {
-		for n, more := 0, true; more && !t.Failed(); {
+	faults := []fault{requestFails, answerIsLost, programDies}
+	step := len(faults)
+	if testenv.Thorough(t) {
+		step = 1
+	}
+
+	for i, f := range faults {
+		next := 1 + (i+1)%step // programDies begins with the first change, which may be the only one
+		strikes := 0
+		for more := true; more && !t.Failed(); {
 			withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
 				p := prepare(t, c)
 				var o outcome
 				for untouched := true; untouched && more; { // an untouched cluster serves the next case too
-					n++
-					o = strike(c, f, n, p.call)
-					t.Logf("%s at request %d, %s: %v", f, n, o.struck, o.err)
+					o = strike(c, f, next, p.call)
+					t.Logf("%s at request %d, %s: %v", f, next, o.struck, o.err)
+					next += step
+					if o.struck != "" {
+						strikes++
+					}
 					untouched, more = o.err != nil && !o.sentChange, o.struck != ""
 				}
 
 				if !more {
 					require.NoError(t, o.err)
-					require.Greater(t, n, 2, "the requests were not intercepted")
+					require.GreaterOrEqual(t, strikes, max(2/step, 1), "the requests were not intercepted")
 				}
 				if f == programDies {
 					time.Sleep(31 * time.Second) // its hold expires
