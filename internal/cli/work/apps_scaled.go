@@ -13,29 +13,17 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
-func isScale(d jsondiff.Difference) bool {
-	return d.Field == "instances" || d.Field == "scaling/instances"
-}
-
-// scaleChange returns the difference in the number of instances, if there is one.
-func scaleChange(differences []jsondiff.Difference) (d jsondiff.Difference, found bool) {
-	if i := slices.IndexFunc(differences, isScale); i >= 0 {
-		return differences[i], true
-	}
-	return d, false
-}
-
 // scaledFrom returns the numbers of instances that the app has had since a whole definition last set
 // it, without the present one. It serves a warning, so it stops at a version that cannot be read.
 func (h *appHistory) scaledFrom(ctx context.Context) (counts []string) {
 	var newer json.RawMessage
-	for _, version := range h.versions {
-		older, err := h.definition(ctx, version)
+	for _, version := range h.Versions {
+		older, err := h.Definition(ctx, version)
 		if err != nil {
 			break
 		}
 		differences := jsondiff.Definitions(older, newer)
-		if d, changed := scaleChange(differences); changed && newer != nil {
+		if d, changed := marathonapi.ScaleChange(differences); changed && newer != nil {
 			if len(differences) > 1 {
 				break
 			}
@@ -55,7 +43,7 @@ func warnOfUndoneScale(cmd *cobra.Command, id string, d jsondiff.Difference) {
 // the user has edited that into the file.
 func warnIfApplyUndoesScale(cmd *cobra.Command, a *apply.Applier) {
 	for _, c := range a.Changes() {
-		d, changed := scaleChange(c.Differences)
+		d, changed := marathonapi.ScaleChange(c.Differences)
 		ofMarathon := c.Kind == marathonapi.KindApp || c.Kind == marathonapi.KindPod
 		if !changed || !ofMarathon || a.Marathon() == nil {
 			continue
@@ -71,15 +59,15 @@ func warnIfApplyUndoesScale(cmd *cobra.Command, a *apply.Applier) {
 
 func (h *appHistory) warnIfRollbackUndoesScale(cmd *cobra.Command, version marathonapi.Time) {
 	ctx := cmd.Context()
-	current, err := h.definition(ctx, h.versions[0])
+	current, err := h.Definition(ctx, h.Versions[0])
 	if err != nil {
 		return
 	}
-	target, err := h.definition(ctx, version)
+	target, err := h.Definition(ctx, version)
 	if err != nil {
 		return
 	}
-	if d, changed := scaleChange(jsondiff.Definitions(current, target)); changed && len(h.scaledFrom(ctx)) > 0 {
+	if d, changed := marathonapi.ScaleChange(jsondiff.Definitions(current, target)); changed && len(h.scaledFrom(ctx)) > 0 {
 		warnOfUndoneScale(cmd, h.app.ID, d)
 	}
 }

@@ -1,4 +1,4 @@
-package work
+package marathonapi
 
 import (
 	"context"
@@ -10,17 +10,15 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/internal/api/marathonapi"
 )
 
 // Version 3 has 8 instances of "new", and is not fully available yet.
-func TestAppHistory_PreviousDuringAScaling(t *testing.T) {
+func TestHistory_LastGoodDuringAScaling(t *testing.T) {
 	const old2, new0, new2 = `{"cmd":"old","instances":2}`, `{"cmd":"new","instances":0}`, `{"cmd":"new","instances":2}`
 	for name, tc := range map[string]struct {
 		first, second string
 		app, queue    string
-		want          marathonapi.Time
+		want          Time
 	}{
 		"Starting":       {first: old2, second: new2, want: "1"},
 		"EarlierFailure": {first: old2, second: new2, app: `,"lastTaskFailure":{"timestamp":"2"}`, want: "1"},
@@ -36,20 +34,21 @@ func TestAppHistory_PreviousDuringAScaling(t *testing.T) {
 			"apps":  fmt.Sprintf(`{"apps":[{"id":"/web","version":"3"%s}]}`, tc.app),
 			"queue": fmt.Sprintf(`{"queue":[%s]}`, tc.queue),
 		}
-		app := &foundApp{marathon: func(_ context.Context, _, url string, _, out any) error {
+		marathon := Client(func(_ context.Context, _, url string, _, out any) error {
 			url, _, _ = strings.Cut(url, "?")
 			if answer, found := answers[path.Base(url)]; found {
 				return json.Unmarshal([]byte(answer), out)
 			}
 			return nil
-		}}
-		app.Ref = marathonapi.AppRef("/web")
-		app.Waiting = []string{"just submitted"}
-		h := appHistory{app: app, versions: []marathonapi.Time{"3", "2", "1"}, available: []marathonapi.Time{"2", "1"}}
+		})
+		app := &Status{Ref: AppRef("/web"), Waiting: []string{"just submitted"}}
+		h, err := marathon.History(t.Context(), app)
+		require.NoError(t, err)
+		h.Versions, h.Available = []Time{"3", "2", "1"}, []Time{"2", "1"}
 
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				got, err := h.previous(t.Context())
+				got, err := h.LastGood(t.Context())
 				require.NoError(t, err)
 				require.Equal(t, tc.want, got)
 			})
