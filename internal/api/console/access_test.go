@@ -64,7 +64,10 @@ func routeRows(task string) []routeRow {
 		{"POST /ui/scale", "?id=/alpha/web&instances=2", owners},
 		{"POST /ui/restart", "?id=/alpha/web", owners},
 		{"POST /ui/rollback", "?id=/alpha/web&version=2026-01-01T00:00:00Z", owners},
+		{"GET /ui/rollback", "?id=/alpha/web", owners},
 		{"POST /ui/run", "?name=alpha-job", owners},
+		{"POST /ui/pause", "?name=alpha-job", owners},
+		{"POST /ui/resume", "?name=alpha-job", owners},
 		{"POST /ui/link", "", named},
 		{"POST /ui/signout", "", named},
 	}

@@ -2,7 +2,9 @@ package console
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/offer"
@@ -15,9 +17,24 @@ const actionTimeout = 10 * time.Second
 // An action checks that the caller may make a change, which audits it, makes it, and says what it did.
 type action func(*request) (string, error)
 
+// A question is the error of an action that needs another confirmation, or the answer of a preview. The
+// dialog shows Message, and its button then sends Action.
+type question struct {
+	Message string `json:"message"`
+	Verb    string `json:"verb"`
+	Action  string `json:"action"`
+}
+
+func (q *question) Error() string { return q.Message }
+
+func ask(verb, action string, paragraphs ...string) *question {
+	return &question{Message: printable(strings.Join(paragraphs, "\n\n")), Verb: verb, Action: action}
+}
+
 func actions() map[string]action {
 	return map[string]action{"kill": killTask, "drain": drainSlave, "reactivate": reactivateSlave,
 		"scale": scaleService, "restart": restartService, "rollback": rollBackService, "run": runJob,
+		"pause": pauseJob, "resume": resumeJob,
 		"retry": retryJob, "cancel": cancelJob, "retryall": retryJobs, "cancelall": cancelJobs,
 		"pauseschedule": pauseSchedule, "resumeschedule": resumeSchedule, "deleteschedule": deleteSchedule}
 }
@@ -34,6 +51,14 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request, do action) 
 	var message string
 	if err == nil {
 		message, err = do(q)
+	}
+	if asked, ok := errors.AsType[*question](err); ok {
+		status := http.StatusOK
+		if r.Method == http.MethodPost { // the change was not made
+			status = http.StatusConflict
+		}
+		reply(w, status, asked)
+		return
 	}
 	if err != nil {
 		replyError(w, err)

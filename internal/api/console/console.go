@@ -69,6 +69,7 @@ func New(src host.Source) *Server {
 func (s *Server) handlers() map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{"GET /ui/log": s.serveLog, "GET /ui/download": s.serveDownload,
 		"POST /ui/link": s.serveLink, "POST /ui/signout": s.serveSignOut}
+	all["GET /ui/rollback"] = func(w http.ResponseWriter, r *http.Request) { s.serveAction(w, r, previewRollback) }
 	for _, p := range pages() {
 		all["GET /ui/"+p.pattern] = func(w http.ResponseWriter, r *http.Request) { s.servePage(w, r, p) }
 	}

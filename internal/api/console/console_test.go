@@ -373,8 +373,8 @@ func TestVolumesPreemptionsAndPods(t *testing.T) {
 			{"name": "main", "resources": {"cpus": 0.1, "mem": 32}, "exec": {"command": {"shell": "exec sleep 3600"}}}]}`)
 		return status/100 == 2
 	})
-	r.page("services", http.StatusOK, "pod of 1 container", "1 of 1 running", "q=team_pair.")
-	r.page("tasks?q=team_pair.", http.StatusOK, "Running")
+	r.page("services", http.StatusOK, "pod of 1 container", "1 of 1 running", "id=%2Fteam%2Fpair")
+	r.page("service?id=/team/pair", http.StatusOK, "Running", "team_pair.", "current version", "exec sleep 3600")
 
 	l := runLauncher(t, c, "db", "data")
 	task := func(id, resources string) offer.Task {

@@ -43,9 +43,18 @@ func (q *request) controller() (s scheduler, err error) {
 	return s, err
 }
 
-type objectRow struct{ kindapi.Object }
+type objectRow struct {
+	kindapi.Object
+	Troubles troubles `json:"-"`
+}
+
+// subject names the object as its problems do.
+func (o objectRow) subject() string { return o.Kind + "/" + o.Name }
 
 func (o objectRow) Badge() badge {
+	if o.Troubles.urgent() && o.State() == kindapi.Reconciled {
+		return o.Troubles.badge()
+	}
 	tones := map[string]string{kindapi.Failing: bad, kindapi.Reconciled: good}
 	return badge{cmp.Or(tones[o.State()], busy), capital(o.State())}
 }
@@ -69,9 +78,10 @@ func (t objectTask) Badge() badge {
 
 type objectsPage struct {
 	scheduler
-	Search  string
-	Objects []objectRow
-	Pager   pager
+	Search   string
+	Troubles troubles // that belong to no object of the list
+	Objects  []objectRow
+	Pager    pager
 }
 
 func buildObjects(q *request) (any, error) {
@@ -84,16 +94,22 @@ func buildObjects(q *request) (any, error) {
 	var list struct{ Objects []objectRow }
 	if err := s.get("/v1/objects", &list); err != nil {
 		p.Problem = failureOf(err).Message
-		return p, nil
 	}
-	words := q.search()
-	p.Objects, p.Pager, err = paged(q, slices.DeleteFunc(list.Objects, func(o objectRow) bool { return !words.matches(o.Name, o.Owner, o.State()) }))
+
+	words, problems := q.search(), s.problems()
+	for i, o := range list.Objects {
+		list.Objects[i].Troubles = problems.take(o.subject())
+	}
+	p.Troubles = problems.rest(words)
+	found := slices.DeleteFunc(list.Objects, func(o objectRow) bool { return !words.matches(o.Name, o.Owner, o.State()) })
+	p.Objects, p.Pager, err = paged(q, urgentFirst(found, func(o objectRow) troubles { return o.Troubles }))
 	return p, err
 }
 
 type objectPage struct {
 	ID           offer.FrameworkID
 	Object       objectRow
+	Troubles     troubles // the object's, and those of its controller
 	Spec, Status string
 	Tasks        []objectTask
 	Pager        pager
@@ -114,7 +130,10 @@ func buildObject(q *request) (any, error) {
 	if err := s.get("/v1/objects/"+url.PathEscape(name), &p.Object); err != nil {
 		return nil, err
 	}
-	q.title, p.Spec, p.Status = p.Object.Kind+"/"+p.Object.Name, indentJSON(p.Object.Spec), indentJSON(p.Object.Status)
+	q.title, p.Spec, p.Status = p.Object.subject(), indentJSON(p.Object.Spec), indentJSON(p.Object.Status)
+	problems := s.problems()
+	p.Object.Troubles = problems.take(p.Object.subject())
+	p.Troubles = slices.Concat(problems.take(wholeFramework), p.Object.Troubles)
 	for _, t := range p.Object.Tasks {
 		p.Tasks = append(p.Tasks, objectTask{t})
 	}

@@ -43,8 +43,10 @@ func TestObjects(t *testing.T) {
 	follow := func(page, target string) string {
 		return html.UnescapeString(regexp.MustCompile(`href="(` + target + `\?[^"]*)"`).FindStringSubmatch(page)[1])
 	}
-	list := r.page(follow(r.page("frameworks", http.StatusOK, "its objects"), "objects"), http.StatusOK, "2 objects", "1 of 1", "Failing")
-	one := r.page(follow(list, "object"), http.StatusOK, "daemon/alpha-1", "exec sleep 3600", "seen", "Ready")
+	list := r.page(follow(r.page("frameworks", http.StatusOK, "its objects"), "objects"), http.StatusOK, "2 objects", "1 of 1", "Failing", "object-failing")
+	r.page(follow(list, "object"), http.StatusOK, "<h1>daemon/omega-1", "object-failing") // it is listed first
+	one := r.page("object?name=alpha-1", http.StatusOK, "daemon/alpha-1", "exec sleep 3600", "seen", "Ready")
+	require.NotContains(t, one, "object-failing")
 	r.page(follow(one, "task"), http.StatusOK, "alpha-1.main")
 	r.page(follow(r.page("", http.StatusOK, "daemon/omega-1"), "object"), http.StatusOK, "Last error", "&lt;b&gt;no command")
 	require.NotContains(t, r.page("objects?q=failing", http.StatusOK, "omega-1"), "alpha-1")

@@ -133,7 +133,7 @@ func (r remote) call(method, path string, body, into any) error {
 	var content []byte
 	if body != nil {
 		header.Set("Content-Type", "application/json")
-		content, _ = json.Marshal(body) // maps of numbers and strings
+		content, _ = json.Marshal(body) // plain values, and JSON that was decoded
 	}
 	answer, err := r.do(method, path, header, content)
 	if err != nil {
@@ -143,7 +143,8 @@ func (r remote) call(method, path string, body, into any) error {
 	if answer.StatusCode/100 != 2 {
 		return r.refusal(answer)
 	}
-	if into != nil && json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(into) != nil {
+	hasBody := answer.StatusCode != http.StatusNoContent
+	if into != nil && hasBody && json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(into) != nil {
 		return failf(http.StatusBadGateway, "%s sent an answer that is not the expected JSON, or is larger than %s.", r.name, size(maxAnswer))
 	}
 	return nil

@@ -44,7 +44,7 @@ type appVolumes struct {
 }
 
 func (s scheduler) definition(a *app) (d appDefinition, err error) {
-	raw, err := s.marathon().Definition(s.q.Context(), marathonapi.AppRef(a.ID), a.Version)
+	raw, err := s.marathon().Definition(s.q.Context(), a.ref(), a.Version)
 	if err != nil {
 		return d, err
 	}

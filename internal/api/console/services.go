@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -36,7 +37,7 @@ type scheduler struct {
 // its apps and jobs without seeing that framework. Frameworks with similar names are offered as links
 // to a reader who may see them, but get a request only if the parameter framework has their ID.
 func (q *request) scheduler(kind string) (scheduler, error) {
-	var s scheduler
+	s := scheduler{remote: remote{q: q}}
 	var chosen *mastercore.Framework
 	id := offer.FrameworkID(q.param("framework"))
 	usual, found := q.snap.view.Service(kind)
@@ -72,7 +73,15 @@ func (q *request) scheduler(kind string) (scheduler, error) {
 // An app is a Marathon app, or a pod in the same form.
 type app struct {
 	marathonapi.App
-	Pod bool
+	Pod      bool
+	Troubles troubles
+}
+
+func (a app) ref() marathonapi.Ref {
+	if a.Pod {
+		return marathonapi.Ref{ID: a.ID, Kind: marathonapi.KindPod}
+	}
+	return marathonapi.AppRef(a.ID)
 }
 
 type appTask marathonapi.Task
@@ -89,10 +98,14 @@ func (s scheduler) marathon() marathonapi.Client {
 
 // Badge sums up the app's health.
 func (a app) Badge() badge {
+	noneAvailable := a.TasksAvailable != nil && *a.TasksAvailable == 0 && a.Instances > 0
+	failed := a.LastTaskFailure != nil && a.LastTaskFailure.Timestamp >= a.Version
 	switch {
 	case a.TasksUnhealthy > 0:
 		return badge{bad, "Unhealthy"}
-	case a.TasksAvailable != nil && *a.TasksAvailable == 0 && a.Instances > 0 && a.LastTaskFailure != nil && a.LastTaskFailure.Timestamp >= a.Version:
+	case a.Troubles.urgent():
+		return a.Troubles.badge()
+	case noneAvailable && failed:
 		return badge{bad, "Failing"}
 	case len(a.Deployments) > 0:
 		return badge{busy, "Deploying"}
@@ -111,7 +124,7 @@ func (a app) Badge() badge {
 // Gauge shows the running instances against the wanted ones.
 func (a app) Gauge() gauge {
 	g := gauge{Percent: percent(float64(a.TasksRunning), float64(a.Instances)), Caption: fmt.Sprintf("%d of %d running", a.TasksRunning, a.Instances)}
-	if len(a.HealthChecks) > 0 {
+	if len(a.HealthChecks) > 0 && !a.Pod {
 		g.Caption += fmt.Sprintf(", %d healthy", a.TasksHealthy)
 	}
 	return g
@@ -120,11 +133,6 @@ func (a app) Gauge() gauge {
 // Runs is the app's image and command.
 func (a app) Runs() string {
 	return strings.TrimSpace(a.Container.Docker.Image + " " + a.Cmd + strings.Join(a.Args, " "))
-}
-
-// TaskPrefix is how the IDs of the app's tasks begin.
-func (a app) TaskPrefix() string {
-	return strings.ReplaceAll(strings.TrimPrefix(a.ID, "/"), "/", "_") + "."
 }
 
 // Badge is the instance's state and health.
@@ -184,24 +192,55 @@ func (s scheduler) apps() ([]app, error) {
 		all = append(all, app{App: a})
 	}
 	for _, p := range pods {
-		a := marathonapi.App{ID: p.ID, Instances: p.Spec.Scaling.Instances, Version: p.Spec.Version, Cmd: "pod of " + plural(len(p.Spec.Containers), "container")}
-		for _, c := range p.Spec.Containers {
-			a.CPUs, a.Mem = a.CPUs+c.Resources.CPUs, a.Mem+c.Resources.Mem
-		}
-		for _, instance := range p.Instances {
-			if instance.Stable() {
-				a.TasksRunning++
-			}
-		}
-		all = append(all, app{App: a, Pod: true})
+		all = append(all, appOfPod(p))
 	}
 	slices.SortFunc(all, func(a, b app) int { return cmp.Compare(a.ID, b.ID) })
 	return all, nil
 }
 
+// app returns an app or a pod with its tasks.
+func (s scheduler) app(id string) (app, error) {
+	one, err := s.marathon().App(s.q.Context(), id)
+	if err != nil && failureOf(err).Status == http.StatusNotFound {
+		if pod, errPod := s.marathon().Pod(s.q.Context(), id); errPod == nil {
+			return appOfPod(pod), nil
+		}
+	}
+	return app{App: one}, err
+}
+
+// appOfPod has a task for each container of each instance.
+func appOfPod(p marathonapi.Pod) app {
+	a := marathonapi.App{ID: p.ID, Role: p.Spec.Role, Instances: p.Spec.Scaling.Instances, Version: p.Spec.Version,
+		VersionAvailable: p.VersionAvailable, Cmd: "pod of " + plural(len(p.Spec.Containers), "container")}
+	for _, c := range p.Spec.Containers {
+		a.CPUs += c.Resources.CPUs
+		a.Mem += c.Resources.Mem
+		if c.HealthCheck != nil {
+			a.HealthChecks = append(a.HealthChecks, *c.HealthCheck)
+		}
+	}
+
+	for _, i := range p.Instances {
+		if i.Stable() {
+			a.TasksRunning++
+			a.TasksHealthy++
+		}
+		for _, c := range i.Containers {
+			a.Tasks = append(a.Tasks, marathonapi.Task{ID: c.ContainerID, State: c.Status, Host: i.AgentHostname,
+				StartedAt: i.StatusSince, Version: stamp(path.Base(i.SpecReference)), OutdatedSecrets: i.OutdatedSecrets})
+		}
+	}
+	for _, end := range p.TerminationHistory {
+		a.LastTaskFailure = &marathonapi.Failure{TaskID: end.InstanceID, Message: end.Message, Timestamp: end.TerminatedAt}
+	}
+	return app{App: a, Pod: true}
+}
+
 type servicesPage struct {
 	scheduler
 	Search      string
+	Troubles    troubles // that belong to no app of the list
 	Apps        []app
 	Pager       pager
 	Deployments []deployment
@@ -219,10 +258,15 @@ func buildServices(q *request) (any, error) {
 	}
 	if err != nil {
 		p.Problem = failureOf(err).Message
-		return p, nil
 	}
-	words := q.search()
-	p.Apps, p.Pager, err = paged(q, slices.DeleteFunc(apps, func(a app) bool { return !words.matches(a.ID) || !q.seesApp(a.ID) }))
+
+	words, problems := q.search(), s.problems()
+	apps = slices.DeleteFunc(apps, func(a app) bool { return !words.matches(a.ID) || !q.seesApp(a.ID) })
+	for i, a := range apps {
+		apps[i].Troubles = problems.take(a.ID)
+	}
+	p.Troubles = problems.rest(words)
+	p.Apps, p.Pager, err = paged(q, urgentFirst(apps, func(a app) troubles { return a.Troubles }))
 	return p, err
 }
 
@@ -237,6 +281,15 @@ type servicePage struct {
 	Definition  appDefinition
 	Use         useCard
 	CanWrite    bool
+	Troubles    troubles // the app's, and those of Marathon as a whole
+}
+
+// FailureLink leads to the task of the app's last failure, or to the tasks of a pod's failed instance.
+func (p *servicePage) FailureLink() string {
+	if p.App.Pod {
+		return link("tasks", "framework", p.ID, "q", p.App.LastTaskFailure.TaskID)
+	}
+	return link("task", "framework", p.ID, "id", p.App.LastTaskFailure.TaskID)
 }
 
 // app checks an action on the app that the parameter id names, and returns its ID.
@@ -256,15 +309,19 @@ func buildService(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	one, err := s.marathon().App(q.Context(), id)
+	one, err := s.app(id)
 	if err != nil {
 		return nil, err
 	}
 	q.title = id
-	p := &servicePage{scheduler: s, App: app{App: one}, CanWrite: q.can(access.WriteApp, access.Object{Name: id})}
+	p := &servicePage{scheduler: s, App: one, CanWrite: q.can(access.WriteApp, access.Object{Name: id})}
+	problems := s.problems()
+	p.App.Troubles = problems.take(id)
+	p.Troubles = slices.Concat(problems.take(wholeFramework), p.App.Troubles)
+
 	p.Deployments, err = s.deployments(id)
 	var errHistory, errDefinition error
-	p.History, errHistory = s.history(marathonapi.AppRef(id), &p.App)
+	p.History, errHistory = s.history(&p.App)
 	p.Definition, errDefinition = s.definition(&p.App)
 	err = cmp.Or(err, errHistory, errDefinition)
 	p.Use = q.measureUse(top.Query{By: top.ByTasks, Limit: top.MaxRows, Filter: top.Filter{Framework: s.ID, App: id}})
@@ -278,7 +335,7 @@ func buildService(q *request) (any, error) {
 		p.Problem = failureOf(err).Message
 	}
 	for _, item := range waiting {
-		if item.App.ID == id {
+		if cmp.Or(item.App.ID, item.Pod.ID) == id {
 			for _, why := range capped(item.Why) {
 				p.Why = append(p.Why, wording.CauseFirst(why))
 			}
@@ -291,47 +348,4 @@ func buildService(q *request) (any, error) {
 	}
 	p.Tasks, p.Pager, err = paged(q, tasks)
 	return p, err
-}
-
-func scaleService(q *request) (string, error) {
-	n, err := q.number("instances", -1, 0, maxInstances)
-	if n < 0 {
-		err = failf(http.StatusBadRequest, "The parameter instances is missing (allowed: a number from 0 to %d).", maxInstances)
-	}
-	if err != nil {
-		return "", err
-	}
-	s, id, err := q.app(access.WriteApp)
-	if err != nil {
-		return "", err
-	}
-	current, err := s.marathon().App(q.Context(), id)
-	if err != nil {
-		return "", err
-	}
-	// The deployment of an app that crashes never ends, so scaling down cancels it.
-	_, err = s.marathon().Scale(q.Context(), marathonapi.AppRef(id), int(n), int(n) < current.Instances)
-	return fmt.Sprintf("Scaling %s to %s.", id, plural(int(n), "instance")), err
-}
-
-func restartService(q *request) (string, error) {
-	s, id, err := q.app(access.WriteApp)
-	if err != nil {
-		return "", err
-	}
-	_, err = s.marathon().Restart(q.Context(), marathonapi.AppRef(id), false)
-	return "Restarting " + id + ".", err
-}
-
-func rollBackService(q *request) (string, error) {
-	version, err := q.version("version", "")
-	if err != nil {
-		return "", err
-	}
-	s, id, err := q.app(access.WriteApp)
-	if err != nil {
-		return "", err
-	}
-	_, err = s.marathon().RollBack(q.Context(), marathonapi.AppRef(id), version)
-	return "Rolling " + id + " back.", err
 }

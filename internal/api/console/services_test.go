@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"regexp"
 	"testing"
@@ -37,5 +38,12 @@ func TestService_AfterACrash(t *testing.T) {
 	r.page("service?id=/db", http.StatusOK, "id="+current[1], "Service name</dt><dd><code>db<", "Anyone who can reach",
 		"persistent, 1 MiB for each instance", `on <a href="slave?id=s-1"`, "&#34;backoffSeconds&#34;: 0")
 	status, text := r.post("/ui/scale?id=/db&instances=0", "")
+	require.Equal(t, http.StatusConflict, status, text)
+	var question struct{ Action string }
+	require.NoError(t, json.Unmarshal([]byte(text), &question))
+
+	status, text = r.post("/ui/scale?id=/db&instances=0&replace=an-earlier-deployment", "")
+	require.Equal(t, http.StatusConflict, status, "consent holds only for the deployment that was described: %s", text)
+	status, text = r.post("/ui/"+question.Action, "")
 	require.Equal(t, http.StatusOK, status, text)
 }

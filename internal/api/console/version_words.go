@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -12,12 +13,11 @@ import (
 // maxNamedFields is how many of the fields that a version changed are named.
 const maxNamedFields = 3
 
-// describeVersions says what each of the newest n versions of an app changed. Versions are
-// sorted from the newest.
-func (s scheduler) describeVersions(ref marathonapi.Ref, versions []stamp, n int) (words []string, err error) {
-	defs := make([]json.RawMessage, min(n+1, len(versions)))
+// describeVersions says what each of the newest n versions of an app changed.
+func describeVersions(ctx context.Context, h *marathonapi.History, n int) (words []string, err error) {
+	defs := make([]json.RawMessage, min(n+1, len(h.Versions)))
 	for i := range defs {
-		if defs[i], err = s.marathon().Definition(s.q.Context(), ref, versions[i]); err != nil {
+		if defs[i], err = h.Definition(ctx, h.Versions[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -45,7 +45,7 @@ func changeWords(differences []jsondiff.Difference) string {
 				name = clip(40, top)
 			}
 		}
-		if d.Field == "instances" {
+		if marathonapi.IsScale(d) {
 			clauses = append(clauses, "scaled from "+clip(10, string(d.Before))+" to "+clip(10, string(d.After)))
 		} else if !slices.Contains(fields, name) {
 			fields = append(fields, name)

@@ -14,6 +14,7 @@ type versionHistory struct {
 	Versions  []stamp
 	available []stamp
 	changes   []string // in words, for each of Versions
+	HasGood   bool     // meros apps rollback would find a version
 	// From and To are the versions that are compared, if the parameter from names one.
 	From, To    stamp
 	Differences []jsondiff.Difference
@@ -44,22 +45,20 @@ func (q *request) version(name string, fallback stamp) (stamp, error) {
 }
 
 // history reads the versions of an app.
-func (s scheduler) history(ref marathonapi.Ref, a *app) (h versionHistory, err error) {
-	ctx, marathon := s.q.Context(), s.marathon()
-	all, err := marathon.Versions(ctx, ref, false)
+func (s scheduler) history(a *app) (h versionHistory, err error) {
+	ctx := s.q.Context()
+	kept, err := s.marathon().History(ctx, &marathonapi.Status{Ref: a.ref(), Proven: a.VersionAvailable})
 	if err != nil {
 		return h, err
 	}
-	slices.SortFunc(all, func(a, b stamp) int { return b.Time().Compare(a.Time()) })
-	h.Versions = all[:min(len(all), maxVersions)]
-	if a.TasksAvailable != nil { // an older Marathon would ignore the filter
-		if h.available, err = marathon.Versions(ctx, ref, true); err != nil {
-			return h, err
-		}
-	}
-	if h.changes, err = s.describeVersions(ref, all, len(h.Versions)); err != nil {
+	h.Versions, h.available = kept.Versions[:min(len(kept.Versions), maxVersions)], kept.Available
+	if h.changes, err = describeVersions(ctx, kept, len(h.Versions)); err != nil {
 		return h, err
 	}
+	if h.HasGood, err = kept.HasGood(ctx); err != nil {
+		return h, err
+	}
+
 	if s.q.param("from") == "" {
 		return h, nil
 	}
@@ -69,7 +68,7 @@ func (s scheduler) history(ref marathonapi.Ref, a *app) (h versionHistory, err e
 		if versions[i], err = s.q.version(name, a.Version); err != nil {
 			return h, err
 		}
-		if defs[i], err = marathon.Definition(ctx, ref, versions[i]); err != nil {
+		if defs[i], err = kept.Definition(ctx, versions[i]); err != nil {
 			return h, err
 		}
 	}

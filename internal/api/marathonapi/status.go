@@ -142,7 +142,7 @@ func (p Pod) status() Status {
 				s.AvailableNew++
 			}
 		}
-		if slices.ContainsFunc(i.Containers, func(c struct{ Status string }) bool { return unreachable(c.Status) }) {
+		if slices.ContainsFunc(i.Containers, func(c PodContainer) bool { return unreachable(c.Status) }) {
 			s.Unreachable++
 		}
 		if i.Stable() || i.Status == "DEGRADED" {

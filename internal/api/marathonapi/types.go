@@ -70,10 +70,12 @@ type Pod struct {
 	ID   string
 	Spec struct {
 		Version    Time
+		Role       string
 		Scaling    struct{ Instances int }
 		Scheduling struct{ Upgrade Upgrade }
 		Containers []struct {
-			Resources struct{ CPUs, Mem resource.Scalar }
+			Resources   struct{ CPUs, Mem resource.Scalar }
+			HealthCheck *struct{}
 		}
 	}
 	VersionAvailable   *bool
@@ -90,8 +92,13 @@ type PodInstance struct {
 	Outdated              bool // false with an older Marathon
 	OutdatedSecrets       []string
 	AgentID               offer.SlaveID
-	Containers            []struct{ Status string }
+	AgentHostname         string
+	StatusSince           Time
+	Containers            []PodContainer
 }
+
+// A PodContainer is one container of a PodInstance. Its ID is that of its task.
+type PodContainer struct{ ContainerID, Status string }
 
 // Stable reports whether all containers of the instance run and are healthy.
 func (i PodInstance) Stable() bool { return i.Status == "STABLE" }

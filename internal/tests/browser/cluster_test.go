@@ -98,10 +98,11 @@ func (w *world) url(node int, page string) string {
 
 // signInLink returns what `meros ui` prints for a new token. It also sets a policy, in
 // which the test's own calls keep their rights.
-func (w *world) signInLink(t *testing.T, principal, group string) string {
+func (w *world) signInLink(t *testing.T, principal, group string, rules ...access.Rule) string {
 	m := w.Node(w.Leader()).Master()
 	policy := access.Initial()
 	policy.Rules = append(policy.Rules, access.Rule{Principals: []string{"group:" + access.GroupLocal}, Grant: "admin"})
+	policy.Rules = append(policy.Rules, rules...)
 	require.NoError(t, m.SetPolicy(t.Context(), policy))
 	token, err := m.CreateToken(t.Context(), pki.TokenSpec{Principal: principal, Groups: []string{group}})
 	require.NoError(t, err)

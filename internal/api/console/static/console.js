@@ -100,7 +100,7 @@ const buttons = {
 document.addEventListener("click", (event) => {
   const target = event.target instanceof Element ? event.target.closest("a, button") : null;
   if (target instanceof HTMLButtonElement) {
-    if (target.dataset.action) confirmAction(target, listen);
+    if (target.dataset.action || target.dataset.preview) confirmAction(target, listen);
     else buttons[target.id]?.();
     return;
   }
