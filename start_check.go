@@ -65,7 +65,8 @@ func (c Config) hasOwnAccessControl() bool {
 }
 
 // keepSecuredFile makes the marker of a secured cluster follow the policy until ctx ends, and once more then.
-func keepSecuredFile(ctx context.Context, n *Node) error {
+// A master that has not caught up may lack the policy, so it never removes the marker.
+func keepSecuredFile(ctx context.Context, n *Node, hasCaughtUp func() bool) error {
 	select {
 	case <-n.ready: // before that, the master may not have read its log
 	case <-ctx.Done():
@@ -76,9 +77,10 @@ func keepSecuredFile(ctx context.Context, n *Node) error {
 		case <-time.After(securedInterval):
 		case <-ctx.Done():
 		}
+		isCurrent := hasCaughtUp() // first, so that the policy is no older
 		policy, err := n.Master().Policy()
-		if err == nil {
-			err = setMarker(foundingSettings(n.cfg).SecuredPath(), refusesPlainNode(policy))
+		if wanted := refusesPlainNode(policy); err == nil && (wanted || isCurrent) {
+			err = setMarker(foundingSettings(n.cfg).SecuredPath(), wanted)
 		}
 		if err != nil {
 			n.cfg.Logger.Warn("failed to record whether this node needs credentials", "err", err)

@@ -17,3 +17,8 @@ func AnswerProbe(w http.ResponseWriter, ok bool) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 }
+
+// IsScrape reports whether a request is for the metrics of a master or a slave.
+func IsScrape(r *http.Request) bool {
+	return r.URL.Path == "/metrics" || r.URL.Path == "/metrics/snapshot"
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	frameworkweb "github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -138,6 +139,7 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 	}
 	show(first)
 	var wg sync.WaitGroup
+	wg.Go(func() { s.access.Authorizer.(*review.Client).WatchPolicy(ctx, s.log) })
 	if s.credentials != nil {
 		wg.Go(func() {
 			if err := s.credentials.Run(ctx); err != nil {

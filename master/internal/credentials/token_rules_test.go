@@ -98,7 +98,7 @@ func TestTokenPrincipal_ChecksHowTheTokenCame(t *testing.T) {
 		require.ErrorContains(t, errorOf(l.authenticate("of another system")), "malformed")
 		require.NoError(t, errorOf(l.TokenPrincipal(httptest.NewRequest(http.MethodGet, "/", nil))), "the policy decides on anonymous callers")
 
-		l.env.Level = func() uint32 { return 0 }
+		l.env.CaughtUp = func(context.Context) bool { return false }
 		require.ErrorIs(t, errorOf(l.authenticate(token)), access.ErrUnavailable)
 	})
 }

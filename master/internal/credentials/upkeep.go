@@ -33,17 +33,16 @@ func (s *Service) Run(ctx context.Context) {
 	}
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	var adopted uint64
 	var checked endedCheck
 	s.refuseEnded(&checked)
 	for {
 		table, changed := s.env.Items.Watch()
-		if it, ok := table.Get(items.AuthorityKind, ""); ok && it.Version != adopted && s.env.Identity.BuiltIn() {
+		if it, ok := table.Get(items.AuthorityKind, ""); ok && it.Version != s.adopted.Load() && s.env.Identity.BuiltIn() {
 			var state ca.State
-			adopted = it.Version
 			if items.Get(table, items.AuthorityKind, "", &state) != nil {
 				s.adopt(state)
 			}
+			s.adopted.Store(it.Version)
 		}
 		select {
 		case <-ctx.Done():
@@ -62,6 +61,12 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		s.recordUpkeep(err)
 	}
+}
+
+// HasAdoptedAuthority reports whether the revocations in the registry have taken effect.
+func (s *Service) HasAdoptedAuthority() bool {
+	it, stored := s.env.Items.Current().Get(items.AuthorityKind, "")
+	return !stored || !s.env.Identity.BuiltIn() || it.Version == s.adopted.Load()
 }
 
 // An endedCheck is the state by which the open connections were last checked.

@@ -1,0 +1,106 @@
+package review
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/retry"
+)
+
+// A mode is what the masters last said about the cluster.
+type mode uint8
+
+const (
+	unknown  mode = iota
+	open          // no policy is enforced
+	enforced      // a policy or an Authorizer decides
+	refused       // this server may not ask, which takes a policy or an Authorizer too
+)
+
+// A Marker stores across restarts whether the cluster is open.
+type Marker interface {
+	IsSet() bool
+	Set(open bool)
+}
+
+// UseMarker has the client of a server without certificates start as the marker says, and keep it
+// up to date. Call it before the client's first use.
+func (c *Client) UseMarker(m Marker) { c.marker = m }
+
+// Refresh learns whether the cluster has a policy. Call it after reaching a master: a server with
+// certificates that has never learned it refuses its callers while no master answers.
+func (c *Client) Refresh(ctx context.Context) {
+	_, _ = c.lookUp(ctx, Question{})
+}
+
+// SetEnforced is Refresh for a server to which the leader has said whether there is a policy.
+func (c *Client) SetEnforced(isEnforced bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.setMode(modeOf(isEnforced))
+}
+
+// WatchPolicy asks the masters every few seconds, for as long as the server would be open without
+// them. An idle server that gets no pings thus learns of the first policy. It returns when ctx ends.
+func (c *Client) WatchPolicy(ctx context.Context, log *slog.Logger) {
+	wasOpen := false
+	for pause := time.Duration(0); retry.Sleep(ctx, pause); pause = fresh {
+		c.mu.Lock()
+		now := c.mode
+		c.mu.Unlock()
+		if wasOpen && now != open {
+			log.Info("the cluster enforces an access policy now; callers are refused while no master answers")
+		}
+		wasOpen = now == open
+
+		if now == open || now == unknown && !c.cfg.Certificates {
+			c.Refresh(ctx)
+		}
+	}
+}
+
+func modeOf(isEnforced bool) mode {
+	if isEnforced {
+		return enforced
+	}
+	return open
+}
+
+// setMode requires mu.
+func (c *Client) setMode(now mode) {
+	if now == c.mode {
+		return
+	}
+	clear(c.answers) // or an outage would bring back what was allowed before the policy
+	c.mode = now
+	if c.marker != nil {
+		c.marker.Set(now == open && !c.cfg.Certificates)
+	}
+}
+
+// noteRefusal records that a master has denied this server the right to ask.
+func (c *Client) noteRefusal() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mode != enforced {
+		c.setMode(refused)
+	}
+}
+
+// isOpenWithoutMasters reports whether a request gets the rules of a cluster without a policy while
+// no master answers. It requires mu.
+func (c *Client) isOpenWithoutMasters(ctx context.Context) bool {
+	mount, mounted := ctx.Value(mountKey{}).(Mount)
+	switch {
+	case c.mode == open:
+		return true
+	case c.mode == enforced || c.cfg.Certificates:
+		return false
+	case !mounted || mount.Authorizes:
+		return true
+	case c.mode == refused:
+		return false
+	}
+	return mount.IsScrape || c.marker != nil && c.marker.IsSet()
+}
