@@ -108,13 +108,11 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		"go test ./internal/tests/command -run Surface -grow-surface": func(t *testing.T, _ string) {
 			require.NotNil(t, flag.Lookup("grow-surface"))
 		},
-		"export CGO_ENABLED=0": func(t *testing.T, line string) {
-			shell(t, line+"; go list -deps ./cmd/meros")
-		},
-		"go test ./...":             there("go.mod"),
-		"go run ./examples/cluster": there("examples/cluster/*_test.go"), // which runs it
-		"go run ./cmd/meros dev --demo": func(t *testing.T, line string) { // dev_test.go runs it
-			require.NoError(t, parses(strings.Fields(line)[3:]))
+		"go test -vet=off ./...":               there("go.mod"),
+		"CGO_ENABLED=0 go test -vet=off ./...": there("go.mod"),
+		"CGO_ENABLED=0 go run ./cmd/meros dev --demo": func(t *testing.T, line string) { // dev_test.go runs it
+			shell(t, "CGO_ENABLED=0 go list -deps ./cmd/meros")
+			require.NoError(t, parses(strings.Fields(line)[4:]))
 		},
 		"git diff internal/core/mastercore/testdata": there("internal/core/mastercore/testdata/*.txt"),
 		".ci/run": func(t *testing.T, line string) {

@@ -37,7 +37,7 @@ func TestDocsPrograms(t *testing.T) {
 			t.Run(name, func(t *testing.T) { assert.Equal(t, program[2], runProgram(t, program[1])) })
 		}
 	}
-	assert.Subset(t, ran, []string{"README.md", "tutorial.md", "embedding.md"})
+	assert.Subset(t, ran, []string{"README.md", "tutorial.md", "embedding.md", "schedulers.md"})
 }
 
 // runProgram returns the standard output of a main package.

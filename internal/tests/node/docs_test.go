@@ -23,7 +23,7 @@ func TestDocsQuoteCompiledCode(t *testing.T) {
 	for _, path := range []string{"example_test.go", "examples/tutorial/main.go", "examples/tutorial/prepare.go", "examples/tutorial/prepare_test.go",
 		"examples/scheduler/prepare.go", "examples/scheduler/prepare_test.go",
 		"examples/replicated/main.go", "examples/replicated/restore.go", "internal/tests/node/example_zookeeper_test.go",
-		"internal/tests/node/zookeeper_linux_test.go"} {
+		"internal/tests/node/zookeeper_linux_test.go", "framework/controller/manual_test.go"} {
 		code += words(read(path))
 	}
 	for _, page := range []string{"README.md", "docs/containers.md", "docs/tutorial.md", "docs/schedulers.md", "docs/embedding.md", "docs/replicas.md",
