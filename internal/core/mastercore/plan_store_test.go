@@ -19,7 +19,7 @@ import (
 // each line, as kind, key and value.
 const planningFixture = "testdata/planning.items"
 
-var writePlanning = flag.Bool("write-planning-fixture", false, "write "+planningFixture+"; only for a new format")
+var writePlanning = flag.Bool("write-planning-fixture", false, "write the fixtures of the tests that run; only for a new format")
 
 func (w *world) lines(text string) (did string) {
 	for line := range strings.Lines(text) {
@@ -88,4 +88,37 @@ func TestBackfill_ShortensAnUndeclaredGrace(t *testing.T) {
 	sent := w.sent["f-1/slow"].task
 	require.Equal(t, time.Minute, sent.MaxCompletion)
 	require.Equal(t, 9*time.Minute+offer.DefaultKillGrace, sent.Kill.Grace)
+}
+
+// openPlanFixture has the value of the item of plans, as it was written when plans began to lend their room.
+const openPlanFixture = "testdata/open-plan.json"
+
+func TestOpenPlan_FixtureOpens(t *testing.T) {
+	begin := func() *world {
+		w := newWorld(t, Config{})
+		w.lines(`c1 register h1 cpus:4
+c11 subscribe a roles=a timeout=1h suppressed=a
+c11 demand blocker cpus:2 for=8h
+c11 use
+started`)
+		return w
+	}
+	if *writePlanning {
+		w := begin()
+		w.lines("c11 demand nightly cpus:3 patient=1\nidle 70s")
+		it, _ := w.state.Items().Get(plansKind, plansKey)
+		require.NoError(t, os.WriteFile(openPlanFixture, it.Value, 0o644))
+	}
+	value, err := os.ReadFile(openPlanFixture)
+	require.NoError(t, err)
+
+	w := begin()
+	op := &registry.ChangeItems{Changes: []registry.ItemChange{{Kind: plansKind, Key: plansKey, Value: value}}}
+	require.Nil(t, w.state.Apply(registry.Entry{Reign: 1, Commands: []registry.Command{{Key: registry.Key{0xfe}, Op: op}}})[0].Err)
+	old := w.core.View()
+	w.lead()
+	w.comeBack(old)
+
+	require.NotContains(t, w.lines("c21 subscribe c roles=c suppressed=c\nc21 demand long cpus:2 for=10h"), "offers")
+	require.Contains(t, w.lines("c21 demand web cpus:2 endless=1"), "cpus:2 for web")
 }

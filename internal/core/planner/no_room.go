@@ -6,9 +6,15 @@ import "slices"
 type want struct {
 	amounts amounts
 	until   moment
+	// hasLimit is set for work with a time limit that has failed while a plan was open. Work without a
+	// limit may still fit.
+	hasLimit bool
 }
 
-func (w *want) includes(o *want) bool { return w.amounts.covers(&o.amounts) && w.until >= o.until }
+func (w *want) includes(o *want) bool {
+	mayBorrow := o.hasLimit && w.until == never
+	return w.amounts.covers(&o.amounts) && w.until >= o.until && !mayBorrow
+}
 
 // noRoom remembers the latest wants for which no slave has room, so that a long queue of similar
 // demands costs one walk over the slaves.

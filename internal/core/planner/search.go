@@ -72,6 +72,11 @@ func (s planSearch) best(groups [][]uint32, guess bool) *plan {
 			return pl.light && endless && pl.demand != s.d && !s.p.minimal(s.d)
 		})
 		t.ignore(crossed...)
+		for _, pl := range s.p.plans {
+			if pl.open && pl != s.own { // lent room may be used, but not booked
+				assume(t, &pl.open, false)
+			}
+		}
 		for _, slaves := range groups {
 			if pl := s.earliest(slaves, guess); pl != nil && (best == nil || pl.start < best.start) {
 				best = pl
@@ -181,7 +186,7 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 		promise = s.own.promise
 	}
 	// A promise is not moved to what a framework may yet accept.
-	offers := s.own == nil || s.own.kind != planTimed || s.own.exposed
+	offers := s.own == nil || s.own.kind != planTimed || s.own.exposed || s.own.open
 	type state struct {
 		future *timeline
 		free   resource.Resources
