@@ -27,6 +27,8 @@ type Share struct {
 	PoolMiB int
 	// Scales says that both are defaults for a store of defaultStoreMiB, which follow its limit.
 	Scales bool `json:",omitempty"`
+	// Jobs bounds the number of open jobs after a submission; zero means no bound. It is not stored.
+	Jobs int `json:"-"`
 }
 
 // Resized brings the store's limit in bytes.
@@ -184,6 +186,40 @@ func (q *Queue) checkShare(r *Request) error {
 		err = check(amountsInRoles(terms, s.Roles))
 	}
 	return err
+}
+
+// checkJobCap refuses more jobs beyond Share.Jobs. The HTTP API has counted them already, but could not
+// see the requests that were in flight.
+func (q *Queue) checkJobCap(s *Share, more int) error {
+	if s == nil || s.Jobs == 0 || more == 0 {
+		return nil
+	}
+	var terms []*term
+	own := more
+	for name, t := range q.index.names.Scan {
+		if open := t.count(openStates); open > 0 && matchesName(s.Names, name) {
+			terms = append(terms, t)
+			own += open
+		}
+	}
+
+	if own > s.Jobs && len(s.Roles) > 0 { // counting by role visits each job, so it comes second
+		own = more
+		for _, t := range terms {
+			for range t.matching(&selector{states: openStates, roles: s.Roles}) {
+				own++
+			}
+		}
+	}
+	if own > s.Jobs {
+		return TooManyJobs("jobs of yours", s.Jobs)
+	}
+	return nil
+}
+
+// TooManyJobs is the refusal of a submission that would exceed a cap.
+func TooManyJobs(whose string, most int) error {
+	return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("there would be too many %s that have not ended (allowed: %d)", whose, most))
 }
 
 // check refuses more bytes for a tenant that has own of all that are taken.
