@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -90,7 +91,8 @@ type Inventory struct {
 	Trash       []Entry // newest first
 	TrashHidden bool    // only operators see the trash
 	// Unanswered lists the slaves and frameworks that did not answer. Their volumes and entries may
-	// be missing, or lack an owner or a state.
+	// be missing, or lack an owner or a state. It names Config.Marathon if apps have volumes and no
+	// framework has that name.
 	Unanswered []Unanswered
 }
 
@@ -128,6 +130,7 @@ func (c *Client) List(ctx context.Context) (Inventory, error) {
 		return Inventory{}, err
 	}
 
+	c.noteMissingMarathon(sv)
 	inv := Inventory{TrashHidden: sv.TrashHidden, Unanswered: listUnanswered(sv, append(unlisted, unmeasured...))}
 	for _, v := range sv.Volumes {
 		inv.Volumes = append(inv.Volumes, exportVolume(v))
@@ -136,6 +139,16 @@ func (c *Client) List(ctx context.Context) (Inventory, error) {
 		inv.Trash = append(inv.Trash, exportEntry(sv, e))
 	}
 	return inv, nil
+}
+
+// noteMissingMarathon counts Config.Marathon as silent if no framework has that name, although apps have
+// volumes. Those are listed without an owner, so Inventory.Of would find nothing to back up.
+func (c *Client) noteMissingMarathon(sv *volumeapi.Survey) {
+	isOfApp := func(v *volumeapi.Volume) bool { return access.AppOfVolume(v.ID) != "" }
+	name := c.cfg.Marathon
+	if sv.Marathon == nil && sv.Silent[name] == nil && slices.ContainsFunc(sv.Volumes, isOfApp) {
+		sv.Silent[name] = fmt.Errorf("apps have volumes, but no Marathon is named %q; correct Config.Marathon, or start that Marathon", name)
+	}
 }
 
 func listUnanswered(sv *volumeapi.Survey, failures []volumeapi.Failure) (all []Unanswered) {

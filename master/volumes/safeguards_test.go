@@ -50,6 +50,23 @@ func TestList_NamesWhoDidNotAnswer(t *testing.T) {
 	})
 }
 
+func TestList_NamesAMarathonThatDoesNotExist(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
+		misnamed := volumes.New(c.Masters, volumes.Config{})
+		inv, err := misnamed.List(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, inv.Unanswered, "a cluster without apps' volumes needs no Marathon")
+
+		c.StartApp("/db", "old")
+		inv, err = misnamed.List(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, inv.Of("/db"))
+		require.Len(t, inv.Unanswered, 1)
+		require.Equal(t, "marathon", inv.Unanswered[0].Framework)
+		require.ErrorContains(t, inv.Unanswered[0].Err, "Config.Marathon")
+	})
+}
+
 func TestList_MarksOutdatedEntries(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *volumecluster.Cluster) {
 		id := c.StartApp("/db", "old")
