@@ -54,6 +54,6 @@ func TestJobs_APausedJobStaysPausedThroughApply(t *testing.T) {
 
 	require.NotContains(t, apply(map[string]any{"disabled": true}), "warning")
 	require.True(t, stored().Disabled)
-	require.NotContains(t, apply(map[string]any{"Disabled": false}), "warning")
+	require.Contains(t, apply(map[string]any{"Disabled": false}), "warning: false enables the job")
 	require.False(t, stored().Disabled)
 }
