@@ -20,7 +20,8 @@
 //     definition starts.
 //   - A target starts within the job's epsilon, or gets exactly one MISSED row in the history, with
 //     the reason. With "catchup" it runs late instead. Without an epsilon it waits for room for up to
-//     12 hours, or until six of its launches have been refused or dropped.
+//     12 hours, or until six of its launches have been refused or dropped. A manual run that takes it
+//     over lifts the limit of 12 hours.
 //   - A target that certainly did not start is tried again. Unless the job has "atMostOnce", so is
 //     one that was preempted, and up to "retries" times one that failed or was lost.
 //   - Runs of a job do not overlap unless it is "concurrent". Tasks have a lease, so a task on a

@@ -10,6 +10,17 @@ import (
 	"github.com/meros-project/meros/framework/store"
 )
 
+func TestLoaded_StoredRequestedRun(t *testing.T) {
+	value, err := os.ReadFile("testdata/stored-requested-run.json")
+	require.NoError(t, err)
+	c, err := New(Config{Store: store.Memory()})
+	require.NoError(t, err)
+
+	ev, err := c.loaded(nil, nil, []store.Entry{{Key: "r/a/1772326800000", Value: value}}, nil)
+	require.NoError(t, err)
+	require.True(t, ev.Runs[0].Run.Requested)
+}
+
 // The fixture has the store's entries in the format in which late runs were introduced.
 func TestLoaded_StoredLateRunAndEpoch(t *testing.T) {
 	text, err := os.ReadFile("testdata/stored-late.json")

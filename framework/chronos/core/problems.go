@@ -93,7 +93,7 @@ func (c *Core) reportFailures() {
 		groups = append(groups, jobs)
 		return len(groups) < offer.MaxProblems
 	})
-	list := c.hold.problems()
+	list := c.holdProblems()
 	for _, j := range fair.Pick(groups, offer.MaxProblems) {
 		for _, p := range f.byJob[j.def.Name].delays {
 			if p.Code != "" {

@@ -282,7 +282,7 @@ func (p *player) run(d *datadriven.TestData) {
 	case "delete":
 		p.step(Delete{p.id, name})
 	case "now":
-		p.step(RunNow{p.id, name, ""})
+		p.step(RunNow{p.id, name, arg("arguments")})
 	case "kill":
 		p.step(Kill{p.id, name})
 	case "succeed":

@@ -35,6 +35,7 @@ func newExplain() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		why += r.nameReservingRuns(s, why)
 		text := fmt.Sprintf("%s: %s\n", s, cmdutil.EscapeControls(why))
 		if cmdutil.WantsJSON(r.cmd) {
 			return cmdutil.PrintJSON(r.cmd.OutOrStdout(), map[string]string{"kind": s.kind, "id": s.id, "text": text})
