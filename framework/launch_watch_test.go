@@ -1,4 +1,4 @@
-package framework
+package framework_test
 
 import (
 	"context"
@@ -7,16 +7,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
-type statusSink struct{ Scheduler }
+type statusSink struct{ framework.Scheduler }
 
-func (statusSink) Status(context.Context, *Session, offer.Status) error { return nil }
+func (statusSink) Status(context.Context, *framework.Session, offer.Status) error { return nil }
 
 func TestLaunchWatch_ListsOnlyLaunchesThatKeepFailing(t *testing.T) {
-	d, err := NewDriver(t.Context(), Config{Name: "test"}, statusSink{})
+	d, err := framework.NewDriver(t.Context(), framework.Config{Name: "test"}, statusSink{})
 	require.NoError(t, err)
 	var listed []offer.Problem
 	var lastTimer func() error
@@ -29,6 +30,7 @@ func TestLaunchWatch_ListsOnlyLaunchesThatKeepFailing(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
+	const failingRounds, roundGap = 4, 3 * time.Second
 	rounds := func(dropped, arrived int) {
 		for range failingRounds {
 			now = now.Add(roundGap)

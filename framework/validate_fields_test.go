@@ -1,4 +1,4 @@
-package framework
+package framework_test
 
 import (
 	"strings"
@@ -30,13 +30,13 @@ func TestValidateOperation_NamesNestedFields(t *testing.T) {
 		`streams.outputBytes: 1: must`:        {Streams: &offer.Streams{OutputBytes: 1}},
 	} {
 		task.ID, task.Function, task.Resources = "t", "f", resource.Must("cpus:1")
-		assert.ErrorContains(t, validateOperation("op", new(offer.Launch(task))), "op.tasks[0]."+want)
+		assert.ErrorContains(t, acceptOne(t, nil, offer.Launch(task)), "operations[0].tasks[0]."+want)
 	}
 }
 
 func TestTaskCases(t *testing.T) {
 	taskcases.Run(t, func(task offer.Task) string {
-		if err := validateOperation("op", new(offer.Launch(task))); err != nil {
+		if err := acceptOne(t, nil, offer.Launch(task)); err != nil {
 			return err.Error()
 		}
 		return ""

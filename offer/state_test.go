@@ -1,57 +1,62 @@
-package offer
+package offer_test
 
 import (
 	"encoding/json"
+	"math"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 func TestNothingFollowsATerminalState(t *testing.T) {
-	for from := State(0); from < states; from++ {
-		for to := State(0); to < states; to++ {
+	for from := offer.State(0); from.Valid(); from++ {
+		for to := offer.State(0); to.Valid(); to++ {
 			if from.Terminal() {
-				require.False(t, CanFollow(from, to), "%s -> %s", from, to)
+				require.False(t, offer.CanFollow(from, to), "%s -> %s", from, to)
 			}
 		}
 		if !from.Terminal() {
-			require.True(t, CanFollow(from, GoneByOperator), "an operator may vouch for the end of %s", from)
+			require.True(t, offer.CanFollow(from, offer.GoneByOperator), "an operator may vouch for the end of %s", from)
 		}
 	}
-	require.False(t, CanFollow(Running, Staging))
-	require.False(t, CanFollow(Running, Dropped), "what ran was not dropped")
-	require.False(t, CanFollow(Killing, Running))
-	require.True(t, CanFollow(Staging, Finished), "updates between may have been compacted away")
-	require.True(t, CanFollow(Unreachable, Running), "a partition may heal")
-	require.False(t, CanFollow(State(200), Running))
-	require.False(t, CanFollow(Running, State(200)))
+	require.False(t, offer.CanFollow(offer.Running, offer.Staging))
+	require.False(t, offer.CanFollow(offer.Running, offer.Dropped), "what ran was not dropped")
+	require.False(t, offer.CanFollow(offer.Killing, offer.Running))
+	require.True(t, offer.CanFollow(offer.Staging, offer.Finished), "updates between may have been compacted away")
+	require.True(t, offer.CanFollow(offer.Unreachable, offer.Running), "a partition may heal")
+	require.False(t, offer.CanFollow(offer.State(200), offer.Running))
+	require.False(t, offer.CanFollow(offer.Running, offer.State(200)))
 }
 
 func TestStatesAreToldAsTheFrameworkUnderstandsThem(t *testing.T) {
-	require.Equal(t, Lost, Unreachable.ForFramework(0))
-	require.Equal(t, Unreachable, Unreachable.ForFramework(PartitionAware))
-	require.Equal(t, Running, Killing.ForFramework(PartitionAware))
-	require.Equal(t, Killing, Killing.ForFramework(KillingState))
-	require.Equal(t, Finished, Finished.ForFramework(0))
-	for s := State(0); s < states; s++ {
-		require.Equal(t, s, s.ForFramework(PartitionAware|KillingState))
+	require.Equal(t, offer.Lost, offer.Unreachable.ForFramework(0))
+	require.Equal(t, offer.Unreachable, offer.Unreachable.ForFramework(offer.PartitionAware))
+	require.Equal(t, offer.Running, offer.Killing.ForFramework(offer.PartitionAware))
+	require.Equal(t, offer.Killing, offer.Killing.ForFramework(offer.KillingState))
+	require.Equal(t, offer.Finished, offer.Finished.ForFramework(0))
+	for s := offer.State(0); s.Valid(); s++ {
+		require.Equal(t, s, s.ForFramework(offer.PartitionAware|offer.KillingState))
 	}
 }
 
 func TestStatesAndReasonsReadWhatTheyWrite(t *testing.T) {
-	for s := State(0); s < states; s++ {
-		var back State
+	for s := offer.State(0); s.Valid(); s++ {
+		var back offer.State
 		b, err := json.Marshal(s)
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(b, &back))
 		require.Equal(t, s, back)
 	}
-	seen := map[string]Reason{}
-	for r := Reason(0); r < endReasons; r++ {
-		if r >= mesosReasons && r < ReasonWrongCluster {
+	seen := map[string]offer.Reason{}
+	for number := range math.MaxUint16 {
+		r := offer.Reason(number)
+		if undefined := strings.HasPrefix(r.String(), "REASON("); undefined {
 			continue
 		}
-		var back Reason
+		var back offer.Reason
 		b, err := json.Marshal(r)
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(b, &back))
@@ -60,6 +65,8 @@ func TestStatesAndReasonsReadWhatTheyWrite(t *testing.T) {
 		require.False(t, twice, r.String())
 		seen[r.String()] = r
 	}
-	require.Error(t, new(State).UnmarshalText([]byte("TASK_DREAMING")))
-	require.Error(t, new(Reason).UnmarshalText([]byte("REASON_WHIM")))
+	require.Contains(t, seen, "REASON_SLAVE_DRAINING", "the last of Mesos' reasons")
+	require.Contains(t, seen, "REASON_ON_HOLD", "one of ours")
+	require.Error(t, new(offer.State).UnmarshalText([]byte("TASK_DREAMING")))
+	require.Error(t, new(offer.Reason).UnmarshalText([]byte("REASON_WHIM")))
 }

@@ -1,11 +1,21 @@
-package spec
+package spec_test
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer"
 )
+
+// discoveryOf returns how an app's task on the host port 31000 is found.
+func discoveryOf(app *spec.App) *offer.Discovery {
+	task := offer.Task{ID: "t", Command: &offer.Command{}}
+	app.Complete(&task, "host", []int{31000}, nil, "")
+	return task.Discovery
+}
 
 func TestApp_Discovery(t *testing.T) {
 	const bridge = `"networks":[{"mode":"container/bridge"}],"container":{"type":"MESOS","portMappings":[%s]}`
@@ -17,17 +27,17 @@ func TestApp_Discovery(t *testing.T) {
 		{"/worker", `"portDefinitions":[{"port":10000,"name":"default"}]`, "worker 10000 10000 0s"},
 		{"/a..b", `"portDefinitions":[{"port":80}]`, "a..b 0 0 2s"}, // from an earlier release: it runs, unpublished
 	} {
-		app, err := LoadApp(c.id, fmt.Appendf(nil, `{"id":%q,"cmd":"x",%s}`, c.id, c.fields))
+		app, err := spec.LoadApp(c.id, fmt.Appendf(nil, `{"id":%q,"cmd":"x",%s}`, c.id, c.fields))
 		require.NoError(t, err)
-		d := app.discovery([]int{31000})
+		d := discoveryOf(app)
 		require.True(t, d.AwaitReady)
 		require.Equal(t, c.want, fmt.Sprint(d.Name, " ", d.Ports[0].VirtualPort, d.Ports[0].ServicePort, d.StopDelay))
 	}
 }
 
 func TestPod_ServicePort(t *testing.T) {
-	read := func(network, endpoints string) (*App, *Error) {
-		return new(Reader).Pod("", fmt.Appendf(nil, `{"id":"/p","networks":[{"mode":%q}],
+	read := func(network, endpoints string) (*spec.App, *spec.Error) {
+		return new(spec.Reader).Pod("", fmt.Appendf(nil, `{"id":"/p","networks":[{"mode":%q}],
 			"containers":[{"name":"main","exec":{"command":{"shell":"x"}},"endpoints":[%s]}]}`, network, endpoints))
 	}
 	for _, c := range []struct{ network, endpoint, want string }{
@@ -38,7 +48,7 @@ func TestPod_ServicePort(t *testing.T) {
 	} {
 		pod, err := read(c.network, c.endpoint)
 		require.Nil(t, err)
-		port := pod.Pod.Parts()[0].discovery([]int{31000}).Ports[0]
+		port := discoveryOf(pod.Pod.Parts()[0]).Ports[0]
 		require.Equal(t, c.want, fmt.Sprint(port.VirtualPort, port.ServicePort))
 	}
 	for _, bad := range []string{`{"name":"a","servicePort":65536}`, `{"name":"a","servicePort":-1}`, `{"name":"a","servicePort":80},{"name":"b","servicePort":80}`} {

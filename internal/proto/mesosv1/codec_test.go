@@ -1,16 +1,33 @@
-package mesosv1
+package mesosv1_test
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/meros-project/meros/internal/proto/mesosv1"
 )
 
-func TestMessagesIn_StopsAtTheLimitOfDepth(t *testing.T) {
-	deep := []byte(nil)
-	for range 1000 { // container ids of container ids
-		deep = protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), deep)
+// The count of a call's objects is recursive, so it must stop where decoding would refuse the depth.
+func TestReadAgentCall_StopsCountingAtTheLimitOfDepth(t *testing.T) {
+	wrap := func(outer proto.Message, field protoreflect.Name, inner []byte) []byte {
+		number := outer.ProtoReflect().Descriptor().Fields().ByName(field).Number()
+		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), inner)
 	}
-	require.Less(t, messagesIn(deep, (&ContainerID{}).ProtoReflect().Descriptor(), maxDepth, new(int)), 2*maxDepth)
+	readWithManyAt := func(depth int) error {
+		id := bytes.Repeat(wrap(&mesosv1.ContainerID{}, "parent", nil), 1<<18)
+		for range depth {
+			id = wrap(&mesosv1.ContainerID{}, "parent", id)
+		}
+		session := wrap(&mesosv1.AgentCall_LaunchNestedContainerSession{}, "container_id", id)
+		_, err := mesosv1.ReadAgentCall(mesosv1.Protobuf, wrap(&mesosv1.AgentCall{}, "launch_nested_container_session", session))
+		return err
+	}
+
+	require.ErrorContains(t, readWithManyAt(1), "objects in it")
+	require.ErrorContains(t, readWithManyAt(64), "recursion depth")
 }
