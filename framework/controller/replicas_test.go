@@ -161,8 +161,8 @@ func TestReplicas_TenantAtItsCap(t *testing.T) {
 }
 
 // BenchmarkReplicas_Update replaces all copies of a set in a simulated cluster. The time of a pass for
-// each copy should not grow with the set. The longest step of the whole simulation, which includes the
-// master's steps, bounds the wait of other objects.
+// each copy should not grow with the set. The longest gap between two steps of the controller bounds
+// the wait of other objects; it also includes the work of the simulated master and slaves.
 func BenchmarkReplicas_Update(b *testing.B) {
 	for _, copies := range []int{500, 5000} {
 		b.Run(fmt.Sprint(copies), func(b *testing.B) {
@@ -181,7 +181,12 @@ func benchmarkUpdate(b *testing.B, copies int) {
 		return nil
 	}}
 	var passes int
-	var inPasses, longestPass, longestStep time.Duration
+	var inPasses, longestPass, longestGap time.Duration
+	var lastStep time.Time
+	endGap := func() {
+		longestGap = max(longestGap, time.Since(lastStep))
+		lastStep = time.Now()
+	}
 	timePass := func(in core.Input, run func(core.Input) core.Result) core.Result {
 		began := time.Now()
 		r := run(in)
@@ -197,25 +202,23 @@ func benchmarkUpdate(b *testing.B, copies int) {
 	c, err := New(kind, Config{})
 	require.NoError(b, err)
 	kept := store.InCluster()
-	in := seam.Of(c).Instance(kept, seam.Hooks{Pass: timePass})
+	in := seam.Of(c).Instance(kept, seam.Hooks{Pass: timePass, Stepped: endGap})
 	store.Bind(kept, cluster.Start(in.Framework(framework.Config{}), in).Session())
 	cluster.Until(time.Minute, func() bool { return in.View(func(*core.Core) {}) })
 
 	for _, spec := range []string{`"v1"`, `"v2"`} {
-		passes, inPasses, longestPass, longestStep = 0, 0, 0, 0
+		passes, inPasses, longestPass, longestGap = 0, 0, 0, 0
+		lastStep = time.Now()
 		rollout = Rollout{}
 		in.Do(core.Request{Verb: core.Apply, Name: "a", Spec: json.RawMessage(spec)}, func(r core.Reply) { require.Nil(b, r.Err) })
-		last := time.Now()
 		cluster.Until(time.Hour, func() bool {
-			longestStep = max(longestStep, time.Since(last))
-			last = time.Now()
+			endGap()
 			return rollout.Done
 		})
-		cluster.Run(5 * time.Second)
 	}
 
 	b.ReportMetric(float64(passes), "passes")
 	b.ReportMetric(float64(inPasses)/float64(passes*copies), "ns/pass/copy")
 	b.ReportMetric(float64(longestPass.Milliseconds()), "ms/longest-pass")
-	b.ReportMetric(float64(longestStep.Milliseconds()), "ms/longest-step")
+	b.ReportMetric(float64(longestGap.Milliseconds()), "ms/longest-gap")
 }
