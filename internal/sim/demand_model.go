@@ -128,6 +128,9 @@ func drawWish(w *World, id offer.DemandID, open int, modest bool) *wish {
 	if w.cfg.LendHistory > 0 && !x.Gang && !x.Endless {
 		x.Borrow = w.chance(0.7)
 	}
+	if w.cfg.Patient && !x.Gang && !x.Endless {
+		x.Patient = w.chance(0.5)
+	}
 	return x
 }
 

@@ -36,6 +36,8 @@ type Config struct {
 	// NoPreemption keeps demanders from preempting and from using priorities. Both end promises, so
 	// only then do most promises stand until D3 can judge them.
 	NoPreemption bool
+	// Patient makes half of the demands patient that are neither gangs nor services.
+	Patient bool
 	// OverdueAfter, MaxYield, FairShareHalfLife and PingInterval are the masters' settings of these names. The
 	// rules about lost slaves assume the default PingInterval.
 	OverdueAfter, MaxYield, FairShareHalfLife, PingInterval time.Duration

@@ -32,6 +32,9 @@ func (r *Report) Scenario() string {
 	if c.NoPreemption {
 		line("no-preemption", true)
 	}
+	if c.Patient {
+		line("patient", true)
+	}
 	line("tasks", c.Tasks)
 	line("rounds", c.Rounds)
 	line("trouble", c.Trouble)
@@ -90,7 +93,8 @@ func (c *Config) set(key, value string, plants map[string]func() *Plant) (err er
 		"scale": &c.Scale, "demanders": &c.Demanders}
 	duration := map[string]*time.Duration{"trouble": &c.Trouble, "fault-every": &c.FaultEvery, "patience": &c.Patience, "lasting": &c.Lasting,
 		"lend-history": &c.LendHistory}
-	truth := map[string]*bool{"wire": &c.Wire, "slow": &c.Slow, "swarm": &c.Swarm, "some": &c.Some, "rich": &c.Rich, "no-preemption": &c.NoPreemption}
+	truth := map[string]*bool{"wire": &c.Wire, "slow": &c.Slow, "swarm": &c.Swarm, "some": &c.Some, "rich": &c.Rich, "no-preemption": &c.NoPreemption,
+		"patient": &c.Patient}
 	switch {
 	case key == "seed":
 		c.Seed, err = strconv.ParseUint(value, 10, 64)

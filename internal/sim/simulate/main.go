@@ -38,7 +38,7 @@ type options struct {
 	every                                  time.Duration
 	trace, workers, shrink                 int
 	twice, storm, crowded, allStates, lend bool
-	noPreemption, slow                     bool
+	noPreemption, patient, slow            bool
 	resources                              string
 	runs, last                             time.Duration
 }
@@ -59,6 +59,7 @@ func main() {
 	flag.BoolVar(&o.lend, "lend", false, "with -crowded, slaves lend and demands borrow")
 	flag.BoolVar(&o.crowded, "crowded", false, "small, crowded worlds with demands, as in the tests; the flags for size and faults do not apply")
 	flag.BoolVar(&o.noPreemption, "no-preemption", false, "demands neither preempt nor have priorities, so that few promises are excused")
+	flag.BoolVar(&o.patient, "patient", false, "some demands lend the room of their plans")
 	flag.BoolVar(&o.slow, "slow", false, "slaves at 600 ms and 5 Mbit/s, 150 ms between masters, flushes of 50 ms and look-ups of 5 s, all the time")
 	flag.BoolVar(&o.allStates, "all-states", false, "fail unless every interesting state is reached, by a seed or else by its script")
 	flag.BoolVar(&o.twice, "twice", false, "run each seed twice and compare the traces")
@@ -238,6 +239,7 @@ func (c *campaign) config(seed uint64) sim.Config {
 func (c *campaign) seed(seed uint64) {
 	cfg := c.config(seed)
 	cfg.NoPreemption = c.noPreemption
+	cfg.Patient = c.patient
 	if c.slow {
 		cfg.Slow, cfg.Wire = true, true
 	}

@@ -20,6 +20,7 @@
 //   - books_test.go, claims_test.go, victims_test.go: the oracle's accounting, its claims, and its
 //     exhaustive search for victims.
 //   - rule_*_test.go, excuses_test.go: the rules, and the documented exceptions to them.
+//   - patient_test.go: worlds with patient demands, which TestWorlds_Patient plays.
 //   - exceptions_test.go: where an exception ends, with the nearest case that is still reported.
 //   - owed_test.go, plants_test.go: the campaign, the worlds in testdata, and the planted bugs.
 //

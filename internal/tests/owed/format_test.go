@@ -34,7 +34,8 @@ func (r *role) fields() []field {
 func (k *work) fields() []field {
 	return []field{{"role", &k.role}, {"at", &k.at}, {"count", &k.count}, {"size", &k.size}, {"gang", &k.gang}, {"service", &k.service},
 		{"separate", &k.separate}, {"priority", &k.priority}, {"preempt", &k.preempt}, {"rack", &k.rack}, {"unique", &k.unique},
-		{"together", &k.together}, {"budget", &k.budget}, {"runs", &k.runs}, {"limited", &k.limited}, {"grace", &k.grace}}
+		{"together", &k.together}, {"budget", &k.budget}, {"runs", &k.runs}, {"limited", &k.limited}, {"grace", &k.grace},
+		{"patient", &k.patient}}
 }
 
 var (

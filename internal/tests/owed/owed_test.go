@@ -47,7 +47,8 @@ func (f *failure) tolerated(worlds, missed int) bool {
 	return f.rule == "owed" && strings.Contains(f.text, severalVictims) && missed < worlds/worldsPerMiss
 }
 
-func TestWorlds(t *testing.T) {
+// playCampaign judges the worlds of the chosen seeds, and returns the sum of their tallies.
+func playCampaign(t *testing.T, generate func(seed uint64) *world) tally {
 	sum, failures := tally{}, map[string]int{}
 	missed := 0
 	for seed := *firstSeed; seed < *firstSeed+uint64(*seeds); seed++ {
@@ -80,7 +81,11 @@ func TestWorlds(t *testing.T) {
 		t.Errorf("seed %d, shrunk; save the world and pass it to -owed.world:\n%s", seed, describeFailure(judge(small)))
 	}
 	t.Logf("%d worlds; %d tolerated misses; failures by rule: %v\n%v", *seeds, missed, failures, sum)
+	return sum
+}
 
+func TestWorlds(t *testing.T) {
+	sum := playCampaign(t, generate)
 	if *seeds >= sample && sum[listing{}] == 0 {
 		t.Error("no role has waited for its guarantee")
 	}

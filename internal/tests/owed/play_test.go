@@ -357,6 +357,7 @@ func (r *run) submit(work int) {
 	}
 	if !k.gang {
 		t.Priority, t.Preempt = k.priority, k.preempt
+		t.Patient = k.patient
 	}
 
 	tasks := slices.Repeat([]launcher.Task{t}, k.count)

@@ -89,7 +89,7 @@ func (w *world) playable() bool {
 	}
 	badWork := func(k work) bool {
 		needsRacks := k.together && (!k.gang || slices.ContainsFunc(w.slaves, func(s slave) bool { return s.rack == "" }))
-		return k.role == "" || k.count < 1 || k.size[cpus] == 0 || k.size[mem] == 0 || needsRacks
+		return k.role == "" || k.count < 1 || k.size[cpus] == 0 || k.size[mem] == 0 || needsRacks || k.gang && k.patient
 	}
 	return len(w.slaves) > 0 && !slices.ContainsFunc(w.slaves, badSlave) && !slices.ContainsFunc(w.roles, badRole) &&
 		!slices.ContainsFunc(w.work, badWork)

@@ -103,6 +103,7 @@ type work struct {
 	budget   int           // how many tasks must stay available
 	runs     time.Duration // zero: longer than the world lasts
 	limited  bool          // its tasks state their time
+	patient  bool          // it lends the room of its plans; no gang
 	grace    time.Duration // which its tasks use up; zero for the default
 }
 
