@@ -60,7 +60,7 @@ func TestObjects(t *testing.T) {
 	token, err := m.CreateToken(t.Context(), pki.TokenSpec{Principal: "ann"})
 	require.NoError(t, err)
 	ann := r.with("Authorization", "Bearer "+token.Token)
-	require.NotContains(t, ann.page("objects", http.StatusOK, "alpha-1"), "omega")
+	require.NotContains(t, ann.page("objects", http.StatusOK, "alpha-1"), "omega", "neither the object nor its problem")
 	ann.page("object?name=alpha-1", http.StatusOK, "exec sleep 3600")
 	ann.page("object?name=omega-1", http.StatusForbidden)
 }

@@ -75,3 +75,29 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 	require.NotContains(t, get("/queue"), "omega")
 	require.Contains(t, get("/roles"), `"name":"*"`, "the role has no setting, and no framework that she sees")
 }
+
+func TestTenantSeesOnlyItsOwnProblems(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Setup: func(_ int, n *meros.Node) {
+		require.NoError(t, n.Register("marathon", marathon.Service(marathon.Config{})))
+	}})
+	admin, m := newReader(t, c, 0), c.Node(0).Master()
+	for name, cmd := range map[string]string{"alpha": "exit 3", "omega": "exit 4"} {
+		testenv.Eventually(t, "the app of "+name, func() bool {
+			status, _ := admin.post("/service/marathon/v2/apps", `{"id": "/`+name+`/web", "cmd": "`+cmd+`", "cpus": 0.1, "mem": 32}`)
+			return status/100 == 2
+		})
+	}
+	policy := access.Initial()
+	policy.Rules = append(policy.Rules, access.Rule{Principals: []string{"group:local"}, Grant: "admin"},
+		access.Rule{Principals: []string{"ann"}, Grant: "tenant", Roles: []string{"*"}, Apps: []string{"/alpha"}})
+	require.NoError(t, m.SetPolicy(t.Context(), policy))
+	token, err := m.CreateToken(t.Context(), pki.TokenSpec{Principal: "ann"})
+	require.NoError(t, err)
+	ann := admin.with("Authorization", "Bearer "+token.Token)
+
+	admin.page("services", http.StatusOK, "exited with status 3", "exited with status 4")
+	for _, page := range []string{"services", "service?id=/alpha/web"} {
+		require.NotContains(t, ann.page(page, http.StatusOK, "service-unavailable", "exited with status 3"), "omega")
+	}
+}

@@ -30,11 +30,17 @@ func podJSON(cmd string) string {
 		"exec": {"command": {"shell": %q}}}]}`, cmd)
 }
 
+type appTask struct {
+	ID        string
+	Available bool
+}
+
 type appState struct {
 	Cmd              string
 	Instances        int
 	VersionAvailable bool
 	Deployments      []struct{ ID string }
+	Tasks            []appTask
 }
 
 // app asks Marathon, and not the console.
@@ -139,7 +145,7 @@ func TestRemedies(t *testing.T) {
 			before := w.app(t, "/crash")
 			p.scale(scale[1])
 			p.see("dialog[open]", "has a deployment in progress", fmt.Sprintf("from %d to %d", scale[0], scale[1]), "Force")
-			require.Equal(t, before, w.app(t, "/crash"), "it was forced without asking")
+			require.Equal(t, before.Deployments, w.app(t, "/crash").Deployments, "it was forced without asking")
 			p.submit("Scaling /crash")
 			require.Equal(t, scale[1], w.app(t, "/crash").Instances)
 		}
@@ -147,8 +153,15 @@ func TestRemedies(t *testing.T) {
 		p.open(url("service?id=/stuck"))
 		p.click("main button", "Restart")
 		p.click("dialog[open] button.primary", "Restart")
-		p.see("dialog[open]", "has a deployment in progress", "also changes /young")
+		p.see("dialog[open]", "has a deployment in progress", "also changes /young", "may be left on its old instances")
 		p.picture("force")
+		p.click("dialog[open] button", "Go back")
+
+		p.open(url("service?id=/pair"))
+		p.scale(2)
+		p.see("dialog[open]", "from 1 to 2")
+		p.submit("Scaling /pair")
+		p.see("#versions", "Scaled from 1 to 2")
 	})
 
 	step("RollBackToLastGood", func(t *testing.T, p *tab) {
@@ -164,10 +177,22 @@ func TestRemedies(t *testing.T) {
 
 		p.open(url("service?id=/pair"))
 		p.click("#rollback", "")
-		p.see("dialog[open]", "with 1 instance, as now", `"exit 9" → "`+serves)
+		p.see("dialog[open]", "with 2 instances, as now", `"exit 9" → "`+serves)
 		p.submit("Rolling /pair back")
 		p.see("#definition", serves)
 		p.miss("main", "deployment-stuck")
+	})
+
+	step("ForcingKeepsOldInstances", func(t *testing.T, p *tab) {
+		p.allow("status of 409")
+		old := w.app(t, "/young").Tasks[0]
+		w.submit(t, "PUT", "/marathon/v2/apps/young", appJSON("/young", crashes, 1))
+		p.open(url("service?id=/young"))
+		p.scale(2)
+		p.see("dialog[open]", "from 1 to 2")
+		p.submit("Scaling /young")
+		p.see("#troubles", "is stuck with 0 of 2 new instances")
+		require.Contains(t, w.app(t, "/young").Tasks, appTask{old.ID, true})
 	})
 
 	step("RollBackKeepsScale", func(t *testing.T, p *tab) {
