@@ -112,3 +112,21 @@ func TestRestored_IsTheTimeOfTheResume(t *testing.T) {
 	require.Equal(t, resumed, seen)
 	require.Equal(t, `"2030-01-01T01:00:30Z"`, w.stored(restoredKey))
 }
+
+// The policy may have withdrawn what the outdated revision needs. The update must go on without it.
+func TestStandIns_PauseAfterARefusal(t *testing.T) {
+	w := open(t, 2, func(in Input, r *Result) {
+		if in.Name == "owned" && !in.NoStandIns {
+			r.Starts = []Start{{Key: "1", StandIn: true, Template: Template{Task: &launcher.Task{}}}}
+		}
+	})
+	ask := effectsOf[Authorize](w)[0]
+	w.step(Authorized{Token: ask.Token, Name: ask.Name, Err: "denied"})
+	w.run(time.Minute)
+	in, _ := w.Input("owned")
+	require.Empty(t, in.Error)
+
+	w.run(standInPause)
+	in, _ = w.Input("owned")
+	require.False(t, in.NoStandIns)
+}
