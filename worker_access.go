@@ -19,9 +19,13 @@ import (
 // newReviewClient returns the client with which all checks of a node ask the masters.
 func (n *Node) newReviewClient() *review.Client {
 	client := web.ClusterAccess(n.Framework("node")).Authorizer.(*review.Client)
-	if cfg := n.config(); cfg.NoMaster { // a master keeps the marker itself
-		client.UseMarker(hosted.NewOpenMarker(cfg.Dir, cfg.Logger))
-	}
+	node := n.config()
+	client.Adjust(func(cfg *review.Config) {
+		cfg.OwnAuthorizer = node.Authorizer != nil
+		if node.NoMaster { // a master keeps the marker itself
+			cfg.Marker = hosted.NewOpenMarker(node.Dir, node.Logger)
+		}
+	})
 	return client
 }
 
@@ -69,19 +73,15 @@ func (n *Node) checkedServices() http.Handler {
 
 // serveMounted passes a request of Handler to one of a worker's checked handlers.
 func (n *Node) serveMounted(checked http.Handler, w http.ResponseWriter, r *http.Request) {
-	mount := review.Mount{
-		Authenticates:   n.cfg.Authenticator != nil,
-		Authorizes:      n.cfg.Authorizer != nil,
-		IsScrape:        httpguard.IsScrape(r),
-		IssuedByCluster: n.issuedByCluster,
-	}
-	if mount.Authenticates { // it replaces the cluster's check, which would refuse this
+	if n.cfg.Authenticator != nil { // it replaces the cluster's check, which would refuse this
 		if _, _, err := access.ActingFor(r, access.Principal{}, ""); err != nil {
 			http.Error(w, err.Error(), http.StatusUnauthorized)
 			return
 		}
 	}
-	checked.ServeHTTP(w, r.WithContext(review.WithMount(r.Context(), mount)))
+
+	mount := review.Mount{IsScrape: httpguard.IsScrape(r), HasClusterCertificate: n.issuedByCluster(r.TLS)}
+	checked.ServeHTTP(w, r.WithContext(n.review().WithMount(r.Context(), mount)))
 }
 
 func (n *Node) issuedByCluster(state *tls.ConnectionState) bool {
@@ -89,6 +89,9 @@ func (n *Node) issuedByCluster(state *tls.ConnectionState) bool {
 		return false
 	}
 	secure, chain := n.Framework("node").TLS, state.VerifiedChains[0]
+	if secure == nil || secure.ClientCAs == nil {
+		return false
+	}
 	if identity := ca.Of(secure); identity != nil { // its authorities change
 		_, err := identity.VerifyClient(chain)
 		return err == nil

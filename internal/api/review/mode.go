@@ -24,9 +24,8 @@ type Marker interface {
 	Set(open bool)
 }
 
-// UseMarker has the client of a server without certificates start as the marker says, and keep it
-// up to date. Call it before the client's first use.
-func (c *Client) UseMarker(m Marker) { c.marker = m }
+// Adjust changes the configuration. Call it before the client's first use.
+func (c *Client) Adjust(change func(*Config)) { change(&c.cfg) }
 
 // Refresh learns whether the cluster has a policy. Call it after reaching a master: a server with
 // certificates that has never learned it refuses its callers while no master answers.
@@ -41,8 +40,8 @@ func (c *Client) SetEnforced(isEnforced bool) {
 	c.setMode(modeOf(isEnforced))
 }
 
-// WatchPolicy asks the masters every few seconds, for as long as the server would be open without
-// them. An idle server that gets no pings thus learns of the first policy. It returns when ctx ends.
+// WatchPolicy asks the masters every few seconds, so that an idle server without pings learns of
+// the first policy. A server with certificates asks only while it is open. It returns when ctx ends.
 func (c *Client) WatchPolicy(ctx context.Context, log *slog.Logger) {
 	wasOpen := false
 	for pause := time.Duration(0); retry.Sleep(ctx, pause); pause = fresh {
@@ -50,11 +49,11 @@ func (c *Client) WatchPolicy(ctx context.Context, log *slog.Logger) {
 		now := c.mode
 		c.mu.Unlock()
 		if wasOpen && now != open {
-			log.Info("the cluster enforces an access policy now; callers are refused while no master answers")
+			log.Info("the cluster enforces an access policy now")
 		}
 		wasOpen = now == open
 
-		if now == open || now == unknown && !c.cfg.Certificates {
+		if now == open || now != refused && !c.cfg.Certificates {
 			c.Refresh(ctx)
 		}
 	}
@@ -74,8 +73,8 @@ func (c *Client) setMode(now mode) {
 	}
 	clear(c.answers) // or an outage would bring back what was allowed before the policy
 	c.mode = now
-	if c.marker != nil {
-		c.marker.Set(now == open && !c.cfg.Certificates)
+	if c.cfg.Marker != nil {
+		c.cfg.Marker.Set(now == open && !c.cfg.Certificates)
 	}
 }
 
@@ -88,19 +87,23 @@ func (c *Client) noteRefusal() {
 	}
 }
 
-// isOpenWithoutMasters reports whether a request gets the rules of a cluster without a policy while
+// isOpenWithoutMasters reports whether a question gets the answer of a cluster without a policy while
 // no master answers. It requires mu.
-func (c *Client) isOpenWithoutMasters(ctx context.Context) bool {
-	mount, mounted := ctx.Value(mountKey{}).(Mount)
+func (c *Client) isOpenWithoutMasters(ctx context.Context, q Question) bool {
+	mount, mounted := ctx.Value(mountKey{c}).(Mount)
 	switch {
 	case c.mode == open:
 		return true
-	case c.mode == enforced || c.cfg.Certificates:
+	case c.cfg.Certificates:
 		return false
-	case !mounted || mount.Authorizes:
+	case c.cfg.OwnAuthorizer: // it needs no master, except to learn whose a token is
+		return q.Authorization == ""
+	case c.mode == enforced:
+		return false
+	case !mounted:
 		return true
 	case c.mode == refused:
 		return false
 	}
-	return mount.IsScrape || c.marker != nil && c.marker.IsSet()
+	return mount.IsScrape || c.cfg.Marker != nil && c.cfg.Marker.IsSet()
 }

@@ -2,39 +2,36 @@ package review
 
 import (
 	"context"
-	"crypto/tls"
 	"net/http"
 
 	"github.com/meros-project/meros/offer/access"
 )
 
-// A Mount describes a handler that a program serves itself, perhaps with another CA and to another
-// network. Its callers are trusted only while nothing checks them, so it needs to know that there is no
-// policy. The server's own port does not: without TLS, any local process can pose as a master there.
+// A Mount describes a request to a handler that a program serves itself, perhaps with another CA and
+// to another network. Such callers are trusted only while nothing checks them, so the server must know
+// that there is no policy. Its own port need not: without TLS, any local process can pose as a master.
 type Mount struct {
-	// Authenticates and Authorizes are true if the program has an Authenticator or an Authorizer.
-	Authenticates, Authorizes bool
 	// IsScrape is true for a request for the node's own metrics.
 	IsScrape bool
-	// IssuedByCluster reports whether a certificate that the program's server has verified is the
-	// cluster's.
-	IssuedByCluster func(*tls.ConnectionState) bool
+	// HasClusterCertificate is true if the cluster's authority has issued the caller's certificate.
+	HasClusterCertificate bool
 }
 
-type mountKey struct{}
+// A mountKey has the client, because a program's handler may check the request again with its own.
+type mountKey struct{ client *Client }
 
 // WithMount marks the context of a request that has come through a mounted handler.
-func WithMount(ctx context.Context, m Mount) context.Context {
-	return context.WithValue(ctx, mountKey{}, m)
+func (c *Client) WithMount(ctx context.Context, m Mount) context.Context {
+	return context.WithValue(ctx, mountKey{c}, m)
 }
 
 // distrusts reports whether the connection of a request says nothing about its sender.
 func (c *Client) distrusts(r *http.Request) (bool, error) {
-	m, mounted := r.Context().Value(mountKey{}).(Mount)
-	if !mounted || c.cfg.Certificates && m.IssuedByCluster(r.TLS) {
+	m, mounted := r.Context().Value(mountKey{c}).(Mount)
+	if !mounted || m.HasClusterCertificate {
 		return false, nil
 	}
-	if m.Authenticates || m.Authorizes {
+	if c.cfg.OwnAuthorizer {
 		return true, nil
 	}
 

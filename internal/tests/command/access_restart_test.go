@@ -1,18 +1,26 @@
 package command
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
+	"github.com/meros-project/meros/offer/access/pki"
 )
 
 // Without a TLS domain or a policy every certificate may do everything. The first policy then names
@@ -49,8 +57,8 @@ func refuseWithoutMasters(t *testing.T, kind string) {
 	require.NoError(t, err)
 	pages := map[*node]web{
 		slave:    {"https://" + free[1] + "/state", guest},
-		marathon: {apps.url + "/v2/apps", guest},
-		chronos:  {jobs.url + "/v1/scheduler/jobs", guest},
+		marathon: {apps.url + "/metrics", guest},
+		chronos:  {jobs.url + "/metrics", guest},
 	}
 	for _, page := range pages {
 		page.gets(t, http.StatusOK, http.MethodGet, "", "")
@@ -58,33 +66,67 @@ func refuseWithoutMasters(t *testing.T, kind string) {
 
 	policy := filepath.Join(c.dir, "policy.json")
 	require.NoError(t, os.WriteFile(policy, []byte(`{"mode":"enforce","rules":[{"principals":["node"],"grant":"admin"}]}`), 0o600))
-	_, errs, code := meros(t, append([]string{"acl", "set", policy, "--master", c.seeds}, c.tls...)...)
-	require.Zero(t, code, errs)
+	operate := func(args ...string) string {
+		out, errs, code := meros(t, slices.Concat(args, []string{"--master", c.seeds}, c.tls)...)
+		require.Zero(t, code, errs)
+		return out
+	}
+	var token pki.Token
+	require.NoError(t, json.Unmarshal([]byte(operate("token", "create", "node", "--json")), &token))
+	operate("token", "revoke", token.ID)
+	operate("acl", "set", policy)
 	for _, n := range []*node{marathon, chronos} {
 		testenv.Eventually(t, n.name+" learns of the policy", func() bool { return strings.Contains(n.said(), "the cluster enforces an access policy") })
 	}
 
 	master.signal(syscall.SIGTERM)
 	require.Zero(t, master.exit())
-	for n, page := range pages {
-		status, answer := page.call(http.MethodGet, "", "")
-		require.Equal(t, http.StatusServiceUnavailable, status, "%s: %s", n.name, answer)
-		n.kill()
-		n.start()
-		testenv.Eventually(t, n.name+" answers", func() bool {
-			status, answer = page.call(http.MethodGet, "", "")
-			return status != 0
-		})
-		require.Equal(t, http.StatusServiceUnavailable, status, "%s: %s", n.name, answer)
+	withToken := func(a web) web { return web{strings.Replace(a.url, "://", "://node:"+token.Token+"@", 1), a.secure} }
+	var answers []*refusedStream
+	for _, page := range pages {
+		answers = append(answers, streamRefused(t, page), streamRefused(t, withToken(page)))
+	}
+	awaitAll := func(statuses ...int) {
+		for _, stream := range answers {
+			stream.await(statuses...)
+		}
 	}
 
-	master.start()
-	for n, page := range pages {
-		testenv.Eventually(t, n.name+" has asked the master", func() bool {
-			status, answer := page.call(http.MethodGet, "", "")
-			require.False(t, status == http.StatusOK && n == slave, answer)
-			return status != http.StatusServiceUnavailable
-		})
+	awaitAll(http.StatusServiceUnavailable)
+	for n := range pages {
+		n.kill()
+		n.start()
 	}
-	web{apps.url, guest}.gets(t, http.StatusForbidden, http.MethodPost, "/v2/apps", `{"id":"/a","cmd":"true"}`)
+	awaitAll(http.StatusServiceUnavailable)
+	master.start()
+	awaitAll(http.StatusUnauthorized, http.StatusForbidden)
+}
+
+// A refusedStream repeats a request until the test ends, and fails the test if it is served.
+type refusedStream struct {
+	t    *testing.T
+	url  string
+	last atomic.Int64 // status
+}
+
+func streamRefused(t *testing.T, page web) *refusedStream {
+	s := &refusedStream{t: t, url: page.url}
+	var sending sync.WaitGroup
+	t.Cleanup(sending.Wait)
+	sending.Go(func() {
+		for tick := time.Tick(250 * time.Millisecond); t.Context().Err() == nil; <-tick {
+			status, _ := page.call(http.MethodGet, "", "")
+			s.last.Store(int64(status))
+			if !assert.NotEqual(t, http.StatusOK, status, page.url) {
+				return
+			}
+		}
+	})
+	return s
+}
+
+// await waits for a further answer with one of the statuses.
+func (s *refusedStream) await(statuses ...int) {
+	s.last.Store(0)
+	testenv.Eventually(s.t, fmt.Sprint(s.url, " answers ", statuses), func() bool { return slices.Contains(statuses, int(s.last.Load())) })
 }

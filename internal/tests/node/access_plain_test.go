@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -24,10 +26,11 @@ const programsAPI = "/service/own/"
 
 // A restartable is a node with an API of the program's own, which the test stops and starts.
 type restartable struct {
-	t    *testing.T
-	cfg  meros.Config
-	node *meros.Node
-	stop func()
+	t       *testing.T
+	cfg     meros.Config
+	node    *meros.Node
+	stop    func()
+	streams atomic.Int32 // that are open
 	// prepare, if set, completes the configuration for each start.
 	prepare func(*meros.Config)
 }
@@ -44,7 +47,17 @@ func (n *restartable) start() *restartable {
 	node := newNode(n.t, n.cfg)
 	serving := make(chan struct{}, 1)
 	require.NoError(n.t, node.Register("own", func(ctx context.Context, env service.Env) error {
-		env.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		routes := http.NewServeMux()
+		routes.HandleFunc("/", func(http.ResponseWriter, *http.Request) {})
+		routes.Handle("/checked", web.ClusterAccess(env.Framework).Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			access.Allow(w, r, access.ManageService, access.Object{})
+		})))
+		routes.HandleFunc("/stream", func(_ http.ResponseWriter, r *http.Request) {
+			n.streams.Add(1)
+			<-r.Context().Done()
+			n.streams.Add(-1)
+		})
+		env.Handle(routes)
 		serving <- struct{}{}
 		return idle(ctx, env)
 	}))
@@ -179,6 +192,7 @@ func TestAccess_ClusterWithoutAPolicyStaysOpenWithoutAQuorum(t *testing.T) {
 	for _, n := range c.stopMasters() {
 		n.restart()
 		require.Equal(t, http.StatusOK, n.status(programsAPI))
+		require.Equal(t, http.StatusOK, n.status(programsAPI+"checked"))
 
 		n.stop()
 		require.NoError(t, os.Remove(filepath.Join(n.cfg.Dir, "no-policy")))
@@ -241,11 +255,16 @@ func TestAccess_MountedHandlersTrustNobodyUnderAnAuthorizer(t *testing.T) {
 		require.Equal(t, http.StatusNotFound, n.status("/service/public/"), "the Authorizer has admitted the caller")
 	}
 	c.masters[0].await(http.StatusOK, "/ready")
-	for _, n := range c.all() {
+	check(c.masters[0])
+	<-c.workers[0].node.Ready() // its slave has heard that callers are checked
+
+	nodes := c.stopMasters()
+	for _, n := range c.workers {
 		check(n)
 	}
-	for _, n := range c.stopMasters() {
+	for _, n := range nodes {
 		n.restart()
 		check(n)
+		require.Equal(t, http.StatusServiceUnavailable, n.status(programsAPI, bearing("meros_0")))
 	}
 }

@@ -46,6 +46,7 @@ type caller struct {
 	name          string
 	token, cookie string
 	certificate   *pki.Credentials
+	isRevoked     bool // the certificate
 }
 
 func (c caller) request(method, url string) *http.Request {
@@ -205,17 +206,21 @@ func harass(t *testing.T, n *restartable, callers []caller) (awaitRound, stop fu
 	address, slaveAddress := node.Addr(), n.cfg.Slave.Listen
 	ctx, cancel := context.WithCancel(t.Context())
 	var senders sync.WaitGroup
-	var counts []*atomic.Int64
-	repeat := func(what string, send func() int) {
+	var counts []*atomic.Int64 // of each request's answers
+	var served atomic.Bool
+	repeat := func(what string, mayBeCutOff bool, send func() int) {
 		count := new(atomic.Int64)
 		counts = append(counts, count)
 		senders.Go(func() {
-			for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
-				if status := send(); !assert.NotEqual(t, 2, status/100, "%s was served: %d", what, status) {
-					count.Add(1 << 32) // lets awaitRound return
+			for tick := time.Tick(500 * time.Millisecond); ctx.Err() == nil; <-tick {
+				status := send()
+				if !assert.NotEqual(t, 2, status/100, "%s was served: %d", what, status) {
+					served.Store(true)
 					return
 				}
-				count.Add(1)
+				if status != 0 || mayBeCutOff {
+					count.Add(1)
+				}
 			}
 		})
 	}
@@ -228,21 +233,24 @@ func harass(t *testing.T, n *restartable, callers []caller) (awaitRound, stop fu
 		for _, request := range requests {
 			method, path, _ := strings.Cut(request, " ")
 			what := fmt.Sprintf("%s of %s", request, who.name)
-			repeat(what+" at the own port", func() int { return who.dial(method, address, path) })
+			// A worker refuses a certificate that it knows to be revoked during the handshake.
+			repeat(what+" at the own port", who.isRevoked, func() int { return who.dial(method, address, path) })
 			if who.certificate == nil {
-				repeat(what+" at the mounted handler", func() int { return who.send(node.Handler(), method, path).Code })
+				repeat(what+" at the mounted handler", false, func() int { return who.send(node.Handler(), method, path).Code })
 			}
 		}
-		if !n.cfg.NoSlave {
-			repeat("the slave's state for "+who.name, func() int { return who.dial(http.MethodGet, slaveAddress, "/state") })
+		if !n.cfg.NoSlave && who.certificate != nil {
+			repeat("the slave's state for "+who.name, who.isRevoked, func() int { return who.dial(http.MethodGet, slaveAddress, "/state") })
 		}
 	}
 
 	awaitRound = func() {
 		for _, count := range counts {
-			seen := count.Load()
-			testenv.Eventually(t, "a request is answered", func() bool { return count.Load() > seen || seen >= 1<<32 })
+			count.Store(0)
 		}
+		testenv.Eventually(t, "every request is answered", func() bool {
+			return served.Load() || !slices.ContainsFunc(counts, func(count *atomic.Int64) bool { return count.Load() == 0 })
+		})
 	}
 	stop = func() {
 		cancel()
@@ -271,10 +279,11 @@ func restartUnderRefusedRequests(t *testing.T, c *securedCluster) {
 	c.startWorkers()
 	valid, revoked := c.token(adminToken), c.token(adminToken)
 	operator := caller{certificate: c.certificate("olga", access.GroupOperator)}
+	adminCertificate := c.certificate("ann", access.GroupAdmin)
 	formerlyValid := []caller{
 		{name: "a revoked token", token: revoked.Token},
 		{name: "a revoked session", cookie: c.signIn(revoked.Token)},
-		{name: "a revoked certificate", certificate: c.certificate("tom", "team")},
+		{name: "a revoked certificate", certificate: c.certificate("tom", "team"), isRevoked: true},
 	}
 	refused := append([]caller{{name: "nobody"}, {name: "a certificate without rules", certificate: c.certificate("gus", "guests")}}, formerlyValid...)
 
@@ -306,6 +315,10 @@ func restartUnderRefusedRequests(t *testing.T, c *securedCluster) {
 	require.Equal(t, http.StatusServiceUnavailable, caller{token: valid.Token}.dial(http.MethodGet, address, "/metrics"))
 	for _, path := range []string{"/problems", "/metrics", "/version", "/health"} {
 		require.Equal(t, http.StatusOK, operator.dial(http.MethodGet, address, path), "an operator looks at %s", path)
+	}
+	admin := caller{certificate: adminCertificate}
+	for _, path := range []string{"/snapshot", "/backups"} {
+		require.Equal(t, http.StatusServiceUnavailable, admin.dial(http.MethodPost, address, path), "only a leader makes a backup")
 	}
 
 	restoreQuorum()
@@ -398,4 +411,14 @@ func TestAccess_MountedHandlerOfAWorkerKnowsOnlyTheClustersCertificates(t *testi
 		n.await(http.StatusOK, programsAPI, own)
 		require.Equal(t, http.StatusUnauthorized, n.status(programsAPI, foreign))
 	}
+
+	worker := ours.workers[0]
+	var streaming sync.WaitGroup
+	defer streaming.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	streaming.Go(func() { worker.status(programsAPI+"stream", own, func(r *http.Request) { *r = *r.WithContext(ctx) }) })
+	testenv.Eventually(t, "the stream is open", func() bool { return worker.streams.Load() == 1 })
+	ours.revokeCertificate("ann")
+	testenv.Eventually(t, "the revocation ends the stream", func() bool { return worker.streams.Load() == 0 })
 }
