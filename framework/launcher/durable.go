@@ -270,7 +270,7 @@ func (d *durable) setStopped(stopped error) {
 	if stopped != nil {
 		d.emptyInbox()
 		for _, c := range d.pending() {
-			d.answer(c, queue.Answer{}, doubt.Mark(stopped))
+			d.answer(c, queue.Answer{}, doubt.Mark(fmt.Errorf("%w; %s", stopped, doubt.Unknown)))
 		}
 	}
 }

@@ -42,6 +42,7 @@ func TestHandler_AnnouncesDoubt(t *testing.T) {
 		_ = l.Run(ended, framework.Config{Name: "jobs", Masters: []string{"127.0.0.1:1"}})
 		interrupted := <-waiting
 		assert.Equal(t, http.StatusServiceUnavailable, interrupted.Code)
+		assert.Contains(t, interrupted.Body.String(), "the outcome is unknown")
 		assert.NotEmpty(t, interrupted.Header().Get(doubt.Header))
 
 		tooLate := retry()

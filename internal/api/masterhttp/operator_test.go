@@ -163,6 +163,7 @@ func TestOperatorsHearWhatBecameOfTheirChanges(t *testing.T) {
 		{gone, "404 no", refuse(offer.ReasonUnknownID)},
 		{reserve, "400 no", refuse(offer.ReasonInvalidField)},
 		{drain, "503 no", refuse(offer.ReasonLimitReached)},
+		{reserve, "503 deposed; the outcome is unknown", offer.Refuse(offer.ReasonNotLeader, "deposed; the outcome is unknown")},
 		{drain, "503 the outcome is unknown", errors.New("the outcome is unknown")},
 	} {
 		calls, answers["s"] = nil, c.says
