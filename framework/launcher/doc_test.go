@@ -11,7 +11,7 @@ import (
 
 // Task is an alias, so go doc shows the table in its comment instead of its fields.
 func TestDoc_ListsEveryFieldOfTask(t *testing.T) {
-	source, err := os.ReadFile("launcher.go")
+	source, err := os.ReadFile("types.go")
 	require.NoError(t, err)
 	comment := regexp.MustCompile(`(?m)(^//.*\n)+type Task =`).FindString(string(source))
 	var listed, fields []string
@@ -23,5 +23,5 @@ func TestDoc_ListsEveryFieldOfTask(t *testing.T) {
 			fields = append(fields, field.Name)
 		}
 	}
-	require.ElementsMatch(t, fields, listed, "update the comment on Task in launcher.go")
+	require.ElementsMatch(t, fields, listed, "update the comment on Task in types.go")
 }

@@ -1,0 +1,129 @@
+package launcher
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/offer"
+)
+
+// Submit queues tasks and does not block. It stops at the first task that is refused, and returns
+// an *offer.Refusal for it.
+//
+// With Config.Store, use [Launcher.Enqueue] instead. Submit then sends the tasks as one request, all
+// or none, but returns before they are stored, and a later refusal is only logged.
+func (l *Launcher) Submit(tasks ...Task) error {
+	if l.durable != nil && len(tasks) > 0 {
+		return l.post(Request{Tasks: tasks})
+	}
+	for _, t := range tasks {
+		if field := t.QueueField(); field != "" {
+			return fmt.Errorf("task %.60q has %s: %w", t.Task.ID, field, ErrNoStore)
+		}
+		if err := l.ask(core.Submitted{Task: plain.Clone(t)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SubmitGroup queues a group whose tasks start together, as Submit does.
+func (l *Launcher) SubmitGroup(g Group) error {
+	switch {
+	case l.durable != nil:
+		return l.post(Request{Groups: []Group{g}})
+	case g.QueueField() != "":
+		return fmt.Errorf("group %.60q has %s: %w", g.ID, g.QueueField(), ErrNoStore)
+	}
+	return l.ask(core.SubmittedGroup{Group: plain.Clone(g)})
+}
+
+// Adopt takes over a task that an earlier process launched; call it from Config.Load. At is the
+// Placed of its Launching outcome, and state the last one known. A member of a Group is adopted as a
+// task of its own. A launcher with Config.Store adopts its tasks by itself, and refuses Adopt.
+// [Launcher.Restore] also keeps groups, counts and retry delays.
+func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
+	if l.durable != nil {
+		return invalid("Adopt is not allowed with Config.Store: stored tasks are adopted automatically")
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.askLocked(core.Adopted{Task: plain.Clone(t), At: plain.Clone(at), State: state}); err != nil {
+		return err
+	}
+	l.claim(at.Task)
+	return nil
+}
+
+// Kill ends a task or a group for good, whether it waits or runs; an Ended outcome follows. A nil
+// policy means the task's own. The kill is repeated until the task has ended, also after a master
+// failover. With Config.Store it is [Launcher.Cancel] without waiting.
+func (l *Launcher) Kill(id string, policy *offer.KillPolicy) error {
+	if l.durable != nil {
+		return l.post(Request{Cancel: id, Policy: policy})
+	}
+	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy)})
+}
+
+// GiveUp is Kill without waiting for a slave that is silent, unless the task has a lease or a volume.
+// The task then no longer counts in constraints, and is killed when its slave returns.
+func (l *Launcher) GiveUp(id string, policy *offer.KillPolicy) error {
+	if l.durable != nil {
+		return l.Kill(id, policy)
+	}
+	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy), Release: true})
+}
+
+// Discount has the constraints with these operators ignore a task's current attempt when others of
+// its set are placed, as for a task that is about to be replaced. Each call replaces the previous one,
+// so a call without operators has the task counted again. Config.Store does not allow it.
+func (l *Launcher) Discount(task offer.TaskID, operators ...Operator) error {
+	if l.durable != nil {
+		return invalid("Discount is not allowed with Config.Store")
+	}
+	return l.ask(core.Discounted{Task: task, Operators: slices.Clone(operators)})
+}
+
+// Regroup tells GROUP_BY how many values of each field a set is to use, such as {"zone": 2}. Without a
+// number of its own, GROUP_BY then uses that many before it uses one twice. With a larger number, it
+// lets that many take all tasks. This holds, also while the set is empty, until a call with nil. It is
+// not allowed with Config.Store.
+func (l *Launcher) Regroup(set string, groups map[string]int) error {
+	if l.durable != nil {
+		return invalid("Regroup is not allowed with Config.Store")
+	}
+	return l.ask(core.Regrouped{Set: set, Groups: maps.Clone(groups)})
+}
+
+// Wipe destroys a task's persistent volumes and releases its reservations, once the task has ended
+// and its slave offers them. A Wiped outcome follows, unless there were none; a scheduler that wraps
+// a Launcher must forward OperationStatus for that. Until then the ID cannot be submitted with
+// Volumes. Role is the task's; empty means the first configured one.
+func (l *Launcher) Wipe(task offer.TaskID, role string) error {
+	if l.durable != nil {
+		return invalid("Wipe is not allowed with Config.Store, whose tasks have no persistent volumes")
+	}
+	return l.ask(core.Abandoned{Task: task, Role: role})
+}
+
+// WipeIfEmpty is Wipe for the volumes of an ended task that has probably never run. If any holds data,
+// or the slave is too old to check, all stay and a Kept outcome follows.
+func (l *Launcher) WipeIfEmpty(task offer.TaskID, role string) error {
+	if l.durable != nil {
+		return invalid("WipeIfEmpty is not allowed with Config.Store, whose tasks have no persistent volumes")
+	}
+	return l.ask(core.Abandoned{Task: task, Role: role, IfEmpty: true})
+}
+
+// Forgive resets the retry delay of the tasks with this Task.Backoff.
+func (l *Launcher) Forgive(backoff string) error {
+	l.mu.Lock()
+	defer l.unlock()
+	err := l.askLocked(core.Forgiven{Backoff: backoff})
+	l.leader().step(queue.Forgiven{Backoff: backoff})
+	return err
+}
