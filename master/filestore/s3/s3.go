@@ -64,7 +64,7 @@ type store struct {
 	partSize       int64      // the constant, or less in tests
 	uploading      sync.Map   // has the IDs of this process's multipart uploads
 	leftovers      leftovers
-	bucketSeen     atomic.Value // the time.Time of the last check that did not find the bucket missing
+	bucketSeen     atomic.Value // the time.Time when checkBucket last found the bucket
 }
 
 // New returns a store. It does not connect.
@@ -153,13 +153,14 @@ func (s *store) checkBucket(ctx context.Context, client minio.Core, key string) 
 	}
 
 	r, _, _, err := client.GetObject(ctx, s.bucket, s.prefix+key, minio.GetObjectOptions{})
-	if minio.ToErrorResponse(err).Code == minio.NoSuchBucket {
-		return err
-	}
-	if err == nil { // the file has just been stored
+	switch code := minio.ToErrorResponse(err).Code; {
+	case err == nil: // the file has just been stored
 		_ = r.Close()
+	case code == minio.NoSuchBucket:
+		return err
+	case code == minio.NoSuchKey:
+		s.bucketSeen.Store(time.Now())
 	}
-	s.bucketSeen.Store(time.Now())
 	return nil
 }
 

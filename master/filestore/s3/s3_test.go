@@ -223,3 +223,21 @@ func TestMissingBucketIsNoMissingFile(t *testing.T) {
 		}
 	}
 }
+
+func TestSize_AFailedCheckDoesNotVouchForTheBucket(t *testing.T) {
+	gets := 0
+	m := mock{intercept: func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodGet {
+			gets++
+		}
+		if r.Method == http.MethodGet && gets == 1 {
+			return refuse(w, http.StatusBadRequest, "Injected")
+		}
+		return refuse(w, http.StatusNotFound, "NoSuchBucket")
+	}}
+	s := m.open(t, Config{Region: "r"})
+
+	_, _ = s.Size(t.Context(), "k")
+	_, err := s.Size(t.Context(), "k")
+	require.ErrorContains(t, err, `bucket "jobs" does not exist`)
+}
