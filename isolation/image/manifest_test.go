@@ -35,6 +35,8 @@ func TestIndex_EntryWithoutAPlatform(t *testing.T) {
 	}
 	ours, foreign, neutral := imageFor("amd64", "ours"), imageFor("arm64", "foreign"), imageFor("", "neutral")
 	signature := makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.Config = ocispec.DescriptorEmptyJSON })
+	missing := imageFor("arm64", "missing")
+	clear(missing.blobs)
 
 	for name, test := range map[string]struct{ index, want *made }{
 		"nothing else fits":        {indexOf(labelled("arm64"), ours), ours},
@@ -43,6 +45,8 @@ func TestIndex_EntryWithoutAPlatform(t *testing.T) {
 		"for any architecture":     {indexOf(labelled("arm64"), neutral), neutral},
 		"an artifact is no image":  {indexOf(signature, ours), ours},
 		"a nested index":           {indexOf(labelled("arm64"), indexOf(labelled("amd64"))), labelled("amd64")},
+		"an image before an index": {indexOf(indexOf(labelled("arm64")), ours), ours},
+		"after a missing entry":    {indexOf(missing, ours), ours},
 		"the only entry":           {indexOf(foreign), foreign},
 		"for another machine":      {indexOf(labelled("arm64"), foreign), nil},
 	} {

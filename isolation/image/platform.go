@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -78,10 +79,8 @@ func (c StoreConfig) choose(ctx context.Context, src source, b []byte) (descript
 		return best, nil
 	}
 
-	for _, m := range unlabelled[:min(len(unlabelled), maxUnlabelled)] {
-		if fits, err := c.mayRun(ctx, src, m); fits || err != nil {
-			return m, err
-		}
+	if m, found, err := c.chooseUnlabelled(ctx, src, unlabelled); found || err != nil {
+		return m, err
 	}
 	if len(unlabelled) > 0 {
 		have = append(have, fmt.Sprintf("%d without a platform", len(unlabelled)))
@@ -89,11 +88,29 @@ func (c StoreConfig) choose(ctx context.Context, src source, b []byte) (descript
 	return descriptor{}, fmt.Errorf("has no image for %s (there: %s)", c.platform(), strings.Join(have, ", "))
 }
 
-// mayRun reports whether an index's entry is another index, or an image whose configuration names
-// this machine's platform or none. Signatures and other artifacts are neither.
+// chooseUnlabelled picks the first image that may run here, or else the first nested index. An entry
+// that cannot be read is an error only if no image fits.
+func (c StoreConfig) chooseUnlabelled(ctx context.Context, src source, entries []descriptor) (d descriptor, found bool, err error) {
+	for _, m := range entries[:min(len(entries), maxUnlabelled)] {
+		fits, unread := c.mayRun(ctx, src, m)
+		if fits {
+			return m, true, nil
+		}
+		err = cmp.Or(err, unread)
+	}
+
+	nested := slices.IndexFunc(entries, descriptor.isIndex)
+	if nested < 0 || err != nil {
+		return descriptor{}, false, err
+	}
+	return entries[nested], true, nil
+}
+
+// mayRun reports whether an index's entry is an image whose configuration names this machine's
+// platform or none. Signatures and other artifacts are no images.
 func (c StoreConfig) mayRun(ctx context.Context, src source, d descriptor) (bool, error) {
 	if !d.isManifest() {
-		return d.isIndex(), nil
+		return false, nil
 	}
 	var m manifest
 	if err := readJSON(ctx, src, d, &m); err != nil {
