@@ -121,11 +121,7 @@ func (f *MasterFlags) With(do func(*client.Client) error) (err error) {
 	if cfg.Token, err = connection.ReadToken(f.TokenFile, f.Token); err != nil {
 		return err
 	}
-	if (cfg.Token != "" || f.Anonymous) && f.TLS.CA != "" && f.TLS.Cert == "" && f.TLS.Key == "" {
-		cfg.TLS, err = connection.TrustOnly(f.TLS.CA)
-	} else {
-		cfg.TLS, err = f.TLS.Config()
-	}
+	cfg.TLS, err = connection.ClientTLS(f.TLS.files(nil), cfg.Token != "" || f.Anonymous, f.TLS.loadOnce)
 	if err == nil && !f.isURL() {
 		err = f.check()
 	}

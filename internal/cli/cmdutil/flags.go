@@ -41,21 +41,26 @@ func (f *TLSFlags) Add(cmd *cobra.Command) {
 
 // Config is nil when no TLS flag is set.
 func (f *TLSFlags) Config() (*tls.Config, error) {
-	if !f.IsSet() {
-		return nil, nil
+	return connection.ClientTLS(f.files(nil), false, f.loadOnce)
+}
+
+// files has the logger that prints warnings, unless log is set.
+func (f *TLSFlags) files(log *slog.Logger) pki.Files {
+	return pki.Files{CA: f.CA, Cert: f.Cert, Key: f.Key, Domain: f.Domain, Logger: cmp.Or(log, Warnings())}
+}
+
+// loadOnce keeps the credentials, so that a command warns of their expiry only once.
+func (f *TLSFlags) loadOnce(files pki.Files) (*pki.Credentials, error) {
+	if f.Credentials != nil {
+		return f.Credentials, nil
 	}
-	if f.Credentials == nil {
-		loaded, err := f.Load(nil)
-		if err != nil {
-			return nil, err
-		}
-		if err := connection.CheckLoginExpiry(loaded, time.Now()); err != nil {
-			return nil, err
-		}
-		remindToRenew(os.Stderr, loaded, time.Now())
-		f.Credentials = loaded
+	loaded, err := connection.LoadUnexpired(files)
+	if err != nil {
+		return nil, err
 	}
-	return f.Credentials.TLS(), nil
+	remindToRenew(os.Stderr, loaded, time.Now())
+	f.Credentials = loaded
+	return loaded, nil
 }
 
 func CheckAddresses(flag string, addresses []string) error {
@@ -94,7 +99,7 @@ func (f *TLSFlags) IsSet() bool { return f.CA != "" || f.Cert != "" || f.Key != 
 
 // Load reads the files of --tls-ca, --tls-cert and --tls-key. Without a logger it prints warnings.
 func (f *TLSFlags) Load(log *slog.Logger) (*pki.Credentials, error) {
-	return connection.LoadCredentials(pki.Files{CA: f.CA, Cert: f.Cert, Key: f.Key, Domain: f.Domain, Logger: cmp.Or(log, Warnings())})
+	return connection.LoadCredentials(f.files(log))
 }
 
 // MayListen refuses plain text beyond loopback.

@@ -4,7 +4,6 @@ package contexts
 
 import (
 	"cmp"
-	"crypto/tls"
 	"fmt"
 	"strconv"
 	"strings"
@@ -17,7 +16,8 @@ import (
 
 // Connect returns a client for the named context, like the command's flag --context. An empty name
 // means the current context, or the one in MEROS_CONTEXT; variables such as MEROS_MASTER and
-// MEROS_TOKEN then take precedence, as in docs/cli.md. The caller closes the client.
+// MEROS_TOKEN then take precedence, as in docs/cli.md. The caller closes the client. Like the
+// command, the client waits for slaves and frameworks after an election; see client.Config.AwaitRecovery.
 //
 // Connect reads the context's files, but sends no request, prints nothing and writes no file. It
 // fails if there is neither a context nor a variable, if the login has expired, or if the masters'
@@ -70,34 +70,15 @@ func (f flagSet) newClient() (*client.Client, error) {
 	}
 
 	cfg := client.Config{Masters: f.Masters(), TLSDomain: f["tls-domain"]}
+	cfg.AwaitRecovery = func(string, time.Duration) {}
 	cfg.Insecure, _ = strconv.ParseBool(f["insecure"]) // Set has checked it
 	var err error
 	if cfg.Token, err = connection.ReadToken(f["token-file"], f[connection.Token]); err != nil {
 		return nil, err
 	}
-	if cfg.TLS, err = f.loadTLS(cfg.Token != ""); err != nil {
+	files := pki.Files{CA: f["tls-ca"], Cert: f["tls-cert"], Key: f["tls-key"], Domain: f["tls-domain"]}
+	if cfg.TLS, err = connection.ClientTLS(files, cfg.Token != "", connection.LoadUnexpired); err != nil {
 		return nil, err
 	}
 	return client.New(cfg)
-}
-
-// loadTLS returns nil if no TLS flag is set.
-func (f flagSet) loadTLS(hasToken bool) (*tls.Config, error) {
-	files := pki.Files{CA: f["tls-ca"], Cert: f["tls-cert"], Key: f["tls-key"], Domain: f["tls-domain"]}
-	if files == (pki.Files{}) {
-		return nil, nil
-	}
-	onlyCA := files.CA != "" && files.Cert == "" && files.Key == ""
-	if hasToken && onlyCA {
-		return connection.TrustOnly(files.CA)
-	}
-
-	credentials, err := connection.LoadCredentials(files)
-	if err != nil {
-		return nil, err
-	}
-	if err := connection.CheckLoginExpiry(credentials, time.Now()); err != nil {
-		return nil, err
-	}
-	return credentials.TLS(), nil
 }

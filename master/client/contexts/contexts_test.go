@@ -14,9 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/connection"
+	"github.com/meros-project/meros/internal/api/recovery"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/master/client/contexts"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -49,6 +51,9 @@ func logIn(t *testing.T, home string) *pki.Credentials {
 // serve starts a server that answers with its name and the caller's credentials.
 func serve(t *testing.T, name string, secure *tls.Config) (address string) {
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/caller" {
+			assert.NotEmpty(t, r.Header.Get(recovery.Header), "like the command, it waits for a new leader's slaves")
+		}
 		seen := []string{name}
 		if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
 			seen = append(seen, r.TLS.PeerCertificates[0].Subject.CommonName)
