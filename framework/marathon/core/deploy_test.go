@@ -104,3 +104,11 @@ func TestStuckDeployments_BlockNoOtherApp(t *testing.T) {
 	}
 	w.force(`"instances":3`)
 }
+
+// The instance is back from a cut, and its health check has not answered yet.
+func TestUpgrade_KeepsAnInstanceThatHasJustReturned(t *testing.T) {
+	w := servingWorld(t, `,"healthChecks":[{"path":"/"}]`)
+	w.play("well web1 web2; lose web1; pass 1s; run web1")
+	w.force(`"cmd":"new"`)
+	require.Equal(t, "web1 web2", w.staying("good"))
+}

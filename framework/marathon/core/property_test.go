@@ -364,6 +364,11 @@ func (f *fleet) change(cmd string) {
 			if from == 0 && what > 0 {
 				f.needed[id], f.dropped[id] = 0, true
 			}
+			// A rollback skips versions that were never fully available, perhaps to one with fewer instances.
+			a := f.c.appOf(id)
+			if to := a.rollbackTarget(from); what > 0 && to != nil && to.at < from {
+				f.needed[id] = min(f.needed[id], f.least(to.def.Instances))
+			}
 		}
 		f.request(Request{Do: Cancel, ID: d.ID, Force: what == 0})
 	case what == 0 && len(f.c.instances) > 0:
@@ -400,16 +405,24 @@ func (f *fleet) change(cmd string) {
 // more than the upgrade strategy wants, or the app, if only its number changes. In the end there are exactly as many as are wanted.
 func TestNoInstanceThatIsNeededIsKilled(t *testing.T) {
 	for seed := range seeds(t, 120) {
-		f := newFleet(t, seed)
-		f.put("serve", f.some())
-		f.settle()
-		f.refuses = f.rnd.IntN(4) == 0
-		for version := range 8 {
-			f.change(fmt.Sprint("serve ", version))
-			f.injectFaults(f.rnd.IntN(15))
-			if f.rnd.IntN(2) == 0 {
-				f.settle()
-			}
+		changeFleet(t, seed)
+	}
+	for _, seed := range []uint64{193, 353, 466, 552, 611, 672, 695, 799, 910, 933} { // each has failed once
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { changeFleet(t, seed) })
+	}
+}
+
+// changeFleet plays eight changes, with faults between them.
+func changeFleet(t *testing.T, seed uint64) {
+	f := newFleet(t, seed)
+	f.put("serve", f.some())
+	f.settle()
+	f.refuses = f.rnd.IntN(4) == 0
+	for version := range 8 {
+		f.change(fmt.Sprint("serve ", version))
+		f.injectFaults(f.rnd.IntN(15))
+		if f.rnd.IntN(2) == 0 {
+			f.settle()
 		}
 	}
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
@@ -76,23 +77,41 @@ func (c *Core) rankBeyond(a *app, direction int) int {
 	return direction * (furthest + 1)
 }
 
-// setAsideSurplus makes the volumes spare that an app has beyond its target, and ends their
-// instances. A stopped app keeps all of its volumes for the next start.
-func (c *Core) setAsideSurplus(a *app) {
+// surplusHolders returns the volumes that an app has beyond its target. A stopped app keeps all of its
+// volumes for the next start.
+func (c *Core) surplusHolders(a *app) []volumeHolder {
 	if a.target() == 0 || a.instances.Len()+len(a.idleVolumes) <= a.target() {
-		return
+		return nil
 	}
 	holders := c.volumeHolders(a)
 	inDoubt := slices.ContainsFunc(holders, func(v volumeHolder) bool {
 		return v.instance != nil && !v.instance.terminating && v.instance.availabilityUnknown()
 	})
 	if inDoubt || len(holders) <= a.target() {
-		return
+		return nil
 	}
+	return holders[:len(holders)-a.target()]
+}
+
+// setAsideSurplus makes the surplus volumes spare, and ends their instances. Rank chooses them, and not
+// health, so an instance lingers for as long as too few of the others are available.
+func (c *Core) setAsideSurplus(a *app) {
+	needed := a.target()
+	if a.mode == restarting {
+		needed, _ = upgradeBounds(a.want.def)
+	}
+
 	var changes []Change
-	for _, v := range holders[:len(holders)-a.target()] {
+	lingering := map[*instance]bool{}
+	for _, v := range c.surplusHolders(a) {
+		i := v.instance
+		if i != nil && i.class&available != 0 && a.count(available, 0) <= needed {
+			lingering[i] = true
+			continue
+		}
+
 		v.Spare = true
-		switch i := v.instance; {
+		switch {
 		case i == nil && c.holds[v.idle.ID] != nil: // the commit that ends the hold may be in flight
 		case i == nil:
 			changes = append(changes, v.idle.entry())
@@ -103,6 +122,28 @@ func (c *Core) setAsideSurplus(a *app) {
 		}
 	}
 	c.storeFindings(changes)
+
+	for _, i := range a.instancesWhere(func(i *instance) bool { return i.lingers != lingering[i] }) {
+		i.lingers = lingering[i]
+		c.reclassify(i)
+	}
+}
+
+// lingering counts the instances that setAsideSurplus has left running. They have volumes of their
+// own, so they count neither towards the app's target nor against its capacity.
+func (a *app) lingering() int {
+	if !a.want.resident() {
+		return 0
+	}
+	return a.count(evacuating, terminating)
+}
+
+// lingeringNote describes those instances, if there are any.
+func (a *app) lingeringNote() string {
+	if a.lingering() == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", and %d that scaling down will then stop", a.lingering())
 }
 
 // storeFindings commits changes that the next leader would work out again, so it ignores a failure.

@@ -27,6 +27,46 @@ func TestLoad_VolumesFixture(t *testing.T) {
 	require.True(t, w.c.appOf("/files").idleVolumes[0].Spare)
 }
 
+// grownDatabase has db1, and db2 and db3 from a later scale-out. Only those two serve.
+func grownDatabase(t *testing.T) *world {
+	w, do := newDatabase(t)
+	w.play("place; run db1")
+	do("patch", `{"instances":3}`, "/db")
+	w.play("place; run db2 db3; end db1")
+	do("patch", `{"instances":1}`, "/db")
+	return w
+}
+
+func TestScaleIn_WaitsForTheInstanceThatStays(t *testing.T) {
+	w := grownDatabase(t)
+	w.play("kill-done db3")
+	require.True(t, w.c.instances[w.id("db2")].class&available != 0)
+	require.Len(t, w.c.deployments, 1)
+
+	w.play("pass 40s")
+	require.Len(t, w.waits, 1, "db1 starts again")
+	require.Equal(t, []string{"service-unavailable"}, w.problemCodes())
+	require.Contains(t, w.c.problems[0].Message, "has 0 of 1 instances available, and 1 that scaling down will then stop")
+
+	w.play("next-leader; run db2; place; run db1; kill-done db2")
+	require.Empty(t, w.c.deployments)
+	require.NotNil(t, w.c.instances[w.id("db1")])
+	require.Len(t, w.c.appOf("/db").idleVolumes, 2)
+	for _, v := range w.c.appOf("/db").idleVolumes {
+		require.True(t, v.Spare)
+	}
+}
+
+func TestScaleIn_AnotherRequestEndsTheWait(t *testing.T) {
+	for instances, staying := range map[string]int{"0": 0, "2": 2} {
+		w := grownDatabase(t)
+		w.play("kill-done db3; pass 5s")
+		w.request(Request{Do: Patch, ID: "/db", Force: true, Body: []byte(`{"instances":` + instances + `}`)})
+		require.Equal(t, staying, w.c.appOf("/db").count(0, terminating|evacuating))
+		require.Zero(t, w.c.appOf("/db").count(evacuating, terminating))
+	}
+}
+
 // The fixture is a store as this package wrote it when it first ranked volumes: /db was scaled to 1,
 // 2 and 3 instances, and then to 2 before the third had started.
 func TestLoad_VolumeRanksFixture(t *testing.T) {
