@@ -154,7 +154,7 @@ func (p Pod) status() Status {
 		}
 	}
 	for _, end := range p.TerminationHistory {
-		s.LastFailure = &Failure{TaskID: end.InstanceID, Message: end.Message, Timestamp: end.TerminatedAt}
+		s.LastFailure = &Failure{TaskID: cmp.Or(end.TaskID, end.InstanceID), Message: end.Message, Timestamp: end.TerminatedAt}
 	}
 	return s
 }

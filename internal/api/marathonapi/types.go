@@ -82,6 +82,7 @@ type Pod struct {
 	Instances          []PodInstance
 	TerminationHistory []struct {
 		InstanceID, Message string
+		TaskID              string // empty from an older Marathon
 		TerminatedAt        Time
 	}
 }

@@ -70,3 +70,18 @@ func TestFollower_GivesAWaitingReasonOnce(t *testing.T) {
 	}
 	require.Equal(t, []string{"waiting: " + queued(9), "waiting: " + queued(1) + "; is infeasible"}, said)
 }
+
+// An instance with volumes keeps its ID, and an older Marathon names it in each failure.
+func TestFollower_CountsFailuresOfOneInstance(t *testing.T) {
+	t.Parallel()
+	for failures, givesUp := range map[int]bool{stallFailures - 1: false, stallFailures: true} {
+		f, start := newFollower(func(_, _, _ string) {}, false), time.Now()
+		var err error
+		for second := range 40 {
+			last := &marathonapi.Failure{TaskID: "db.1", Timestamp: marathonapi.Time(fmt.Sprint(3 + min(second, failures-1)))}
+			app := marathonapi.Status{Ref: marathonapi.AppRef("/db"), Version: "2", Deployments: []marathonapi.Time{"2"}, LastFailure: last}
+			_, err = f.update(start.Add(time.Duration(second)*time.Second), []marathonapi.Status{app}, []Rollout{{Version: "2", IDs: []string{"/db"}}})
+		}
+		require.Equal(t, givesUp, err != nil, "%d failures: %v", failures, err)
+	}
+}
