@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"syscall"
@@ -71,6 +72,16 @@ func TestATaskBehindItsMachineIsReachedAtThePortsThatLeadToIt(t *testing.T) {
 		m.state("t-2", offer.Finished)
 		require.Equal(t, string(lookup), stdoutOf(t, dir, "t-2"))
 	}
+
+	server := ofImage("t-3", "layout:"+layout, offer.Command{Shell: true, Value: "echo $HOST >&2", Environment: []offer.Variable{{Name: "HOST", Value: "here"}}})
+	server.Network = offer.NetworkBridge
+	m.send(launch(server))
+	m.state("t-3", offer.Running)
+	m.state("t-3", offer.Finished)
+	stderr, err := os.ReadFile(filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/t-3/stderr"))
+	require.NoError(t, err)
+	require.Regexp(t, `^meros: HOST is "here" instead of the image's "0.0.0.0".*\nhere\n$`, string(stderr))
+
 	s.stop()
 	_, err = net.DialTimeout("tcp", "127.0.0.1:31000", 10*time.Second)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED, "the task has ended with the slave")

@@ -55,7 +55,7 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 	if spec.Command != nil && spec.Command.User != "" {
 		spec.User = spec.Command.User
 	}
-	spec.Environment = s.environment(e, spec.Sandbox)
+	spec.Environment = append(s.environment(e, spec.Sandbox), s.hostVariable(spec)...)
 	if spec.Function != "" && s.executors.dir != "" {
 		spec.Environment = append(spec.Environment, s.fileVariables(e, spec.Image)...)
 	}
@@ -67,6 +67,16 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 	s.live.add(spec)
 	s.live.recordShared(spec)
 	return spec
+}
+
+// hostVariable repeats the HOST of a task with an image if it is this slave's name. That changes no
+// environment. It lets the image isolator distinguish Marathon's HOST from one that the user chose.
+func (s *Slave) hostVariable(spec *isolation.Spec) []offer.Variable {
+	host := offer.Variable{Name: "HOST", Value: s.cfg.Hostname}
+	if spec.Image == nil || spec.Command == nil || !slices.Contains(spec.Command.Environment, host) {
+		return nil
+	}
+	return []offer.Variable{host}
 }
 
 // sharedDir returns Spec.Shared for a container with these volumes.

@@ -72,7 +72,7 @@ func TestTheConfigurationOfImagesIsChecked(t *testing.T) {
 func theImage(t *testing.T) string {
 	return isolationtest.Image{Programs: []string{"sh", "cat", "id", "ls", "sleep", "head", "true"},
 		Files: map[string]string{"greeting": "hello from the image\n", "etc/passwd": "app:x:1234:2345::/:/bin/sh\n", "etc/group": "more:x:777:app\n", "open/": ""},
-		Config: map[string]any{"Entrypoint": []string{"/bin/sh", "-c"}, "Cmd": []string{"cat greeting; id -u; id -G; echo $MINE; pwd"}, "Env": []string{"PATH=/bin", "MINE=image"},
+		Config: map[string]any{"Entrypoint": []string{"/bin/sh", "-c"}, "Cmd": []string{"cat greeting; id -u; id -G; echo $MINE; pwd"}, "Env": []string{"PATH=/bin", "MINE=image", "HOST=0.0.0.0"},
 			"User": "app", "WorkingDir": "/"}}.Write(t)
 }
 

@@ -202,6 +202,7 @@ func (i *Isolator) Provide(ctx context.Context, spec *isolation.Spec, plan *isol
 	if err := i.provision(ctx, u, dir, ids, plan); err != nil {
 		return err
 	}
+	noteReplacedAddress(spec, &u.Config)
 	if err := i.applySettings(spec, plan, &u.Config, rootOf(dir), ids); err != nil {
 		return fmt.Errorf("image %.200s: %w", spec.Image.Reference, err)
 	}

@@ -567,3 +567,42 @@ func TestAContainerGetsAnImageOfARealRegistry(t *testing.T) {
 		nothing(t, i)
 	})
 }
+
+func TestIsolator_NamesAReplacedPortOrHost(t *testing.T) {
+	i := newIsolator(t, nil)
+	server := makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.Config.Env = []string{"PORT=3000", "HOST=0.0.0.0"} }, archive("file x"))
+	layout := "layout:" + layoutOf(t, map[string]*made{"server": server, "plain": makeImage(nil, archive("file x"))})
+	const (
+		port = `meros: PORT is "31000" instead of the image's "3000". To keep the image's value, set PORT in the app's env.` + "\n"
+		host = `meros: HOST is "node1" instead of the image's "0.0.0.0". To keep the image's value, set HOST in the app's env.` + "\n"
+	)
+	for name, tc := range map[string]struct {
+		tag, port, host string
+		network         offer.Network
+		inside          uint16
+		want            string
+	}{
+		"Both":            {"server", "31000", "node1", offer.NetworkBridge, 3000, port + host},
+		"EnvKeepsThem":    {"server", "3000", "0.0.0.0", offer.NetworkBridge, 3000, ""},
+		"EnvChoosesOther": {"server", "8080", "::", offer.NetworkBridge, 8080, ""},
+		"SamePortInside":  {"server", "31000", "node1", offer.NetworkBridge, 31000, host},
+		"HostNetwork":     {"server", "31000", "node1", offer.NetworkHost, 3000, ""},
+		"ImageHasNeither": {"plain", "31000", "node1", offer.NetworkBridge, 3000, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			spec := isolationtest.Spec(t, name, "true")
+			spec.Image = &offer.Image{Reference: layout + ":" + tc.tag}
+			spec.Network = tc.network
+			spec.Ports = []offer.PortMapping{{Host: 31000, Container: tc.inside}}
+			spec.Command.Environment = []offer.Variable{{Name: "HOST", Value: tc.host}, {Name: "PORT", Value: tc.port}}
+			if tc.host == "node1" { // as the slave does
+				spec.Environment = append(spec.Environment, offer.Variable{Name: "HOST", Value: "node1"})
+			}
+			require.NoError(t, i.Provide(ctx, spec, &isolation.Plan{}))
+			require.NoError(t, i.Cleanup(ctx, name))
+
+			stderr, _ := os.ReadFile(filepath.Join(spec.Sandbox, "stderr"))
+			require.Equal(t, tc.want, string(stderr))
+		})
+	}
+}
