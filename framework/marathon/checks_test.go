@@ -120,6 +120,55 @@ func TestRecheck_KillsNeitherSoonerNorLater(t *testing.T) {
 	})
 }
 
+// An overloaded instance fails as soon as it gets requests, and passes again after 14 s without any.
+func TestRecheck_OverloadKillsNothing(t *testing.T) {
+	for _, interval := range []int{10, 60} {
+		t.Run(fmt.Sprint(interval), func(t *testing.T) {
+			withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+				s.deploy("web", 1, map[string]any{"intervalSeconds": interval, "timeoutSeconds": 5})
+				s.await("web", 1)
+
+				var idleSince time.Time
+				s.passes = func(frameworktest.Process) bool {
+					if idleSince.IsZero() {
+						idleSince = s.c.Now()
+					}
+					recovered := s.c.Now().Sub(idleSince) >= 14*time.Second
+					if recovered {
+						idleSince = time.Time{}
+					}
+					return recovered
+				}
+				s.c.Run(10 * time.Minute)
+				require.Len(t, s.f.Processes(), 1)
+
+				s.setPassing(true)
+				s.c.Run(time.Minute + 5*time.Second)
+				s.setPassing(false)
+				s.await("web", 0)
+				s.setPassing(true)
+				require.Less(t, s.await("web", 1), 6*time.Second, "a regular pass has brought the rechecks back")
+			})
+		})
+	}
+}
+
+// If rechecks went on, one of them would reset the count in every interval.
+func TestRecheck_DoesNotKeepAnInstanceThatRarelyPasses(t *testing.T) {
+	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+		s.deploy("web", 1, map[string]any{})
+		s.await("web", 1)
+
+		probes := 0
+		s.passes = func(frameworktest.Process) bool {
+			probes++
+			return probes%5 == 0
+		}
+		s.c.Run(6 * time.Minute)
+		require.NotZero(t, s.f.Processes()[0].Ended)
+	})
+}
+
 // Some databases serve briefly while they initialize, and then restart.
 func TestRecheck_DoesNotEndTheGrace(t *testing.T) {
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {

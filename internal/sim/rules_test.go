@@ -496,6 +496,12 @@ func healthCases() map[string]func(*lab) {
 			l.h.rechecked(l.s, l.c, false)
 			l.h.diagnosed(l.s, &slavecore.Killed{Framework: l.f.fid, Task: l.task.id(), Reason: offer.ReasonTaskHealthCheckStatusUpdated})
 		},
+		"T12 a recheck that passes does not reset the count": func(l *lab) {
+			ill(l, 1)
+			l.h.rechecked(l.s, l.c, true)
+			l.h.looked(l.s, l.c, false)
+			l.h.diagnosed(l.s, &slavecore.Killed{Framework: l.f.fid, Task: l.task.id(), Reason: offer.ReasonTaskHealthCheckStatusUpdated})
+		},
 		"T12 rechecks replace the regular probes": func(l *lab) {
 			ill(l, 1)
 			for range 3 {
