@@ -204,6 +204,33 @@ func TestSuccessor_NewInstanceGivesWay(t *testing.T) {
 	})
 }
 
+// The instance that is still starting may be a slow fix.
+func TestSuccessor_OneStartingInstanceGivesWayForEachFailure(t *testing.T) {
+	for name, script := range map[string]string{"AnotherFailure": "end web7; pass 5s", "ItHangs": "pass 5m"} {
+		t.Run(name, func(t *testing.T) {
+			w := servingWorld(t, "")
+			w.force(`"cmd":"fix"`)
+			w.play("place; end web3; pass 2s; place; end web1; pass 5s; kill-done web5; end web2; pass 5s")
+			require.Equal(t, "web4 web7", w.staying("fix"))
+
+			w.play(script)
+			require.NotContains(t, w.staying("fix"), "web4")
+		})
+	}
+}
+
+// An old version that keeps crashing still serves between its crashes.
+func TestSuccessor_HasNoBackoff(t *testing.T) {
+	w := servingWorld(t, `,"backoffSeconds":100`)
+	w.force(`"cmd":"bad"`)
+	w.failAll("bad")
+	for range 5 {
+		w.play("end " + w.staying("good"))
+		require.Len(t, w.waits, 2)
+		w.play("place; run " + w.staying("good") + "; pass 10s")
+	}
+}
+
 // A successor without a place neither blocks the upgrade nor is forgotten.
 func TestSuccessor_TakesTurnsWithAnOverlap(t *testing.T) {
 	w := servingWorld(t, `,"constraints":[["hostname","UNIQUE"]]`)
