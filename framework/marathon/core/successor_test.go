@@ -231,6 +231,43 @@ func TestSuccessor_HasNoBackoff(t *testing.T) {
 	}
 }
 
+// The new version may have failed only because the old one held a lock.
+func TestSuccessor_TheNewVersionStartsFirstAfterALongRun(t *testing.T) {
+	stuck := func(instances, oldRuns string) *world {
+		w := privateWorld(t)
+		w.force(`"cmd":"old","backoffSeconds":1000,"maxLaunchDelaySeconds":1000,"instances":` + instances)
+		w.play("place; run " + w.staying("old"))
+		w.force(`"cmd":"new"`)
+		w.failAll("new")
+		w.play("pass " + oldRuns + "; end web1")
+		return w
+	}
+	t.Run("ItWorks", func(t *testing.T) {
+		w := stuck("1", "2m")
+		require.Empty(t, w.staying("old"))
+		w.play("place; run " + w.staying("new"))
+		require.Empty(t, w.c.deployments)
+	})
+	t.Run("ItFailsAgain", func(t *testing.T) {
+		w := stuck("1", "2m")
+		w.failAll("new")
+		require.Equal(t, "web4", w.staying("old"))
+	})
+	t.Run("ItHangs", func(t *testing.T) {
+		w := stuck("1", "2m")
+		w.play("place; pass 29s")
+		require.Empty(t, w.staying("old"))
+		w.play("pass 1s")
+		require.Equal(t, "web4", w.staying("old"))
+	})
+	t.Run("ShortRun", func(t *testing.T) {
+		require.Equal(t, "web3", stuck("1", "119s").staying("old"))
+	})
+	t.Run("NotTheLastInstance", func(t *testing.T) {
+		require.Equal(t, "web2 web5", stuck("2", "2m").staying("old"))
+	})
+}
+
 // A successor without a place neither blocks the upgrade nor is forgotten.
 func TestSuccessor_TakesTurnsWithAnOverlap(t *testing.T) {
 	w := servingWorld(t, `,"constraints":[["hostname","UNIQUE"]]`)
