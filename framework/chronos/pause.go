@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // servePatch pauses or resumes a job, and answers with the job. Client, meros jobs and the console
@@ -16,8 +17,9 @@ func (c *Chronos) servePatch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	name := r.PathValue("name")
+	var authorized []byte
 	if !disabled {
-		if err := c.allowResume(r, name); err != nil {
+		if authorized, err = c.allowResume(r, name); err != nil {
 			return err
 		}
 	}
@@ -28,7 +30,7 @@ func (c *Chronos) servePatch(w http.ResponseWriter, r *http.Request) error {
 		return encodeSpec(j)
 	}
 	request := func(id uint64) core.Event {
-		return core.SetDisabled{ID: id, Name: name, Disabled: disabled, EditSpec: editSpec}
+		return core.SetDisabled{ID: id, Name: name, Disabled: disabled, EditSpec: editSpec, IfSpec: authorized}
 	}
 	if err := c.wait(r, func(done func(error)) { c.ask(c.trackAdd(name, done), request) }); err != nil {
 		return err
@@ -55,18 +57,25 @@ func parsePatch(r *http.Request) (disabled bool, err error) {
 	return *patch["disabled"], nil
 }
 
-// allowResume keeps a tenant from enabling a job that the tenant could not have submitted.
-func (c *Chronos) allowResume(r *http.Request, name string) error {
+// allowResume keeps a tenant from enabling a job that the tenant could not have submitted. It returns
+// the only definition that may be enabled, or nil if the caller is no tenant.
+func (c *Chronos) allowResume(r *http.Request, name string) (spec []byte, err error) {
 	c.mu.Lock()
 	v, known := c.core.Job(name)
 	c.mu.Unlock()
-	if !known || !v.Off() {
-		return nil
+	if !known {
+		return nil, &Error{http.StatusNotFound, "name", fmt.Sprintf("%.80q: there is no such job", name)}
 	}
 
 	stored, err := decodeSpec(v.Job.Spec)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return c.allowAsStored(r, stored, "disabled", "must stay true")
+	if err := c.allowAsStored(r, stored, "disabled", "must stay true"); err != nil {
+		return nil, err
+	}
+	if terms, _ := access.TermsOf(r.Context()); terms.Capped() { // allowAsStored has reported any error
+		return v.Job.Spec, nil
+	}
+	return nil, nil
 }

@@ -272,13 +272,17 @@ func (p *player) run(d *datadriven.TestData) {
 		p.step(Put{p.id, j, p.now})
 	case "pause", "unpause":
 		disabled := d.Cmd == "pause"
+		var ifSpec []byte
+		if d.HasArg("if-unchanged") {
+			ifSpec = p.core.jobs[name].def.Spec
+		}
 		p.step(SetDisabled{p.id, name, disabled, func(spec []byte) []byte {
 			j := *p.specs[string(spec)]
 			j.Disabled = disabled
 			j.Spec = fmt.Appendf(nil, "%s %v", spec, j.Disabled)
 			p.specs[string(j.Spec)] = &j
 			return j.Spec
-		}})
+		}, ifSpec})
 	case "delete":
 		p.step(Delete{p.id, name})
 	case "now":
