@@ -197,6 +197,7 @@ func TestAccessRowsCoverEveryPath(t *testing.T) {
 	}
 	files, err := filepath.Glob("http*.go")
 	require.NoError(t, err)
+	files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
 	var found []string
 	for _, name := range files {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
