@@ -199,6 +199,19 @@ func TestPool_AddsNothingForWorkThatStartsBeforeABoot(t *testing.T) {
 	assert.Empty(t, r.made())
 }
 
+func TestPool_AddsAMachineForALateRun(t *testing.T) {
+	r := newRig(t, poolOf(10, small), sim.Machine{Resources: resource.Must("cpus:4;mem:4096")})
+	r.submit(1, 2, 7*time.Hour, func(t *launcher.Task) { t.Task.MaxCompletion = 8 * time.Hour })
+	r.runs(1)
+	require.NoError(t, r.driver.Set(pool.Pool{Name: "p", Provider: "fake", Types: []pool.Type{{Name: "tiny", Resources: "cpus:1;mem:4096"}}, Max: 10}))
+	r.submit(1, 3, time.Hour, func(t *launcher.Task) { t.Patient = true })
+	r.pass(2 * time.Minute) // its plan lends its room by now
+
+	require.NoError(t, r.driver.Set(poolOf(10, small)))
+	r.runs(2)
+	assert.Equal(t, []string{"small"}, r.made())
+}
+
 func TestPool_Limits(t *testing.T) {
 	quota := func(r *rig) {
 		require.NoError(r, r.world.Operate(message.Operate{Verb: message.VerbSetQuota, Role: "a", Force: true, Limit: resource.Must("cpus:8").Quantities()}))
