@@ -3,6 +3,8 @@ package scorecard
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
+	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -73,5 +75,28 @@ func startReplicas(w *world) (submit func()) {
 		})
 		require.True(w.t, leads, "%v: the controller does not lead", w.cell)
 		w.await("the controller answers", func() bool { return answered })
+	}
+}
+
+// Over the same days, a kind on Pass.Replicas keeps its service up at least as well as Marathon's apps.
+func TestTable_ReplicasAreNoWorseThanMarathon(t *testing.T) {
+	stored := readTable(t, tableFile)
+	sum := func(kind string, column int) (total int) {
+		for name := range stored {
+			day, has := strings.CutSuffix(name, "/"+replicasKind)
+			if !has {
+				continue
+			}
+			for _, value := range stored[day+"/"+kind].column(column) {
+				total += value
+			}
+		}
+		return total
+	}
+
+	for _, app := range []string{"HTTP", "MESOS_HTTP"} {
+		for _, column := range []int{dark, missing} {
+			require.LessOrEqual(t, sum(replicasKind, column), sum(app, column), "%s, against %s", columnNames[column], app)
+		}
 	}
 }
