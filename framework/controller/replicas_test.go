@@ -115,6 +115,22 @@ func TestReplicas_StallIsListedBesideOwnProblems(t *testing.T) {
 	require.Equal(t, "has a stalled update, with 0 of 1 new copies ready: TASK_FAILED", stall.Message)
 }
 
+func TestReplicas_OutageIsListedWithoutAMinimum(t *testing.T) {
+	problemsAfter := func(down time.Duration) []offer.Problem {
+		p := passOver(1)
+		p.in.Tasks[0] = core.Task{Key: "1", Revision: "old"}
+		p.in.Histories[0] = core.History{Down: down, Waiting: down}
+		p.Replicas("", Replicas{Task: endless("old"), Revision: "old", Count: 1, MaxUnavailable: 1})
+		return p.result.Problems
+	}
+	require.Empty(t, problemsAfter(59*time.Second))
+
+	listed := problemsAfter(time.Minute)
+	require.Len(t, listed, 1)
+	require.Equal(t, "has no copy ready: a copy finds no place", listed[0].Message)
+	require.Equal(t, offer.SeverityCritical, listed[0].Severity)
+}
+
 func TestReplicas_NeedNoListOfSlaves(t *testing.T) {
 	p := passOver(0)
 	p.in.SlavesRefused = "denied"

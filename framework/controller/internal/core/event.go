@@ -61,6 +61,8 @@ type (
 		Asked, Accounted, Gone []offer.SlaveID
 		Failed                 bool // the master is too old to say
 	}
+	// SlavesProbed answers ProbeSlaves.
+	SlavesProbed struct{ Asked, Connected []offer.SlaveID }
 	// Draining is a drain notice.
 	Draining offer.DrainNotice
 	// ClockSetBack says that a pass has found the time of the last restore to be after the present one.
@@ -138,6 +140,8 @@ type (
 	WatchSlaves struct{}
 	// CheckSlaves asks what has become of some slaves.
 	CheckSlaves []offer.SlaveID
+	// ProbeSlaves asks which of some slaves, sorted, are connected to the master.
+	ProbeSlaves []offer.SlaveID
 	// SetProblems replaces the problems that operators see.
 	SetProblems []offer.Problem
 	// Warn logs the new error of an object.
