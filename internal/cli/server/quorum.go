@@ -94,5 +94,6 @@ func (f *quorumFlags) run(cmd *cobra.Command) error {
 		fmt.Fprintf(cmd.OutOrStdout(), " %s at %s", p.ID, p.Address)
 	}
 	fmt.Fprintln(cmd.OutOrStdout())
+	fmt.Fprintln(cmd.ErrOrStderr(), "Revocations that never reached this master are undone. Once it runs, review its tokens and certificates.")
 	return nil
 }

@@ -75,6 +75,7 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	require.Contains(t, out, addresses[0]+" is a cluster of its own")
 	require.Contains(t, out, addresses[1])
 	require.Contains(t, out, addresses[2])
+	require.Contains(t, errs, "Revocations that never reached this master are undone")
 	check()
 	survivor.start()
 	testenv.Eventually(t, "it leads, and the command is known", func() bool { return c.leader() == addresses[0] && c.running("steady") == 1 })
