@@ -24,7 +24,7 @@ func (h *handler) tunnelRoutes() []route {
 		{pattern: "GET " + tunnel.DialBackPath, action: access.Public, serve: upgrading(h.s.Tunnels.Accept)}, // the ticket is the credential
 		{pattern: "GET " + tunnel.AttachPath, action: access.ViewCluster, serve: h.leading(upgrading(h.s.Tunnels.Attach))},
 	}
-	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
+	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 		routes = append(routes, route{pattern: method + " /frameworks/{id}/api/{path...}", action: access.UseService, scoped: true,
 			relays: true, body: maxCallBody, serve: h.leading(relaying(h.s.Tunnels.Call))})
 	}
