@@ -75,7 +75,12 @@ type app struct {
 	marathonapi.App
 	Pod      bool
 	Troubles troubles
+
+	failedAsWhole bool // a pod's last failure names an instance, and none of its tasks
 }
+
+// Unproven reports whether Marathon has not yet seen the current version fully available.
+func (a app) Unproven() bool { return a.VersionAvailable != nil && !*a.VersionAvailable }
 
 func (a app) ref() marathonapi.Ref {
 	if a.Pod {
@@ -231,15 +236,20 @@ func appOfPod(p marathonapi.Pod) app {
 				StartedAt: i.StatusSince, Version: stamp(path.Base(i.SpecReference)), OutdatedSecrets: i.OutdatedSecrets})
 		}
 	}
+
+	pod := app{App: a, Pod: true}
 	for _, end := range p.TerminationHistory {
-		a.LastTaskFailure = &marathonapi.Failure{TaskID: end.InstanceID, Message: end.Message, Timestamp: end.TerminatedAt}
+		id := cmp.Or(end.TaskID, end.InstanceID)
+		pod.LastTaskFailure = &marathonapi.Failure{TaskID: id, Message: end.Message, Timestamp: end.TerminatedAt}
+		pod.failedAsWhole = id == end.InstanceID
 	}
-	return app{App: a, Pod: true}
+	return pod
 }
 
 type servicesPage struct {
 	scheduler
 	Search      string
+	SeesAll     bool
 	Troubles    troubles // that belong to no app of the list
 	Apps        []app
 	Pager       pager
@@ -248,7 +258,7 @@ type servicesPage struct {
 
 func buildServices(q *request) (any, error) {
 	s, err := q.scheduler("marathon")
-	p := &servicesPage{scheduler: s, Search: q.param("q")}
+	p := &servicesPage{scheduler: s, Search: q.param("q"), SeesAll: q.seesApp("/")}
 	if err != nil || s.ID == "" {
 		return p, err
 	}
@@ -284,9 +294,20 @@ type servicePage struct {
 	Troubles    troubles // the app's, and those of Marathon as a whole
 }
 
+// OffersRollback is false for an app that runs well. After a rollback, its last good version is the
+// one that was rejected.
+func (p *servicePage) OffersRollback() bool {
+	return p.History.HasGood && (p.App.Unproven() || p.App.Troubles.urgent() || len(p.Deployments) > 0)
+}
+
+// LacksGoodVersion reports whether an app is in trouble, and no rollback can mend it.
+func (p *servicePage) LacksGoodVersion() bool {
+	return p.Problem == "" && !p.History.HasGood && p.App.Unproven() && p.App.Troubles.urgent()
+}
+
 // FailureLink leads to the task of the app's last failure, or to the tasks of a pod's failed instance.
 func (p *servicePage) FailureLink() string {
-	if p.App.Pod {
+	if p.App.failedAsWhole {
 		return link("tasks", "framework", p.ID, "q", p.App.LastTaskFailure.TaskID)
 	}
 	return link("task", "framework", p.ID, "id", p.App.LastTaskFailure.TaskID)
@@ -326,7 +347,7 @@ func buildService(q *request) (any, error) {
 	err = cmp.Or(err, errHistory, errDefinition)
 	p.Use = q.measureUse(top.Query{By: top.ByTasks, Limit: top.MaxRows, Filter: top.Filter{Framework: s.ID, App: id}})
 	var waiting []marathonapi.Queued
-	if p.App.TasksRunning < p.App.Instances {
+	if p.App.TasksRunning < p.App.Instances || len(p.Deployments) > 0 {
 		var errQueue error
 		waiting, errQueue = s.marathon().Queue(q.Context())
 		err = cmp.Or(err, errQueue)

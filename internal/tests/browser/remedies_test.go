@@ -115,8 +115,6 @@ func TestRemedies(t *testing.T) {
 		p.open(url("service?id=/pair"))
 		p.inspect("pod")
 		p.click("#failed-output a", "")
-		p.see("h1", "marathon")
-		p.click("main td a", "")
 		p.see("h1", "Failed")
 	})
 
@@ -153,7 +151,7 @@ func TestRemedies(t *testing.T) {
 		p.open(url("service?id=/stuck"))
 		p.click("main button", "Restart")
 		p.click("dialog[open] button.primary", "Restart")
-		p.see("dialog[open]", "has a deployment in progress", "also changes /young", "may be left on its old instances")
+		p.see("dialog[open]", "has a deployment in progress", "also changes /young", "go on in a deployment of their own")
 		p.picture("force")
 		p.click("dialog[open] button", "Go back")
 
@@ -243,6 +241,10 @@ func TestRemedies(t *testing.T) {
 			Frameworks: []string{"name:marathon", "name:chronos"}, Apps: []string{"/"}, Jobs: []string{"*"}}
 		p.open(w.signInLink(t, "vera", access.GroupViewer, readsWork))
 		p.see(".side", "Signed in as vera")
+		p.resize(400, 800)
+		p.picture("viewer-narrow")
+		require.Equal(t, "true", p.eval(`() => document.querySelector(".who").getBoundingClientRect().top >=
+			document.querySelector(".brand").getBoundingClientRect().bottom`), "the name has a line of its own")
 		for page, text := range map[string]string{"service?id=/web": "Was fully available", "service?id=/pair": "Was fully available",
 			"service?id=/sick": "service-unavailable", "jobs": "export", "job?name=export": "Next run"} {
 			p.open(url(page))
