@@ -57,6 +57,21 @@ func TestTrial_ARollbackWaitsForTheRegularProbe(t *testing.T) {
 	})
 }
 
+// The first probe counts as a failure, and only the next one can undo that.
+func TestTrial_ARollbackWaitsWithoutAGracePeriodToo(t *testing.T) {
+	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+		s.passes = func(p frameworktest.Process) bool { return s.c.Now().Sub(p.Began) > 25*time.Second }
+		check := map[string]any{"protocol": s.protocol, "gracePeriodSeconds": 1}
+		for _, cmd := range []string{"v1", "v2"} {
+			s.put(map[string]any{"id": "/web", "cmd": cmd, "instances": 2, "healthChecks": []any{check},
+				"upgradeStrategy": map[string]any{"rollbackAfterSeconds": 45}})
+			s.deployed()
+		}
+		a, _ := s.m.App("/web")
+		require.Equal(t, "v2", a.Cmd)
+	})
+}
+
 func TestTrial_DelaysOnlyAnUnprovenUpgrade(t *testing.T) {
 	const soon, afterAnInterval = 40 * time.Second, 90 * time.Second
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
