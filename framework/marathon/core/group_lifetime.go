@@ -45,12 +45,15 @@ func (c *Core) replaceEmptyGroups(f *draft) {
 // revertGroups adds to the draft of a cancel what undoes a deployment's changes of groups. It runs
 // after the apps are reverted, and removes none of them.
 func (c *Core) revertGroups(f *draft, d *deployment) {
-	apps := c.graph(f)
+	apps, isRemainder := c.graph(f), c.isRemainder(d)
 	c.groups.Scan(func(id string, versions []groupVersion) bool {
 		n := asOf(versions, d.Version)
 		forgotten := n == 0 && len(versions) >= c.cfg.MaxVersions // what came before has expired
 		if n < 0 || versions[n].at != d.Version || forgotten || c.defined(f, id) != nil {
 			return true
+		}
+		if members := apps.members(id); isRemainder && len(members) > 0 && !slices.ContainsFunc(members, d.affects) {
+			return true // its apps stay on the release
 		}
 
 		before, after, now := c.groupAsOf(id, d.Version-1), versions[n].info, c.group(nil, id)

@@ -95,6 +95,11 @@ func (c *Core) planRemainders(f *draft, replaced []*deployment) (remainders []*d
 	return remainders
 }
 
+// isRemainder reports whether a deployment lacks an app of its release.
+func (c *Core) isRemainder(d *deployment) bool {
+	return slices.ContainsFunc(c.apps.Values(), func(a *app) bool { return a.at(d.Version) != nil && !d.affects(a.id) })
+}
+
 // unfinishedSteps returns a copy of a deployment's steps from the current one on, without the actions
 // that are done.
 func (c *Core) unfinishedSteps(d *deployment) (steps [][]action) {

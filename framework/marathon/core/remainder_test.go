@@ -108,6 +108,43 @@ func TestForce_TheRemaindersRollbackKeepsWhatTheHotfixNeeds(t *testing.T) {
 	require.NotNil(t, w.c.latest("/auth").def)
 }
 
+func TestForce_TheRemainderKeepsItsOrderAfterAFailover(t *testing.T) {
+	const (
+		db  = `{"id":"/db","cmd":%[1]q}`
+		api = `{"id":"/api","cmd":%[1]q,"dependencies":["/db"]}`
+		web = `{"id":"/web","cmd":%[1]q,"dependencies":["/api"]}`
+	)
+	for name, first := range map[string]string{"Changed": db + "," + api, "Created": db} {
+		t.Run(name, func(t *testing.T) {
+			w := privateWorld(t)
+			w.request(Request{Do: PutAll, Force: true, Body: fmt.Appendf(nil, "["+first+"]", "v1")})
+			w.play("place; run db1; place; run api1")
+			w.request(Request{Do: PutAll, Force: true, Body: fmt.Appendf(nil, "["+db+","+api+","+web+"]", "v2")})
+			w.force(`"cmd":"hotfix"`)
+			wanted := w.c.appOf("/api").want.at
+
+			w.play("next-leader")
+			require.Equal(t, []string{"/api /db", "/web"}, w.deploying())
+			require.Equal(t, wanted, w.c.appOf("/api").want.at)
+		})
+	}
+}
+
+func TestForce_TheRemaindersRollbackKeepsOtherGroups(t *testing.T) {
+	const root = `{"id":"/","apps":[{"id":"/db","cmd":"v1"},{"id":"/mail","cmd":%[1]q}],
+		"groups":[{"id":"/shop","dependencies":[%[2]s],"apps":[{"id":"/shop/web","cmd":%[1]q}]}]}`
+	w := privateWorld(t)
+	w.request(Request{Do: PutGroup, ID: "/", Body: fmt.Appendf(nil, root, "v1", "")})
+	w.play("place; run db1 mail1 shop_web1")
+	w.request(Request{Do: PutGroup, ID: "/", Body: fmt.Appendf(nil, root, "v2", `"/db"`)})
+	w.putApp(nil, "/shop/web", `"instances":1`)
+	require.Equal(t, []string{"/mail", "/shop/web"}, w.deploying())
+
+	w.play("cancel")
+	require.Equal(t, "v1", w.c.latest("/mail").def.Cmd)
+	require.Equal(t, []string{"/db"}, w.c.Group("/shop", 0, false).Dependencies)
+}
+
 func TestForce_NoRemainderAtTheLimitOfDeployments(t *testing.T) {
 	w := shopWorld(t)
 	w.c.cfg.MaxDeployments = 2
