@@ -260,6 +260,11 @@ func TestSuccessor_TheNewVersionStartsFirstAfterALongRun(t *testing.T) {
 		w.play("pass 1s")
 		require.Equal(t, "web4", w.staying("old"))
 	})
+	t.Run("ItIsSlowAndHasTheOnlyPlace", func(t *testing.T) {
+		w := stuck("1", "2m")
+		w.play("place; pass 2m")
+		require.Equal(t, "web3", w.staying("new"))
+	})
 	t.Run("ShortRun", func(t *testing.T) {
 		require.Equal(t, "web3", stuck("1", "119s").staying("old"))
 	})
