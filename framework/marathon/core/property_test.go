@@ -40,19 +40,21 @@ type fleet struct {
 	pods     bool // they have two containers each
 	resident bool // they have volumes, and come back to them
 	tasks    map[string]*task
-	volumes  map[string]string // that hold something, by instance: of which app
-	dropped  map[string]bool   // apps that may have been deleted since all was settled
-	needed   map[string]int    // by app: so many must be left of those that serve when one of them is killed
-	killed   int               // of those that served
-	ill      int               // so many health checks in a hundred fail
-	forced   bool              // a deployment was cancelled where it was, and may leave old instances
-	refuses  bool              // the store takes some commits, and others not
-	failed   bool              // this leader has given up
-	prompt   bool              // everybody says at once what there is to say
+	volumes  map[string]string    // that hold something, by instance: of which app
+	dropped  map[string]bool      // apps that may have been deleted since all was settled
+	whole    map[string]spec.Time // by app: the last version that was seen to serve with all its instances
+	needed   map[string]int       // by app: so many must be left of those that serve when one of them is killed
+	killed   int                  // of those that served
+	ill      int                  // so many health checks in a hundred fail
+	forced   bool                 // a deployment was cancelled where it was, and may leave old instances
+	refuses  bool                 // the store takes some commits, and others not
+	failed   bool                 // this leader has given up
+	prompt   bool                 // everybody says at once what there is to say
 }
 
 func newFleet(t *testing.T, seed uint64) *fleet {
 	f := &fleet{rnd: rand.New(rand.NewPCG(seed, 1)), tasks: map[string]*task{}, needed: map[string]int{}, volumes: map[string]string{}, dropped: map[string]bool{}}
+	f.whole = map[string]spec.Time{}
 	f.world = newWorld(t, Config{Seed: seed, MaxVersions: 1 + f.rnd.IntN(4), Work: 1 + f.rnd.IntN(10), Roles: []string{"db"}})
 	f.strategy = spec.UpgradeStrategy{MinimumHealthCapacity: float64(f.rnd.IntN(11)) / 10, MaximumOverCapacity: float64(f.rnd.IntN(11)) / 10}
 	f.away = []any{"disabled", spec.Unreachable{}, spec.Unreachable{InactiveAfterSeconds: 5, ExpungeAfterSeconds: 60}}[f.rnd.IntN(3)]
@@ -346,7 +348,11 @@ func (f *fleet) settle() {
 	mixed := false
 	for _, id := range fleetApps {
 		f.needed[id] = f.wants(id)
-		mixed = mixed || f.c.hasOtherConfig(id, f.c.latest(id).configVersion)
+		if f.c.hasOtherConfig(id, f.c.latest(id).configVersion) {
+			mixed = true
+		} else {
+			f.whole[id] = f.c.latest(id).at
+		}
 	}
 	require.True(f.t, f.forced || !mixed, "seed %d: old instances are left:\n%s", f.cfg.Seed, f.c.Describe())
 	f.forced = mixed
@@ -365,8 +371,9 @@ func (f *fleet) change(cmd string) {
 				f.needed[id], f.dropped[id] = 0, true
 			}
 			// A rollback skips versions that were never fully available, perhaps to one with fewer instances.
+			// Skipping one that the fleet has seen whole excuses no kill.
 			a := f.c.appOf(id)
-			if to := a.rollbackTarget(from); what > 0 && to != nil && to.at < from {
+			if to := a.rollbackTarget(from); what > 0 && to != nil && f.whole[id] <= to.at && to.at < from {
 				f.needed[id] = min(f.needed[id], f.least(to.def.Instances))
 			}
 		}
