@@ -85,3 +85,21 @@ func TestFollower_CountsFailuresOfOneInstance(t *testing.T) {
 		require.Equal(t, givesUp, err != nil, "%d failures: %v", failures, err)
 	}
 }
+
+func TestFollower_SeesAHotfixThroughBesideABrokenApp(t *testing.T) {
+	t.Parallel()
+	f, start := newFollower(func(_, _, _ string) {}, false), time.Now()
+	rollouts := []Rollout{{Version: "3", IDs: []string{"/web"}}, {Version: "2", IDs: []string{"/mail"}, earlier: true}}
+	web := marathonapi.Status{Ref: marathonapi.AppRef("/web"), Version: "3", Deployments: []marathonapi.Time{"3"}}
+	mail := marathonapi.Status{Ref: marathonapi.AppRef("/mail"), Version: "2", Deployments: []marathonapi.Time{"2"}}
+	for second := range 70 {
+		mail.LastFailure = &marathonapi.Failure{TaskID: fmt.Sprint(second), Timestamp: "4"}
+		done, err := f.update(start.Add(time.Duration(second)*time.Second), []marathonapi.Status{mail, web}, rollouts)
+		require.NoError(t, err)
+		require.False(t, done)
+	}
+
+	web.Deployments = nil
+	_, err := f.update(start.Add(70*time.Second), []marathonapi.Status{mail, web}, rollouts)
+	require.ErrorContains(t, err, "/mail: the deployment has failed")
+}
