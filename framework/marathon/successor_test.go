@@ -2,12 +2,14 @@ package marathon_test
 
 import (
 	"maps"
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/offer"
 )
 
 // The broken release never passes its check and is never killed, so it keeps every place that it gets.
@@ -49,4 +51,29 @@ func TestSuccessor_FindsAPlace(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The cluster has one spare place. Old instances keep crashing, each after its own time. The fix fails
+// once, and then needs 100 s to start.
+func TestSuccessor_ASlowFixIsDeployedOnAFullCluster(t *testing.T) {
+	fixes := 0
+	runs := func(r *rand.Rand, task *offer.Task) (time.Duration, offer.Exit) {
+		if task.Command.Value == "old" {
+			return time.Duration(30+r.IntN(30)) * time.Second, offer.Exit{Code: 1}
+		}
+		if fixes++; fixes == 1 {
+			return time.Second, offer.Exit{Code: 1}
+		}
+		return forever(r, task)
+	}
+	s := serve(t, frameworktest.Config{Seed: 1, Masters: 1, Faults: frameworktest.Calm, Runs: runs,
+		SlaveGroups: []frameworktest.SlaveGroup{zoneOf(0, 5, 1)}})
+	s.put(map[string]any{"id": "/web", "cmd": "old", "cpus": 1, "instances": 4})
+	s.c.Until(time.Minute, func() bool { return s.serves("/web", 4) })
+
+	from := s.c.Now()
+	s.put(map[string]any{"id": "/web", "cmd": "fix", "upgradeStrategy": map[string]any{"minUptimeSeconds": 100}})
+	s.c.Until(11*time.Minute, func() bool { return s.serves("/web", 4) })
+	t.Log("deployed after", s.c.Now().Sub(from))
+	require.LessOrEqual(t, fixes, 4+2, "beyond the four that stay, one has failed and one has given way")
 }
