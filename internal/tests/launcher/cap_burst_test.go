@@ -18,7 +18,8 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-// Both tenants use the same name, so only the role tells their jobs apart.
+// Both tenants use the same name, so only the role tells their jobs apart. Each has its own
+// instance, so one of the bursts is relayed to the leader.
 func TestHTTP_ABurstMeetsTheCapExactly(t *testing.T) {
 	t.Parallel()
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
@@ -31,17 +32,18 @@ func TestHTTP_ABurstMeetsTheCapExactly(t *testing.T) {
 	byHeader := func(r *http.Request) (access.Principal, error) {
 		return access.Principal{Name: r.Header.Get("Caller")}, nil
 	}
-	l, err := launcher.New(launcher.Config{Store: store.InCluster(), Core: core.Config{JoinRoles: true},
-		Access: &access.Checker{Authorizer: table, Authenticator: access.AuthenticatorFunc(byHeader)}})
-	require.NoError(t, err)
-	clustertest.Start(t, clustertest.Config{Setup: func(i int, n *meros.Node) {
-		if i == 0 {
-			require.NoError(t, n.Register("jobs", l.Serve))
-		}
+	var instances [2]*launcher.Launcher
+	for i := range instances {
+		instances[i], err = launcher.New(launcher.Config{Store: store.InCluster(), Core: core.Config{JoinRoles: true},
+			Access: &access.Checker{Authorizer: table, Authenticator: access.AuthenticatorFunc(byHeader)}})
+		require.NoError(t, err)
+	}
+	clustertest.Start(t, clustertest.Config{Slaves: len(instances), Setup: func(i int, n *meros.Node) {
+		require.NoError(t, n.Register("jobs", instances[i].Serve))
 	}})
 
-	handler := l.Handler()
-	for _, tenant := range []string{"a", "b"} {
+	for instance, tenant := range []string{"a", "b"} {
+		handler := instances[instance].Handler()
 		statuses := make([]int, 60)
 		var wg sync.WaitGroup
 		for i := range statuses {

@@ -27,8 +27,9 @@ type Share struct {
 	PoolMiB int
 	// Scales says that both are defaults for a store of defaultStoreMiB, which follow its limit.
 	Scales bool `json:",omitempty"`
-	// Jobs bounds the number of open jobs after a submission; zero means no bound. It is not stored.
-	Jobs int `json:"-"`
+	// Jobs bounds the number of open jobs after a submission; zero means no bound. It is relayed to
+	// the leader, but not stored.
+	Jobs int `json:",omitempty"`
 }
 
 // Resized brings the store's limit in bytes.
