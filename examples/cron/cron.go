@@ -73,6 +73,7 @@ func reconcile(o *controller.Object[Spec, Status], p *controller.Pass) error {
 	for _, t := range p.Tasks() {
 		switch {
 		case t.Stopping:
+		case !t.Ended && t.Status.State == offer.Unreachable: // it may never end, so it takes no slot
 		case !t.Ended:
 			running++
 		case t.Result().Err() == nil:

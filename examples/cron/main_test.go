@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/controller/controllertest"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -111,4 +113,19 @@ func TestPass_RepeatsNoRunAfterARestore(t *testing.T) {
 	edits := pass(o, at(3, 0), restored)
 	require.Len(t, edits.Starts, 1)
 	require.Empty(t, edits.Problems)
+}
+
+func TestPass_GoesOnBesideRunsOnASilentSlave(t *testing.T) {
+	now := time.Date(2030, 7, 1, 2, 0, 0, 0, time.UTC)
+	for state, starts := range map[offer.State]int{offer.Running: 0, offer.Unreachable: 1} {
+		in := controllertest.Input{Now: now}
+		for i := range maxRuns {
+			in.Tasks = append(in.Tasks, controller.Task{Key: strconv.Itoa(i), Status: offer.Status{State: state}})
+		}
+		o := &controller.Object[Spec, Status]{Updated: now.Add(-time.Minute), Spec: Spec{Command: "bill", Every: time.Hour, CatchUp: time.Hour}}
+		edits, err := controllertest.Pass(t, kind, o, in)
+		require.NoError(t, err)
+		require.Len(t, edits.Starts, starts, state)
+		require.Empty(t, edits.Stops, "they may still succeed")
+	}
 }
