@@ -37,7 +37,11 @@ func Example() {
 		log.Print("volumes may be missing: ", silent.Err)
 	}
 
-	for _, v := range inventory.Of("/db") {
+	owned := inventory.Of("/db")
+	if len(owned) == 0 {
+		log.Fatal("found no volumes of /db; check Config.Marathon")
+	}
+	for _, v := range owned {
 		check(save(ctx, disks, v.ID, filepath.Join(dir, v.ID+".tar")))
 		fmt.Println("saved", v.Path, "of", v.Owner)
 	}
