@@ -80,3 +80,18 @@ func TestAtMostOnce_OutlastsASilentSlave(t *testing.T) {
 	require.Len(t, c.f.Processes(), 1)
 	require.EqualValues(t, 1, c.job("billing").SuccessCount, "it must not be reported as lost")
 }
+
+func TestAtMostOnce_OutlastsARestartWhileItsSlaveIsSilent(t *testing.T) {
+	c := simulate(t, frameworktest.Config{Slaves: 2})
+	c.add(`{"name":"billing","command":"sleep 1800","concurrent":true,"atMostOnce":true}`)
+	c.cluster.Run(10 * time.Second)
+	c.cluster.CutSlave(c.f.Processes()[0].Slave, 20*time.Minute)
+	c.cluster.Run(3 * time.Minute)
+
+	c.f.Kill()
+	c.Chronos = start(t, c.state)
+	c.f.Restart(c.Chronos)
+	c.cluster.Run(30 * time.Minute)
+	require.Len(t, c.f.Processes(), 1)
+	require.EqualValues(t, 1, c.job("billing").SuccessCount)
+}

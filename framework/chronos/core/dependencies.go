@@ -23,7 +23,8 @@ func (c *Core) startIfParentsDone(j *job) {
 		return
 	}
 	for _, r := range j.runs {
-		if r.Cause == ByParents && !r.attempted() && r.Stage < Running {
+		mayNeverReport := r.unreachable && j.def.Concurrent
+		if r.Cause == ByParents && !r.attempted() && r.Stage < Running && !mayNeverReport {
 			return
 		}
 	}
