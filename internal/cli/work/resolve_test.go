@@ -53,3 +53,13 @@ func TestChoose(t *testing.T) {
 		require.Equal(t, want, got, text)
 	}
 }
+
+func TestHint_NamesASchedulerThatIsDown(t *testing.T) {
+	hint := func(f client.Framework) string {
+		return new(resolver).hint(&inventory{frameworks: []client.Framework{f}}, "nightly")
+	}
+	require.Equal(t, "; framework chronos is not connected, so its definitions were not searched", hint(client.Framework{Name: "chronos"}))
+	require.Empty(t, hint(client.Framework{Name: "chronos", Connected: true}))
+	require.Empty(t, hint(client.Framework{Name: "chronos", Completed: true}))
+	require.Empty(t, hint(client.Framework{Name: "spark"}))
+}

@@ -70,3 +70,43 @@ func TestHold_IsDowntime(t *testing.T) {
 	require.Zero(t, c.Running())
 	require.Empty(t, r.world.Leading().Problems())
 }
+
+// The empty start is filled in, stored and parsed again, and must still count as the time of submission.
+func TestHold_AJobWithAnEmptyStartRunsAtTheResume(t *testing.T) {
+	t.Parallel()
+	r := &restorer{T: t}
+	c := frameworktest.New(r, frameworktest.Config{Masters: 1, Slaves: 1, Faults: frameworktest.Calm, Runs: runs})
+	newChronos := func() *chronos.Chronos {
+		cron, err := chronos.New(chronos.Config{Store: store.InCluster()})
+		require.NoError(t, err)
+		return cron
+	}
+	cron := newChronos()
+	f := c.Start(framework.Config{Name: "chronos", StandBy: true, Capabilities: offer.PartitionAware}, cron)
+	add := func(job chronos.Job) {
+		c.Until(time.Minute, cron.Leading)
+		stored := false
+		cron.AddJob(job, func(err error) { stored = err == nil })
+		c.Until(time.Minute, func() bool { return stored })
+	}
+	c.Until(time.Minute, cron.Leading)
+	saved := r.world.SaveSnapshot()
+	f.Kill()
+	r.world.RestoreOnHold(saved)
+	cron = newChronos()
+	f.Restart(cron)
+
+	job := chronos.NewJob("once", "sleep 1; exit 0")
+	job.Schedule = "R1//PT1H"
+	add(job)
+	c.Run(5 * time.Minute)
+	job, _ = cron.Job("once")
+	job.Description = "edited"
+	add(job)
+	c.Run(5 * time.Minute)
+	require.Empty(t, f.Processes())
+
+	r.world.Resume()
+	c.Run(2 * time.Hour)
+	require.Len(t, f.Processes(), 1)
+}
