@@ -72,6 +72,23 @@ func TestTrial_ARollbackWaitsWithoutAGracePeriodToo(t *testing.T) {
 	})
 }
 
+func TestTrial_SurvivesATakeover(t *testing.T) {
+	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+		s.passes = s.listenAfter20s
+		s.release("v1")
+		s.deployed()
+
+		for _, cmd := range []string{"crash", "v2"} {
+			require.Zero(t, s.f.Processes()[0].Ended)
+			s.release(cmd)
+			s.c.Run(25 * time.Second)
+			s.f.Restart(s.nextProcess())
+			s.c.Run(90 * time.Second)
+		}
+		require.True(t, s.serves("/web", 2), "a good release goes on")
+	})
+}
+
 func TestTrial_DelaysOnlyAnUnprovenUpgrade(t *testing.T) {
 	const soon, afterAnInterval = 40 * time.Second, 90 * time.Second
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
