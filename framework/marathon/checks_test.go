@@ -153,6 +153,32 @@ func TestRecheck_OverloadKillsNothing(t *testing.T) {
 	}
 }
 
+// Both instances relapse at once, again and again. They rest only where they would have been killed.
+func TestRecheck_ARelapseDoesNotTakeTheAppDown(t *testing.T) {
+	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+		s.deploy("web", 2, map[string]any{})
+		s.await("web", 2)
+
+		idle := map[offer.TaskID]bool{}
+		s.passes = func(p frameworktest.Process) bool {
+			wasIdle := idle[p.Task.ID]
+			idle[p.Task.ID] = !wasIdle
+			return wasIdle
+		}
+		down := 0
+		for range 150 {
+			s.c.Run(time.Second)
+			down++
+			if s.available("web") > 0 {
+				down = 0
+			}
+			require.LessOrEqual(t, down, 6, "seconds without an available instance")
+		}
+		s.c.Run(10 * time.Minute)
+		require.Len(t, s.f.Processes(), 2)
+	})
+}
+
 // If rechecks went on, one of them would reset the count in every interval.
 func TestRecheck_DoesNotKeepAnInstanceThatRarelyPasses(t *testing.T) {
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
@@ -162,7 +188,7 @@ func TestRecheck_DoesNotKeepAnInstanceThatRarelyPasses(t *testing.T) {
 		probes := 0
 		s.passes = func(frameworktest.Process) bool {
 			probes++
-			return probes%5 == 0
+			return probes%6 == 0 // twice in each interval, and never at its regular probe
 		}
 		s.c.Run(6 * time.Minute)
 		require.NotZero(t, s.f.Processes()[0].Ended)
