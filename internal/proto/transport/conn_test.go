@@ -235,7 +235,7 @@ func batchOf(t *testing.T, m message.Message) []byte {
 func TestABadFrameCostsItsConnectionOnly(t *testing.T) {
 	good := frame(frameBatch, batchOf(t, &message.Ping{}))
 	unknown := batchOf(t, &message.Ping{})
-	unknown[len(unknown)-6] = 31 // the number of its kind
+	unknown[len(unknown)-8] = 31 // the number of its kind
 	for name, c := range map[string]struct {
 		bytes []byte
 		want  offer.Reason
@@ -396,7 +396,7 @@ func TestBytesOnTheWire(t *testing.T) {
 		_ = raw.Close()
 		<-c.Done()
 		require.Equal(t, "MEROSnd1"+
-			"\x00\x00\x00\x1c\x01"+"\x93\xa2c1\xcd\x01\x2c\xdd\x00\x00\x00\x02"+"\x92\x42\x94\xc3\x00\xc0\xc0"+"\x92\xcc\x86\x94\xc2\xc2\x00\x00"+
+			"\x00\x00\x00\x1e\x01"+"\x93\xa2c1\xcd\x01\x2c\xdd\x00\x00\x00\x02"+"\x92\x42\x96\xc3\x00\xc0\xc0\xc2\xc2"+"\x92\xcc\x86\x94\xc2\xc2\x00\x00"+
 			"\x00\x00\x00\x0a\x02"+"\x92\xcd\x03\xe9\xa4late", string(got[:n]))
 	})
 }
