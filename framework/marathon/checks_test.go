@@ -179,6 +179,54 @@ func TestRecheck_ARelapseDoesNotTakeTheAppDown(t *testing.T) {
 	})
 }
 
+// Both instances fail every regular probe until they rest. Only Marathon's own checks know of each other.
+func TestRecheck_OverloadedInstancesRestInTurn(t *testing.T) {
+	t.Parallel()
+	s := serveChecked(t, "HTTP", 1)
+	s.deploy("web", 2, map[string]any{})
+	s.await("web", 2)
+
+	failedLast := map[offer.TaskID]bool{}
+	s.passes = func(p frameworktest.Process) bool { // only while it is out of service
+		passes := failedLast[p.Task.ID]
+		failedLast[p.Task.ID] = !passes
+		return passes
+	}
+	down := 0
+	for range 15 * 60 {
+		s.c.Run(time.Second)
+		down++
+		if s.available("web") > 0 {
+			down = 0
+		}
+		require.LessOrEqual(t, down, 6, "seconds without an available instance")
+	}
+	require.Len(t, s.f.Processes(), 2)
+}
+
+func TestRecheck_DoesNotKeepAnAppWhoseInstancesAllRarelyPass(t *testing.T) {
+	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+		s.deploy("web", 2, map[string]any{})
+		s.await("web", 2)
+
+		probes := map[offer.TaskID]int{}
+		for _, p := range s.f.Processes() {
+			probes[p.Task.ID] = 0
+		}
+		s.passes = func(p frameworktest.Process) bool {
+			n, isSick := probes[p.Task.ID]
+			if isSick {
+				probes[p.Task.ID]++
+			}
+			return !isSick || n%6 == 5
+		}
+		s.c.Run(10 * time.Minute)
+		for _, p := range s.f.Processes()[:2] {
+			require.NotZero(t, p.Ended)
+		}
+	})
+}
+
 // If rechecks went on, one of them would reset the count in every interval.
 func TestRecheck_DoesNotKeepAnInstanceThatRarelyPasses(t *testing.T) {
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
