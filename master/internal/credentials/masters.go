@@ -14,9 +14,9 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-// publishMasters commits the masters' addresses to the authority, from which nodes and logins learn
-// them. It returns them and the elector's members, or nothing if the elector does not know those yet.
-func (s *Service) publishMasters(ctx context.Context) (addresses []string, members []election.Member, err error) {
+// currentMasters returns the masters' addresses and the elector's members, or nothing if the elector
+// does not know those yet.
+func (s *Service) currentMasters(ctx context.Context) (addresses []string, members []election.Member, err error) {
 	if e, ok := s.env.Elector.(election.Membership); ok {
 		if members, err = e.Members(ctx); err != nil || len(members) == 0 {
 			return nil, nil, err
@@ -27,6 +27,15 @@ func (s *Service) publishMasters(ctx context.Context) (addresses []string, membe
 		addresses = ca.Union(addresses, []string{member.Address})
 	}
 	slices.Sort(addresses)
+	return addresses, members, nil
+}
+
+// publishMasters commits currentMasters to the authority, from which nodes and logins learn the
+// addresses, and returns them.
+func (s *Service) publishMasters(ctx context.Context) (addresses []string, members []election.Member, err error) {
+	if addresses, members, err = s.currentMasters(ctx); len(addresses) == 0 {
+		return nil, nil, err
+	}
 	own, _ := s.env.Identity.State()
 	if slices.Equal(own.Masters, addresses) {
 		return addresses, members, nil
