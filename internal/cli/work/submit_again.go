@@ -35,6 +35,9 @@ func (f *submitFlags) forgetEarlier(ctx context.Context, jobs *jobclient.Client,
 	_, err = jobs.Submit(ctx, s)
 	if refusal, refused := errors.AsType[*client.Error](err); err == nil || refused && refusal.Status == http.StatusConflict {
 		err = jobs.Forget(ctx, earlier.ID)
+		if isNotFound(err) { // as when the request was repeated after a lost answer
+			return nil
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("--again: %w", err)
