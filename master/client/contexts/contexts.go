@@ -5,6 +5,8 @@ package contexts
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,8 +31,7 @@ func Connect(name string) (*client.Client, error) {
 		return nil, fmt.Errorf("contexts: %w", err)
 	}
 	if len(flags) == 0 {
-		return nil, fmt.Errorf("contexts: no cluster is set in the environment or in %q: run meros login TOKEN, or set MEROS_MASTER",
-			connection.ContextFilePath())
+		return nil, fmt.Errorf("contexts: %w", whyNoCluster(name))
 	}
 
 	c, err := flags.newClient()
@@ -41,6 +42,25 @@ func Connect(name string) (*client.Client, error) {
 		return nil, fmt.Errorf("contexts: %w", err)
 	}
 	return c, nil
+}
+
+// whyNoCluster says what to do if neither a context nor a variable names a cluster.
+func whyNoCluster(name string) error {
+	const byVariables = "set MEROS_MASTER and, for TLS, MEROS_TLS_CA with MEROS_TOKEN, or with MEROS_TLS_CERT and MEROS_TLS_KEY"
+
+	file, err := connection.LoadContexts()
+	if err != nil {
+		return err
+	}
+	noneChosen := name == "" && file.Current == ""
+	switch {
+	case file.Path == "":
+		return fmt.Errorf("no cluster is set: set HOME or MEROS_CONFIG to use a login, or %s", byVariables)
+	case noneChosen && len(file.Contexts) > 0:
+		names := slices.Sorted(maps.Keys(file.Contexts))
+		return fmt.Errorf("%q has no current context: pass a name (it has: %s), or run meros context use NAME", file.Path, strings.Join(names, ", "))
+	}
+	return fmt.Errorf("no cluster is set in the environment or in %q: run meros login TOKEN, or %s", file.Path, byVariables)
 }
 
 // A flagSet holds the values that a command's connection flags would have.

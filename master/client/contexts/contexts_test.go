@@ -127,7 +127,7 @@ contexts:
 func TestConnect_Refusals(t *testing.T) {
 	home := newHome(t)
 	_, err := contexts.Connect("")
-	require.ErrorContains(t, err, "run meros login TOKEN, or set MEROS_MASTER")
+	require.ErrorContains(t, err, "run meros login TOKEN, or set MEROS_MASTER and, for TLS, MEROS_TLS_CA")
 
 	write(t, home, "config.yaml", `
 contexts:
@@ -139,7 +139,7 @@ contexts:
   unsure: {master: "127.0.0.1:1", insecure: maybe}
 `)
 	for name, want := range map[string]string{
-		"":         "no cluster is set",
+		"":         "has no current context: pass a name (it has: no-key, no-port, no-token, unsure, zk, zk-file)",
 		"absent":   `context "absent" is not in ` + home,
 		"zk":       "context zk: master is a zk:// address (allowed:",
 		"zk-file":  "context zk-file: master is a file:// address (allowed:",
@@ -152,6 +152,16 @@ contexts:
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "secret")
 	}
+}
+
+func TestConnect_WithoutAHome(t *testing.T) {
+	newHome(t)
+	for _, variable := range []string{"MEROS_CONFIG", "HOME", "XDG_CONFIG_HOME", "AppData"} {
+		t.Setenv(variable, "")
+	}
+
+	_, err := contexts.Connect("")
+	require.ErrorContains(t, err, "set HOME or MEROS_CONFIG")
 }
 
 func TestConnect_ExpiredLogin(t *testing.T) {
