@@ -38,12 +38,15 @@ func Example() {
 	}
 
 	owned := inventory.Of("/db")
-	if len(owned) == 0 {
-		log.Fatal("found no volumes of /db; check Config.Marathon")
-	}
 	for _, v := range owned {
 		check(save(ctx, disks, v.ID, filepath.Join(dir, v.ID+".tar")))
 		fmt.Println("saved", v.Path, "of", v.Owner)
+	}
+	if len(inventory.Unanswered) > 0 {
+		log.Fatal("the backup may be incomplete")
+	}
+	if len(owned) == 0 {
+		log.Fatal("found no volumes of /db; check Config.Marathon")
 	}
 	// Output: saved data of /db
 }
