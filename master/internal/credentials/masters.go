@@ -72,6 +72,13 @@ func (s *Service) authorityForJoining(ctx context.Context) (ca.State, error) {
 	return state, err
 }
 
+// mastersForToken returns the addresses that a join token names. They include a master that has
+// just joined, which the authority lists only after the next upkeep.
+func (s *Service) mastersForToken(ctx context.Context, authority ca.State) []string {
+	current, _, _ := s.currentMasters(ctx) // after an error, the authority's list will do
+	return ca.Union(authority.Masters, current)
+}
+
 // IsUnpublished reports whether this master's credentials do not list it. Until they do, meros ca
 // recover on its directory would ask other masters.
 func (s *Service) IsUnpublished() bool {

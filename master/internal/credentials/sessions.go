@@ -113,7 +113,7 @@ func (s *Service) IssueForSSO(ctx context.Context, who access.Principal, lifetim
 			return pki.Token{}, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%s has %d certificates that have not expired, the most that is allowed", who, held))
 		}
 		g.Kind, g.Uses, g.Lifetime, g.Expires = ca.KindJoin, 1, lifetime, now.Add(signInTTL)
-		token.Pin, token.Masters = state.Issuer(), state.Masters
+		token.Pin, token.Masters = state.Issuer(), s.mastersForToken(ctx, state)
 	}
 	if err := s.storeSession(ctx, token.ID, g); err != nil {
 		return pki.Token{}, err
