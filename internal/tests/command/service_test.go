@@ -399,11 +399,11 @@ func TestChronosTellsOwnersOfFailures(t *testing.T) {
 	server, mails, closed, err := smtp.Open(&tls.Config{Certificates: []tls.Certificate{pair}})
 	require.NoError(t, err)
 	t.Cleanup(closed)
-	posts := make(chan string, 10)
+	posts := map[string]chan string{"/slack": make(chan string, 10), "/hook": make(chan string, 10)} // neither waits for the other
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		user, password, _ := r.BasicAuth()
-		posts <- r.URL.Path + " " + user + ":" + password + " " + string(b)
+		posts[r.URL.Path] <- r.URL.Path + " " + user + ":" + password + " " + string(b)
 	}))
 	t.Cleanup(hook.Close)
 	c := startCluster(t, 1, 1)
@@ -430,9 +430,8 @@ func TestChronosTellsOwnersOfFailures(t *testing.T) {
 		"exited with status 9"} {
 		require.Contains(t, mail, want)
 	}
-	both := next(posts) + next(posts) // in any order
-	require.Contains(t, both, `/slack : {"text":"[east] [Chronos] job 'bad' failed!: Job bad: after 1 attempts`)
-	require.Contains(t, both, `/hook you:hidden {`)
+	require.Contains(t, next(posts["/slack"]), `/slack : {"text":"[east] [Chronos] job 'bad' failed!: Job bad: after 1 attempts`)
+	require.Contains(t, next(posts["/hook"]), `/hook you:hidden {`)
 }
 
 // Masters, slaves and frameworks that know only the ensemble. Of two instances either may be asked.
