@@ -10,13 +10,10 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"syscall"
-	"time"
 
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
-	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/host/runloop"
@@ -289,15 +286,9 @@ func (s *Slave) listenOn(ctx context.Context, address string) (net.Listener, err
 	if network == nil {
 		network = transport.TCP()
 	}
-	for try := 0; ; try++ {
-		ln, err := network.Listen(ctx, address)
-		if err == nil {
-			return ln, nil
-		}
-		// As with the directory's lock, a process that a killed slave was starting may hold the port for a moment.
-		if try == 10 || !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
-			return nil, fmt.Errorf("slave: listen on %s: %w", address, err)
-		}
-		retry.Sleep(ctx, 50*time.Millisecond)
+	ln, err := transport.ListenWhenFree(ctx, func() (net.Listener, error) { return network.Listen(ctx, address) })
+	if err != nil {
+		return nil, fmt.Errorf("slave: listen on %s: %w", address, err)
 	}
+	return ln, nil
 }

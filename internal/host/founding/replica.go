@@ -43,7 +43,8 @@ func joinReplicas(ctx context.Context, c Settings, hooks Hooks, gate *gate) (Sta
 	}
 	ln := c.Listener
 	if ln == nil {
-		if ln, err = c.Network.Listen(ctx, c.Listen); err != nil {
+		ln, err = transport.ListenWhenFree(ctx, func() (net.Listener, error) { return c.Network.Listen(ctx, c.Listen) })
+		if err != nil {
 			return Start{}, fmt.Errorf("meros: Config.Listen: %w", err)
 		}
 	}

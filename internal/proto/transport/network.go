@@ -56,7 +56,7 @@ func CheckPlain(addr net.Addr) error {
 
 // Listen opens a listener of network on addr. Without TLS (which a Mux adds) or insecure, the address must be loopback.
 func Listen(ctx context.Context, network Network, addr string, withTLS, insecure bool) (net.Listener, error) {
-	ln, err := network.Listen(ctx, addr)
+	ln, err := ListenWhenFree(ctx, func() (net.Listener, error) { return network.Listen(ctx, addr) })
 	if err != nil {
 		return nil, fmt.Errorf("transport: listen on %s: %w", addr, err)
 	}
