@@ -225,7 +225,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 	}
 	closers = append(closers, func() { _ = s.workDir.Close() })
 	s.sizing = newSizing(s.cfg)
-	if s.cfg, err = s.cfg.withHostDefaults(); err != nil {
+	if err = s.cfg.fillHostDefaults(); err != nil {
 		return closers, err
 	}
 	if s.listener, err = s.listen(ctx); err != nil {

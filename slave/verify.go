@@ -48,7 +48,7 @@ func CheckWorkDir(cfg Config) error {
 		return err
 	}
 	s.sizing = newSizing(s.cfg)
-	if s.cfg, err = s.cfg.withHostDefaults(); err != nil {
+	if err = s.cfg.fillHostDefaults(); err != nil {
 		return err
 	}
 	if err := s.checkIdentity(records); err != nil {
