@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 
+	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -89,12 +90,10 @@ func apart(t *testing.T, address string) int {
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = []string{serve + "=" + address}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	return cmd.Process.Pid
+	p, err := proc.OnOwnThread(func() (*proc.Process, error) { return proc.Start(cmd, "") })
+	require.NoError(t, err)
+	t.Cleanup(p.Kill)
+	return p.Pid()
 }
 
 func TestContainersBehindAMachine(t *testing.T) {

@@ -55,14 +55,16 @@ func (s Space) Do(f func() error) error {
 }
 
 // Start is proc.Start in the namespace. The process is killed when this one ends.
-func (s Space) Start(cmd *exec.Cmd, log string) (p *proc.Process, err error) {
+func (s Space) Start(cmd *exec.Cmd, log string) (*proc.Process, error) {
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
-	err = s.Do(func() error {
-		p, err = proc.Start(cmd, log)
-		return err
+	return proc.OnOwnThread(func() (p *proc.Process, err error) {
+		err = s.Do(func() error {
+			p, err = proc.Start(cmd, log)
+			return err
+		})
+		return p, err
 	})
-	return p, err
 }
 
 // DialContext connects from the namespace to an IP address.

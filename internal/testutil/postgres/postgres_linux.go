@@ -36,7 +36,7 @@ func Start(t testing.TB) *Server {
 		cmd := exec.Command(filepath.Join(bin, program), args...)
 		cmd.Dir = dir
 		cmd.Env = []string{"LC_ALL=C"}
-		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: owner, Pdeathsig: syscall.SIGQUIT}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: owner}
 		return cmd
 	}
 	out, err := command("initdb", "-D", "data", "-U", "test", "-A", "trust", "-E", "UTF8", "--no-sync").CombinedOutput()
@@ -46,7 +46,9 @@ func Start(t testing.TB) *Server {
 	require.NoError(t, err)
 	t.Cleanup(port.Free)
 	number, log := strconv.Itoa(port.Number()), filepath.Join(dir, "log")
-	server, err := proc.Start(command("postgres", "-D", "data", "-h", "127.0.0.1", "-p", number, "-k", "", "-F"), log)
+	serve := command("postgres", "-D", "data", "-h", "127.0.0.1", "-p", number, "-k", "", "-F")
+	serve.SysProcAttr.Pdeathsig = syscall.SIGQUIT
+	server, err := proc.OnOwnThread(func() (*proc.Process, error) { return proc.Start(serve, log) })
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		_ = server.Signal(syscall.SIGQUIT) // unlike SIGKILL, it also ends the server's children

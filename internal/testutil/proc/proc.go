@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,6 +47,26 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 		close(p.done)
 	}()
 	return p, nil
+}
+
+// OnOwnThread calls start on a thread that lasts as long as the process. A command with Pdeathsig
+// needs that: the signal comes when the starting thread ends, which any goroutine can cause.
+func OnOwnThread(start func() (*Process, error)) (*Process, error) {
+	var p *Process
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+
+		var err error
+		p, err = start()
+		started <- err
+		if err == nil {
+			<-p.done
+		}
+	}()
+	err := <-started
+	return p, err
 }
 
 // Self returns a command that runs this program again, with spec as JSON in a variable.
