@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"runtime"
 	"slices"
 	"strconv"
 	"syscall"
@@ -60,15 +61,30 @@ func (p Processes) Start(ctx context.Context, spec *isolation.Spec, stdout, stde
 	if owner != nil && owner.UID != os.Geteuid() {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(owner.UID), Gid: uint32(owner.GID)}
 	}
-	if err := cmd.Start(); err != nil {
+	started, exit := make(chan error), make(chan offer.Exit, 1)
+	go func() {
+		// Pdeathsig fires when the starting thread ends, so keep other goroutines off that thread.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+
+		err := cmd.Start()
+		started <- err
+		if err == nil {
+			exit <- awaitExit(cmd)
+		}
+	}()
+	if err := <-started; err != nil {
 		return nil, err
 	}
-	return func() offer.Exit {
-		_ = cmd.Wait()                                      // ProcessState says how it ended
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // its children, if any are left
-		if status := cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() {
-			return offer.Exit{Signal: int(status.Signal())}
-		}
-		return offer.Exit{Code: cmd.ProcessState.ExitCode()}
-	}, nil
+	return func() offer.Exit { return <-exit }, nil
+}
+
+// awaitExit waits for a command to end, and kills the children that it has left.
+func awaitExit(cmd *exec.Cmd) offer.Exit {
+	_ = cmd.Wait() // ProcessState says how it ended
+	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+	if status := cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() {
+		return offer.Exit{Signal: int(status.Signal())}
+	}
+	return offer.Exit{Code: cmd.ProcessState.ExitCode()}
 }
