@@ -49,8 +49,8 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 	return p, nil
 }
 
-// OnOwnThread calls start on a thread that lasts as long as the process. A command with Pdeathsig
-// needs that: the signal comes when the starting thread ends, which any goroutine can cause.
+// OnOwnThread calls start on a thread that it holds until the child has ended. Pdeathsig needs
+// that: the signal comes when the starting thread ends, which any goroutine can cause.
 func OnOwnThread(start func() (*Process, error)) (*Process, error) {
 	var p *Process
 	started := make(chan error)
