@@ -43,6 +43,13 @@ func (in *Input) Put(body []byte) error {
 	return nil
 }
 
+// Ended reports whether the end of the input has arrived.
+func (in *Input) Ended() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.ended
+}
+
 // Close ends Copy; what arrives from then on is thrown away.
 func (in *Input) Close() {
 	in.mu.Lock()

@@ -179,7 +179,7 @@ func TestDetachingLeavesTheTaskAndItsInput(t *testing.T) {
 	b.restart("a")
 	b.r.Adopt("a")
 	b.started("a")
-	last, got, _, _ := b.attach("a", true)
+	last, got := b.reattach()
 	require.True(t, got.Stdin)
 	require.NoError(t, last.Stdin().Close())
 	exit, err := last.Wait()
