@@ -90,6 +90,7 @@ func (s *supervised) serveSession(raw net.Conn, in io.Reader) {
 		err = s.exec(conn, req.Exec)
 	}
 	if why := (refusal{}); errors.As(err, &why) {
+		_ = raw.SetWriteDeadline(time.Now().Add(sessionsLinger)) // a slow client's may have passed
 		_ = conn.SendJSON(stream.Refused, why)
 	}
 }
