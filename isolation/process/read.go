@@ -7,8 +7,9 @@ import (
 	"syscall"
 )
 
-// OpenFile opens one of the kernel's own files, such as those in /proc and of cgroups, with these flags of open, and returns its descriptor, which
-// the caller closes. An os.File would cost as much as what most of them are opened for. The error is an *fs.PathError.
+// OpenFile opens one of the kernel's own files, such as those in /proc and of cgroups, with these
+// flags of open, and returns its descriptor, which the caller closes. It avoids os.File, whose set-up
+// costs as much as the one short read that usually follows. The error is an *fs.PathError.
 func OpenFile(path string, flags int) (int, error) {
 	for {
 		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, 0)

@@ -133,7 +133,9 @@ func (c *Core) newSearch(pools []*group) *search {
 		}
 		s.leaveRoom(p, s.options[first:])
 		for _, m := range slices.Concat(p.machines, p.unclaimed) {
-			b.machines, b.cost, bySlave[m.slave().ID] = b.machines+1, b.cost+m.Price, m
+			b.machines++
+			b.cost += m.Price
+			bySlave[m.slave().ID] = m
 			if !m.stays() {
 				b.leaving++
 			}
