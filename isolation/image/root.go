@@ -164,6 +164,7 @@ func writeExecutables(ctx context.Context, dir string, write func() error) error
 		return err
 	}
 	defer probe.Close()
+	defer osfile.Unlock(probe) // or a forked child could keep the next call from locking
 	for errors.Is(osfile.TryLockShared(probe), osfile.ErrLocked) {
 		select {
 		case <-ctx.Done():
