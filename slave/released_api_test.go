@@ -11,7 +11,7 @@ import (
 )
 
 // These declarations compile only while the types that moved to package function keep the names and
-// shapes that were released. apidiff cannot check them; see .ci/api-moved.txt.
+// shapes that were released. apidiff cannot check them, because they are aliases.
 var (
 	_ func(supervisor.Funcs)                     = slave.Supervise
 	_ func(slave.Funcs)                          = supervisor.Main
