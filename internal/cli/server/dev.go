@@ -168,6 +168,8 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	if f.demo {
 		describeDemoSlave(&cfg.Slave, 0)
 	}
+	var isolation isolationReport
+	cfg.Slave.Logger = isolation.capture(cfg.Logger)
 	n, err := embedded.New(cfg)
 	if err != nil {
 		return &cmdutil.UsageError{Err: err}
@@ -190,7 +192,7 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	})
 	select {
 	case <-n.Ready():
-		f.greet(cmd.OutOrStdout(), n.Addr(), n.Slave().DNS(), cfg.Dir, services)
+		f.greet(cmd.OutOrStdout(), n.Addr(), n.Slave().DNS(), cfg.Dir, services, isolation)
 		if f.demo {
 			err = runDemo(ctx, n, cfg)
 		} else {
@@ -204,7 +206,7 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 }
 
 // greet prints where everything is and what to try next, in one write.
-func (f *devFlags) greet(w io.Writer, address, dns, dir string, services devServices) {
+func (f *devFlags) greet(w io.Writer, address, dns, dir string, services devServices, isolation isolationReport) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "ready: master on %s, slave on %s, data in %s\n\n", address, f.slaveListen, dir)
 	fmt.Fprintf(&b, "  console   http://%s/ui/\n", address)
@@ -219,6 +221,7 @@ func (f *devFlags) greet(w io.Writer, address, dns, dir string, services devServ
 	} else {
 		b.WriteString("  names     off; --discovery needs Linux, root and nftables\n")
 	}
+	b.WriteString(isolation.banner())
 	fmt.Fprintf(&b, "\ntry:   meros run --master %s --cpus 0.1 --mem 32 -- echo hello\n", address)
 	fmt.Fprintf(&b, "       meros tasks --master %s\n", address)
 	if f.demo {

@@ -90,6 +90,7 @@ func newDemoWorker(n *embedded.Node, cfg embedded.Config, i int) (*embedded.Node
 	describeDemoSlave(&s, i)
 	s.Listen, s.Resources, s.DetectResources = "", resource.Must(demoResources(i)), nil
 	s.GPU, s.Bridge = gpu.Config{}, bridge.Config{} // the devices and the subnet are the first slave's
+	s.Logger = nil                                  // only the first slave logs, and reports its isolation
 	return embedded.New(embedded.Config{Dir: filepath.Join(cfg.Dir, s.Hostname), NoMaster: true, Masters: []string{n.Addr()}, Slave: s, Auditor: cfg.Auditor})
 }
 

@@ -61,6 +61,39 @@ func TestDevStartsMarathonAndChronos(t *testing.T) {
 	require.Zero(t, dev.exit())
 }
 
+// The banner sums up the slave's warnings about isolation, at any log level. meros slave logs them.
+func TestDevBanner_Isolation(t *testing.T) {
+	t.Parallel()
+	const warning = `msg="tasks are isolated by" isolators=process,disk`
+	for _, level := range []string{"debug", "info", "error"} {
+		t.Run(level, func(t *testing.T) {
+			dir, at := folder(t), reservePorts(t, 2)
+			dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", at[0], "--slave-listen", at[1],
+				"--isolation", "process,disk", "--log-level", level)
+			testenv.Eventually(t, "it is ready", func() bool { return strings.Contains(dev.said(), "try: ") })
+
+			said := dev.said()
+			require.Regexp(t, `\n  isolated  (user, )?disk space(, downloads)?\n`, said)
+			require.Regexp(t, `\n +not isolated: cpu and memory, (user, )?processes, mounts(, downloads)?; .* meros doctor\n`, said)
+			if level == "debug" {
+				require.Contains(t, said, "level=DEBUG "+warning)
+			} else {
+				require.NotContains(t, said, warning)
+				require.NotContains(t, said, "reduced confinement")
+			}
+			dev.signal(os.Interrupt)
+			require.Zero(t, dev.exit())
+		})
+	}
+
+	t.Run("slave", func(t *testing.T) {
+		dir := folder(t)
+		slave := startNode(t, dir, "slave", "slave", "--listen", "127.0.0.1:0", "--master", "127.0.0.1:1", "--work-dir", dir+"/work",
+			"--isolation", "process,disk")
+		testenv.Eventually(t, "it logs its isolators", func() bool { return strings.Contains(slave.said(), warning) })
+	})
+}
+
 func TestDevDemo(t *testing.T) {
 	t.Parallel()
 	testenv.Integration(t)

@@ -49,7 +49,7 @@ func TestATaskOverItsMemoryFailsWithTheNumbers(t *testing.T) {
 		"head -c 100000000 /dev/zero | tail -c 99000000 | wc -c; exec sleep 1000")
 	require.NotZero(t, code)
 	require.Contains(t, errs, "memory limit of 32.0 MiB exceeded: maximum usage ")
-	require.Contains(t, dev.said(), "isolators=process,cgroup")
+	require.Contains(t, dev.said(), "  isolated  cpu and memory, user")
 	dev.signal(syscall.SIGTERM)
 	require.Zero(t, dev.exit())
 }
@@ -64,7 +64,7 @@ func TestATaskOverItsDiskFailsWithTheNumbers(t *testing.T) {
 	require.NotZero(t, code)
 	require.Contains(t, errs, "disk limit of 2.0 MiB exceeded: the sandbox holds ")
 	require.Contains(t, errs, "(REASON_CONTAINER_LIMITATION_DISK)")
-	require.Contains(t, dev.said(), "isolators=process,disk,ports")
+	require.Regexp(t, `  isolated  .*disk space`, dev.said())
 	dev.signal(syscall.SIGTERM)
 	require.Zero(t, dev.exit())
 }
