@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"regexp"
 	"sync"
 	"sync/atomic"
@@ -234,4 +235,25 @@ func TestLead_RunsOnTheLeaderAndIsRestarted(t *testing.T) {
 	until(m, standby, "a", hasStatus(2))
 	stop()
 	until(m, standby, "a", hasStatus(3))
+}
+
+// A balancer must be able to tell that another replica would accept the spec.
+func TestDeploy_OtherVersionMayBeRetried(t *testing.T) {
+	m := startMixed(t)
+	newer, _ := join(m, Kind[int, int]{Version: 1, Reconcile: doNothing[int]})
+	old, _ := join(m, Kind[int, int]{Reconcile: doNothing[int]})
+
+	_, err := old.Apply(m.ctx, "a", 1)
+	require.ErrorContains(t, err, "the spec has version 0")
+	require.Equal(t, http.StatusServiceUnavailable, HTTPStatus(err))
+	m.must(newer.ApplyIf(m.ctx, "a", 0, 1))
+
+	_, err = old.ApplyIf(m.ctx, "a", 1, 2)
+	require.Equal(t, http.StatusServiceUnavailable, HTTPStatus(err))
+	_, err = old.Get(m.ctx, "a")
+	require.Equal(t, http.StatusServiceUnavailable, HTTPStatus(err))
+	err = watchUntilError(m, old, func(o Object[int, int]) { require.Fail(t, "the old build has misread an object", "%+v", o) })
+	require.ErrorContains(t, err, `app-env "a": decode the stored object of version 1`)
+	require.Equal(t, http.StatusServiceUnavailable, HTTPStatus(err))
+	require.NoError(t, old.Delete(m.ctx, "a", DeleteOptions{}))
 }

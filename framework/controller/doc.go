@@ -29,7 +29,8 @@
 // A pass does no I/O. Measurements reach it as a [Value] and requests as an [Event], from clients or
 // from Kind.Lead.
 //
-// docs/controllers.md is the guide. The rules below add to it, and to the comments of the types.
+// docs/controllers.md is the guide, and docs/reference/controller-rules.md has limits and rare cases.
+// The rules below add to them, and to the comments of the types.
 //
 // # Specs
 //
@@ -98,7 +99,8 @@
 // PUT /v1/objects/NAME takes "spec", and optionally "labels" and the expected "generation" or
 // "uid". It answers with the "result" (created, changed or unchanged), the "object" and the
 // "previous" spec. With dry_run=true, nothing is stored and no pass runs. With await_data=true, a
-// new object starts no task on empty volumes.
+// new object starts no task on empty volumes. An object that is being deleted accepts a spec only
+// while Finalize fails, and only with its "generation" and "deleting": true.
 //
 // DELETE /v1/objects/NAME takes wipe=true and force=true, and answers 202 with the object. With
 // dry_run=true, it answers 200 and changes nothing.
