@@ -74,6 +74,9 @@ type Config struct {
 	Runs func(random *rand.Rand, task *offer.Task) (time.Duration, offer.Exit)
 	// Results is frameworktest.Config.Results. Defaults to none.
 	Results func(task *offer.Task) (data []byte, succeeds bool)
+	// FailureData returns the Data of the last status of a task that fails or is killed, unless Results
+	// has given it some. Defaults to none.
+	FailureData func(task *offer.Task) []byte
 	// NewExecutor returns the program of a custom executor's process, or nil for the model.
 	// Defaults to the model.
 	NewExecutor func(offer.Executor, *ExecutorHost) ExecutorProgram

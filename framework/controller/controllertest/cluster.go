@@ -23,7 +23,8 @@ import (
 // tick is the time between two looks at the instances.
 const tick = 250 * time.Millisecond
 
-// Config describes a test. The zero value is one seed, with four slaves and all faults.
+// Config describes a test. The zero value is one seed, with four slaves and the faults of
+// [Cluster.Trouble].
 type Config struct {
 	// Cluster has the seeds, the slaves and the faults of the cluster. Without Runs, endless tasks
 	// do not end, and others succeed after a second. Patience bounds each wait. Its Framework,
@@ -40,7 +41,8 @@ type Config struct {
 	// test's process, when its task has run its time.
 	Functions map[string]func(input json.RawMessage) (result any, err error)
 	// Outputs returns what a command that declares outputs or stored logs leaves when it succeeds.
-	// Defaults to references that other tasks accept as inputs, and that have no content.
+	// Defaults to references that other tasks accept as inputs, and that have no content. A command
+	// that fails or is cancelled leaves such a reference to its log, if it has Files.Logs.
 	Outputs func(*offer.Task) offer.StoredFiles
 }
 

@@ -2,8 +2,6 @@ package controllertest
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 
 	"github.com/meros-project/meros/framework/internal/inlinecall"
 	"github.com/meros-project/meros/framework/internal/warmcall"
@@ -24,18 +22,12 @@ func (c *harness) resultOf(ctx context.Context, t *offer.Task) (data []byte, suc
 	}
 	var stored offer.StoredFiles
 	if len(t.Files.Outputs) > 0 {
-		stored.Outputs = treeOf("outputs", t.ID)
+		stored.Outputs = files.PlaceholderTree("outputs", t.ID)
 	}
 	if t.Files.Logs {
-		stored.Logs = treeOf("logs", t.ID)
+		stored.Logs = files.PlaceholderTree("logs", t.ID)
 	}
 	return encode(c.t, stored), true
-}
-
-// treeOf returns a valid reference that no other attempt has.
-func treeOf(what string, id offer.TaskID) offer.FileRef {
-	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(what+string(id))))
-	return files.Ref{Content: files.Content{Kind: files.KindTree, Digest: digest, Size: 1}, Space: files.SpaceOf(""), MAC: digest[:32]}.Text()
 }
 
 func (c *harness) callFunction(ctx context.Context, t *offer.Task) (data []byte, succeeds bool) {
