@@ -82,7 +82,7 @@ func TestManual(t *testing.T) {
 		require.NoError(t, err)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	pages := read("../../docs/controllers.md") + read("../../docs/controller-inputs.md")
+	pages := read("../../docs/controllers.md") + read("../../docs/controller-inputs.md") + read("../../docs/reference/controller-rules.md")
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(pages, -1) {
 		require.Contains(t, read("manual_test.go")+read("manual_inputs_test.go"), block[1])
 	}

@@ -2,8 +2,10 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -12,6 +14,7 @@ import (
 	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -24,6 +27,17 @@ type daemonSpec struct {
 	Count   int    `json:"count,omitzero"`
 	Version int    `json:"version,omitzero"`
 	Once    bool   `json:"once,omitzero"`
+}
+
+// serveKind runs a controller on a node that is neither master nor slave.
+func serveKind(t *testing.T, c *appsCluster, kind string, serve service.Func) *embedded.Node {
+	n, err := embedded.New(embedded.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{c.seeds}})
+	require.NoError(t, err)
+	require.NoError(t, n.Register(kind, serve))
+	ended := make(chan error, 1)
+	go func() { ended <- n.Run(t.Context()) }()
+	t.Cleanup(func() { assert.NoError(t, <-ended) })
+	return n
 }
 
 // TestObjects runs the commands of objectsPage, against a controller that no master serves.
@@ -42,12 +56,7 @@ func TestObjects(t *testing.T) {
 		return nil
 	}}, controller.Config{})
 	require.NoError(t, err)
-	n, err := embedded.New(embedded.Config{Dir: t.TempDir(), NoMaster: true, NoSlave: true, Masters: []string{c.seeds}})
-	require.NoError(t, err)
-	require.NoError(t, n.Register("daemon", daemons.Serve))
-	ended := make(chan error, 1)
-	go func() { ended <- n.Run(t.Context()) }()
-	t.Cleanup(func() { assert.NoError(t, <-ended) })
+	n := serveKind(t, c, "daemon", daemons.Serve)
 	await := func(line, text string) {
 		testenv.Eventually(t, line, func() bool { return strings.Contains(c.sh(0, line+" || true"), text) })
 	}
@@ -116,4 +125,48 @@ func TestObjects(t *testing.T) {
 		c.write("o.yaml", step.file)
 		assert.Regexp(t, step.want, c.sh(step.code, step.line), step.file)
 	}
+}
+
+type archiveSpec struct {
+	Places []string `json:"places"`
+}
+
+// The manual's commands end a deletion whose clean-up fails because of a typing error in the spec.
+func TestObjects_CorrectAFailingDeletion(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	c := &appsCluster{cluster: startCluster(t, 1, 0)}
+	var cleaned atomic.Value
+	archives, err := controller.New(controller.Kind[archiveSpec, int]{Name: "archive",
+		Reconcile: func(*controller.Object[archiveSpec, int], *controller.Pass) error { return nil },
+		Finalize: func(o *controller.Object[archiveSpec, int], _ *controller.Pass) (bool, error) {
+			for _, place := range o.Spec.Places {
+				if !strings.HasPrefix(place, "s3://") {
+					return false, fmt.Errorf("%s is no bucket", place)
+				}
+			}
+			cleaned.Store(o.Spec.Places)
+			return true, nil
+		}}, controller.Config{})
+	require.NoError(t, err)
+	serveKind(t, c, "archive", archives.Serve)
+	await := func(line, text string) {
+		testenv.Eventually(t, line, func() bool { return strings.Contains(c.sh(0, line+" || true"), text) })
+	}
+	await("meros get archive", "NAME")
+
+	c.write("wrong.json", `{"kind": "archive", "name": "old", "spec": {"places": ["s3:/archive"]}}`)
+	c.write("corrected.json", `{"kind": "archive", "name": "old", "spec": {"places": ["s3://archive"]}}`)
+	c.sh(0, "meros apply wrong.json && meros delete archive old --yes --detach")
+	await("meros status", "object-failing")
+	assert.Contains(t, c.sh(1, "meros apply corrected.json"), "`meros get archive old --json`")
+	assert.Contains(t, c.sh(1, "meros get archive old --json | meros apply -"), "its passes fail")
+
+	var printed string
+	for _, line := range commandsOf(t, "docs/controllers.md#Deletion") {
+		printed = c.sh(0, line)
+	}
+	assert.Regexp(t, "(?s)updated.*archive/old: deleted\n$", printed)
+	assert.Equal(t, []string{"s3://archive"}, cleaned.Load())
+	assert.Regexp(t, `^\[\]`, c.sh(0, "meros get archive --json"))
 }
