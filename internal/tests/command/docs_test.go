@@ -187,6 +187,9 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	table[scorecard+"Story -cells overload/sheds/pod"] = func(t *testing.T, line string) {
 		require.Contains(t, shell(t, line), "4 serve:")
 	}
+	table[scorecard+"Story -cells bad-slave/gang"] = func(t *testing.T, line string) {
+		require.Contains(t, shell(t, line), "fails every task")
+	}
 	table[scorecard+"Compare -cells . -rewrite"] = func(t *testing.T, line string) {
 		shell(t, line+" -run NoSuchTest") // the flags are known; nothing is written
 	}

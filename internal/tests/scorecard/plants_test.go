@@ -27,7 +27,6 @@ func TestPlantedBugs(t *testing.T) {
 	neverReport := ignore(func(*message.Problems) bool { return true })
 	neverLaunch := ignore(func(*message.Accept) bool { return true })
 
-	stored := readTable(t, tableFile)
 	for _, test := range []struct {
 		cell    string
 		plant   func(*sim.Plant)
@@ -38,11 +37,7 @@ func TestPlantedBugs(t *testing.T) {
 		{"power-cut/plain/MESOS_HTTP", neverLaunch, []int{bystanderLoss, cronMissed}},
 	} {
 		t.Run(test.cell, func(t *testing.T) {
-			cells := selectCells(t, "^"+test.cell+"$")
-			played := playCells(t, cells, stored, 1, options{plant: test.plant})
-
-			require.Len(t, compare(cells, stored, played).worse, 1)
-			require.Subset(t, exceeds(played[test.cell], stored[test.cell]), test.columns)
+			require.Subset(t, serviceCard.worseColumns(t, test.cell, test.plant), test.columns)
 		})
 	}
 }

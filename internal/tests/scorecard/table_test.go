@@ -17,7 +17,7 @@ const (
 	storedSeeds = 3
 )
 
-// The columns, which the package's comment explains.
+// The columns of the service table, which the package's comment explains.
 const (
 	dark = iota
 	missing
@@ -35,10 +35,17 @@ const (
 var columnNames = [columns]string{"dark", "missing", "kills", "starts", "done", "bystander", "cron", "late", "unnamed", "unavoidable"}
 
 type (
-	score  [columns]int
-	scores []score           // one for each seed, from seed 1
+	score  [columns]int      // of a service's cell
+	scores [][]int           // a card's columns for each seed, from seed 1
 	table  map[string]scores // by cell
 )
+
+func scoresOf(seeds ...score) (all scores) {
+	for _, s := range seeds {
+		all = append(all, s[:])
+	}
+	return all
+}
 
 func (all scores) column(column int) (values []int) {
 	for _, s := range all {
@@ -56,21 +63,22 @@ func (all scores) format(column int) string {
 	return strings.Join(values, ",")
 }
 
-func (s score) String() string {
+// describe gives each number of one seed its column's name.
+func (c *card) describe(numbers []int) string {
 	var parts []string
-	for column, name := range columnNames {
-		parts = append(parts, fmt.Sprint(name, " ", s[column]))
+	for column, name := range c.columns {
+		parts = append(parts, fmt.Sprint(name, " ", numbers[column]))
 	}
 	return strings.Join(parts, ", ")
 }
 
-func header() string { return "cell\t" + strings.Join(columnNames[:], "\t") }
+func (c *card) header() string { return "cell\t" + strings.Join(c.columns, "\t") }
 
-func (tb table) String() string {
-	lines := []string{header()}
+func (c *card) format(tb table) string {
+	lines := []string{c.header()}
 	for _, name := range slices.Sorted(maps.Keys(tb)) {
 		fields := []string{name}
-		for column := range columns {
+		for column := range c.columns {
 			fields = append(fields, tb[name].format(column))
 		}
 		lines = append(lines, strings.Join(fields, "\t"))
@@ -78,10 +86,10 @@ func (tb table) String() string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-func parseTable(text string) (table, error) {
+func (c *card) parse(text string) (table, error) {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
-	if lines[0] != header() {
-		return nil, fmt.Errorf("the header is %q (allowed: %q)", lines[0], header())
+	if lines[0] != c.header() {
+		return nil, fmt.Errorf("the header is %q (allowed: %q)", lines[0], c.header())
 	}
 
 	tb := table{}
@@ -91,7 +99,7 @@ func parseTable(text string) (table, error) {
 		if tb[name] != nil {
 			return nil, fmt.Errorf("cell %q occurs twice", name)
 		}
-		row, err := parseRow(fields[1:])
+		row, err := c.parseRow(fields[1:])
 		if err != nil {
 			return nil, fmt.Errorf("cell %q: %w", name, err)
 		}
@@ -100,48 +108,59 @@ func parseTable(text string) (table, error) {
 	return tb, nil
 }
 
-func parseRow(fields []string) (scores, error) {
-	if len(fields) != columns {
-		return nil, fmt.Errorf("%d columns (allowed: %d)", len(fields), columns)
+func (c *card) parseRow(fields []string) (scores, error) {
+	if len(fields) != len(c.columns) {
+		return nil, fmt.Errorf("%d columns (allowed: %d)", len(fields), len(c.columns))
 	}
 
 	row := make(scores, storedSeeds)
 	for column, field := range fields {
 		values := strings.Split(field, ",")
 		if len(values) != storedSeeds {
-			return nil, fmt.Errorf("%s is %q (allowed: %d numbers)", columnNames[column], field, storedSeeds)
+			return nil, fmt.Errorf("%s is %q (allowed: %d numbers)", c.columns[column], field, storedSeeds)
 		}
 		for seed, value := range values {
 			n, err := strconv.Atoi(value)
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", columnNames[column], err)
+				return nil, fmt.Errorf("%s: %w", c.columns[column], err)
 			}
-			row[seed][column] = n
+			row[seed] = append(row[seed], n)
 		}
 	}
 	return row, nil
 }
 
+// cardOf returns the card whose header a stored table has.
+func cardOf(t *testing.T, file string) *card {
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+
+	header, _, _ := strings.Cut(string(text), "\n")
+	i := slices.IndexFunc(cards, func(c *card) bool { return c.header() == header })
+	require.GreaterOrEqual(t, i, 0, "%s: the header is %q (allowed: %q or %q)", file, header, serviceCard.header(), jobCard.header())
+	return cards[i]
+}
+
 func readTable(t *testing.T, file string) table {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
-	tb, err := parseTable(string(text))
+	tb, err := cardOf(t, file).parse(string(text))
 	require.NoError(t, err, file)
 	return tb
 }
 
 // A table that is accepted survives being written and read again.
 func FuzzParseTable(f *testing.F) {
-	valid := table{"a/b/c": {{dark: 1}, {missing: 20}, {unavoidable: 300}}}.String()
+	valid := serviceCard.format(table{"a/b/c": scoresOf(score{dark: 1}, score{missing: 20}, score{unavoidable: 300})})
 	f.Add(valid)
 	f.Add(strings.Replace(valid, "1,0,0", "1,0,0,0", 1))
 	f.Add(valid + "a/b/d\t1,2,3\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		tb, err := parseTable(text)
+		tb, err := serviceCard.parse(text)
 		if err != nil {
 			return
 		}
-		again, err := parseTable(tb.String())
+		again, err := serviceCard.parse(serviceCard.format(tb))
 		require.NoError(t, err)
 		require.Equal(t, tb, again)
 	})
