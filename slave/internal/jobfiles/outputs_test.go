@@ -20,7 +20,7 @@ func TestOutputs_PatternsSkipTheSlavesFiles(t *testing.T) {
 	require.NoError(t, err)
 	defer root.Close()
 	wanted := map[string]bool{"new": true, ".meros-mine": true, "stdout.txt": true, ".meros-tmp": false, ".meros-var-tmp": false,
-		"stdout": false, "stderr.1": false, "stdout" + jobvars.LostSuffix: false, envelope.PageFile("c"): false}
+		"stdout": false, "stderr.1": false, "stdout" + jobvars.LostSuffix: false, "stderr" + jobvars.GapSuffix: false, envelope.PageFile("c"): false}
 	for name := range wanted {
 		require.NoError(t, root.WriteFile(name, nil, 0o600))
 	}
@@ -29,6 +29,20 @@ func TestOutputs_PatternsSkipTheSlavesFiles(t *testing.T) {
 	for name, want := range wanted {
 		require.Equal(t, want, selection.Has(name), name)
 	}
+}
+
+func TestSelectLogs_StoresAGapAsALoss(t *testing.T) {
+	root, err := os.OpenRoot(t.TempDir())
+	require.NoError(t, err)
+	defer root.Close()
+	for _, name := range []string{"stdout", "stdout.gap", "stderr", "stderr.gap", "stderr.lost"} {
+		require.NoError(t, root.WriteFile(name, nil, 0o600))
+	}
+
+	var selection files.Selection
+	require.NoError(t, selectLogs(&selection, root))
+	require.True(t, selection.Has("stdout.lost"))
+	require.True(t, selection.Has("stderr.lost"))
 }
 
 func TestOutputs_PatternsSkipUnchangedInputs(t *testing.T) {
