@@ -292,10 +292,7 @@ func (o *memberOutput) finish() {
 		err := w.pass(len(w.rest))
 		w.mu.Unlock()
 		if err != nil {
-			select {
-			case o.broken <- notWritten(err):
-			default: // another copy has reported it
-			}
+			o.fail(notWritten(err))
 		}
 	}
 }
