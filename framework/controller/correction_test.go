@@ -62,5 +62,6 @@ func TestFinalize_AcceptsACorrectedSpecOnlyOnPurpose(t *testing.T) {
 
 	// A clean-up that is merely not done keeps its spec.
 	require.NoError(t, c.Delete(l.ctx, "a", DeleteOptions{}))
-	require.Regexp(t, `^409 .*apply it again when it is gone"`, put(onPurpose, "right"))
+	require.Regexp(t, `^409 .*is not failing now`, put(onPurpose, "right"))
+	require.Regexp(t, `^409 .*apply it again when it is gone"`, put("", "successor"))
 }

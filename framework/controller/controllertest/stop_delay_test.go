@@ -37,3 +37,40 @@ func TestStopDelay_LetsAProxyFollowAStoppedCopy(t *testing.T) {
 	require.GreaterOrEqual(t, timeToStop(0), offer.DefaultStopDelay)
 	require.Less(t, timeToStop(-1), offer.DefaultStopDelay)
 }
+
+func TestStopDelay_OfASidecarMustBeAskedFor(t *testing.T) {
+	member := func(name string, d *offer.Discovery) launcher.Task {
+		return launcher.Task{Ports: 1, Task: offer.Task{
+			Command:   &offer.Command{Shell: true, Value: name},
+			Resources: resource.Must("cpus:0.1;mem:32"),
+			Endless:   true,
+			Kill:      offer.KillPolicy{Grace: 100 * time.Millisecond},
+			Discovery: d,
+		}}
+	}
+	kind := controller.Kind[bool, int]{Name: "web", Reconcile: func(o *controller.Object[bool, int], p *controller.Pass) error {
+		if !o.Spec {
+			p.Stop("main")
+			return nil
+		}
+		p.StartGroup("main", "", launcher.Group{Tasks: []launcher.Task{
+			member("server", &offer.Discovery{Name: o.Name, Ports: []offer.DiscoveryPort{{Number: controller.FirstPort}}}),
+			member("needed", &offer.Discovery{StopDelay: offer.DefaultStopDelay}),
+			member("other", nil),
+		}})
+		return nil
+	}}
+	Run(t, kind, Config{}, func(c *Cluster[bool, int]) {
+		c.Apply("shop", true)
+		c.Run(time.Minute)
+		began := c.Now()
+		c.Apply("shop", false)
+		c.Run(time.Minute)
+
+		delayed := map[string]bool{}
+		for _, p := range c.Processes("shop") {
+			delayed[p.Task.Command.Value] = p.Ended.Sub(began) >= offer.DefaultStopDelay
+		}
+		require.Equal(t, map[string]bool{"server": true, "needed": true, "other": false}, delayed)
+	})
+}
