@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -40,6 +41,10 @@ func actions() map[string]action {
 }
 
 func (s *Server) serveAction(w http.ResponseWriter, r *http.Request, do action) {
+	if err := httpguard.CheckQuery(r); err != nil {
+		replyError(w, failf(http.StatusBadRequest, "%v", err))
+		return
+	}
 	leave, ok := enter(w, r, &s.requests)
 	if !ok {
 		return

@@ -118,7 +118,7 @@ func (s *Server) routes() *http.ServeMux {
 			defer stop()
 			var answer any
 			c, err := s.callerOf(r)
-			switch slip := httpguard.CheckDryRun(r, httpguard.PeekCall(r)); {
+			switch slip := cmp.Or(httpguard.CheckDryRun(r, httpguard.PeekCall(r)), httpguard.CheckQuery(r)); {
 			case err != nil:
 			case slip != nil:
 				err = files.Errorf(http.StatusBadRequest, "%v", slip)

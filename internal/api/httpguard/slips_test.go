@@ -31,6 +31,16 @@ func TestCheckDryRun(t *testing.T) {
 }
 
 // The checks leave the body and its error to the route.
+func TestCheckQuery(t *testing.T) {
+	for query, valid := range map[string]bool{"": true, "a=1&b": true, "a=%3B%25": true, "a=1;b=2": false, "a=1;": false, "a=50%": false, "%zz=1": false} {
+		for _, method := range []string{"POST", "PUT", "PATCH", "DELETE"} {
+			require.Equal(t, valid, CheckQuery(httptest.NewRequest(method, "/?"+query, nil)) == nil, "%s %s", method, query)
+		}
+		require.NoError(t, CheckQuery(httptest.NewRequest("GET", "/?"+query, nil)))
+		require.NoError(t, CheckQuery(httptest.NewRequest("HEAD", "/?"+query, nil)))
+	}
+}
+
 func FuzzPeekBody(f *testing.F) {
 	f.Add([]byte(`{"dryRun":true}`))
 	f.Add([]byte(strings.Repeat("[", smallBody+1)))
