@@ -226,10 +226,26 @@ type statusWriter struct {
 }
 
 func (w *statusWriter) WriteHeader(status int) {
-	if status != http.StatusProcessing { // the outcome follows
-		w.caller.release(status)
+	interim := status < http.StatusOK && status != http.StatusSwitchingProtocols
+	if !interim {
+		w.caller.release(finalStatus(w.ResponseWriter, status))
 	}
 	w.ResponseWriter.WriteHeader(status)
+}
+
+// finalStatus returns the status that the client gets. A guard in front of the Checker may answer in
+// the handler's place.
+func finalStatus(w http.ResponseWriter, status int) int {
+	for {
+		if guard, ok := w.(interface{ FinalStatus(int) int }); ok {
+			status = guard.FinalStatus(status)
+		}
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		if !ok {
+			return status
+		}
+		w = wrapper.Unwrap()
+	}
 }
 
 func (w *statusWriter) Write(b []byte) (int, error) {

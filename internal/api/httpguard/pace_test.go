@@ -76,6 +76,36 @@ func TestRelayed_OutlastsTheWriteDeadline(t *testing.T) {
 	}
 }
 
+// HTTP/2 resets a stream when its write deadline passes, even if nothing is being written.
+func TestRelayed_IdleStreamSurvivesOverHTTP2(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, protocols := memtransport.New(), new(http.Protocols)
+		protocols.SetUnencryptedHTTP2(true)
+		ln, err := network.Listen(t.Context(), "server:1")
+		require.NoError(t, err)
+		events, send := io.Pipe()
+		server := &http.Server{Protocols: protocols, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.Copy(w, Relayed(w, events))
+		})}
+		go server.Serve(ln)
+		defer server.Close()
+		time.AfterFunc(2*relayTimeout, func() {
+			_, _ = io.WriteString(send, "late")
+			_ = send.Close()
+		})
+
+		way := &http.Transport{Protocols: protocols, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return network.Dial(ctx, address)
+		}}
+		resp, err := (&http.Client{Transport: way}).Get("http://server:1/")
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		require.Equal(t, "late", string(text))
+	})
+}
+
 func TestPace_TrickleIsCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := post(t, 8e3, 1<<20, echo)
