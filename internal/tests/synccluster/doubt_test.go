@@ -2,6 +2,7 @@ package synccluster
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,6 +21,7 @@ func TestDoubt_MastersKeepTheirStatusesAndWords(t *testing.T) {
 	for name, tc := range map[string]struct {
 		fault       func(c *cluster, leader, follower int)
 		viaFollower bool
+		late        bool // the fault comes when the follower has connected, and sends the body
 		direct      bool // the change is committed without the core
 		timeout     time.Duration
 		status      int
@@ -32,7 +34,9 @@ func TestDoubt_MastersKeepTheirStatusesAndWords(t *testing.T) {
 			status: http.StatusServiceUnavailable, words: "the outcome is unknown", inDoubt: true},
 		"TimedOut": {fault: cutOff, timeout: 50 * time.Millisecond,
 			status: http.StatusGatewayTimeout, words: "the outcome is unknown", inDoubt: true},
-		"NotForwarded": {fault: cutOff, viaFollower: true, timeout: time.Minute,
+		"NotSent": {fault: cutOff, viaFollower: true, timeout: time.Minute,
+			status: http.StatusServiceUnavailable, words: "cannot be reached"},
+		"NotForwarded": {fault: cutOff, late: true, viaFollower: true, timeout: time.Minute,
 			status: http.StatusBadGateway, words: "does not answer", inDoubt: true},
 		"NoLeader": {fault: loseQuorum, viaFollower: true, timeout: time.Minute,
 			status: http.StatusServiceUnavailable, words: "no master is the leader"},
@@ -43,20 +47,19 @@ func TestDoubt_MastersKeepTheirStatusesAndWords(t *testing.T) {
 				defer c.StopAll()
 				leader := c.Leader()
 				follower := (leader + 1) % len(c.Masters)
-				post := func(on int, path, body string, timeout time.Duration) *httptest.ResponseRecorder {
+				post := func(on int, path string, body io.Reader, timeout time.Duration) *httptest.ResponseRecorder {
 					ctx, cancel := context.WithTimeout(t.Context(), timeout)
 					defer cancel()
-					r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://localhost"+path, strings.NewReader(body))
+					r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://localhost"+path, body)
 					r.Header.Set("Content-Type", "application/json")
 					w := httptest.NewRecorder()
 					c.Masters[on].Handler().ServeHTTP(w, r)
 					return w
 				}
 				require.Eventually(t, func() bool {
-					return post(follower, "/operate", `{"verb": "weight", "role": "a", "weight": 2}`, time.Minute).Code == http.StatusOK
+					return post(follower, "/operate", strings.NewReader(`{"verb": "weight", "role": "a", "weight": 2}`), time.Minute).Code == http.StatusOK
 				}, time.Minute, time.Second)
 
-				tc.fault(c, leader, follower)
 				asked := leader
 				if tc.viaFollower {
 					asked = follower
@@ -65,13 +68,28 @@ func TestDoubt_MastersKeepTheirStatusesAndWords(t *testing.T) {
 				if tc.direct {
 					path, body = "/tokens", `{"life_s": 600}`
 				}
-				w := post(asked, path, body, tc.timeout)
+				var sent io.Reader = strings.NewReader(body)
+				if tc.late { // a follower reads the first 64 KiB before it connects
+					path = "/api/v1/scheduler"
+					sent = io.MultiReader(strings.NewReader(strings.Repeat(" ", 128<<10)), onRead(func() { tc.fault(c, leader, follower) }), sent)
+				} else {
+					tc.fault(c, leader, follower)
+				}
+				w := post(asked, path, sent, tc.timeout)
 				assert.Equal(t, tc.status, w.Code)
 				assert.Contains(t, w.Body.String(), tc.words)
 				assert.Equal(t, tc.inDoubt, w.Header().Get(doubt.Header) != "")
 			})
 		})
 	}
+}
+
+// onRead is an empty reader that calls the function.
+type onRead func()
+
+func (f onRead) Read([]byte) (int, error) {
+	f()
+	return 0, io.EOF
 }
 
 func cutOff(c *cluster, leader, _ int) { c.CutOff(leader) }

@@ -1,0 +1,171 @@
+package master_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/base/doubt"
+	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// forwarding is three masters that let every caller do everything.
+type forwarding struct {
+	*trio
+	leader, follower int
+}
+
+// withForwarding lets the leader spend delay on the first request.
+func withForwarding(t *testing.T, delay time.Duration, play func(*testing.T, *forwarding)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &forwarding{trio: newTrio(t)}
+		var delayed atomic.Bool
+		c.NewMaster = func(i int, cfg master.Config) (*master.Master, error) {
+			cfg.Authenticator = access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) {
+				return access.Principal{Name: "alice"}, nil
+			})
+			cfg.Authorizer = access.AuthorizerFunc(func(context.Context, access.Principal, access.Action, access.Object) error {
+				if _, leads := c.Masters[i].Leading(); leads && !delayed.Swap(true) {
+					time.Sleep(delay)
+				}
+				return nil
+			})
+			return master.New(cfg)
+		}
+		c.StartAll()
+		defer time.Sleep(time.Minute) // for connections across a cut
+		defer c.StopAll()
+		c.leader = c.Leader()
+		c.follower = (c.leader + 1) % len(c.Masters)
+		time.Sleep(5 * time.Second)
+		play(t, c)
+	})
+}
+
+// ask sends a request such as "GET /state" to the follower's own port. Headers are names and values.
+func (c *forwarding) ask(request, body string, headers ...string) *http.Response {
+	way := httpclient.Transport(httpclient.Options{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return transport.Dialer{Network: c.network.From("client")}.Dial(ctx, c.Peers[c.follower].Address, transport.HTTP)
+	}})
+	return c.askThrough(way, request, body, headers...)
+}
+
+func (c *forwarding) askThrough(way http.RoundTripper, request, body string, headers ...string) *http.Response {
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Hour)
+	c.t.Cleanup(cancel)
+	method, path, _ := strings.Cut(request, " ")
+	r, err := http.NewRequestWithContext(ctx, method, "http://localhost"+path, strings.NewReader(body))
+	require.NoError(c.t, err)
+	r.Header.Set("Content-Type", "application/json")
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+
+	resp, err := way.RoundTrip(r)
+	require.NoError(c.t, err)
+	c.t.Cleanup(func() { _ = resp.Body.Close() })
+	return resp
+}
+
+func TestForward_WhichRequests(t *testing.T) {
+	t.Parallel()
+	withForwarding(t, 0, func(t *testing.T, c *forwarding) {
+		for _, tc := range []struct {
+			request string
+			headers []string
+			status  int
+		}{
+			{"GET /slaves", []string{"Authorization", "Bearer x"}, 200},
+			{"GET /slaves", []string{"Authorization", "bearer x"}, 200},
+			{"GET /slaves", []string{httpclient.ForwardHeader, "true"}, 200},
+			{"GET /slaves", nil, 307},
+			{"GET /slaves", []string{"Authorization", "Basic eDp5"}, 307},
+			{"GET /redirect", []string{"Authorization", "Bearer x"}, 307},
+			{"POST /api/v1/scheduler", []string{"Authorization", "Bearer x"}, 307},
+			// Released versions of package client send this. They notice a hung leader only if they talk to it.
+			{"GET /slaves", []string{"Authorization", "Bearer x", "Accept", "application/json, */*"}, 307},
+		} {
+			resp := c.ask(tc.request, "", tc.headers...)
+			assert.Equal(t, tc.status, resp.StatusCode, "%s %q", tc.request, tc.headers)
+			assert.False(t, httpclient.IsMarkedStream(resp.Header), "only streams turn a proxy's buffer off")
+		}
+	})
+}
+
+func TestForward_LongPollOverHTTP2(t *testing.T) {
+	t.Parallel()
+	withForwarding(t, 20*time.Second, func(t *testing.T, c *forwarding) {
+		protocols := new(http.Protocols)
+		protocols.SetUnencryptedHTTP2(true)
+		ln, err := c.network.Listen(t.Context(), "mounted:80")
+		require.NoError(t, err)
+		server := &http.Server{Handler: c.Masters[c.follower].Handler(), Protocols: protocols, WriteTimeout: 5 * time.Second}
+		go server.Serve(ln)
+		defer server.Close()
+
+		way := &http.Transport{Protocols: protocols, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return c.network.Dial(ctx, "mounted:80")
+		}}
+		assert.Equal(t, 200, c.askThrough(way, "GET /slaves", "", "Authorization", "Bearer x").StatusCode)
+	})
+}
+
+func TestForward_EndsWhenASilentLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
+	t.Run("Request", func(t *testing.T) {
+		withForwarding(t, 20*time.Second, func(t *testing.T, c *forwarding) {
+			time.AfterFunc(time.Second, func() { c.CutOff(c.leader) })
+			resp := c.ask("POST /operate", `{"verb": "weight", "role": "a", "weight": 2}`, "Authorization", "Bearer x")
+			assert.Equal(t, 502, resp.StatusCode)
+			assert.NotEmpty(t, resp.Header.Get(doubt.Header))
+		})
+	})
+	t.Run("Stream", func(t *testing.T) {
+		withForwarding(t, 0, func(t *testing.T, c *forwarding) {
+			resp := c.ask("POST /api/v1", `{"type": "SUBSCRIBE"}`, "Authorization", "Bearer x")
+			require.Equal(t, 200, resp.StatusCode)
+			assert.True(t, httpclient.IsMarkedStream(resp.Header))
+
+			cut := time.AfterFunc(5*time.Minute, func() { c.CutOff(c.leader) })
+			_, err := io.Copy(io.Discard, resp.Body)
+			assert.False(t, cut.Stop(), "the stream has ended although its leader led")
+			assert.ErrorIs(t, err, io.ErrUnexpectedEOF)
+		})
+	})
+}
+
+func TestForward_AuditHasTheCallersAddress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSecured(t, tenantsPolicy(), master.Config{})
+		from := func(sender, claimed string) string {
+			s.audited()
+			s.ask(sender, "POST /operate", `{"verb": "weight", "role": "a", "weight": 2}`, func(r *http.Request) {
+				r.Header.Set("Authorization", "Bearer "+s.tokens["viewer-token"])
+				r.Header.Set("Meros-Forwarded-By", "m:2")
+				r.Header.Set("X-Forwarded-For", claimed)
+			})
+			records := s.audited()
+			require.Len(t, records, 1)
+			return records[0].From
+		}
+		assert.Equal(t, "192.0.2.7:0", from("master", "192.0.2.7"))
+		assert.Equal(t, "[2001:db8::7]:0", from("master", "2001:db8::7"))
+		assert.NotContains(t, from("master", "127.0.0.1"), "127.0.0.1", "that is the follower's loopback, not the leader's")
+		assert.NotContains(t, from("master", "nonsense"), "nonsense")
+		assert.NotContains(t, from("admin", "192.0.2.7"), "192.0.2.7")
+		assert.NotContains(t, from("anonymous", "192.0.2.7"), "192.0.2.7")
+	})
+}
