@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -112,6 +113,44 @@ func event(t *testing.T, r *bufio.Reader) map[string]any {
 }
 
 const subscribe = `{"type":"SUBSCRIBE","subscribe":{"framework_info":{"user":"u","name":"n"}}}`
+
+// An endingLink is closed for calls, while the handler of its stream has yet to notice.
+type endingLink struct {
+	*link
+	ended atomic.Bool
+}
+
+func (l *endingLink) Send(envs ...message.Envelope) error {
+	if l.ended.Load() {
+		return net.ErrClosed
+	}
+	return l.link.Send(envs...)
+}
+
+// Once the state shows a framework as disconnected, its calls get Mesos' 403.
+func TestScheduler_CallWhileTheStreamEnds(t *testing.T) {
+	for want, disconnected := range map[string]bool{"403": true, "503": false} {
+		cluster := aCluster(t)
+		if disconnected {
+			cluster.step(mastercore.Disconnected{Conn: 2})
+		}
+		l := &endingLink{link: newLink()}
+		l.say <- &message.Subscribed{ID: "f-1", Heartbeat: time.Hour}
+		s := source(cluster.core.View())
+		s.Framework = func(*http.Request) (masterhttp.Link, string) { return l, "" }
+		s.Principal = func(*http.Request) string { return "" }
+		s.Address = func() string { return "10.0.0.1:5050" }
+		server := httptest.NewServer(masterhttp.New(s))
+		t.Cleanup(server.Close)
+		c := &client{t: t, url: server.URL}
+		stream := c.post(subscribe)
+		t.Cleanup(func() { _ = stream.Body.Close() })
+
+		l.ended.Store(true)
+		answer := c.refused(`{"type":"REVIVE","framework_id":{"value":"f-1"}}`, "Mesos-Stream-Id", stream.Header.Get("Mesos-Stream-Id"))
+		require.Equal(t, want, answer[:3], answer)
+	}
+}
 
 func TestAFrameworkSpeaksHTTP(t *testing.T) {
 	links := make(chan *link, 10)
