@@ -1,6 +1,7 @@
 package marathon_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -44,7 +45,7 @@ func TestTrial_ACrashingReleaseReplacesNothing(t *testing.T) {
 	})
 }
 
-func TestTrial_ARollbackWaitsForTheRegularProbe(t *testing.T) {
+func TestTrial_ARollbackWaitsForIt(t *testing.T) {
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
 		s.passes = s.listenAfter20s
 		s.put(map[string]any{"id": "/web", "cmd": "v1", "instances": 0, "upgradeStrategy": map[string]any{"rollbackAfterSeconds": 45}})
@@ -57,7 +58,7 @@ func TestTrial_ARollbackWaitsForTheRegularProbe(t *testing.T) {
 	})
 }
 
-// The first probe counts as a failure, and only the next one can undo that.
+// The first probe counts as a failure, and a recheck undoes that.
 func TestTrial_ARollbackWaitsWithoutAGracePeriodToo(t *testing.T) {
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
 		s.passes = func(p frameworktest.Process) bool { return s.c.Now().Sub(p.Began) > 25*time.Second }
@@ -90,7 +91,7 @@ func TestTrial_SurvivesATakeover(t *testing.T) {
 }
 
 func TestTrial_DelaysOnlyAnUnprovenUpgrade(t *testing.T) {
-	const soon, afterAnInterval = 40 * time.Second, 90 * time.Second
+	const soon, afterATrial = 40 * time.Second, 115 * time.Second
 	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
 		s.passes = s.listenAfter20s
 		s.release("v1")
@@ -98,11 +99,11 @@ func TestTrial_DelaysOnlyAnUnprovenUpgrade(t *testing.T) {
 		first, _ := s.m.App("/web")
 
 		s.release("v2")
-		require.Less(t, s.deployed(), afterAnInterval)
+		require.Less(t, s.deployed(), afterATrial)
 		s.setPassing(false)
 		s.await("web", 0)
 		s.passes = s.listenAfter20s
-		require.Less(t, s.await("web", 2), 11*time.Second, "a regular pass has ended the trial")
+		require.Less(t, s.await("web", 2), 11*time.Second, "its instances get rechecks")
 
 		s.put(map[string]any{"id": "/web", "version": first.Version})
 		require.Less(t, s.deployed(), soon, "a rollback")
@@ -111,5 +112,108 @@ func TestTrial_DelaysOnlyAnUnprovenUpgrade(t *testing.T) {
 		s.await("web", 0)
 		s.release("fix")
 		require.Less(t, s.deployed(), soon, "a fix for an app that is down")
+	})
+}
+
+// The manual gives these times.
+func TestTrial_LengthOfAGoodUpgrade(t *testing.T) {
+	for _, tc := range []struct {
+		interval int
+		strategy map[string]any
+		seconds  float64
+	}{
+		{60, map[string]any{}, 80},
+		{300, map[string]any{}, 80},
+		{10, map[string]any{}, 30},
+		{1, map[string]any{}, 5},
+		{60, map[string]any{"minUptimeSeconds": 0}, 5},
+	} {
+		s := serveChecked(t, "HTTP", 1)
+		s.passes = func(p frameworktest.Process) bool { return s.c.Now().Sub(p.Began) >= 2*time.Second }
+		deploy := func(cmd string) time.Duration {
+			s.put(map[string]any{"id": "/web", "cmd": cmd, "cpus": 0.1, "instances": 2, "upgradeStrategy": tc.strategy,
+				"healthChecks": []any{map[string]any{"intervalSeconds": tc.interval}}})
+			return s.deployed()
+		}
+
+		deploy("v1")
+		require.InDelta(t, tc.seconds+3, deploy("v2").Seconds(), 3, "%+v", tc)
+	}
+}
+
+// The release passes its first probe, and every later one fails.
+func TestTrial_AReleaseThatBreaksInServiceReplacesNothing(t *testing.T) {
+	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+		s.passes = func(p frameworktest.Process) bool {
+			return p.Task.Command.Value == "v1" || s.c.Now().Sub(p.Began) < 30*time.Second
+		}
+		s.release("v1")
+		s.deployed()
+
+		s.release("breaks")
+		s.c.Run(10 * time.Minute)
+		for _, old := range s.f.Processes()[:2] {
+			require.Zero(t, old.Ended)
+		}
+	})
+}
+
+// No release lasts until the end of its trial.
+func TestTrial_QuickReleasesOfASlowStarterAllServe(t *testing.T) {
+	withBothChecks(t, 1, func(t *testing.T, s *checkedService) {
+		s.passes = func(p frameworktest.Process) bool { return s.c.Now().Sub(p.Began) >= 80*time.Second }
+		s.release("v1")
+		s.deployed()
+
+		for n := range 3 {
+			s.release(fmt.Sprint("v", n+2))
+			s.c.Run(2 * time.Minute)
+			require.Equal(t, 4, s.available("web"), "two of the first version, and two of this one")
+		}
+	})
+}
+
+// An upgrade that waits for its trial is not blocked, so its constraints stay in force.
+func TestTrial_KeepsConstraints(t *testing.T) {
+	for name, tc := range map[string]struct {
+		constraints   string
+		perZone, most int // slaves in a zone; instances on a slave
+		cpus          []int
+	}{
+		"UniqueWithSpareHosts":  {"hostname:UNIQUE", 2, 1, []int{8, 8, 8}},
+		"GroupByOnAFullCluster": {"zone:GROUP_BY:3", 1, 2, []int{2, 2, 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := serveZones(t, tc.perZone, tc.cpus...)
+			app := zonedApp(4, tc.constraints)
+			app["healthChecks"] = []any{map[string]any{}}
+			s.deploy(app)
+
+			s.restart()
+			s.c.Until(4*time.Minute, func() bool {
+				bySlave := map[int]int{}
+				for _, p := range s.f.Processes() {
+					if p.Ended.IsZero() {
+						bySlave[p.Slave]++
+						require.LessOrEqual(t, bySlave[p.Slave], tc.most)
+					}
+				}
+				return len(s.m.Deployments()) == 0
+			})
+			require.NotContains(t, s.spread(), 0)
+		})
+	}
+}
+
+// A spare would run a single instance twice, and a short outage would start one for every instance.
+func TestHealth_NoSpareBeforeAKill(t *testing.T) {
+	withBothChecks(t, 2, func(t *testing.T, s *checkedService) {
+		s.deploy("web", 1, map[string]any{})
+		s.await("web", 1)
+		s.setPassing(false)
+		s.await("web", 0)
+
+		s.c.Run(90 * time.Second)
+		require.Len(t, s.f.Processes(), 1)
 	})
 }

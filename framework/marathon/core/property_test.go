@@ -331,9 +331,27 @@ func (f *fleet) settled() bool {
 	return f.c.change == nil && len(f.c.deployments) == 0 && len(f.tasks) == all && len(f.c.instances) == all
 }
 
+// startRevivedApps acts as an operator. An app whose deletion was cancelled waits for the data of the volumes
+// that are gone, and its problem advises meros volumes delete to start without them.
+func (f *fleet) startRevivedApps() {
+	for _, a := range f.c.apps.Values() {
+		for _, h := range slices.Clone(a.idleVolumes) {
+			if !h.isPlaceholder() || !slices.Contains(f.c.problems, placeholderProblem(h)) {
+				continue
+			}
+			for _, action := range []string{"hold", "delete"} {
+				body := fmt.Sprintf(`{"action":%q,"id":%q,"token":"operator","stop":true,"gone":true}`, action, h.ID)
+				f.request(Request{Do: ChangeVolumes, ID: a.id, Body: []byte(body)})
+				f.look()
+			}
+		}
+	}
+}
+
 func (f *fleet) settle() {
 	for round := 0; !f.settled(); round++ {
 		require.Less(f.t, round, 2000, "seed %d: %s", f.cfg.Seed, f.c.Describe())
+		f.startRevivedApps()
 		f.live()
 	}
 	for id, app := range f.volumes {
