@@ -311,3 +311,27 @@ func TestSuccessor_OfAPod(t *testing.T) {
 	require.Same(t, good, w.c.instances[w.id("web4")].version)
 	require.Equal(t, 2, w.waits[0].Task.Budget.MinRunning, "of the wanted version")
 }
+
+func TestSuccessor_ScalingUpEarnsThem(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before, change string
+		fails          bool
+		want           int
+	}{
+		"OneForEachAdded":       {"pass 1s", `"instances":5`, true, 5},
+		"NotBeforeAFailure":     {"pass 1s", `"instances":5`, false, 2},
+		"NotWithAConfiguration": {"pass 1s", `"instances":5,"mem":64`, true, 2},
+		"NotIfNoOldOneServes":   {"kill web1; kill web2; kill-done web1 web2", `"instances":5`, true, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := servingWorld(t, "")
+			w.force(`"cmd":"bad"`)
+			w.play(tc.before)
+			w.force(tc.change)
+			if tc.fails {
+				w.failAll("bad")
+			}
+			require.Len(t, strings.Fields(w.staying("good")), tc.want)
+		})
+	}
+}

@@ -57,7 +57,7 @@ func TestUpgradeState_Transitions(t *testing.T) {
 		"LossEndsThePause":        {fields: unique, script: "pass 10s; place; end web1", want: "overlaps earned=1"},
 		"SuccessorEndsTheOverlap": {fields: unique, script: "pass 10s; " + fail + "end web1", want: "failed"},
 		"OverlapWithdrawsIt":      {fields: unique, script: "pass 10s; " + fail + "end web1; pass 2m", want: "overlaps failed paused earned=1"},
-		"ScalingEndsTheOverlap":   {fields: unique, script: "pass 10s", then: `"instances":3`, want: "paused"},
+		"ScalingEndsTheOverlap":   {fields: unique, script: "pass 10s", then: `"instances":3`, want: "paused earned=1"},
 		"ScalingKeepsTheFailure":  {script: "place; end web3", then: `"instances":3`, want: "failed"},
 		"FixForgetsTheFailure":    {script: "place; end web3", then: `"cmd":"fix"`},
 		"FixKeepsWhatIsEarned":    {script: "place; end web1", then: `"cmd":"fix"`, want: "earned=1"},
