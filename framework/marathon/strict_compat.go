@@ -26,6 +26,7 @@ var extensions = map[string][]string{
 	"artifacts":             {"stopSignal"},                                              // its container
 	"gpus":                  {"gpuShare"},                                                // that container's resources
 	"statusSince":           {"outdated", "outdatedSecrets", "versionAvailable"},         // the status of a pod or its instance
+	"readinessCheckResults": {"trialSecondsLeft"},                                        // a deployment's current action
 
 	// An item of the queue. Marathon has "role" too, but marathon-python fails on it, and the app repeats it.
 	"processedOffersSummary": {"demands", "role", "why"},

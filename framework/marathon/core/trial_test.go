@@ -78,6 +78,20 @@ func TestTrial_KeepsOldInstances(t *testing.T) {
 	})
 }
 
+func TestTrial_SecondsLeft(t *testing.T) {
+	w := trialWorld(t, "")
+	left := func() int { return w.c.Deployments()[0].CurrentActions[0].TrialSecondsLeft }
+	require.Equal(t, 75, left())
+	w.live(30)
+	w.play("end web3")
+	require.Equal(t, 45, left())
+
+	w.play("apart; together")
+	require.Equal(t, 75, left(), "it begins again with a new master")
+	w.play("end web4")
+	require.Zero(t, left(), "no new instance is available")
+}
+
 func TestTrial_EndsWithTheLastOldInstance(t *testing.T) {
 	w := trialWorld(t, "")
 	w.play("end web1 web2")

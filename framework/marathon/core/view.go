@@ -130,6 +130,9 @@ type Step struct {
 type CurrentAction struct {
 	Action
 	ReadinessCheckResults []*Readied `json:"readinessCheckResults"`
+	// TrialSecondsLeft is set while an upgrade keeps old instances beside a new one that is available.
+	// It says about how much longer that lasts, if the new instance stays available.
+	TrialSecondsLeft int `json:"trialSecondsLeft,omitempty"`
 }
 
 // Deployment is a deployment in progress.
@@ -330,6 +333,7 @@ func (c *Core) Deployments() []Deployment {
 				now := CurrentAction{Action: k, ReadinessCheckResults: []*Readied{}}
 				if a, ok := c.apps.Get(d.Steps[d.Step-1][n].App); ok {
 					now.ReadinessCheckResults = append(now.ReadinessCheckResults, c.appView(a, nil, false).ReadinessCheckResults...)
+					now.TrialSecondsLeft = c.trialSecondsLeft(a)
 				}
 				v.CurrentActions = append(v.CurrentActions, now)
 			}

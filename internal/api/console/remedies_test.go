@@ -101,6 +101,21 @@ func TestRemedies_OfAStuckRelease(t *testing.T) {
 	assert.Contains(t, r.dialog(http.MethodGet, broken).Message, neverAvailable)
 }
 
+func TestService_ShowsATrial(t *testing.T) {
+	t.Parallel()
+	_, r := startSchedulers(t)
+	first := quickApp("/web", servingCommand, "")
+	r.putApps(first)
+	r.page("service?id=/web", http.StatusOK, "Was fully available")
+	testenv.Eventually(t, "the first release ends", func() bool {
+		return !strings.Contains(r.page("services", http.StatusOK), "Deployments in progress")
+	})
+
+	r.putApps(strings.Replace(first, "{", `{"healthChecks": [{"protocol": "COMMAND", "command": {"value": "true"}, "delaySeconds": 0}],`, 1))
+	r.page("service?id=/web", http.StatusOK, "The upgrade is on trial for about", "the old ones stay")
+	r.page("services", http.StatusOK, "Step 1 of 1: on trial for about")
+}
+
 func TestRemedies_DoNotOfferARejectedVersion(t *testing.T) {
 	t.Parallel()
 	_, r := startSchedulers(t)

@@ -161,7 +161,14 @@ type deployment struct{ marathonapi.Deployment }
 // Gauge shows the step that is in progress as half done.
 func (d deployment) Gauge() gauge {
 	g := gauge{Percent: percent(float64(d.CurrentStep)-0.5, float64(d.TotalSteps)), Caption: fmt.Sprintf("Step %d of %d", d.CurrentStep, d.TotalSteps)}
-	if len(d.CurrentActions) > 0 {
+	trial := 0
+	for _, a := range d.CurrentActions {
+		trial = max(trial, a.TrialSecondsLeft)
+	}
+
+	if trial > 0 {
+		g.Caption += ": " + marathonapi.DescribeTrial(trial)
+	} else if len(d.CurrentActions) > 0 {
 		g.Caption += ": " + clip(40, d.CurrentActions[0].Action)
 	}
 	return g
@@ -292,6 +299,18 @@ type servicePage struct {
 	Use         useCard
 	CanWrite    bool
 	Troubles    troubles // the app's, and those of Marathon as a whole
+}
+
+// Trial explains why the app's upgrade waits, if it is on trial.
+func (p *servicePage) Trial() string {
+	for _, d := range p.Deployments {
+		for _, a := range d.CurrentActions {
+			if a.TrialSecondsLeft > 0 && cmp.Or(a.App, a.Pod) == p.App.ID {
+				return "The upgrade is " + marathonapi.DescribeTrial(a.TrialSecondsLeft) + ": " + marathonapi.TrialReason + "."
+			}
+		}
+	}
+	return ""
 }
 
 // OffersRollback is false for an app that runs well. After a rollback, its last good version is the

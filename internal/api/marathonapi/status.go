@@ -27,8 +27,9 @@ type Status struct {
 	Version     Time     `json:"version"`           // empty while it is being removed
 	LastFailure *Failure `json:"last_failure,omitempty"`
 
-	OutdatedSecrets int `json:"outdated_secrets,omitempty"` // running instances that started before one of their secrets was set
-	Unreachable     int `json:"unreachable,omitempty"`      // instances on slaves that the masters cannot reach
+	OutdatedSecrets  int `json:"outdated_secrets,omitempty"`   // running instances that started before one of their secrets was set
+	Unreachable      int `json:"unreachable,omitempty"`        // instances on slaves that the masters cannot reach
+	TrialSecondsLeft int `json:"trial_seconds_left,omitempty"` // while an upgrade is on trial
 
 	AvailableNew  int             `json:"-"` // available, and of the current configuration
 	Proven        *bool           `json:"-"` // all instances of Version were once available; nil with an older Marathon
@@ -87,6 +88,11 @@ func (c Client) Statuses(ctx context.Context, part string) ([]Status, error) {
 		for _, id := range d.Affected() {
 			s := Find(all, id)
 			s.Deploying, s.Deployments = true, append(s.Deployments, d.Version)
+		}
+		for _, a := range d.CurrentActions {
+			if a.TrialSecondsLeft > 0 {
+				Find(all, cmp.Or(a.App, a.Pod)).TrialSecondsLeft = a.TrialSecondsLeft
+			}
 		}
 	}
 	for _, q := range queue {
@@ -189,7 +195,12 @@ func (s *Status) Summary() string {
 		for _, reason := range distinctReasons(s.Waiting) {
 			reasons = append(reasons, wording.CauseFirst(reason))
 		}
+		if s.TrialSecondsLeft > 0 {
+			reasons = append(reasons, DescribeTrial(s.TrialSecondsLeft))
+		}
 		return "waiting: " + strings.Join(reasons, "; ")
+	case s.TrialSecondsLeft > 0:
+		return "deploying: " + DescribeTrial(s.TrialSecondsLeft)
 	case s.Deploying:
 		return "deploying"
 	case s.Instances == 0:

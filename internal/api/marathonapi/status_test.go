@@ -34,6 +34,10 @@ func TestSummary_OfOldInstances(t *testing.T) {
 	require.Equal(t, "running, 1 on an old version (meros apps restart /web)", s.Summary())
 	s.Deploying = true
 	require.Equal(t, "deploying", s.Summary())
+	s.TrialSecondsLeft = 70
+	require.Equal(t, "deploying: on trial for about 70 s more", s.Summary())
+	s.Waiting = []string{"no room"}
+	require.Equal(t, "waiting: no room; on trial for about 70 s more", s.Summary())
 
 	pod := Pod{Instances: []PodInstance{{Status: "STABLE", Outdated: true}}}
 	pod.Spec.Scaling.Instances, pod.Spec.Version = 1, "1"

@@ -1,6 +1,7 @@
 package marathonapi
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -109,9 +110,23 @@ type Deployment struct {
 	ID                         string
 	Version                    Time
 	AffectedApps, AffectedPods []string
-	CurrentActions             []struct{ Action string }
+	CurrentActions             []Action
 	CurrentStep, TotalSteps    int
 }
+
+// An Action is what a deployment does about one app or pod at present. The ID of the other is empty.
+type Action struct {
+	Action, App, Pod string
+	TrialSecondsLeft int // zero unless an upgrade is on trial, and with an older Marathon
+}
+
+// DescribeTrial words a TrialSecondsLeft that is not zero.
+func DescribeTrial(secondsLeft int) string {
+	return fmt.Sprintf("on trial for about %d s more", secondsLeft)
+}
+
+// TrialReason says why an upgrade on trial waits.
+const TrialReason = "the new instances serve, and the old ones stay in case the new version fails"
 
 // Affected lists the apps and pods that the deployment changes.
 func (d Deployment) Affected() []string { return slices.Concat(d.AffectedApps, d.AffectedPods) }

@@ -52,6 +52,10 @@ func TestFollower_Outcome(t *testing.T) {
 	require.Equal(t, 100, gaveUp(newFollower(silent, true), deploying, -1))
 	deploying.RollbackAfter = time.Minute
 	require.Equal(t, 90, gaveUp(newFollower(silent, false), deploying, -1))
+
+	// The failures may be those of the old version, beside a fix that is on trial.
+	deploying.RollbackAfter, deploying.TrialSecondsLeft = 0, 25
+	require.Equal(t, 55, gaveUp(newFollower(silent, false), deploying, -1))
 }
 
 func TestFollower_GivesAWaitingReasonOnce(t *testing.T) {
@@ -102,4 +106,24 @@ func TestFollower_SeesAHotfixThroughBesideABrokenApp(t *testing.T) {
 	web.Deployments = nil
 	_, err := f.update(start.Add(70*time.Second), []marathonapi.Status{mail, web}, rollouts)
 	require.ErrorContains(t, err, "/mail: the deployment has failed")
+}
+
+func TestFollower_ExplainsEachTrialAndAdvisesOnce(t *testing.T) {
+	t.Parallel()
+	var said []string
+	f := newFollower(func(id, topic, text string) {
+		if topic != "count" {
+			said = append(said, fmt.Sprintf("%s: %.28s", id, text))
+		}
+	}, false)
+	for _, left := range [][2]int{{0, 0}, {75, 0}, {74, 25}, {74, 24}, {0, 23}, {73, 22}} {
+		var rows []marathonapi.Status
+		for n, id := range []string{"/a", "/b"} {
+			rows = append(rows, marathonapi.Status{Ref: marathonapi.AppRef(id), Version: "2", Deployments: []marathonapi.Time{"2"}, TrialSecondsLeft: left[n]})
+		}
+		_, err := f.update(time.Now(), rows, []Rollout{{Version: "2", IDs: []string{"/a", "/b"}}})
+		require.NoError(t, err)
+	}
+	require.Equal(t, []string{"/a: on trial for about 75 s more", "/a: " + trialAdvice[:28],
+		"/b: on trial for about 25 s more", "/a: on trial for about 73 s more"}, said)
 }
