@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -168,4 +169,39 @@ func TestDocsNodeExample(t *testing.T) {
 	}
 	nodes[victim].kill()
 	require.Equal(t, first, curl(strings.Replace(request, apis[0], apis[2], 1)))
+}
+
+// TestDocsCIExample runs the shell blocks of examples/ci/README.md.
+func TestDocsCIExample(t *testing.T) {
+	t.Parallel()
+	testenv.Programs(t, "curl")
+	dir := folder(t)
+	const master = "127.0.0.1:5050"
+	local := onLoopback(t, master, "127.0.0.1:8080")
+	program := filepath.Join(dir, "ci")
+	env := append(newUser(t).env, "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "no_proxy=*")
+
+	var printed string
+	for _, line := range commandsOf(t, "examples/ci/README.md") {
+		t.Log(line)
+		switch words := strings.Fields(local(line)); {
+		case strings.HasPrefix(line, "go run ./examples/ci "):
+			shell(t, "go build -ldflags=-w -o "+program+" "+words[2])
+			product := startLine(t, dir, "ci", "TMPDIR="+dir+" exec "+program+" "+strings.Join(words[3:], " "))
+			t.Cleanup(func() { // which ends its tasks, too
+				product.signal(syscall.SIGTERM)
+				require.Zero(t, product.exit())
+			})
+			(&cluster{t: t, seeds: local(master)}).leader()
+		case words[0] == "export":
+			env = append(env, words[1])
+		case words[0] == "meros":
+			printed = shell(t, local(line), env...)
+		case words[0] == "curl":
+			require.Equal(t, "first\n", shell(t, local(line), env...))
+		default:
+			t.Fatalf("nothing is known about this command: %s", line)
+		}
+	}
+	require.Contains(t, printed, "passed")
 }
