@@ -223,6 +223,26 @@ func (i stdin) Write(b []byte) (int, error) {
 	return written, nil
 }
 
+// Flush waits until the container has got what was written. Input that has ended needs no waiting,
+// since the supervisor passes it on without the session.
+func (i stdin) Flush() error {
+	i.s.input.Lock()
+	defer i.s.input.Unlock()
+	if i.s.inputEnded {
+		return nil
+	}
+
+	for missing := stream.InputWindow; missing > 0; { // all credit is back once all input is used
+		n := i.s.credit.Take(missing)
+		if n == 0 {
+			return io.ErrClosedPipe
+		}
+		missing -= n
+	}
+	i.s.credit.Add(stream.InputWindow)
+	return nil
+}
+
 func (i stdin) Close() error {
 	i.s.input.Lock()
 	defer i.s.input.Unlock()
