@@ -8,7 +8,7 @@ import "time"
 // rest is room for what its pipes hold when it ends.
 const maxLosslessBytes = 4 * maxQueuedBytes
 
-// firstSessionWait is how long after its start a task with an input pipe waits for its first session,
+// firstSessionWait is how long after its start a task with an open input waits for its first session,
 // once it has printed maxQueuedBytes. Otherwise its output could be rotated away before a client comes.
 const firstSessionWait = 10 * time.Second
 
