@@ -19,6 +19,27 @@ type devCommand func(command string, args ...string) (time.Duration, error)
 
 // withDev calls f while `meros dev` runs with room for so many tasks. Without a program it builds one.
 func withDev(ctx context.Context, program string, room int, f func(devCommand) error, flags ...string) error {
+	return withDevNode(ctx, program, room, func(node devNode) error {
+		return f(func(command string, args ...string) (time.Duration, error) {
+			began := time.Now()
+			_, err := harness.Output(harness.Local, node.command(ctx, command, args...))
+			return time.Since(began), err
+		})
+	}, flags...)
+}
+
+// A devNode is a running `meros dev`.
+type devNode struct {
+	program, address string
+	pid              int
+}
+
+func (n devNode) command(ctx context.Context, command string, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, n.program, slices.Concat(strings.Fields(command), []string{"--master", n.address}, args)...)
+}
+
+// withDevNode is withDev for a caller that starts its own commands.
+func withDevNode(ctx context.Context, program string, room int, f func(devNode) error, flags ...string) error {
 	return harness.With(func(c *harness.Cluster) error {
 		if program == "" {
 			program = c.Path("meros")
@@ -43,12 +64,7 @@ func withDev(ctx context.Context, program string, room int, f func(devCommand) e
 		if err := awaitListener(ctx, addresses[0]); err != nil {
 			return err
 		}
-		return f(func(command string, args ...string) (time.Duration, error) {
-			began := time.Now()
-			args = slices.Concat(strings.Fields(command), []string{"--master", addresses[0]}, args)
-			_, err := harness.Output(harness.Local, exec.CommandContext(ctx, program, args...))
-			return time.Since(began), err
-		})
+		return f(devNode{program, addresses[0], dev.Pid()})
 	})
 }
 

@@ -37,7 +37,7 @@ func floorBenchmarks() []benchmark {
 		what:  "`meros version` against `true`; `meros run -- true`, also confined, against `srun` on a real Slurm; needs root and Slurm",
 		goals: []goal{{key: "version_vs_true", most: true, limit: 10}, {key: "run_vs_srun", most: true, limit: 0.4}, {key: "confined_vs_srun", most: true, limit: 0.5}},
 		flags: flags((*floorOptions).commands),
-	}, startCostBenchmark()}
+	}, startCostBenchmark(), pipeBenchmark()}
 }
 
 type floorOptions struct {

@@ -23,6 +23,14 @@ func TestFloors_ReportTheirRatios(t *testing.T) {
 	}
 }
 
+func TestPipe_ReportsItsFigures(t *testing.T) {
+	testenv.Root(t)
+	f := figures(t, "cli/pipe", "-mib", "8", "-lines", "5")
+	for _, key := range []string{"mib_per_s", "cat_mib_per_s", "memory_mib", "round_trip_ms"} {
+		require.Positive(t, f[key], key)
+	}
+}
+
 func TestStartCost_ReportsItsRatios(t *testing.T) {
 	testenv.Root(t)
 	f := figures(t, "slave/start-cost", "-tasks", "16", "-mounts", "100", "-rounds", "1")
