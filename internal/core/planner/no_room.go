@@ -6,13 +6,13 @@ import "slices"
 type want struct {
 	amounts amounts
 	until   moment
-	// hasLimit is set for work with a time limit that has failed while a plan was open. Work without a
-	// limit may still fit.
-	hasLimit bool
+	// besideLentRoom is set for work that has failed without trying the room of an open plan. Work that
+	// borrows such room may still fit.
+	besideLentRoom bool
 }
 
 func (w *want) includes(o *want) bool {
-	mayBorrow := o.hasLimit && w.until == never
+	mayBorrow := o.besideLentRoom && w.until == never
 	return w.amounts.covers(&o.amounts) && w.until >= o.until && !mayBorrow
 }
 

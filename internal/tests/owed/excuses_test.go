@@ -36,13 +36,13 @@ const (
 	excuseShortfall     excuse = "The master never kills a task only to free an unlent guarantee. A guarantee that lacked free resources before a preemption may therefore lack as much afterwards."
 	excuseNoRoom        excuse = "The master counts how long work has yielded to holds. The count restarts whenever the work would not fit even if there were no plans."
 
-	excusePatientLimit  excuse = "Work with a time limit yields to a patient plan as if it had a planned start."
+	excusePatientYields excuse = "Other work yields to a patient plan as if it had a planned start."
 	excusePatientClosed excuse = "A patient plan lends nothing in the demand's first minute, or once its start is nearer than a [hold](#tasks-without-a-limit) may last."
 )
 
 var excuses = []excuse{excuseGrace, excusePlan, excuseQuotaHold, excuseHeadroom, excuseTurn, excuseFragments, excuseTruce, excuseProtection, excuseBudget, excuseStrikeBack,
 	excuseBacklog, excusePlain, excuseGlance, excuseOwnPriorities, excuseAnswered, excuseFailover, excuseImminent, excuseDying, excuseShortfall, excuseNoRoom,
-	excusePatientLimit, excusePatientClosed}
+	excusePatientYields, excusePatientClosed}
 
 // A tally counts excuses, by the looks at which they applied to a work, and kills, by their ground.
 type tally map[any]int

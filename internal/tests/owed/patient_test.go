@@ -19,6 +19,9 @@ func (r *run) isPatientPlan(q *mastercore.QueuedDemand) bool {
 	return r.w.work[workOf(string(q.ID))].patient && len(q.Slaves) > 0
 }
 
+// mayBorrowLentRoom is true for services and patient work, unless they have a time limit.
+func (k *work) mayBorrowLentRoom() bool { return !k.limited && (k.service || k.patient) }
+
 // isNewOrDue reports whether a patient demand is in its first minute, or a time limit on its slaves
 // ends so soon that its plan may be about to start.
 func (r *run) isNewOrDue(q *mastercore.QueuedDemand) bool {
@@ -35,7 +38,8 @@ func (r *run) isNewOrDue(q *mastercore.QueuedDemand) bool {
 
 // generatePatient adds to the world of a seed what makes a patient demand wait beside idle room: jobs
 // with a time limit on every slave, a patient task that needs more than they leave, and small jobs that
-// want the rest. Half of the worlds limit their role. Some of the other work is patient too.
+// want the rest, and may borrow it if they are patient too. Half of the worlds limit their role. Some of
+// the other work is patient as well.
 func generatePatient(seed uint64) *world {
 	w := generate(seed)
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0x70617469)), w: w}
@@ -52,6 +56,7 @@ func generatePatient(seed uint64) *world {
 	late := work{role: name, at: 10 * time.Second, count: 1, size: vec{largest, 1}, patient: true, limited: g.percent(50), runs: time.Minute}
 	small := work{role: name, at: 15 * time.Second, count: len(w.slaves) * largest, size: vec{1, 1}, limited: g.percent(50),
 		runs: oneOf(g, 0, 0, 5*time.Minute)}
+	small.patient = g.percent(50)
 	w.work = append([]work{blockers, late, small}, w.work...)
 	if w.window > 0 {
 		w.window += 3
@@ -72,7 +77,7 @@ func generatePatient(seed uint64) *world {
 func TestWorlds_Patient(t *testing.T) {
 	sum := playCampaign(t, generatePatient)
 	if *seeds >= sample {
-		assert.NotZero(t, sum[excusePatientLimit], "no work with a limit has waited for a patient plan")
+		assert.NotZero(t, sum[excusePatientYields], "no job has waited for a patient plan")
 		assert.NotZero(t, sum[excusePatientClosed], "no patient plan has kept its room")
 	}
 }
