@@ -74,3 +74,27 @@ func TestTask_StoredJobWithNotifyOnSuccess(t *testing.T) {
 	var earlier struct{ Name, Command, CPUs, Mem, Disk any }
 	require.NoError(t, strict(encodeSpec(j), &earlier), "as a release without the field reads it")
 }
+
+// A retry inherits where its own run has failed, and the next run cannot take that history from it.
+// Without retries, the next run is what tries another slave.
+func TestTask_Lineage(t *testing.T) {
+	lineage := func(j Job, r core.Run) string {
+		j.CPUs, j.Mem, j.Disk = 1, 32, 32
+		got, bad := task(&j, r)
+		require.Nil(t, bad)
+		return got.Lineage
+	}
+	first, retry, next := core.Run{Due: 60_000}, core.Run{Due: 60_000, Attempt: 1, Failures: 1}, core.Run{Due: 120_000}
+
+	retried := NewJob("tick", "true")
+	require.Equal(t, lineage(retried, first), lineage(retried, retry))
+	require.NotEqual(t, lineage(retried, first), lineage(retried, next))
+
+	noRetries, once := retried, retried
+	noRetries.Retries = 0
+	once.AtMostOnce = true
+	for _, j := range []Job{noRetries, once} {
+		require.NotEmpty(t, lineage(j, first))
+		require.Equal(t, lineage(j, first), lineage(j, next))
+	}
+}
