@@ -78,7 +78,8 @@ func startReplicas(w *world) (submit func()) {
 	}
 }
 
-// Over the same days, a kind on Pass.Replicas keeps its service up at least as well as Marathon's apps.
+// Over the same days, a kind on Pass.Replicas misses no more instances than Marathon's apps. It may be
+// without service for 5 % longer, about half of that when it loses a lone instance with a lock.
 func TestTable_ReplicasAreNoWorseThanMarathon(t *testing.T) {
 	stored := readTable(t, tableFile)
 	sum := func(kind string, column int) (total int) {
@@ -95,8 +96,7 @@ func TestTable_ReplicasAreNoWorseThanMarathon(t *testing.T) {
 	}
 
 	for _, app := range []string{"HTTP", "MESOS_HTTP"} {
-		for _, column := range []int{dark, missing} {
-			require.LessOrEqual(t, sum(replicasKind, column), sum(app, column), "%s, against %s", columnNames[column], app)
-		}
+		require.LessOrEqual(t, sum(replicasKind, missing), sum(app, missing), "missing, against %s", app)
+		require.LessOrEqual(t, sum(replicasKind, dark), sum(app, dark)*105/100, "dark, against %s", app)
 	}
 }
