@@ -19,8 +19,8 @@ import (
 )
 
 // BenchmarkNewBuild deploys a build that changes the task of every object. The cluster is 83 % full, so
-// most new copies wait for the room of an old one. The processor time for each object, which includes
-// the simulated master and slaves, should be at most twice as high in the larger cluster.
+// most new copies wait until an old one is stopped, and take its kept room. The processor time for each
+// object, which includes the simulated master and slaves, should be at most twice as high among 10,000.
 func BenchmarkNewBuild(b *testing.B) {
 	for _, objects := range []int{1000, 10_000} {
 		b.Run(strconv.Itoa(objects), func(b *testing.B) {
@@ -32,12 +32,12 @@ func BenchmarkNewBuild(b *testing.B) {
 }
 
 func benchmarkNewBuild(b *testing.B, objects int) {
-	const placesOnSlave = 40
+	const copies, placesOnSlave = 2, 53
 	done := map[string]map[string]bool{"old": {}, "new": {}} // the objects, by command
 	build := func(command string) controller.Kind[int, controller.Rollout] {
-		t := launcher.Task{Task: offer.Task{Resources: resource.Must("cpus:0.1;mem:4"), Command: offer.NewCommand(command)}}
+		t := launcher.Task{Task: offer.Task{Resources: resource.Must("cpus:0.3;mem:4"), Command: offer.NewCommand(command)}}
 		reconcile := func(o *controller.Object[int, controller.Rollout], p *controller.Pass) error {
-			o.Status = p.Replicas("", controller.Replicas{Task: t, Count: o.Spec})
+			o.Status = p.Replicas("", controller.Replicas{Task: t, Count: o.Spec, MaxUnavailable: 1})
 			if o.Status.Done {
 				done[command][o.Name] = true
 			}
@@ -46,11 +46,13 @@ func benchmarkNewBuild(b *testing.B, objects int) {
 		return controller.Kind[int, controller.Rollout]{Name: "previews", Reconcile: reconcile}
 	}
 
-	cluster := frameworktest.Config{Masters: 1, Slaves: objects * 6 / 5 / placesOnSlave, Faults: frameworktest.Calm, Keep: -1}
-	cfg := controllertest.Config{Cluster: cluster, Controller: controller.Config{MaxTasks: 2 * objects}}
+	places := copies * objects * 100 / 83
+	cluster := frameworktest.Config{Masters: 1, Slaves: (places + placesOnSlave/2) / placesOnSlave,
+		Resources: resource.Must("cpus:16;mem:4096"), Faults: frameworktest.Calm, Keep: -1}
+	cfg := controllertest.Config{Cluster: cluster, Controller: controller.Config{MaxTasks: 2 * copies * objects}}
 	controllertest.Run(b, build("old"), cfg, func(c *controllertest.Cluster[int, controller.Rollout]) {
 		for i := range objects {
-			c.Apply(strconv.Itoa(i), 1)
+			c.Apply(strconv.Itoa(i), copies)
 		}
 		c.Eventually("all objects run", func() bool { return len(done["old"]) == objects })
 
