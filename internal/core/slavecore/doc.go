@@ -1,13 +1,37 @@
 // Package slavecore is the state machine of a slave: registration, tasks and executors, status
 // update streams, and the order in which they reach the disk.
 //
-// A Core changes only in Step. It has no clock, I/O or goroutine. Package slave, "the shell",
-// performs its effects in order and reports the results as events.
+// A Core changes only in Step. It has no clock, I/O or goroutine. The shell performs its effects in
+// order and reports the results as events.
+//
+// # Terms
+//
+// The glossary in docs/concepts.md has the terms that users know. These are the core's own:
+//
+//   - shell (I/O driver): package slave.
+//   - reign (leader epoch): the number by which messages of a deposed leader are refused.
+//   - journal (write-ahead log): the records from which a restarted slave recovers.
+//   - checkpoint (group commit): one write of records to the journal, with one flush.
+//   - continuation (callback): an action that runs once its record is on disk.
+//   - linked, registered: there is a connection to a master; that master has also accepted the slave.
+//   - container: what the shell runs for a task or a custom executor, with or without an image.
+//   - group (pod): the tasks of one LaunchGroup under the built-in executor.
+//   - stream: the unacknowledged updates of one task or operation. Only its head is in flight.
+//   - status window (flow control): the bytes of updates that a framework may leave unacknowledged.
+//   - operation: a change of the slave's reservations or volumes, which are part of its total.
+//   - probe: one run of a check.
+//   - recheck: an extra health probe after a failure. Unlike a regular one, it cannot lead to a kill.
+//   - degraded, unfit: by its self-check the slave is chosen last; it takes no new work.
+//   - stalled, hung: a write does not complete; for so long that the slave's jobs may be replaced.
+//   - owner, borrower: a task with its own resources; one that runs on a loan, and may be evicted.
+//   - spare (oversubscription): the part of the owners' requests that may be lent.
+//   - reclaim: a drain that the slave begins by itself, on notice that its machine will be taken.
+//   - node stop: a stop that the tasks cannot outlive, as in a container.
 //
 // # Durability
 //
-// A task is journaled before it starts (T5), and a status update before it is sent. A new leader
-// epoch ("reign") is journaled before any of its messages is obeyed (L1). All records of one Step
+// A task is journaled before it starts (T5), and a status update before it is sent. A new reign
+// is journaled before any of its messages is obeyed (L1). All records of one Step
 // share one Checkpoint, so a message with a thousand launches costs one flush.
 //
 // # Files
