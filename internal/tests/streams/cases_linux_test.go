@@ -8,8 +8,10 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/harness"
@@ -71,6 +73,23 @@ func TestRun_GapHasItsSize(t *testing.T) {
 	size := regexp.MustCompile(`(\d+) bytes of standard output are missing`).FindStringSubmatch(x.err.Error())
 	require.NotNil(t, size, x.err)
 	require.Equal(t, strconv.FormatInt(int64(cond.bytes)-x.received.Load(), 10), size[1])
+}
+
+// Unlike a killed slave, one that is stopped can still end its responses properly, and must not.
+func TestMesos_StoppedSlaveIsReported(t *testing.T) {
+	t.Parallel()
+	cond := restart
+	cond.begin = func(c *cluster) {
+		require.NoError(t, c.slave.Signal(syscall.SIGTERM))
+		harness.ExitCode(t, "the slave", c.slave)
+	}
+	session := &way{name: "LAUNCH_NESTED_CONTAINER_SESSION", run: mesosSession}
+
+	cells := startCluster(t, setUp{}).play(&cond, []*way{wayNamed("ATTACH_CONTAINER_INPUT"), wayNamed("ATTACH_CONTAINER_OUTPUT"), session})
+	for _, x := range cells {
+		assert.NoError(t, x.check(announced))
+	}
+	require.ErrorContains(t, cells[0].err, "503")
 }
 
 // nohup opens the input for writing only.

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/meros-project/meros/master/client"
 )
@@ -89,7 +90,31 @@ var mesosOutput = toFile(func(x *cell, out io.Writer) error {
 	}
 	defer body.Close()
 	x.markAttached()
+	return copyRecords(out, body)
+})
 
+var mesosSession = toFile(func(x *cell, out io.Writer) error {
+	task, err := x.startIdle()
+	if err != nil {
+		return err
+	}
+	container, err := x.containerOf(task)
+	if err != nil {
+		return err
+	}
+	parent := strings.Replace(container, "container_id", "parent", 1)
+	call := fmt.Sprintf(`{"type":"LAUNCH_NESTED_CONTAINER_SESSION","launch_nested_container_session":`+
+		`{"container_id":{"value":"session",%s},"command":{"value":"sh %s"}}}`, parent, x.path("task"))
+	body, err := x.slaveRequest(http.MethodPost, "/api/v1", "application/json", []byte(call))
+	if err != nil {
+		return errors.Join(errSetUp, err)
+	}
+	defer body.Close()
+	return copyRecords(out, body)
+})
+
+// copyRecords copies standard output from a response, and fails if that breaks off.
+func copyRecords(out io.Writer, body io.Reader) error {
 	for records := bufio.NewReader(body); ; {
 		if _, err := records.Peek(1); err == io.EOF {
 			return nil
@@ -110,7 +135,7 @@ var mesosOutput = toFile(func(x *cell, out io.Writer) error {
 			_, _ = out.Write(record.Data.Data) // a failure gives the wrong sum
 		}
 	}
-})
+}
 
 // sendInput sends one request of ATTACH_CONTAINER_INPUT. An empty part ends the input.
 func (x *cell) sendInput(container string, parts ...[]byte) error {
