@@ -214,7 +214,7 @@ func (x *cell) run() {
 var errSetUp = errors.New("set-up")
 
 func (x *cell) judge(intact bool) verdict {
-	neverBegan := !x.exists("first") && !x.condition.localFails
+	neverBegan := !x.exists("first") && x.received.Load() == 0 && !x.condition.localFails
 	switch {
 	case x.ctx.Err() != nil, errors.Is(x.err, errSetUp), neverBegan:
 		return notPlayed
