@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -56,6 +57,25 @@ func TestDevStartsMarathonAndChronos(t *testing.T) {
 		_, errs, code := meros(t, append([]string{"dev", "--listen", free[0], "--slave-listen", free[1]}, flags...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
+	}
+	dev.signal(os.Interrupt)
+	require.Zero(t, dev.exit())
+}
+
+// The published port is a proxy, which must not drop the part of a query that does not parse.
+func TestDevConsole_KeepsAMalformedQuery(t *testing.T) {
+	t.Parallel()
+	dir, at := folder(t), reservePorts(t, 3)
+	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", at[0], "--slave-listen", at[1], "--insecure-console", at[2])
+	testenv.Eventually(t, "it is ready", func() bool { return strings.Contains(dev.said(), "try: ") })
+
+	for _, target := range []string{"/operate?role=a;", "/ui/kill?id=50%"} {
+		resp, err := http.Post("http://"+at[2]+target, "application/json", strings.NewReader("{}"))
+		require.NoError(t, err)
+		text, err := io.ReadAll(resp.Body)
+		require.NoError(t, errors.Join(err, resp.Body.Close()))
+		require.Equal(t, http.StatusBadRequest, resp.StatusCode, "%s: %s", target, text)
+		require.Contains(t, string(text), "the query is not valid", target)
 	}
 	dev.signal(os.Interrupt)
 	require.Zero(t, dev.exit())

@@ -31,33 +31,38 @@ type api struct {
 	secured      bool
 	fill         func(*world) // makes the requests' targets, and bystanders
 	probes       []probe
+	forwarders   []forwarder // that serve its routes
 }
 
 const (
-	apps    = "/service/marathon"
-	cron    = "/service/chronos"
-	queue   = "/service/queue"
-	objects = "/service/store"
+	apps      = "/service/marathon"
+	cron      = "/service/chronos"
+	queue     = "/service/queue"
+	batchJobs = "/service/meros-batch"
+	objects   = "/service/store"
 )
 
 var volumes = []probe{{"ash", "/volumes", "id", []string{"bytes"}}, {"birch", "/volumes", "id", []string{"bytes"}}}
 
 var apis = []*api{
-	{name: "marathon", prefix: apps, fill: fillMarathon, probes: slices.Concat(volumes, []probe{
+	{name: "marathon", forwarders: []forwarder{standby}, prefix: apps, fill: fillMarathon, probes: slices.Concat(volumes, []probe{
 		{apps, "/v2/apps", "id", []string{"version"}},
 		{apps, "/v2/pods", "id", []string{"version"}},
 		{apps, "/v2/groups/blog", "id", []string{"enforceRole"}},
 		{apps, "/v2/deployments", "affectedApps", nil},
 		{apps, "/v2/groups/news", "id", nil}})},
-	{name: "marathon-events", prefix: apps, fill: fillSubscriptions, probes: []probe{{apps, "/v2/eventSubscriptions", "", nil}}},
-	{name: "chronos", prefix: cron, fill: fillChronos, probes: []probe{
+	{name: "marathon-events", forwarders: []forwarder{standby}, prefix: apps, fill: fillSubscriptions, probes: []probe{{apps, "/v2/eventSubscriptions", "", nil}}},
+	{name: "chronos", forwarders: []forwarder{standby}, prefix: cron, fill: fillChronos, probes: []probe{
 		{cron, "/v1/scheduler/jobs", "name", []string{"command", "schedule", "parents", "disabled", "successCount", "errorCount"}}}},
-	{name: "launcher", prefix: queue, fill: fillLauncher, probes: []probe{
+	{name: "launcher", forwarders: []forwarder{standby, frameworkTunnel}, prefix: queue, fill: fillLauncher, probes: []probe{
 		{queue, "/v1/jobs", "id", []string{"revision", "priority", "state", "reason"}},
 		{queue, "/v1/periodic", "name", []string{"every", "status"}}}},
-	{name: "controller", prefix: objects, fill: fillController, probes: slices.Concat(volumes, []probe{
+	{name: "launcher-batch", forwarders: []forwarder{follower}, prefix: batchJobs, fill: fillJobs, probes: []probe{
+		{batchJobs, "/v1/jobs", "id", []string{"revision", "priority", "state", "reason"}},
+		{batchJobs, "/v1/periodic", "name", []string{"every", "status"}}}},
+	{name: "controller", forwarders: []forwarder{standby, frameworkTunnel}, prefix: objects, fill: fillController, probes: slices.Concat(volumes, []probe{
 		{objects, "/v1/objects", "name", []string{"spec", "status", "deleting"}}})},
-	{name: "master", fill: fillMaster, probes: slices.Concat(volumes, []probe{
+	{name: "master", forwarders: []forwarder{follower}, fill: fillMaster, probes: slices.Concat(volumes, []probe{
 		{"", "/slaves", "hostname", []string{"state", "deactivated", "reserved_resources"}},
 		{"", "/frameworks", "name", []string{"active"}},
 		{"", "/quota", "role", []string{"guarantee", "limit", "guarantees", "limits"}},
@@ -66,18 +71,13 @@ var apis = []*api{
 		{"", "/maintenance/status", "down_machines", nil},
 		{"", "/maintenance/schedule", "hostname", nil},
 	})},
-	{name: "master-files", fill: fillFiles, probes: []probe{{"", "/filestore", "files", nil}}},
-	{name: "master-secured", secured: true, fill: fillSecured, probes: []probe{
+	{name: "master-files", forwarders: []forwarder{follower}, fill: fillFiles, probes: []probe{{"", "/filestore", "files", nil}}},
+	{name: "master-secured", forwarders: []forwarder{follower}, secured: true, fill: fillSecured, probes: []probe{
 		{"", "/secrets", "name", []string{"bytes", "size"}},
 		{"", "/access/policy", "", nil},
 		{"", "/access/tokens", "principal", nil},
 		{"", "/ca", "", nil}}},
 	{name: "slave", prefix: "ash", fill: fillTrash, probes: append([]probe{{"ash", "/volumes?trash", "entry", nil}}, volumes...)},
-}
-
-func (w *world) register(name string, run service.Func) {
-	require.NoError(w.t, w.nodes[0].Register(name, run))
-	settle()
 }
 
 // These define an app or a pod with an instance on each slave.
@@ -90,7 +90,9 @@ const (
 )
 
 func fillMarathon(w *world) {
-	w.register("marathon", marathon.Service(marathon.Config{Framework: framework.Config{Roles: []string{"*", "db"}}, Level: new(slog.LevelVar)}))
+	w.register("marathon", func() service.Func {
+		return marathon.Service(marathon.Config{Framework: framework.Config{Roles: []string{"*", "db"}}, Level: new(slog.LevelVar)})
+	})
 	w.must(apps,
 		`PUT /v2/apps [{"id":"/db",`+dbApp+`},{"id":"/shop/db",`+dbApp+`},{"id":"/shop/test/db",`+dbApp+`},`+
 			`{"id":"/blog/web",`+webApp+`},{"id":"/blog/test/web","cmd":"serve","instances":0}]`,
@@ -107,13 +109,13 @@ func fillMarathon(w *world) {
 }
 
 func fillSubscriptions(w *world) {
-	w.register("marathon", marathon.Service(marathon.Config{}))
+	w.register("marathon", func() service.Func { return marathon.Service(marathon.Config{}) })
 	w.values["$HOOK"] = subscriberURL
 	w.must(apps, "POST /v2/eventSubscriptions?callbackUrl=$HOOK/old")
 }
 
 func fillChronos(w *world) {
-	w.register("chronos", chronos.Service(chronos.Config{Level: new(slog.LevelVar)}))
+	w.register("chronos", func() service.Func { return chronos.Service(chronos.Config{Level: new(slog.LevelVar)}) })
 	const job = `POST /v1/scheduler/iso8601 {"name":%q,"command":"serve","schedule":"15 4 * * *","constraints":[["hostname","EQUALS","ash"]]%s}`
 	w.must(cron,
 		fmt.Sprintf(job, "report", ""),
@@ -126,10 +128,16 @@ func fillChronos(w *world) {
 }
 
 func fillLauncher(w *world) {
-	l, err := launcher.New(launcher.Config{Store: store.InCluster()})
-	require.NoError(w.t, err)
-	w.register("queue", l.Serve)
-	w.must(queue, "POST /v1/names/paused/pause",
+	w.register("queue", func() service.Func {
+		l, err := launcher.New(launcher.Config{Store: store.InCluster()})
+		require.NoError(w.t, err)
+		return l.Serve
+	})
+	fillJobs(w)
+}
+
+func fillJobs(w *world) {
+	w.must(w.api.prefix, "POST /v1/names/paused/pause",
 		`POST /v1/jobs {"jobs":[{"id":"runs","name":"a","command":"serve","labels":{"team":"x"}},{"id":"bystander","name":"b","command":"serve"},`+
 			`{"id":"failed","name":"a","command":"serve","held":true},{"id":"failed-too","name":"b","command":"serve","held":true},`+
 			`{"id":"held","name":"b","command":"serve","held":true},{"id":"waits","name":"paused","command":"serve"},{"id":"call","function":"f"}]}`,
@@ -156,9 +164,11 @@ func fillController(w *world) {
 			return nil
 		}}
 	w.learnSlave()
-	c, err := controller.New(kind, controller.Config{})
-	require.NoError(w.t, err)
-	w.register("store", c.Serve)
+	w.register("store", func() service.Func {
+		c, err := controller.New(kind, controller.Config{})
+		require.NoError(w.t, err)
+		return c.Serve
+	})
 	w.must(objects, `PUT /v1/objects/db {"spec":{}}`, `PUT /v1/objects/bystander {"spec":{}}`)
 	settle()
 	require.Len(w.t, w.runners[0].Running(), 2, w.must(objects, "GET /v1/objects"))

@@ -30,7 +30,7 @@ func (w *world) run(input, line string) (string, error) {
 
 func inWorld(t *testing.T, fill func(*world), test func(*testing.T, *world)) {
 	t.Setenv("MEROS_CONFIG", t.TempDir()+"/contexts.yaml")
-	synctest.Test(t, func(t *testing.T) { test(t, newWorld(t, &api{fill: fill})) })
+	synctest.Test(t, func(t *testing.T) { test(t, newWorld(t, &api{fill: fill}, direct)) })
 }
 
 func TestCommands_NameWhatTheyDestroy(t *testing.T) {

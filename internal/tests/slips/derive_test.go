@@ -16,6 +16,7 @@ type request struct {
 	query        []string // NAME=VALUE
 	body         string
 	dryRun       bool
+	malformed    bool // its query does not parse
 }
 
 func parseRequest(line string) (r request) {
@@ -75,7 +76,7 @@ func (r request) withField(name string, value any) request {
 func misspelt(word string) string { return "x" + word }
 
 func (r request) slips() []request {
-	return slices.Concat(r.dryRuns(), r.pathSlips(), r.querySlips(), r.bodySlips())
+	return slices.Concat(r.dryRuns(), r.pathSlips(), r.querySlips(), r.strayCharacters(), r.bodySlips())
 }
 
 func (r request) dryRuns() (all []request) {
@@ -111,10 +112,24 @@ func (r request) querySlips() (all []request) {
 		inPath := without
 		inPath.path += "/" + value
 		all = append(all, r.withParameter(n, name+"="), r.withParameter(n, misspelt(p)), r.withParameter(n, name+"="+misspelt(value)),
-			r.withParameter(n, p, p), r.withParameter(n, name+"=", p), r.withParameter(n, p+";"), inPath)
+			r.withParameter(n, p, p), r.withParameter(n, name+"=", p), inPath)
 		if r.fields() != nil {
 			all = append(all, without.withField(name, value))
 		}
+	}
+	return all
+}
+
+// strayCharacters spoils each parameter, and adds a spoilt one, so that routes without any are tried too.
+func (r request) strayCharacters() (all []request) {
+	for _, stray := range []string{";", "%"} {
+		all = append(all, r.adding("name=50"+stray))
+		for n, p := range r.query {
+			all = append(all, r.withParameter(n, p+stray))
+		}
+	}
+	for i := range all {
+		all[i].malformed = true
 	}
 	return all
 }

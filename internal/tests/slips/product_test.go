@@ -39,7 +39,6 @@ var productMasters = []string{masterAddress, "127.0.0.1:2", "127.0.0.1:3"}
 type product struct {
 	world
 	dir      string
-	network  *memtransport.Network
 	replicas [3]replica
 	atStart  func(*chronos.Chronos) // called before each Run, if set
 	register func(*meros.Node)      // adds frameworks to each node that starts, if set
@@ -56,7 +55,8 @@ type replica struct {
 func withProduct(t *testing.T, play func(*testing.T, *product)) {
 	testenv.Integration(t)
 	synctest.Test(t, func(t *testing.T) {
-		p := &product{dir: synccluster.MemoryDir(t), network: memtransport.New()}
+		p := &product{dir: synccluster.MemoryDir(t)}
+		p.network = memtransport.New()
 		p.t, p.nodes = t, make([]*meros.Node, len(p.replicas))
 		p.api = &api{probes: []probe{{apps, "/v2/apps", "id", []string{"version"}}, {apps, "/v2/pods", "id", []string{"version"}},
 			{cron, "/v1/scheduler/jobs", "name", []string{"command", "schedule", "successCount"}}}}

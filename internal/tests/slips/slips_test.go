@@ -53,6 +53,11 @@ func readLines(t *testing.T, name string) []string {
 	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return line == "" || line[0] == '#' })
 }
 
+// requests returns the marked lines of an API's file.
+func (a *api) requests(t *testing.T) []string {
+	return readLines(t, "testdata/"+strings.TrimSuffix(a.name, "-batch")+".txt")
+}
+
 type outcome struct {
 	status  int
 	answer  string
@@ -60,13 +65,13 @@ type outcome struct {
 }
 
 // try sends each request to a world that no other has changed.
-func try(t *testing.T, a *api, requests []request) (outcomes []outcome) {
+func try(t *testing.T, a *api, via forwarder, requests []request) (outcomes []outcome) {
 	for len(outcomes) < len(requests) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, a)
+			w := newWorld(t, a, via)
 			before := w.observe()
 			for _, r := range requests[len(outcomes):] {
-				status, answer := w.send(a.prefix, r)
+				status, answer := w.sendVia(r)
 				settle()
 				changed := changes(before, w.observe())
 				outcomes = append(outcomes, outcome{status, answer, changed})
@@ -83,7 +88,7 @@ func TestSlips(t *testing.T) {
 	testenv.Integration(t)
 	for _, a := range apis {
 		t.Run(a.name, func(t *testing.T) {
-			for _, line := range readLines(t, "testdata/"+a.name+".txt") {
+			for _, line := range a.requests(t) {
 				mark, text, _ := strings.Cut(line, " ")
 				if valid := parseRequest(text); strings.Contains(text, *only) {
 					t.Run(strings.ReplaceAll(valid.method+valid.path, "/", " "), func(t *testing.T) { checkSlips(t, a, mark, valid) })
@@ -95,7 +100,8 @@ func TestSlips(t *testing.T) {
 
 func checkSlips(t *testing.T, a *api, mark string, valid request) {
 	slips := valid.slips()
-	outcomes := try(t, a, append(slips, valid))
+	requests := append(slips, valid)
+	outcomes := try(t, a, direct, requests)
 	meant := outcomes[len(slips)]
 	t.Logf("%d slips", len(slips))
 	switch {
@@ -108,6 +114,8 @@ func checkSlips(t *testing.T, a *api, mark string, valid request) {
 	for n, slip := range slips {
 		o := outcomes[n]
 		switch {
+		case slip.malformed && !refusesQuery(a, o):
+			t.Errorf("%v is not refused for its query: %d %.200s", slip, o.status, o.answer)
 		case (slip.dryRun || o.status >= 300) && len(o.changes) > 0:
 			t.Errorf("%v: %d, and yet it %q", slip, o.status, o.changes)
 		case slip.dryRun && mark != visible && !refusesDryRun(o) && !servedDryRun.MatchString(slip.target()):
@@ -117,6 +125,10 @@ func checkSlips(t *testing.T, a *api, mark string, valid request) {
 			t.Errorf("%v\n\ta slip of %v\n\talso %q", slip, valid, more)
 		}
 	}
+
+	for _, via := range a.forwarders {
+		checkForwarder(t, a, via, requests, outcomes)
+	}
 }
 
 var (
@@ -125,6 +137,11 @@ var (
 )
 
 func refusesDryRun(o outcome) bool { return o.status == 400 && aboutDryRun.MatchString(o.answer) }
+
+// refusesQuery accepts any refusal of a slave, which looks for the volume or the session first.
+func refusesQuery(a *api, o outcome) bool {
+	return o.status == http.StatusBadRequest || a.name == "slave" && o.status > http.StatusBadRequest
+}
 
 // excess leaves out additions: to create something under a misspelt name is another valid request.
 func excess(done, meant []string) []string {
@@ -158,7 +175,7 @@ func TestEveryRouteHasARequest(t *testing.T) {
 
 	var tried []string
 	for _, a := range apis {
-		for _, line := range readLines(t, "testdata/"+a.name+".txt") {
+		for _, line := range a.requests(t) {
 			r := parseRequest(line[len(visible+" "):])
 			server, _, _ := strings.Cut(a.name, "-")
 			tried = append(tried, "route "+server+" "+r.method+" "+r.path)

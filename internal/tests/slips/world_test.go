@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"regexp"
@@ -24,6 +25,8 @@ import (
 	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/batch"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/offer/resource"
@@ -34,13 +37,16 @@ const masterAddress = "127.0.0.1:1" // in memory, like every address here
 
 // A world is a master and the slaves ash and birch, with the things that one API can change.
 type world struct {
-	t       *testing.T
-	api     *api
-	nodes   []*meros.Node // the first has the master
-	runners []*isolationtest.Runner
-	login   string            // the admin's token, if the API is secured
-	values  map[string]string // of the variables, by their names with $
-	log     harness.Buffer
+	t        *testing.T
+	api      *api
+	network  *memtransport.Network
+	via      forwarder
+	follower *meros.Node   // if via needs one
+	nodes    []*meros.Node // the first has the master
+	runners  []*isolationtest.Runner
+	login    string            // the admin's token, if the API is secured
+	values   map[string]string // of the variables, by their names with $
+	log      harness.Buffer
 }
 
 // An idleCloud is the provider of pools that never get work.
@@ -48,9 +54,10 @@ type idleCloud struct{ pool.Provider }
 
 func (idleCloud) List(context.Context, pool.Scope) ([]pool.Machine, error) { return nil, nil }
 
-func newWorld(t *testing.T, a *api) *world {
-	w := &world{t: t, api: a, values: map[string]string{}}
+func newWorld(t *testing.T, a *api, via forwarder) *world {
+	w := &world{t: t, api: a, via: via, values: map[string]string{}}
 	dir, network := synccluster.MemoryDir(t), memtransport.New()
+	w.network = network
 	dial.Substitute = network.From("127.0.0.1").Dial
 	for n, name := range []string{"ash", "birch"} {
 		executors, err := network.Listen(t.Context(), fmt.Sprint("127.0.0.1:", 20+n))
@@ -63,7 +70,7 @@ func newWorld(t *testing.T, a *api) *world {
 		switch {
 		case n == 0:
 			cfg.Listen = masterAddress
-			cfg.Master = master.Config{Network: network, MesosCompat: true, Providers: map[string]pool.Provider{"cloud": idleCloud{}}}
+			cfg.Master = w.masterConfig(dir)
 		case a.secured: // one node is enough
 			continue
 		default:
@@ -73,20 +80,38 @@ func newWorld(t *testing.T, a *api) *world {
 			w.secure(&cfg)
 		}
 
-		node, err := meros.New(cfg)
-		require.NoError(t, err)
-		running := synccluster.Start(t.Context(), node.Run)
-		t.Cleanup(func() { _ = running.Stop() }) // one that was removed has failed
-		select {
-		case <-node.Ready():
-		case <-time.After(time.Minute):
-			t.Fatalf("node %s is not ready:\n%s", name, &w.log)
-		}
-		w.nodes, w.runners = append(w.nodes, node), append(w.runners, runner)
+		w.nodes, w.runners = append(w.nodes, w.start(cfg)), append(w.runners, runner)
+	}
+	if via == follower || via == standby {
+		w.startFollower(dir)
 	}
 	a.fill(w)
 	settle()
 	return w
+}
+
+func (w *world) masterConfig(dir string) master.Config {
+	cfg := master.Config{Network: w.network, MesosCompat: true, Providers: map[string]pool.Provider{"cloud": idleCloud{}}}
+	if w.api.prefix == batchJobs {
+		cfg.Batch = batch.New()
+	}
+	if w.api.name == "master-files" { // two masters need a shared store
+		cfg.Files = filestore.Dir(filepath.Join(dir, "files"))
+	}
+	return cfg
+}
+
+func (w *world) start(cfg meros.Config) *meros.Node {
+	node, err := meros.New(cfg)
+	require.NoError(w.t, err)
+	running := synccluster.Start(w.t.Context(), node.Run)
+	w.t.Cleanup(func() { _ = running.Stop() }) // one that was removed has failed
+	select {
+	case <-node.Ready():
+	case <-time.After(time.Minute):
+		w.t.Fatalf("the node in %s is not ready:\n%s", cfg.Dir, &w.log)
+	}
+	return node
 }
 
 func (w *world) secure(cfg *meros.Config) {
@@ -119,6 +144,10 @@ func (w *world) send(prefix string, r request) (status int, body string) {
 		}
 		handler, prefix = w.nodes[n].Slave().Handler(), ""
 	}
+	return w.sendTo(handler, prefix, r)
+}
+
+func (w *world) sendTo(handler http.Handler, prefix string, r request) (status int, body string) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second) // it ends streams
 	defer cancel()
 	in := httptest.NewRequestWithContext(ctx, r.method, "http://"+masterAddress+prefix+w.expand(r.target()), strings.NewReader(w.expand(r.body)))
