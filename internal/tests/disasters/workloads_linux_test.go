@@ -193,7 +193,7 @@ func (w *world) sendToQueue(method, path, body string) {
 	s := w.original
 	token := strings.TrimSpace(s.insist("token", "create", "reporter", "--group", "operator").out)
 	w.await(func() *failure {
-		for _, m := range s.masters { // a redirect to the leader drops the token
+		for _, m := range s.masters { // some may be down
 			request, err := http.NewRequest(method, "https://"+m.address+"/service/meros-batch/v1/"+path, strings.NewReader(body))
 			check(err)
 			request.Header.Set("Authorization", "Bearer "+token)
