@@ -170,6 +170,23 @@ func TestRequestsGoToTheInstanceThatLeadsAndToNobodyElse(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, status, "one that stands by for nobody has no other instance")
 }
 
+// A framework's own handler may read a semicolon, or refuse it. It can do neither with a part of the query.
+func TestRelay_KeepsAMalformedQuery(t *testing.T) {
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = fmt.Fprint(w, r.URL.RawQuery) }))
+	defer leader.Close()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"frameworks":[{"name":"web","connected":true,"webui_url":%q}]}`, leader.URL)
+	}))
+	defer master.Close()
+	cfg := framework.Config{Name: "web", StandBy: true, Masters: []string{master.Listener.Addr().String()}}
+	relay := web.NewRelay(cfg, "Via", func(w http.ResponseWriter, _ *http.Request, status int, why string) { http.Error(w, why, status) })
+
+	const query = "state=waiting&host=a;b&name=50%"
+	w := httptest.NewRecorder()
+	relay.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "POST", "/?"+query, nil))
+	require.Equal(t, query, w.Body.String())
+}
+
 func TestRelay_PassesDoubtOn(t *testing.T) {
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
