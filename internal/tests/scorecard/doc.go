@@ -15,7 +15,8 @@
 //	bystander    instance-seconds that the bystander lost
 //	cron         minutes in which a job that is due every minute did not start
 //	late         seconds for which a nightly job waited
-//	unnamed      seconds of trouble, after its first two minutes, in which no problem named the service
+//	unnamed      seconds of trouble, after its first two minutes, in which no problem named the service;
+//	             an update with enough instances is no trouble for two minutes after a request or a step forward
 //	unavoidable  the part of missing that the incident alone explains; it is never compared
 //
 // # Jobs
