@@ -15,6 +15,7 @@ import (
 const (
 	isolatorsMessage = "tasks are isolated by"
 	fetcherMessage   = "the URI fetcher runs with reduced confinement"
+	discoveryMessage = "tasks on this slave cannot reach services by name"
 )
 
 // An isolationReport is what the slave of meros dev has logged about its isolation. It is complete
@@ -86,6 +87,10 @@ func (h isolationHandler) Handle(ctx context.Context, record slog.Record) error 
 	case fetcherMessage:
 		record.Level = slog.LevelDebug
 		h.report.unconfinedFetcher = true
+	case discoveryMessage:
+		if os.Geteuid() != 0 { // the banner gives this reason, but not those that root can meet
+			record.Level = slog.LevelDebug
+		}
 	}
 
 	if !h.next.Enabled(ctx, record.Level) {

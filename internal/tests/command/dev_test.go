@@ -114,6 +114,28 @@ func TestDevBanner_Isolation(t *testing.T) {
 	})
 }
 
+// The README's first command begins with the banner, not with warnings about what needs root.
+func TestDevBanner_WithoutRoot(t *testing.T) {
+	t.Parallel()
+	dir, at := folder(t), reservePorts(t, 2)
+	command := []string{binary, "dev", "--listen", at[0], "--slave-listen", at[1], "--marathon", "none", "--chronos", "none", "--discovery", "auto"}
+	if os.Geteuid() == 0 {
+		testenv.Programs(t, "setpriv")
+		require.NoError(t, os.Chmod(dir, 0o777))
+		command = append([]string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"}, command...)
+	}
+
+	dev := launch(&node{t: t, name: "dev", path: command[0], args: command[1:], env: []string{"TMPDIR=" + dir, "HOME=" + dir}, log: dir + "/dev.log"})
+	testenv.Eventually(t, "it is ready", func() bool { return strings.Contains(dev.said(), "try: ") })
+
+	said := dev.said()
+	require.Contains(t, said, "  names     off; ")
+	require.NotContains(t, said, "cannot reach services by name")
+	require.NotContains(t, said, "tasks are isolated by")
+	dev.signal(os.Interrupt)
+	require.Zero(t, dev.exit())
+}
+
 func TestDevDemo(t *testing.T) {
 	t.Parallel()
 	testenv.Integration(t)
