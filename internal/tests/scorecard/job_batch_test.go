@@ -6,28 +6,55 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
 )
 
 // singleJobs is a short job each minute, on a cluster that is otherwise idle. Roles take turns.
 func singleJobs(hasBadInput func(i int) bool, roles ...string) func(*jobWorld) {
 	return func(w *jobWorld) {
-		var request launcher.Request
-		for i := range 60 {
-			u := w.addUnit(unit{key: fmt.Sprint("job-", i), takes: 10 * time.Second, due: w.begin.Add(time.Duration(i) * time.Minute)})
+		tasks := w.addSingleJobs()
+		for i := range tasks {
 			if hasBadInput(i) {
-				u.failEverywhere()
+				w.units[i].failEverywhere()
 			}
-
-			t := w.commandTask(u.key, nil, 0)
-			t.Task.Name = "job"
-			t.Start = u.due
 			if len(roles) > 0 {
-				t.Role = roles[i%len(roles)]
+				tasks[i].Role = roles[i%len(roles)]
 			}
-			request.Tasks = append(request.Tasks, t)
 		}
-		w.submitBatch(request, roles...)
+		w.submitBatch(launcher.Request{Tasks: tasks}, roles...)
 	}
+}
+
+func (w *jobWorld) addSingleJobs() (tasks []launcher.Task) {
+	for i := range 60 {
+		u := w.addUnit(unit{key: fmt.Sprint("job-", i), takes: 10 * time.Second, due: w.begin.Add(time.Duration(i) * time.Minute)})
+		t := w.commandTask(u.key, nil, 0)
+		t.Task.Name = "job"
+		t.Start = u.due
+		tasks = append(tasks, t)
+	}
+	return tasks
+}
+
+// singlesBesideBrokenArrays scores only a sound role's single jobs. Every five minutes, another role
+// has an array that fails on every slave.
+func singlesBesideBrokenArrays(w *jobWorld) {
+	const broken = "broken"
+	w.failsAnywhere = func(t *offer.Task) bool { return t.Name == broken }
+
+	tasks := w.addSingleJobs()
+	for i := range tasks {
+		tasks[i].Role = "sound"
+	}
+	for i := range 12 {
+		t := w.commandTask(fmt.Sprint(broken, i), nil, 0)
+		t.Task.Name = broken
+		t.Role = "careless"
+		t.Start = w.begin.Add(time.Duration(i)*5*time.Minute + 30*time.Second)
+		t.Array = &core.Array{First: 1, Last: 48}
+		tasks = append(tasks, t)
+	}
+	w.submitBatch(launcher.Request{Tasks: tasks}, "sound", "careless")
 }
 
 // arrayJob keeps the cluster full for about 40 minutes.

@@ -50,6 +50,7 @@ var workloads = []workload{
 	{name: "singles-debugged", only: []string{"calm"}, start: singleJobs(func(i int) bool { return i%4 != 3 })},
 	{name: "singles-two-roles", only: withBadSlave, start: singleJobs(noneFails, "a", "b")},
 	{name: "singles-careless-role", only: withBadSlave, start: singleJobs(func(i int) bool { return i%2 == 0 }, "careless", "sound")},
+	{name: "singles-broken-arrays", added: true, only: withBadSlave, start: singlesBesideBrokenArrays},
 	{name: "array", only: []string{"bad-slave+full", "bad-slave+leader-dies"}, start: arrayJob(nil, noneFails)},
 	{name: "array-long-retries", only: withBadSlave, start: longArrayJob},
 	{name: "array-flaky", only: withBadSlave, start: arrayJob(nil, func(i int) bool { return i*i*7%10 < 4 })},

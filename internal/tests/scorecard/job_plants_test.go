@@ -38,6 +38,8 @@ func misreadDemands(change func(*offer.Demand)) func(*sim.Plant) {
 func TestPlantedBugs_Jobs(t *testing.T) {
 	neverLend := misreadDemands(func(d *offer.Demand) { d.Patient = false })
 	neverAvoid := misreadDemands(func(d *offer.Demand) { d.Units[0].Avoid = nil })
+	neverPrefer := misreadDemands(func(d *offer.Demand) { d.Units[0].Preferences = nil })
+	lendToAll := misreadDemands(func(d *offer.Demand) { d.Patient = true })
 	neverReport := ignore(func(*message.Problems) bool { return true })
 
 	for _, test := range []struct {
@@ -46,8 +48,10 @@ func TestPlantedBugs_Jobs(t *testing.T) {
 		columns []int
 	}{
 		{"calm/late-run-lends", neverLend, []int{lateSeconds}},
-		{"bad-slave/chronos-5m", neverAvoid, []int{failedUnits}},
-		{"bad-slave/periodic-skip-once", neverReport, []int{unnamedSeconds, silentSeconds}},
+		{"calm/late-run-backlog", lendToAll, []int{lateSeconds}},
+		{"bad-slave/array-long-retries", neverAvoid, []int{failedUnits}},
+		{"bad-slave/singles", neverPrefer, []int{failedUnits}},
+		{"dead/periodic-skip-once", neverReport, []int{unnamedSeconds}},
 	} {
 		t.Run(test.cell, func(t *testing.T) {
 			require.Subset(t, jobCard.worseColumns(t, test.cell, test.plant), test.columns)
