@@ -1,10 +1,13 @@
 package master_test
 
 import (
+	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -101,6 +104,37 @@ func TestForward_WhichRequests(t *testing.T) {
 			assert.Equal(t, tc.status, resp.StatusCode, "%s %q", tc.request, tc.headers)
 			assert.False(t, httpclient.IsMarkedStream(resp.Header), "only streams turn a proxy's buffer off")
 		}
+	})
+}
+
+// The leader drains no body whose sender awaits 100 Continue, so the follower must await it too.
+func TestForward_LeaderDecidesWhetherToContinue(t *testing.T) {
+	t.Parallel()
+	withForwarding(t, 0, func(t *testing.T, c *forwarding) {
+		const body = `{"verb": "weight", "role": "a", "weight": 2}`
+		statuses := func(request string) (all []int) {
+			conn, err := transport.Dialer{Network: c.network.From("client")}.Dial(t.Context(), c.Peers[c.follower].Address, transport.HTTP)
+			require.NoError(t, err)
+			defer conn.Close()
+			_, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer x\r\nExpect: 100-continue\r\n"+
+				"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n", request, len(body))
+			require.NoError(t, err)
+
+			for answers := bufio.NewReader(conn); ; {
+				resp, err := http.ReadResponse(answers, nil)
+				require.NoError(t, err)
+				all = append(all, resp.StatusCode)
+				if resp.StatusCode != http.StatusContinue {
+					return slices.Compact(all) // both masters may say 100
+				}
+				if len(all) == 1 {
+					_, err = io.WriteString(conn, body)
+					require.NoError(t, err)
+				}
+			}
+		}
+		assert.Equal(t, []int{100, 200}, statuses("POST /operate"))
+		assert.Equal(t, []int{501}, statuses("PUT /filestore/sha256/"+strings.Repeat("0", 64)), "this cluster has no file store")
 	})
 }
 
