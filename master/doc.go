@@ -1,6 +1,6 @@
 // Package master runs a Meros master inside a Go program. The elected master registers slaves,
 // shares their resources among frameworks through offers and demands, and forwards task status
-// updates. The other masters redirect clients to it.
+// updates. The other masters forward requests to it, or redirect clients.
 //
 //	elector := election.Standalone(election.InDir("data/master"))
 //	m, err := master.New(master.Config{Election: elector, Listen: "127.0.0.1:5050", Logger: slog.Default()})
