@@ -17,7 +17,6 @@ var extensions = map[string][]string{
 	"versionInfo": {"access", "diskIO", "gpuShare", "leaseSeconds", "preempt", "preferences", "principal", "priority",
 		"runner", "stopSignal", "tasksAvailable", "versionAvailable"},
 
-	"stagedAt":              {"available", "outdated", "outdatedSecrets", "taskId"},      // a task
 	"minimumHealthCapacity": {"minUptimeSeconds", "rollbackAfterSeconds"},                // an upgrade strategy
 	"source":                {"mode", "onChange", "owner"},                               // a secret
 	"size":                  {"onLoss"},                                                  // a persistent volume
@@ -30,6 +29,9 @@ var extensions = map[string][]string{
 
 	// An item of the queue. Marathon has "role" too, but marathon-python fails on it, and the app repeats it.
 	"processedOffersSummary": {"demands", "role", "why"},
+
+	// A task. Marathon has "checkResult" too, in another shape, and marathon-python fails on it.
+	"stagedAt": {"available", "checkResult", "outdated", "outdatedSecrets", "taskId"},
 }
 
 // withoutExtensions returns v as decoded JSON without our keys, and those that it had.
