@@ -48,7 +48,11 @@ func (w *usedLastWorld) submit(task string) (id, output string) {
 
 // launch starts a task of role a, or of b, on a slave that has the given attributes.
 func (w *usedLastWorld) launch(slave, role string, attributes ...string) (id string) {
-	id, output := w.submit("cpus:1 role=" + role)
+	return w.launchTask("cpus:1", slave, role, attributes...)
+}
+
+func (w *usedLastWorld) launchTask(task, slave, role string, attributes ...string) (id string) {
+	id, output := w.submit(task + " role=" + role)
 	demand := declaredID.FindStringSubmatch(output)[1]
 	require.Contains(w.t, w.do("offers", "o-%s %s cpus:1 role=%s for=%s:1 %s", id, slave, role, demand, strings.Join(attributes, " ")), "launching")
 	return id
@@ -168,6 +172,14 @@ func TestUsedLast_IgnoresSomeFailures(t *testing.T) {
 	t.Run("RetryLeft", func(t *testing.T) {
 		w := newUsedLastWorld(t, datadriven.CmdArg{Key: "failures", Vals: []string{"1"}})
 		w.fail(3, "s-1", "a")
+		require.Empty(t, w.usedLast("cpus:1"))
+	})
+
+	t.Run("TaskThatIsLeftOut", func(t *testing.T) {
+		w := newUsedLastWorld(t)
+		for range usedLastAfter {
+			w.do("status", "%s FAILED", w.launchTask("cpus:1 slave=s-1", "s-1", "a"))
+		}
 		require.Empty(t, w.usedLast("cpus:1"))
 	})
 
