@@ -67,23 +67,25 @@ func arrayJob(retry *launcher.Retry, hasBadInput func(i int) bool) func(*jobWorl
 				u.failEverywhere()
 			}
 		}
-		w.submitArray(retry)
+		w.submitArray(retry, 10*time.Minute)
 	}
 }
 
 // longArrayJob is due just after the incident. A bad slave can fail the queued members twice before
-// another slave has room, and their last retries then wait for up to 40 minutes.
-func longArrayJob(w *jobWorld) {
-	for i := range 60 {
-		takes := 7*time.Minute + time.Duration(i*37%60)*time.Second
-		w.addUnit(unit{key: fmt.Sprint("tiles_", i+1), takes: takes, due: w.begin.Add(11 * time.Minute)})
+// another slave has room. Their last retries then wait only while others succeed every ten minutes.
+func longArrayJob(shortest time.Duration) func(*jobWorld) {
+	return func(w *jobWorld) {
+		for i := range 60 {
+			takes := shortest + time.Duration(i*37%60)*time.Second
+			w.addUnit(unit{key: fmt.Sprint("tiles_", i+1), takes: takes, due: w.begin.Add(11 * time.Minute)})
+		}
+		w.submitArray(&launcher.Retry{Failures: 2}, shortest+3*time.Minute)
 	}
-	w.submitArray(&launcher.Retry{Failures: 2})
 }
 
 // submitArray submits the units so far as an array, and a report that follows however it ends.
-func (w *jobWorld) submitArray(retry *launcher.Retry) {
-	array := w.commandTask("tiles", retry, 10*time.Minute)
+func (w *jobWorld) submitArray(retry *launcher.Retry, limit time.Duration) {
+	array := w.commandTask("tiles", retry, limit)
 	array.Start = w.units[0].due
 	array.Array = &core.Array{First: 1, Last: len(w.units)}
 
