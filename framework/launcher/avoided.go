@@ -23,7 +23,9 @@ type Avoided = core.Avoided
 //
 // While the other slaves are full, a retry waits 2 s for them. After further failures on the same slave
 // it waits 20 s, 200 s and 5 minutes. The last retry waits 10 minutes, unless the task has Preempt. A
-// slave for which the last retries of two tasks wait is listed as the problem "slave-suspected".
+// slave for which the last retries of two tasks wait is listed as the problem "slave-suspected". Once
+// a slave has been avoided, retries wait on until 10 minutes pass in which no task fails there, and
+// none that has failed there succeeds elsewhere.
 func (l *Launcher) Avoided() []Avoided {
 	l.mu.Lock()
 	defer l.mu.Unlock()
