@@ -99,7 +99,14 @@ func (c *Client) storedLog(ctx context.Context, ref offer.FileRef, w io.Writer, 
 	if err != nil {
 		return fmt.Errorf("read the stored log: %w", err)
 	}
-	if _, lost := tree.Find(stream + jobvars.LostSuffix); lost && opts.Tail == 0 && opts.Warn != nil {
+
+	_, hasGap := tree.Find(stream + jobvars.GapSuffix)
+	_, lost := tree.Find(stream + jobvars.LostSuffix)
+	switch {
+	case opts.Warn == nil:
+	case hasGap: // it may be in the tail
+		opts.Warn(gapError{})
+	case lost && opts.Tail == 0:
 		opts.Warn(ErrOutputLost)
 	}
 	return c.fileStore().CopyLog(ctx, tree, stream, "", opts.Tail, w)

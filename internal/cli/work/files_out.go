@@ -167,7 +167,9 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 		if err != nil {
 			return i > 0, err // the slave may still have them
 		}
-		if _, lost := tree.Find(stream + jobvars.LostSuffix); lost && opts.Tail == 0 {
+		if _, hasGap := tree.Find(stream + jobvars.GapSuffix); hasGap { // it may be in the tail
+			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s: %s", j.ID, jobvars.GapNotice)
+		} else if _, lost := tree.Find(stream + jobvars.LostSuffix); lost && opts.Tail == 0 {
 			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s: %v", j.ID, client.ErrOutputLost)
 		}
 		prefix := ""

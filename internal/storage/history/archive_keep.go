@@ -31,8 +31,8 @@ const outputGrace = 15 * time.Second
 const OutputChunk = maxAnswerBytes
 
 // An OutputPart asks a slave for the OutputChunk bytes of a rotated stream that precede its last Skip
-// bytes. The answer's Records has them, More says that there are earlier ones, and Error that there
-// is no such stream.
+// bytes. The answer's Records has them, More says that there are earlier ones or that the stream has
+// a gap, and Error that there is no such stream.
 type OutputPart struct {
 	Path string `json:"path"`
 	Skip int64  `json:"skip"`
@@ -158,7 +158,10 @@ func (l *Link) tail(ctx context.Context, path string, limit int64) (data []byte,
 		if err != nil || m.Error != "" {
 			return nil, false, false, err
 		}
-		data, cut = slices.Concat(m.Records, data), m.More && len(m.Records) > 0
+		data, cut = slices.Concat(m.Records, data), m.More
+		if len(m.Records) == 0 {
+			break
+		}
 	}
 	extra := max(int64(len(data))-limit, 0)
 	return data[extra:], true, cut || extra > 0, nil

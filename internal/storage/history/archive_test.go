@@ -40,8 +40,9 @@ func keep(t *testing.T, a *Archive, id offer.SlaveID, files map[string]string, r
 			if !ok {
 				return nil, false, fs.ErrNotExist
 			}
+			_, hasGap := files[part.Path+".gap"]
 			end := len(text) - int(part.Skip)
-			return []byte(text[max(end-OutputChunk, 0):end]), end > OutputChunk, nil
+			return []byte(text[max(end-OutputChunk, 0):end]), end > OutputChunk || hasGap, nil
 		}))
 	})
 	require.NoError(t, a.Keep(t.Context(), p, time.Now().Add(time.Hour)))
@@ -97,6 +98,15 @@ func TestArchive_KeepsTheEndsOfOutputAndFailuresFirst(t *testing.T) {
 	keep(t, a, "s-1", files, failed)
 	require.Equal(t, "was not kept", outputOf(t, a, failed, "stdout"))
 	require.Len(t, a.Find(t.Context(), &Query{Limit: 10, Failed: true}, nil), 1)
+}
+
+func TestArchive_OutputWithAGapIsCut(t *testing.T) {
+	r := *record("s-1", 1)
+	const dir = "/frameworks/f-1/tasks/t1/"
+	a := archiveIn(t.TempDir(), 1<<20, 1<<20)
+	keep(t, a, "s-1", map[string]string{dir + "stdout": "part", dir + "stdout.gap": "", dir + "stderr": "", dir + "stderr.gap": ""}, r)
+	require.Equal(t, "...part", outputOf(t, a, r, "stdout"))
+	require.Equal(t, "...", outputOf(t, a, r, "stderr"))
 }
 
 // rights lets a principal do the actions that its name lists, with the tasks of ann.

@@ -4,6 +4,7 @@ package streams
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"strconv"
@@ -14,8 +15,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
 )
 
 // newCell returns a place for a test's own commands.
@@ -73,6 +77,28 @@ func TestRun_GapHasItsSize(t *testing.T) {
 	size := regexp.MustCompile(`(\d+) bytes of standard output are missing`).FindStringSubmatch(x.err.Error())
 	require.NotNil(t, size, x.err)
 	require.Equal(t, strconv.FormatInt(int64(cond.bytes)-x.received.Load(), 10), size[1])
+}
+
+// A gap may be anywhere, so it also concerns a tail. The task leaves the mark that a full disk would.
+func TestLogs_TailReportsAGap(t *testing.T) {
+	t.Parallel()
+	const cause = "the slave could not write it"
+	x := newCell(t)
+	for name, flags := range map[string]string{"on-slave": "", "stored": "--store-logs"} {
+		require.NoError(t, x.shell(fmt.Sprintf(`meros submit --id %s --wait %s -- sh -c 'seq 3; : >stdout.gap'`, name, flags)))
+		require.NoError(t, x.shell(fmt.Sprintf("meros logs --tail 1 %s >tail 2>notices", name)))
+		assert.Equal(t, "3\n", x.read("tail"), name)
+		assert.Contains(t, x.read("notices"), cause, name)
+		assert.NotContains(t, x.read("notices"), "--keep-output", name)
+	}
+
+	job, err := jobclient.OnMasters(x.client).Get(t.Context(), "stored")
+	require.NoError(t, err)
+	var warning error
+	opts := client.OutputOptions{Tail: 1, Warn: func(err error) { warning = err }}
+	require.NoError(t, x.client.Log(t.Context(), offer.LogRef{Stored: job.Logs}, io.Discard, opts))
+	assert.ErrorIs(t, warning, client.ErrOutputLost)
+	assert.ErrorContains(t, warning, cause)
 }
 
 // Unlike a killed slave, one that is stopped can still end its responses properly, and must not.

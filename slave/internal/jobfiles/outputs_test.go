@@ -43,6 +43,8 @@ func TestSelectLogs_StoresAGapAsALoss(t *testing.T) {
 	require.NoError(t, selectLogs(&selection, root))
 	require.True(t, selection.Has("stdout.lost"))
 	require.True(t, selection.Has("stderr.lost"))
+	require.True(t, selection.Has("stdout.gap"))
+	require.True(t, selection.Has("stderr.gap"))
 }
 
 func TestOutputs_PatternsSkipUnchangedInputs(t *testing.T) {

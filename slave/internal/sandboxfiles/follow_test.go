@@ -213,3 +213,17 @@ func TestHistory_OutputIsReadBackwardsAcrossRotations(t *testing.T) {
 	require.False(t, more)
 	require.True(t, older+newer == string(first)+string(last))
 }
+
+func TestHistory_OutputWithAGapIsNeverComplete(t *testing.T) {
+	s, dir := followed(t)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout"), []byte("part"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout.gap"), nil, 0o600))
+	_, path, _ := strings.Cut(dir, "/frameworks/")
+
+	for skip, want := range map[int64]string{0: "part", 4: ""} {
+		data, more, err := s.ReadOutputPart(history.OutputPart{Path: "/frameworks/" + path + "/stdout", Skip: skip})
+		require.NoError(t, err)
+		require.Equal(t, want, string(data))
+		require.True(t, more)
+	}
+}
