@@ -10,8 +10,8 @@ import (
 // atomicInput is how much input fits into any pipe at once.
 const atomicInput = 4 << 10
 
-var errInputLost = errors.New("the connection to the slave broke, and some input may not have reached the command: " +
-	"this slave cannot resume input, because of its release or its runner")
+var errInputLost = errors.New("the session was cut off by a broken connection or by fast output, and some input may not have " +
+	"reached the command: this slave cannot resume input, because of its release or its runner")
 
 // serveLossy serves a session of a slave that grants no lossless one. Such a session cuts off a slow
 // reader, and drops what is on its way when it ends.
