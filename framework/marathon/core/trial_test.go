@@ -164,3 +164,18 @@ func TestTrial_KeepsAnUnreachableOldInstance(t *testing.T) {
 	w.play("lose web1")
 	w.requireOldStayFor(75)
 }
+
+// With the defaults, the probe at 60 s times out only after the trial's length.
+func TestTrial_AwaitsAnUnansweredProbe(t *testing.T) {
+	for answer, want := range map[string]string{"ill": "web1 web2", "well": ""} {
+		t.Run(answer, func(t *testing.T) {
+			w := trialWorld(t, "")
+			w.live(50)
+			w.play("pass 12s; well web1 web2; pass 17s")
+			require.Equal(t, "web1 web2", w.staying("good"))
+
+			w.play(answer + " web3 web4; pass 1s")
+			require.Equal(t, want, w.staying("good"))
+		})
+	}
+}
