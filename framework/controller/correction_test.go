@@ -42,6 +42,7 @@ func TestFinalize_AcceptsACorrectedSpecOnlyOnPurpose(t *testing.T) {
 	for _, fields := range []string{"", `"generation":1,`, `"deleting":true,`} {
 		require.Regexp(t, "^409 .*is being deleted.*`meros get script a --json`", put(fields, "successor"), fields)
 	}
+	require.Contains(t, put(`"generation":1,`, "right"), "use a newer `meros`", "an older command drops the other field")
 	_, err := c.Apply(l.ctx, "a", script{Command: "successor"})
 	require.Equal(t, http.StatusConflict, HTTPStatus(err))
 	_, err = c.ApplyIf(l.ctx, "a", 1, script{Command: "successor"})
