@@ -243,6 +243,10 @@ func (f *deleteFlags) run(cmd *cobra.Command, s *restSession, args []string) err
 			return true, nil
 		}
 		progress.Say(id, "", fmt.Sprintf("%s; tasks left: %d", o.Summary(), o.TaskCount))
+		if o.Error != "" {
+			progress.Say(id, "advice", "if its clean-up fails because of the spec, save the output of `meros get "+kind+" "+name+" --json` as FILE, "+
+				"correct the spec in it, and run `meros apply FILE`")
+		}
 		return false, nil
 	})
 	return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
