@@ -29,6 +29,19 @@ func TestProblems_ServiceWaiting(t *testing.T) {
 	require.Empty(t, after("finish job1", "c11 use"))
 }
 
+// An object's spec has no fields for preemption, unless its kind defines them.
+func TestProblems_ServiceWaitingBehindItsOwnRole(t *testing.T) {
+	for label, want := range map[string]string{"other": `"preempt": true`, offer.KindLabel: "Preempt in the launcher.Task"} {
+		w := newWorld(t, Config{})
+		w.play("c1 register h1 cpus:4", "c11 subscribe f roles=shop timeout=1h suppressed=shop label="+label,
+			"c11 demand job cpus:4 for=5h role=shop", "c11 use", "c11 demand d cpus:1 endless=1 service=web role=shop", "idle 40s")
+
+		found := w.core.View().Problems()
+		require.Len(t, found, 1)
+		require.Contains(t, found[0].Advice, want)
+	}
+}
+
 // Advice that the operator has followed is not given again.
 func TestProblems_ServiceWaitingAfterAdvice(t *testing.T) {
 	w := newWorld(t, Config{})
