@@ -59,10 +59,13 @@ func withForwarding(t *testing.T, delay time.Duration, play func(*testing.T, *fo
 
 // ask sends a request such as "GET /state" to the follower's own port. Headers are names and values.
 func (c *forwarding) ask(request, body string, headers ...string) *http.Response {
-	way := httpclient.Transport(httpclient.Options{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return transport.Dialer{Network: c.network.From("client")}.Dial(ctx, c.Peers[c.follower].Address, transport.HTTP)
+	return c.askThrough(c.wayTo(c.follower), request, body, headers...)
+}
+
+func (c *forwarding) wayTo(i int) http.RoundTripper {
+	return httpclient.Transport(httpclient.Options{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return transport.Dialer{Network: c.network.From("client")}.Dial(ctx, c.Peers[i].Address, transport.HTTP)
 	}})
-	return c.askThrough(way, request, body, headers...)
 }
 
 func (c *forwarding) askThrough(way http.RoundTripper, request, body string, headers ...string) *http.Response {
@@ -74,6 +77,9 @@ func (c *forwarding) askThrough(way http.RoundTripper, request, body string, hea
 	r.Header.Set("Content-Type", "application/json")
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
+	}
+	if r.Header.Get("Transfer-Encoding") == "chunked" {
+		r.ContentLength = -1
 	}
 
 	resp, err := way.RoundTrip(r)
@@ -135,6 +141,39 @@ func TestForward_LeaderDecidesWhetherToContinue(t *testing.T) {
 		}
 		assert.Equal(t, []int{100, 200}, statuses("POST /operate"))
 		assert.Equal(t, []int{501}, statuses("PUT /filestore/sha256/"+strings.Repeat("0", 64)), "this cluster has no file store")
+	})
+}
+
+func TestForward_OversizedBodyGetsTheLeadersAnswer(t *testing.T) {
+	t.Parallel()
+	withForwarding(t, 0, func(t *testing.T, c *forwarding) {
+		for _, tc := range []struct {
+			request      string
+			size, status int
+		}{
+			{"POST /operate", 70_000, 400},
+			{"POST /api/v1", 70_000, 413},
+			{"POST /api/v1", 1 << 20, 413},
+			{"POST /machine/down", 70_000, 413},
+			{"POST /members", 70_000, 400},
+			{"PUT /pools/a", 140_000, 400},
+			{"PUT /secrets/a", 140_000, 413},
+			{"PUT /access/policy", access.MaxPolicyBytes, 413},
+			{"GET /slaves", 70_000, 200},
+		} {
+			body := `{"value": "` + strings.Repeat("0", tc.size) + `"}`
+			answer := func(i int, encoding string) string {
+				resp := c.askThrough(c.wayTo(i), tc.request, body, "Authorization", "Bearer x", "Transfer-Encoding", encoding)
+				assert.Equal(t, tc.status, resp.StatusCode, "%s at master %d", tc.request, i)
+				assert.Empty(t, resp.Header.Get(doubt.Header), tc.request)
+				text, err := io.ReadAll(resp.Body)
+				require.NoError(t, err)
+				return string(text)
+			}
+			for _, encoding := range []string{"", "chunked"} {
+				assert.Equal(t, answer(c.leader, encoding), answer(c.follower, encoding), "%s %s", tc.request, encoding)
+			}
+		}
 	})
 }
 
