@@ -100,6 +100,7 @@ func TestTokenPrincipal_ChecksHowTheTokenCame(t *testing.T) {
 
 		l.env.CaughtUp = func(context.Context) bool { return false }
 		require.ErrorIs(t, errorOf(l.authenticate(token)), access.ErrUnavailable)
+		require.ErrorContains(t, errorOf(l.authenticate(token)), "has not caught up with a leader since it started, which takes a quorum and a connection to the leader")
 	})
 }
 
