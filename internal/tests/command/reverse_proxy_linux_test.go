@@ -167,6 +167,11 @@ func (c *proxiedCluster) checkCurl(t *testing.T, address string, flags []string)
 		assert.Error(t, err)
 		assert.Contains(t, string(out), "the query is not valid")
 	})
+	thrice("OversizedBody", func(t *testing.T, _ string) {
+		out, err := call(strings.Repeat(" ", 70_000)).Output()
+		assert.Error(t, err)
+		assert.Contains(t, string(out), "body: has more than 65536 bytes")
+	})
 	thrice("Stream", func(t *testing.T, _ string) {
 		var events harness.Buffer
 		watch := call(`{"type": "SUBSCRIBE"}`)
@@ -234,6 +239,7 @@ func TestReverseProxy(t *testing.T) {
 		{"Follower/CertificateForwarded", follower, forwarded},
 		{"Nginx/Token", nginx, token},
 		{"HAProxy/Token", haproxy, token},
+		{"HAProxy/NameOfEveryMaster", "master.meros:5050", append([]string{"--connect-to", "master.meros:5050:" + haproxy}, token...)},
 		{"HAProxy/CertificateRedirected", haproxy, redirected},
 		{"HAProxy/CertificateForwarded", haproxy, forwarded},
 	} {
