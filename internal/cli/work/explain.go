@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -116,7 +118,7 @@ func (r *resolver) explainJob(s *subject) (string, error) {
 	case s.job.State == "queued":
 		return "a run is queued, and waits for its turn or for its next attempt", nil
 	case s.job.State != "idle":
-		return "no run waits for a slave: " + s.job.State, nil
+		return "no run waits for a slave: " + s.job.State + nameSilentSlave(s.tasks), nil
 	case job.Disabled:
 		return "is disabled, so it does not run by itself", nil
 	case len(job.Parents) > 0:
@@ -125,6 +127,17 @@ func (r *resolver) explainJob(s *subject) (string, error) {
 		return "no further run is scheduled", nil
 	}
 	return "its next run is due at " + job.NextRun, nil
+}
+
+// nameSilentSlave returns a clause about the latest unreachable task, if there is one. It does not advise
+// meros gone, because Chronos may have given that run up already.
+func nameSilentSlave(tasks []client.Task) string {
+	for _, t := range slices.Backward(tasks) {
+		if t.State == offer.Unreachable {
+			return fmt.Sprintf("; task %s is on slave %s, which does not answer", t.ID, t.Slave)
+		}
+	}
+	return ""
 }
 
 // explainBatchJob explains an array by its first member that waits.
