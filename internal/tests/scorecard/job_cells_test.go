@@ -54,6 +54,7 @@ var workloads = []workload{
 	{name: "array", only: []string{"bad-slave+full", "bad-slave+leader-dies"}, start: arrayJob(nil, noneFails)},
 	{name: "array-long-retries", only: withBadSlave, start: longArrayJob(7 * time.Minute)},
 	{name: "array-longer-retries", added: true, only: withBadSlave, start: longArrayJob(14 * time.Minute)},
+	{name: "array-waiting-retries", added: true, only: []string{"bad-slave+leader-dies"}, start: longArrayJob(7 * time.Minute)},
 	{name: "array-flaky", only: withBadSlave, start: arrayJob(nil, func(i int) bool { return i*i*7%10 < 4 })},
 	{name: "array-bad-inputs", only: withBadSlave, start: arrayJob(nil, func(i int) bool { return i >= 30 && i < 70 })},
 	{name: "calls-warm", only: []string{"bad-slave", "cut-20m"}, controlled: true, start: functionCalls(task.Options{Warm: true})},
