@@ -1,0 +1,2 @@
+// This file keeps these test data out of the module's zip, which omits nested modules.
+module github.com/meros-project/meros/internal/tests/scorecard/testdata
