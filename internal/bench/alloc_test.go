@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -56,26 +57,32 @@ func (s slow) Run(now time.Time, out []allocator.Allotment) []allocator.Allotmen
 	return s.Allocator.Run(now, out)
 }
 
+// In virtual time, so that a busy machine cannot make an earlier phase take too long.
 func TestAPlainAllocatorThatTakesTooLongIsGivenUp(t *testing.T) {
-	var out strings.Builder
-	r := &report{name: "x", out: &out, progress: io.Discard}
-	w := workload.Find("DeclineOffers")
-	fast, err := measure(t.Context(), r, fastSide(), 1, w, w.Tiny)
-	require.NoError(t, err)
-	release := make(chan struct{})
-	defer close(release)
-	m, err := measure(t.Context(), r, side{name: "plain", cut: 50 * time.Millisecond,
-		make: func(cfg allocator.Config) allocator.Allocator { return slow{hierarchical(cfg), release} }}, 3, w, w.Tiny)
-	require.NoError(t, err)
-	require.Equal(t, "first run", m.cut)
-	require.Len(t, m.times("add slaves"), 1)
-	require.Contains(t, out.String(), `and not done: given up`)
-	ratio, err := compare(r, fast, m, "first run")
-	require.NoError(t, err)
-	require.Greater(t, ratio, 1.0)
-	require.Contains(t, out.String(), "the ratio is at least ")
-	_, err = compare(r, fast, m, "round")
-	require.ErrorContains(t, err, `given up in "first run", before "round" could be compared`)
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		r := &report{name: "x", out: &out, progress: io.Discard}
+		w := workload.Find("DeclineOffers")
+		release := make(chan struct{})
+		defer close(release)
+		m, err := measure(t.Context(), r, side{name: "plain", cut: 50 * time.Millisecond,
+			make: func(cfg allocator.Config) allocator.Allocator { return slow{hierarchical(cfg), release} }}, 3, w, w.Tiny)
+		require.NoError(t, err)
+		require.Equal(t, "first run", m.cut)
+		require.Len(t, m.times("add slaves"), 1)
+		require.Contains(t, out.String(), `and not done: given up`)
+
+		fast := measured{results: []workload.Result{{Phases: []workload.Phase{
+			{Name: "first run", Took: 10 * time.Millisecond},
+			{Name: "round", Took: time.Millisecond},
+		}}}}
+		ratio, err := compare(r, fast, m, "first run")
+		require.NoError(t, err)
+		require.Equal(t, 6.0, ratio, "it is given up at the first look after the cut, at 60 ms")
+		require.Contains(t, out.String(), "the ratio is at least 6")
+		_, err = compare(r, fast, m, "round")
+		require.ErrorContains(t, err, `given up in "first run", before "round" could be compared`)
+	})
 }
 
 func TestDifferentNumbersOfOffersDoNotCompare(t *testing.T) {

@@ -71,21 +71,11 @@ func (o *startsOptions) run(ctx context.Context, r *report) error {
 		if ready {
 			key = "ratio_ready"
 		}
-		var ratios []float64
-		for i := range o.rounds {
-			bare, err := o.bare(program, ready)
-			if err != nil {
-				return err
-			}
-			held, err := o.supervised(ctx, base, program, ready)
-			if err != nil {
-				return err
-			}
-			ratios = append(ratios, held.Seconds()/bare.Seconds())
-			r.say("%s, round %d: %.0f starts/s with process only, %.0f bare", key, i+1, float64(o.tasks)/held.Seconds(), float64(o.tasks)/bare.Seconds())
+		bare := func() (time.Duration, error) { return o.bare(program, ready) }
+		supervised := func() (time.Duration, error) { return o.supervised(ctx, base, program, ready) }
+		if medians[ready], err = o.ratio(r, key, bare, supervised); err != nil {
+			return err
 		}
-		r.print("%s: %.2f", key, ratios)
-		medians[ready] = median(ratios)
 	}
 	if err := o.rates(ctx, r, program); err != nil {
 		return err
@@ -93,6 +83,26 @@ func (o *startsOptions) run(ctx context.Context, r *report) error {
 	r.set("ratio", medians[false])
 	r.set("ratio_ready", medians[true])
 	return o.memory(ctx, r)
+}
+
+// ratio returns how many times longer supervised starts take than bare ones, in the median round.
+func (o *startsOptions) ratio(r *report, key string, bare, supervised func() (time.Duration, error)) (float64, error) {
+	var ratios []float64
+	for i := range o.rounds {
+		bareTook, err := bare()
+		if err != nil {
+			return 0, err
+		}
+		supervisedTook, err := supervised()
+		if err != nil {
+			return 0, err
+		}
+		ratios = append(ratios, supervisedTook.Seconds()/bareTook.Seconds())
+		r.say("%s, round %d: %.0f starts/s with process only, %.0f bare", key, i+1,
+			float64(o.tasks)/supervisedTook.Seconds(), float64(o.tasks)/bareTook.Seconds())
+	}
+	r.print("%s: %.2f", key, ratios)
+	return median(ratios), nil
 }
 
 // A startsRig is a master, a slave with the default isolators, and a framework.
