@@ -2,6 +2,7 @@ package masterhttp_test
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -20,7 +22,7 @@ import (
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -282,26 +284,39 @@ func TestAClientThatReadsLaterIsNotHeldUp(t *testing.T) {
 }
 
 func TestAQuietStreamOutlivesTheServersTimeouts(t *testing.T) {
-	testenv.Integration(t) // it must keep ahead of a short real timeout
+	const patience = time.Minute
 	for _, http2 := range []bool{false, true} {
-		s := source(aView(t))
-		l := newLink()
-		s.Framework = func(*http.Request) (masterhttp.Link, string) { return l, "" }
-		s.Address = func() string { return "10.0.0.1:5050" }
-		server := httptest.NewUnstartedServer(masterhttp.New(s))
-		const patience = 200 * time.Millisecond
-		server.EnableHTTP2, server.Config.ReadTimeout, server.Config.WriteTimeout = http2, patience, patience
-		server.StartTLS()
-		time.AfterFunc(2*patience, func() { l.say <- &message.Subscribed{ID: "f-1", Heartbeat: time.Hour} })
-		resp, err := server.Client().Post(server.URL+masterhttp.SchedulerPath, "application/json", strings.NewReader(subscribe))
-		require.NoError(t, err)
-		require.Equal(t, http2, resp.ProtoMajor == 2)
-		r := bufio.NewReader(resp.Body)
-		require.Equal(t, "SUBSCRIBED", event(t, r)["type"])
-		time.AfterFunc(2*patience, func() { l.say <- &message.Heartbeat{} })
-		require.Equal(t, "HEARTBEAT", event(t, r)["type"])
-		_ = l.Close()
-		server.Close()
+		synctest.Test(t, func(t *testing.T) {
+			s := source(aView(t))
+			l := newLink()
+			defer l.Close()
+			s.Framework = func(*http.Request) (masterhttp.Link, string) { return l, "" }
+			s.Address = func() string { return "10.0.0.1:5050" }
+
+			network, protocols := memtransport.New(), new(http.Protocols)
+			protocols.SetHTTP1(!http2)
+			protocols.SetUnencryptedHTTP2(http2)
+			ln, err := network.Listen(t.Context(), "localhost:1")
+			require.NoError(t, err)
+			server := &http.Server{Handler: masterhttp.New(s), Protocols: protocols, ReadTimeout: patience, WriteTimeout: patience}
+			go server.Serve(ln)
+			defer server.Close()
+			way := &http.Transport{Protocols: protocols, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+				return network.Dial(ctx, address)
+			}}
+
+			time.AfterFunc(2*patience, func() { l.say <- &message.Subscribed{ID: "f-1", Heartbeat: time.Hour} })
+			resp, err := (&http.Client{Transport: way}).Post("http://localhost:1"+masterhttp.SchedulerPath, "application/json", strings.NewReader(subscribe))
+			require.NoError(t, err)
+			defer resp.Body.Close()
+			require.Equal(t, http2, resp.ProtoMajor == 2)
+			r := bufio.NewReader(resp.Body)
+			require.Equal(t, "SUBSCRIBED", event(t, r)["type"])
+			require.Equal(t, "HEARTBEAT", event(t, r)["type"], "one follows SUBSCRIBED at once")
+
+			time.AfterFunc(2*patience, func() { l.say <- &message.Heartbeat{} })
+			require.Equal(t, "HEARTBEAT", event(t, r)["type"])
+		})
 	}
 }
 
