@@ -224,7 +224,7 @@ func TestALongAbsenceOfTheSlaveIsMadeUpForInPieces(t *testing.T) {
 
 func TestAShutdownDeliversTheLastUpdates(t *testing.T) {
 	cfg := config(t)
-	cfg.ShutdownGrace = 50 * time.Millisecond
+	cfg.ShutdownGrace = time.Hour
 	slave := newSlave(t, cfg.Socket)
 	_, done := start(t, cfg, funcs{
 		kill: func(s *Session, id offer.TaskID, p offer.KillPolicy) error {
@@ -238,18 +238,38 @@ func TestAShutdownDeliversTheLastUpdates(t *testing.T) {
 	})
 	take(t, "a subscription", slave.got)
 	c := take(t, "a connection", slave.conn)
+	acknowledge := func(what string) offer.Status {
+		status := take(t, what, slave.got).(*message.ExecutorUpdate).Status
+		send(t, c, &message.ExecutorAck{Task: status.TaskID, UUID: status.UUID})
+		return status
+	}
 	send(t, c, &message.ExecutorSubscribed{})
 	send(t, c, &message.ExecutorLaunch{Tasks: []offer.Task{{ID: "a", Kill: offer.KillPolicy{Grace: time.Minute}}}, Group: true})
-	take(t, "running", slave.got)
+	acknowledge("running")
 	send(t, c, &message.ExecutorKill{Task: "a"})
-	require.Equal(t, "1m0s", take(t, "killing", slave.got).(*message.ExecutorUpdate).Status.Message, "the task's own policy")
+	require.Equal(t, "1m0s", acknowledge("killing").Message, "the task's own policy")
 	send(t, c, &message.ExecutorKill{Task: "a", Policy: &offer.KillPolicy{Grace: time.Second}})
-	require.Equal(t, "1s", take(t, "killing", slave.got).(*message.ExecutorUpdate).Status.Message)
+	require.Equal(t, "1s", acknowledge("killing").Message)
 	send(t, c, &message.ExecutorMessage{Data: []byte("hi")})
 	require.Equal(t, "re: hi", string(take(t, "a message", slave.got).(*message.ExecutorMessage).Data))
 	send(t, c, &message.ExecutorStop{})
-	require.Equal(t, offer.Killed, take(t, "killed", slave.got).(*message.ExecutorUpdate).Status.State)
-	require.NoError(t, take(t, "the end", done), "it waits for the acknowledgement no longer than the grace")
+	require.Equal(t, offer.Killed, acknowledge("killed").State)
+	require.NoError(t, take(t, "the end", done))
+}
+
+func TestShutdown_WaitsNoLongerThanTheGrace(t *testing.T) {
+	cfg := config(t)
+	cfg.ShutdownGrace = time.Millisecond
+	slave := newSlave(t, cfg.Socket)
+	_, done := start(t, cfg, funcs{})
+	take(t, "a subscription", slave.got)
+	c := take(t, "a connection", slave.conn)
+	send(t, c, &message.ExecutorSubscribed{})
+	send(t, c, &message.ExecutorLaunch{Tasks: []offer.Task{{ID: "a"}}})
+	take(t, "an update that is never acknowledged", slave.got)
+
+	send(t, c, &message.ExecutorStop{})
+	require.NoError(t, take(t, "the end", done))
 }
 
 func TestAHandlerThatFailsOrPanicsEndsItsSession(t *testing.T) {
