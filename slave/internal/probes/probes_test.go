@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/testutil/ports"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/duty"
@@ -96,11 +97,12 @@ func TestAnswersThatAreNoneAreFailuresAndCostLittle(t *testing.T) {
 	p.Task.Check.Scheme, p.Task.Check.Timeout = "https", 30*time.Second
 	require.Equal(t, http.StatusTeapot, look(p).Result.Status, "nobody asks whose certificate it is")
 
-	ln, err := net.Listen("tcp4", "127.0.0.1:0")
+	refusing, err := ports.Keep()
 	require.NoError(t, err)
-	p = probeOf(portOf(ln.Addr()))
-	require.NoError(t, ln.Close())
+	defer refusing.Free()
+	p = probeOf(uint16(refusing.Number()))
 	p.Task.Check.Kind = offer.CheckTCP
+	p.Task.Check.Timeout = testenv.Timeout
 	require.Equal(t, offer.CheckResult{Kind: offer.CheckTCP, Known: true}, look(p).Result)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
