@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/controller/controllertest"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave"
@@ -99,20 +100,23 @@ func TestPreview_Simulated(t *testing.T) {
 
 // The simulation has one kind and no Lead, so the whole product needs real nodes.
 func TestEdge_ShowsLogsAndPreviews(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, free.Close())
+	address := harness.Address(t)
+	var err error
 	var pipelines *Pipelines
 	var previews *Previews
 	clustertest.Start(t, clustertest.Config{Slaves: 1, Setup: func(i int, node *meros.Node) {
 		if i == 0 {
-			pipelines, previews, err = register(node, free.Addr().String())
+			pipelines, previews, err = register(node, address)
 		}
 	}})
 	require.NoError(t, err)
+	testenv.Eventually(t, "the edge listens", func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil
+	})
 
 	open := func(path string) *http.Response {
-		answer, err := http.Get(fmt.Sprint("http://", free.Addr(), path))
+		answer, err := http.Get("http://" + address + path)
 		require.NoError(t, err)
 		return answer
 	}
