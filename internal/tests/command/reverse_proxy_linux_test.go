@@ -92,38 +92,60 @@ func (c *proxiedCluster) follower() string {
 
 // settings returns the manual's block for a proxy, with this cluster's addresses and files.
 func (c *proxiedCluster) settings(program, listens, instead string) string {
-	block := regexp.MustCompile("(?s)```" + program + "\n(.*?)```").FindStringSubmatch(manualText(c.t, "docs/networks.md"))
-	require.NotNil(c.t, block)
-	require.Contains(c.t, block[1], listens)
-	text := strings.NewReplacer(listens, instead, "/etc/nginx", c.dir,
-		"10.0.0.1:5050", c.masters[0], "10.0.0.2:5050", c.masters[1], "10.0.0.3:5050", c.masters[2]).Replace(block[1])
+	return proxySettings(c.t, "docs/networks.md", program, listens, instead, "/etc/nginx", c.dir,
+		"10.0.0.1:5050", c.masters[0], "10.0.0.2:5050", c.masters[1], "10.0.0.3:5050", c.masters[2])
+}
+
+// proxySettings returns a page's block for a proxy. The replacements are pairs of old and new text,
+// and the first pair says where the proxy listens.
+func proxySettings(t *testing.T, page, program string, replacements ...string) string {
+	block := regexp.MustCompile("(?s)```" + program + "\n(.*?)```").FindStringSubmatch(manualText(t, page))
+	require.NotNil(t, block)
+	require.Contains(t, block[1], replacements[0])
+
+	text := strings.NewReplacer(replacements...).Replace(block[1])
 	for _, host := range regexp.MustCompile(`\d+(\.\d+){3}`).FindAllString(text, -1) {
-		require.True(c.t, strings.HasPrefix(host, "127."), "the proxy must stay on loopback: %s", host)
+		require.True(t, strings.HasPrefix(host, "127."), "the proxy must stay on loopback: %s", host)
 	}
 	return text
 }
 
-func (c *proxiedCluster) startNginx() (address string) {
-	address = reservePorts(c.t, 1)[0]
+// launchNginx runs nginx with the given content of its http block, and keeps its files in dir.
+func launchNginx(t *testing.T, dir, settings string) {
 	http := "access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		http += fmt.Sprintf("%s_temp_path %s;\n", kind, c.path("nginx-"+kind))
+		http += fmt.Sprintf("%s_temp_path %s;\n", kind, filepath.Join(dir, "nginx-"+kind))
 	}
-	http += c.settings("nginx", "listen 443", "listen "+address)
-	config := c.write("nginx.conf", fmt.Sprintf("daemon off; master_process off; pid %s; events {}\nhttp {\n%s}\n", c.path("nginx.pid"), http))
-	c.startProxy(address, "nginx", "-e", "stderr", "-c", config)
+	config := fmt.Sprintf("daemon off; master_process off; pid %s; events {}\nhttp {\n%s}\n", filepath.Join(dir, "nginx.pid"), http+settings)
+	launchProxy(t, dir, config, "nginx", "-e", "stderr", "-c")
+}
+
+func launchHAProxy(t *testing.T, dir, settings string) {
+	launchProxy(t, dir, "global\n    maxconn 100\n"+settings, "haproxy", "-db", "-f")
+}
+
+// launchProxy writes config to a file, whose path becomes the program's last argument.
+func launchProxy(t *testing.T, dir, config, program string, args ...string) {
+	path := filepath.Join(dir, program+".conf")
+	require.NoError(t, os.WriteFile(path, []byte(config), 0o644))
+	launch(&node{t: t, name: program, path: program, args: append(args, path), log: filepath.Join(dir, program+".log")})
+}
+
+func (c *proxiedCluster) startNginx() (address string) {
+	address = reservePorts(c.t, 1)[0]
+	launchNginx(c.t, c.dir, c.settings("nginx", "listen 443", "listen "+address))
+	c.awaitProxy(address, "nginx")
 	return address
 }
 
 func (c *proxiedCluster) startHAProxy() (address string) {
 	address = reservePorts(c.t, 1)[0]
-	config := c.write("haproxy.cfg", "global\n    maxconn 100\n"+c.settings("haproxy", "bind :5050", "bind "+address))
-	c.startProxy(address, "haproxy", "-db", "-f", config)
+	launchHAProxy(c.t, c.dir, c.settings("haproxy", "bind :5050", "bind "+address))
+	c.awaitProxy(address, "haproxy")
 	return address
 }
 
-func (c *proxiedCluster) startProxy(address, program string, args ...string) {
-	launch(&node{t: c.t, name: program, path: program, args: args, log: c.path(program + ".log")})
+func (c *proxiedCluster) awaitProxy(address, program string) {
 	testenv.Eventually(c.t, program+" answers", func() bool {
 		return c.curl(c.t, address, "/ready").Run() == nil
 	})
