@@ -71,6 +71,8 @@ func configure(t *testing.T, cfg *Config, key, value string) {
 		cfg.MaxYield = w.duration(value)
 	case "overdue-after":
 		cfg.OverdueAfter = w.duration(value)
+	case "pass-depth":
+		cfg.PassDepth = number()
 	case "max-offers":
 		cfg.MaxOffers = number()
 	case "max-tasks":
