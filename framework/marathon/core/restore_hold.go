@@ -70,10 +70,11 @@ func (c *Core) holdProblems() []offer.Problem {
 		if n := len(a.instancesWhere((*instance).replacedAsUnknown)); n > 0 {
 			starts = append(starts, recovery.StartsOnResume("service", a.id, "will replace "+recovery.Count(n, "instance")+" that no slave has reported"))
 		}
-		if surplus := active - a.target(); surplus > 0 {
-			ends = append(ends, recovery.EndsOnResume("service", a.id, "will kill "+recovery.Count(surplus, "surplus instance")))
-		} else if a.mode == restarting {
+		if c.deploymentReplaces(a) {
 			ends = append(ends, recovery.EndsOnResume("service", a.id, "will replace its instances, because a deployment is in progress"))
+		}
+		if n := a.surplusOnResume(); n > 0 {
+			ends = append(ends, recovery.EndsOnResume("service", a.id, "will kill "+recovery.Count(n, "surplus instance")))
 		}
 		if n := len(a.strays); n > 0 {
 			text := fmt.Sprintf("has %s newer than the backup, which will stop, and restart on the newest data unless copies of a volume conflict",
@@ -87,6 +88,29 @@ func (c *Core) holdProblems() []offer.Problem {
 		}
 	}
 	return slices.Concat(firstAnnounced(ends), firstAnnounced(starts), short)
+}
+
+// deploymentReplaces reports whether the present step of a deployment, or a later one, upgrades an app.
+func (c *Core) deploymentReplaces(a *app) bool {
+	last := a.latest()
+	willRun := a.deployment != nil && last.def != nil && last.def.Instances > 0
+	return a.mode == restarting || willRun && c.hasOtherConfig(a.id, last.configVersion)
+}
+
+// surplusOnResume returns how many instances an app has too many, now or at a later step of its
+// deployment. The two versions of an upgrade count separately, since they are meant to overlap.
+func (a *app) surplusOnResume() int {
+	active := a.count(0, terminating|inactive)
+	if a.mode == restarting {
+		old := a.count(stale, terminating|inactive)
+		active = max(old, active-old)
+	}
+
+	last := a.latest().def
+	if last == nil {
+		return active
+	}
+	return active - min(a.target(), last.Instances)
 }
 
 // shortageOnHold reports an app that lacks instances, once slaves have had time to return. Tasks
