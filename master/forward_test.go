@@ -28,6 +28,27 @@ import (
 type forwarding struct {
 	*trio
 	leader, follower int
+	readsLate        atomic.Bool // masters are slow to read from the connections that they dial from now on
+}
+
+type lateNetwork struct {
+	master.Network
+	on *atomic.Bool
+}
+
+func (n lateNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := n.Network.Dial(ctx, address)
+	if err != nil || !n.on.Load() {
+		return conn, err
+	}
+	return lateReader{conn}, nil
+}
+
+type lateReader struct{ net.Conn }
+
+func (c lateReader) Read(p []byte) (int, error) {
+	time.Sleep(10 * time.Millisecond)
+	return c.Conn.Read(p)
 }
 
 // withForwarding lets the leader spend delay on the first request.
@@ -36,6 +57,7 @@ func withForwarding(t *testing.T, delay time.Duration, play func(*testing.T, *fo
 		c := &forwarding{trio: newTrio(t)}
 		var delayed atomic.Bool
 		c.NewMaster = func(i int, cfg master.Config) (*master.Master, error) {
+			cfg.Network = lateNetwork{cfg.Network, &c.readsLate}
 			cfg.Authenticator = access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) {
 				return access.Principal{Name: "alice"}, nil
 			})
@@ -172,6 +194,55 @@ func TestForward_OversizedBodyGetsTheLeadersAnswer(t *testing.T) {
 			}
 			for _, encoding := range []string{"", "chunked"} {
 				assert.Equal(t, answer(c.leader, encoding), answer(c.follower, encoding), "%s %s", tc.request, encoding)
+			}
+		}
+	})
+}
+
+type endlessSpaces struct{}
+
+func (endlessSpaces) Read(p []byte) (int, error) {
+	for i := range p {
+		p[i] = ' '
+	}
+	return len(p), nil
+}
+
+// No master drains a body of unknown length. The follower is still writing when the leader answers.
+func TestForward_EndlessBodyGetsTheLeadersAnswer(t *testing.T) {
+	t.Parallel()
+	withForwarding(t, 0, func(t *testing.T, c *forwarding) {
+		c.readsLate.Store(true)
+		for _, tc := range []struct {
+			method, path, contentType string
+			status                    int
+		}{
+			{"POST", "/api/v1", "application/json", 413},
+			{"POST", "/api/v1", "text/plain", 415},
+			{"POST", "/operate", "application/json", 400},
+			{"PUT", "/access/policy?version=1;", "application/json", 400},
+		} {
+			for _, expect := range []string{"", "100-continue"} {
+				answer := func(i int) string {
+					r, err := http.NewRequestWithContext(t.Context(), tc.method, "http://localhost"+tc.path, endlessSpaces{})
+					require.NoError(t, err)
+					r.Header.Set("Authorization", "Bearer x")
+					r.Header.Set("Content-Type", tc.contentType)
+					if expect != "" {
+						r.Header.Set("Expect", expect)
+					}
+
+					resp, err := c.wayTo(i).RoundTrip(r)
+					require.NoError(t, err)
+					defer resp.Body.Close()
+
+					assert.Equal(t, tc.status, resp.StatusCode, "%s at master %d, Expect %q", tc.path, i, expect)
+					assert.Empty(t, resp.Header.Get(doubt.Header), tc.path)
+					text, err := io.ReadAll(resp.Body)
+					require.NoError(t, err)
+					return string(text)
+				}
+				assert.Equal(t, answer(c.leader), answer(c.follower), "%s, Expect %q", tc.path, expect)
 			}
 		}
 	})

@@ -110,3 +110,65 @@ func TestDrain_TrickleEarnsNoTime(t *testing.T) {
 		assert.Less(t, sent, 10, "seconds of virtual time")
 	})
 }
+
+// A proxy whose write fails reports that failure, even if the answer has arrived.
+func TestLinger_SenderOfAnUndrainedBodyIsNotReset(t *testing.T) {
+	const expect = "Expect: 100-continue\r\n"
+	chunked := "Transfer-Encoding: chunked\r\n\r\nffffffff\r\n"
+	tooLarge := fmt.Sprintf("Content-Length: %d\r\n\r\n", 2*maxDrained)
+	for name, head := range map[string]string{"Chunked": chunked, "ChunkedExpect": expect + chunked, "TooLargeExpect": expect + tooLarge} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				network := memtransport.New()
+				ln, err := network.Listen(t.Context(), "server:1")
+				require.NoError(t, err)
+				guarded := Wrap(Config{}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					PeekBody(r)
+					w.WriteHeader(http.StatusForbidden)
+				}))
+				server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					guarded.ServeHTTP(newPacedWriter(w, r), r) // a host's middleware wraps the writer
+				})}
+				go server.Serve(ln)
+				defer server.Close()
+
+				conn, err := network.Dial(t.Context(), "server:1")
+				require.NoError(t, err)
+				defer conn.Close()
+				reset := make(chan error, 1)
+				go func() {
+					_, err := io.WriteString(conn, "POST / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"+head)
+					for err == nil {
+						_, err = conn.Write(make([]byte, readStep))
+					}
+					reset <- err
+				}()
+
+				answer, err := io.ReadAll(conn)
+				require.NoError(t, err)
+				assert.Contains(t, string(answer), "403 Forbidden")
+				synctest.Wait()
+				require.Empty(t, reset)
+				assert.Error(t, <-reset, "an endless body does not keep the connection")
+			})
+		})
+	}
+}
+
+func TestLinger_OtherConnectionsAreReused(t *testing.T) {
+	server := httptest.NewServer(Wrap(Config{}, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+	})))
+	defer server.Close()
+
+	for expect, length := range map[string]int64{"100-continue": 2, "": -1} {
+		r, err := http.NewRequestWithContext(t.Context(), "POST", server.URL, bytes.NewBufferString("{}"))
+		require.NoError(t, err)
+		r.ContentLength = length
+		r.Header.Set("Expect", expect)
+		resp, err := server.Client().Do(r)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		assert.False(t, resp.Close, "Expect %q, length %d", expect, length)
+	}
+}
