@@ -22,8 +22,8 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-// surfaceFile lists the flags, routes and metric names that users rely on. It may only grow:
-// -grow-surface adds the flags and metrics that are new, and routes are added by hand.
+// surfaceFile lists the flags, routes and metric names that users rely on. A line that goes must
+// be in .ci/breaks.txt. -grow-surface adds the flags and metrics that are new; routes are added by hand.
 const surfaceFile = "testdata/surface.txt"
 
 var growSurface = flag.Bool("grow-surface", false, "add new flags and metrics to "+surfaceFile)
