@@ -20,6 +20,9 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave"
@@ -203,9 +206,9 @@ func readJobs(file string) ([]*job, error) {
 		in = f
 	}
 	var jobs []*job
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(transform.NewReader(in, unicode.BOMOverride(transform.Nop))) // for files from Windows
 	for lines.Scan() {
-		line := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\uFEFF")) // a byte order mark
+		line := strings.TrimSpace(lines.Text())
 		if line != "" && !strings.HasPrefix(line, "#") {
 			jobs = append(jobs, &job{name: fmt.Sprintf("job-%d", len(jobs)+1), command: line})
 		}

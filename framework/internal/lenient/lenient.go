@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/internal/base/syntax"
+	"github.com/meros-project/meros/internal/base/textfile/bom"
 )
 
 // MaxDepth is the deepest nesting of objects and lists that Clean accepts.
@@ -27,10 +28,10 @@ type Problem struct {
 // Clean strips a byte order mark and checks that decoding the document loses nothing. It rejects
 // invalid UTF-8, unpaired surrogate escapes and keys that repeat with a different value.
 func Clean(doc []byte) ([]byte, *Problem) {
-	if bytes.HasPrefix(doc, []byte{0xff, 0xfe}) || bytes.HasPrefix(doc, []byte{0xfe, 0xff}) {
+	if bom.IsUTF16(doc) {
 		return nil, &Problem{Message: "is UTF-16, must be UTF-8"}
 	}
-	doc = bytes.TrimPrefix(doc, []byte("\xef\xbb\xbf"))
+	doc = bom.Trim(doc)
 	if !json.Valid(doc) {
 		line, cause := syntax.JSON(doc)
 		return nil, &Problem{Message: fmt.Sprintf("is not JSON: line %d: %s", line, cause)}

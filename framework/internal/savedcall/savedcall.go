@@ -3,11 +3,11 @@
 package savedcall
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/textfile/bom"
 )
 
 // MaxBytes bounds the calls of a history together.
@@ -59,7 +59,7 @@ func (c *Call) Encode() []byte {
 // Parse decodes the content of a file.
 func Parse(data []byte) (*Call, error) {
 	f := file{Call: new(Call)}
-	if err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\uFEFF")), &f); err != nil {
+	if err := json.Unmarshal(bom.Trim(data), &f); err != nil {
 		return nil, fmt.Errorf("decode the history: %w (allowed: the output of meros batch history JOB, in UTF-8)", err)
 	}
 	if f.Format != format {

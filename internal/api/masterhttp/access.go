@@ -1,7 +1,6 @@
 package masterhttp
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/internal/base/jsonquoted"
+	"github.com/meros-project/meros/internal/base/textfile/bom"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -195,6 +195,6 @@ func parsePolicy(body []byte) (*access.Policy, error) {
 	if p, err := access.ParsePolicy(body); err == nil {
 		return p, nil
 	}
-	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	body = bom.Trim(body)
 	return access.ParsePolicy(jsonquoted.Unquote[access.Policy](body))
 }

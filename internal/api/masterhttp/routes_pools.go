@@ -1,7 +1,6 @@
 package masterhttp
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/internal/base/jsonquoted"
+	"github.com/meros-project/meros/internal/base/textfile/bom"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/proto/mesosjson"
 	"github.com/meros-project/meros/master/pool"
@@ -61,7 +61,7 @@ func (h *handler) listPoolTypes(w http.ResponseWriter, r *http.Request) {
 func readPool(w http.ResponseWriter, r *http.Request) (p pool.Pool, ok bool) {
 	body, err := io.ReadAll(r.Body)
 	if err == nil {
-		body = bytes.TrimPrefix(body, []byte("\ufeff"))
+		body = bom.Trim(body)
 		err = json.Unmarshal(jsonquoted.Unquote[pool.Pool](body), &p)
 	}
 	if name := r.PathValue("name"); p.Name == "" {

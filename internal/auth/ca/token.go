@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/textfile/bom"
 )
 
 const (
@@ -51,7 +53,7 @@ func ParseToken(text string) (Token, error) {
 	if len(text) > MaxToken {
 		return Token{}, ErrMalformedToken
 	}
-	text = strings.ToLower(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")))
+	text = strings.ToLower(strings.TrimSpace(bom.Trim(text)))
 	text, ours := strings.CutPrefix(text, TokenPrefix)
 	head, masters, joins := strings.Cut(text, "@")
 	parts := strings.Split(head, "_")

@@ -1,7 +1,6 @@
 package sched
 
 import (
-	"bufio"
 	"cmp"
 	"encoding/csv"
 	"errors"
@@ -12,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/textfile"
 )
 
 // A Size is what a machine has or a pod needs. GPUs are whole.
@@ -74,11 +75,7 @@ func (r *row) size(gpuColumn string) Size {
 // readTable calls each for every record of a CSV file whose header has the given columns.
 func readTable(in io.Reader, columns []string, each func(*row)) error {
 	limited := &io.LimitedReader{R: in, N: maxTable + 1}
-	buffered := bufio.NewReader(limited)
-	if start, _ := buffered.Peek(len(byteOrderMark)); string(start) == byteOrderMark {
-		_, _ = buffered.Discard(len(start)) // peeked above
-	}
-	table := csv.NewReader(buffered)
+	table := csv.NewReader(textfile.NewReader(limited))
 	header, err := table.Read()
 	if err != nil {
 		return fmt.Errorf("read header: %w", err)

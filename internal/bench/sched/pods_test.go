@@ -21,7 +21,7 @@ func TestParsePods(t *testing.T) {
 		{Size{6000, 1024, 1}, LatencySensitive, 50 * time.Second, 140 * time.Second}}
 	for name, text := range map[string]string{
 		"clean":        cleanPods,
-		"BOM and CRLF": byteOrderMark + strings.NewReplacer("\n", "\r\n", "name", `"name"`).Replace(cleanPods),
+		"BOM and CRLF": "\ufeff" + strings.NewReplacer("\n", "\r\n", "name", `"name"`).Replace(cleanPods),
 		"upper case":   strings.ToUpper(cleanPods),
 		"number forms": strings.ReplaceAll(cleanPods, ",6000,", ", 6e3 ,"),
 	} {

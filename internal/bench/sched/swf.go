@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/textfile"
 )
 
 // Limits of the parsers.
@@ -20,8 +22,6 @@ const (
 	maxSeconds = 1e9 // about 30 years
 	maxCPUs    = 1 << 24
 )
-
-const byteOrderMark = "\ufeff"
 
 // A Job is a parallel job: CPUs tasks of one cpu that start together.
 type Job struct {
@@ -41,11 +41,11 @@ func (j *Job) limit(margin time.Duration) time.Duration { return max(j.Limit, j.
 // those with an unknown (negative) time or without processors.
 func ParseSWF(in io.Reader) ([]Job, error) {
 	var jobs []Job
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(nil, maxLine)
 	n := 1
 	for ; lines.Scan(); n++ {
-		text, _, _ := strings.Cut(strings.TrimPrefix(lines.Text(), byteOrderMark), ";")
+		text, _, _ := strings.Cut(lines.Text(), ";")
 		fields := strings.Fields(text)
 		if len(fields) == 0 {
 			continue

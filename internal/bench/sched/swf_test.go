@@ -21,7 +21,7 @@ func TestParseSWF(t *testing.T) {
 	want := []Job{{Submit: 20 * time.Second, Run: 2500 * time.Millisecond, CPUs: 4}, {Submit: 100 * time.Second, Run: 50 * time.Second, CPUs: 16}}
 	for name, text := range map[string]string{
 		"clean":        cleanSWF,
-		"BOM and CRLF": byteOrderMark + strings.ReplaceAll(cleanSWF, "\n", "\r\n"),
+		"BOM and CRLF": "\ufeff" + strings.ReplaceAll(cleanSWF, "\n", "\r\n"),
 		"tabs":         strings.ReplaceAll(cleanSWF, " ", "\t"),
 		"number forms": strings.NewReplacer(" 100 ", " 1e2 ", " 16 ", " 16.0 ").Replace(cleanSWF),
 	} {

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/textfile"
 )
 
 // SampleEvery is the time between two samples of a Use.
@@ -29,11 +31,11 @@ func ParseUse(in io.Reader) (all []Use, err error) {
 		}
 	}
 	limited := &io.LimitedReader{R: in, N: maxTable + 1}
-	lines := bufio.NewScanner(limited)
+	lines := bufio.NewScanner(textfile.NewReader(limited))
 	lines.Buffer(nil, 1<<24)
 	index := map[string]int{}
 	for n := 1; lines.Scan(); n++ {
-		words := strings.Fields(strings.TrimPrefix(lines.Text(), byteOrderMark))
+		words := strings.Fields(lines.Text())
 		if len(words) == 0 {
 			continue
 		}

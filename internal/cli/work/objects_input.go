@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/base/textfile/bom"
 	"github.com/meros-project/meros/internal/cli/apply"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
@@ -67,7 +68,7 @@ func parseInputTarget(args []string) (t inputTarget, err error) {
 
 // parsePayload takes plain words for a string, but not JSON with a mistake.
 func parsePayload(text string) (json.RawMessage, error) {
-	text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))
+	text = strings.TrimSpace(bom.Trim(text))
 	switch {
 	case json.Valid([]byte(text)):
 		return json.RawMessage(text), nil

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"filippo.io/age"
+
+	"github.com/meros-project/meros/internal/base/textfile"
 )
 
 const (
@@ -46,7 +48,7 @@ func ParseKey(text []byte) (Key, error) {
 		return Key{}, fmt.Errorf("the backup key has more than %d bytes", MaxKeyFile)
 	}
 	var key Key
-	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(text), "\ufeff"))
+	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(textfile.Decode(text)))
 	for n, line := range strings.Split(lines, "\n") {
 		line = strings.ToUpper(strings.TrimSpace(line))
 		if line == "" || strings.HasPrefix(line, "#") {

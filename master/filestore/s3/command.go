@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/procgroup"
+	"github.com/meros-project/meros/internal/base/textfile"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -60,7 +60,7 @@ func parseCredentials(text []byte) (Credentials, error) {
 		Version                                                float64
 		AccessKeyID, SecretAccessKey, SessionToken, Expiration string
 	}
-	err := json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &doc)
+	err := json.Unmarshal(textfile.Decode(text), &doc)
 	keys := Credentials{AccessKey: doc.AccessKeyID, SecretKey: offer.Secret(doc.SecretAccessKey), SessionToken: offer.Secret(doc.SessionToken)}
 	if err != nil || doc.Version != 1 || !keys.complete() {
 		return Credentials{}, errors.New(`its output is malformed (allowed: JSON with "Version": 1, "AccessKeyId" and "SecretAccessKey")`)

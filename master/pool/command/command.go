@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/procgroup"
+	"github.com/meros-project/meros/internal/base/textfile"
 	"github.com/meros-project/meros/master/pool"
 )
 
@@ -139,7 +140,7 @@ func (p Provider) call(ctx context.Context, verb string, in input) (output, erro
 }
 
 func parse(text []byte) (out output, err error) {
-	if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) == 0 {
+	if text = bytes.TrimSpace(textfile.Decode(text)); len(text) == 0 {
 		return out, nil
 	}
 	if err := json.Unmarshal(text, &out); err != nil {

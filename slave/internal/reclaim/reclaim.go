@@ -18,6 +18,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/base/textfile"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/slave/internal/duty"
@@ -79,7 +80,7 @@ func (n *noticeSource) read(ctx context.Context) (time.Time, error) {
 
 func parseNotice(text []byte) (time.Time, error) {
 	var notice struct{ Time time.Time }
-	if json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &notice) != nil || notice.Time.IsZero() {
+	if json.Unmarshal(textfile.Decode(text), &notice) != nil || notice.Time.IsZero() {
 		return time.Time{}, fmt.Errorf(`the notice is %.80q (allowed: JSON such as {"time": "2027-01-31T08:00:00Z"})`, text)
 	}
 	return notice.Time, nil
