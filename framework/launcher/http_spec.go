@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -91,43 +89,6 @@ func (a *api) validateJob(t *Task) error {
 	}
 	field, rest, _ := strings.Cut(strings.TrimPrefix(text, "launcher: "), " ")
 	return fmt.Errorf("%s %s", strings.ToLower(specFields.Replace(field)), strings.TrimSuffix(rest, "; use Task.Health"))
-}
-
-// describeJSONError words a decoding error without the names of Go types.
-func describeJSONError(err error) string {
-	const allowedStart = `must be a time such as "2026-03-01T09:00:00Z"`
-	if err == io.EOF {
-		return "it is empty (allowed: a JSON object)"
-	}
-	if e, is := errors.AsType[*time.ParseError](err); is {
-		return fmt.Sprintf("start %.40q: %s", e.Value, allowedStart)
-	}
-	if strings.HasPrefix(err.Error(), "Time.UnmarshalJSON") {
-		return "start: " + allowedStart
-	}
-	e, is := errors.AsType[*json.UnmarshalTypeError](err)
-	if !is || e.Type == nil {
-		return strings.TrimPrefix(err.Error(), "json: ")
-	}
-	t, allowed := e.Type, "an object"
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	switch zero := reflect.Zero(t); {
-	case t == reflect.TypeFor[job.Duration]():
-		allowed = `a string with a unit, such as "90s"`
-	case t.Kind() == reflect.String:
-		allowed = "a string"
-	case t.Kind() == reflect.Bool:
-		allowed = "true or false"
-	case t.Kind() == reflect.Slice:
-		allowed = "an array"
-	case zero.CanInt() || zero.CanUint():
-		allowed = "a whole number"
-	case zero.CanFloat():
-		allowed = "a number"
-	}
-	return fmt.Sprintf("%s: must be %s (found: %.40s)", cmp.Or(e.Field, "it"), allowed, e.Value)
 }
 
 func setCommand(t *offer.Task, s *job.Spec) error {

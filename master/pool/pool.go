@@ -1,7 +1,6 @@
 package pool
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/poolnames"
+	"github.com/meros-project/meros/internal/base/strictjson"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -98,19 +98,29 @@ type plainPool Pool
 
 type poolJSON struct {
 	*plainPool
-	IdleTime    string `json:"idle_time,omitempty"`
-	BootTimeout string `json:"boot_timeout,omitempty"`
+	IdleTime    duration `json:"idle_time,omitempty"`
+	BootTimeout duration `json:"boot_timeout,omitempty"`
+}
+
+// A duration is text in JSON. An explicit zero is refused, because it would mean the default.
+type duration time.Duration
+
+func (d duration) MarshalJSON() ([]byte, error) { return json.Marshal(time.Duration(d).String()) }
+
+func (d *duration) UnmarshalJSON(data []byte) error {
+	var text string
+	err := json.Unmarshal(data, &text)
+	parsed, _ := time.ParseDuration(strings.ToLower(text)) // zero if it is malformed
+	if err != nil || parsed == 0 && text != "" {
+		return errors.New("is not valid (allowed: a duration from 1s to 168h, such as 5m)")
+	}
+	*d = duration(parsed)
+	return nil
 }
 
 // MarshalJSON implements json.Marshaler.
 func (p Pool) MarshalJSON() ([]byte, error) {
-	text := func(d time.Duration) string {
-		if d == 0 {
-			return ""
-		}
-		return d.String()
-	}
-	return json.Marshal(poolJSON{(*plainPool)(&p), text(p.IdleTime), text(p.BootTimeout)})
+	return json.Marshal(poolJSON{(*plainPool)(&p), duration(p.IdleTime), duration(p.BootTimeout)})
 }
 
 // UnmarshalJSON implements json.Unmarshaler. It requires max of a pool with types, and leaves the
@@ -119,11 +129,18 @@ func (p *Pool) UnmarshalJSON(data []byte) error {
 	if len(data) > 2*MaxBytes { // with room for indentation
 		return fmt.Errorf("pool: has %d bytes (allowed: at most %d)", len(data), MaxBytes)
 	}
+	data, err := strictjson.Conform("pool", data, reflect.TypeFor[poolJSON]())
+	if err != nil {
+		return errors.New(strings.TrimPrefix(err.Error(), "pool.")) // as Validate names fields
+	}
+
 	const unset = math.MinInt
 	out := Pool{Max: unset}
-	if err := decode("", data, reflect.ValueOf(&out).Elem()); err != nil {
+	doc := poolJSON{plainPool: (*plainPool)(&out)}
+	if err := json.Unmarshal(data, &doc); err != nil {
 		return err
 	}
+	out.IdleTime, out.BootTimeout = time.Duration(doc.IdleTime), time.Duration(doc.BootTimeout)
 	if out.Max == unset {
 		if len(out.Types) > 0 { // Validate could not tell this from 0, which would empty the pool
 			return fmt.Errorf("max: is missing (allowed: 0 to %d)", MaxMachines)
@@ -131,53 +148,6 @@ func (p *Pool) UnmarshalJSON(data []byte) error {
 		out.Max = 0
 	}
 	*p = out
-	return nil
-}
-
-// decode is json.Unmarshal with errors that have a field's path, its value and what is allowed.
-func decode(path string, data []byte, into reflect.Value) error {
-	var text string
-	var list []json.RawMessage
-	var fields map[string]json.RawMessage
-	switch kind := into.Kind(); {
-	case kind == reflect.Int64 && json.Unmarshal(data, &text) == nil:
-		// An explicit zero is refused, because it would mean the default.
-		if d, _ := time.ParseDuration(strings.ToLower(text)); d != 0 || text == "" {
-			into.SetInt(int64(d))
-			return nil
-		}
-	case kind == reflect.Slice && json.Unmarshal(data, &list) == nil:
-		for i, item := range list {
-			into.Set(reflect.Append(into, reflect.Zero(into.Type().Elem())))
-			if err := decode(fmt.Sprintf("%s[%d]", path, i), item, into.Index(into.Len()-1)); err != nil {
-				return err
-			}
-		}
-		return nil
-	case kind == reflect.Struct && json.Unmarshal(data, &fields) == nil:
-		return decodeFields(path, fields, into)
-	case kind != reflect.Int64 && kind != reflect.Struct && json.Unmarshal(data, into.Addr().Interface()) == nil:
-		return nil
-	}
-	allowed := map[reflect.Kind]string{reflect.String: "a string", reflect.Int: "a whole number", reflect.Float64: "a number", reflect.Bool: "true or false",
-		reflect.Int64: "a duration from 1s to 168h, such as 5m", reflect.Slice: "a list", reflect.Struct: "a mapping", reflect.Map: "a mapping with strings as values"}
-	return fmt.Errorf("%s %.80s: is not valid (allowed: %s)", cmp.Or(path, "pool"), bytes.Join(bytes.Fields(data), []byte(" ")), allowed[into.Kind()])
-}
-
-func decodeFields(path string, fields map[string]json.RawMessage, into reflect.Value) error {
-	var names []string
-	for f := range into.Type().Fields() {
-		names = append(names, strings.Split(f.Tag.Get("json"), ",")[0])
-	}
-	for _, key := range slices.Sorted(maps.Keys(fields)) {
-		i := slices.Index(names, strings.ToLower(key))
-		if i < 0 {
-			return fmt.Errorf("%s: unknown field %.80q (allowed: %s)", cmp.Or(path, "pool"), key, strings.Join(names, ", "))
-		}
-		if err := decode(strings.TrimPrefix(path+"."+key, "."), fields[key], into.Field(i)); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
