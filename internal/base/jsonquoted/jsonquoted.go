@@ -3,7 +3,9 @@ package jsonquoted
 
 import (
 	"encoding/json"
+	"math"
 	"reflect"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -62,7 +64,13 @@ func unquoteScalar(text []byte) []byte {
 	bare := strings.ToLower(strings.Trim(string(text), `" `))
 	var value any
 	if json.Unmarshal([]byte(bare), &value) != nil {
-		return text
+		// YAML also has .5 and 1_000. Its 010 is 8, which is rarely what was meant.
+		n, err := strconv.ParseFloat(strings.ReplaceAll(bare, "_", ""), 64)
+		isOctal := strings.HasPrefix(strings.TrimLeft(bare, "+-"), "0") && !strings.Contains(bare, ".")
+		if err != nil || isOctal || math.IsInf(n, 0) || math.IsNaN(n) {
+			return text
+		}
+		value = n
 	}
 	switch value.(type) {
 	case bool, float64:

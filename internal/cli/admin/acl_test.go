@@ -13,8 +13,9 @@ import (
 
 func TestPolicyFilesWithMistakes(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{"": "is empty", "# none\n": "is empty", "rules: [{principals: [*]}]": "in quotes", "rules: [{1: 2}]": "key that is not text",
-		"rule: []": `unknown field "rule"`, "rules: [{users: [1000]}]": "allowed: a string", "rules: []\nrules: []": "already defined"} {
+	for text, want := range map[string]string{"": "is empty", "# none\n": "is empty", "rules: [{principals: [*]}]": "in quotes", "rules: [{1: 2}]": `unknown field "1"`,
+		"rule: []": `unknown field "rule"`, "rules: [{users: [1000]}]": "allowed: a string", "rules: []\nrules: []": "line 2: rules: is there twice",
+		"limits: [{burst: 010}]": `burst "010": is not valid`, "rules: []\n---\nrules: []": "a second YAML document"} {
 		_, err := ParsePolicy([]byte(text))
 		require.ErrorContains(t, err, want, text)
 	}

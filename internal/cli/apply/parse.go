@@ -194,6 +194,8 @@ type yamlConverter struct {
 	out   []byte
 	steps int // fields looked at, which bounds merges
 	spans []span
+
+	maxBytes, maxValues int
 }
 
 type span struct {
@@ -202,7 +204,7 @@ type span struct {
 }
 
 func parseYAML(text []byte) (docs []*value, err error) {
-	var c yamlConverter
+	c := yamlConverter{maxBytes: maxDefinitionFile, maxValues: maxYAMLValues}
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		if err := decoder.Decode(&doc); errors.Is(err, io.EOF) {
@@ -226,13 +228,32 @@ func parseYAML(text []byte) (docs []*value, err error) {
 	return docs, nil
 }
 
+// YAMLToJSON converts a document as apply does: text stays as it was typed, and aliases are refused
+// as soon as they expand to more than maxBytes.
+func YAMLToJSON(doc *yaml.Node, maxBytes int) ([]byte, error) {
+	c := yamlConverter{maxBytes: maxBytes, maxValues: maxYAMLValues + countNodes(doc)}
+	if _, err := c.value(doc, 0); err != nil {
+		return nil, fmt.Errorf("line %w", err)
+	}
+	return c.out, nil
+}
+
+// countNodes does not follow aliases.
+func countNodes(n *yaml.Node) int {
+	count := 1
+	for _, child := range n.Content {
+		count += countNodes(child)
+	}
+	return count
+}
+
 func (c *yamlConverter) check(n *yaml.Node, depth int) error {
 	c.steps++
 	if depth > maxDefinitionDepth {
 		return tooDeep(n.Line)
 	}
-	if len(c.out) > maxDefinitionFile || c.steps > maxYAMLValues {
-		return &lineError{n.Line, fmt.Sprintf("the file expands to too much (allowed: %d MiB, %d values)", maxDefinitionFile>>20, maxYAMLValues)}
+	if len(c.out) > c.maxBytes || c.steps > c.maxValues {
+		return &lineError{n.Line, fmt.Sprintf("the file expands to too much (allowed: %d KiB, %d values)", c.maxBytes>>10, c.maxValues)}
 	}
 	return nil
 }

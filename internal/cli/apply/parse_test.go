@@ -1,9 +1,11 @@
 package apply
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 )
 
 func TestParseDocuments_NamesTheMistake(t *testing.T) {
@@ -20,4 +22,13 @@ func TestParseDocuments_NamesTheMistake(t *testing.T) {
 		_, err := parseDocuments([]byte(text), false)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+// The bound on what aliases add does not count the values that are written out.
+func TestYAMLToJSON_ManyValues(t *testing.T) {
+	var doc yaml.Node
+	require.NoError(t, yaml.Unmarshal([]byte("["+strings.Repeat("1,", maxYAMLValues)+"]"), &doc))
+	text, err := YAMLToJSON(doc.Content[0], 1<<20)
+	require.NoError(t, err)
+	require.Len(t, text, 2*maxYAMLValues+1)
 }
