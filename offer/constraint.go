@@ -158,11 +158,33 @@ func (c *Constraint) compile() (*regexp.Regexp, int, error) {
 	if size > MaxPatternSize {
 		return bad("value", c.Value, fmt.Sprintf("compiles to %d instructions or more (allowed: at most %d)", size, MaxPatternSize))
 	}
-	re, err := regexp.Compile(`\A(?:` + c.Value + `)\z`)
+
+	// Go compiles a pattern that begins with \A a second time, for its one-pass matcher, which has a copy
+	// of the character class in each instruction. A group around the pattern prevents that.
+	whole := `\A(?:` + c.Value + `)\z`
+	if size*countClassRanges(tree) > maxOnePassRanges {
+		whole = "(" + whole + ")"
+	}
+	re, err := regexp.Compile(whole)
 	if err != nil {
 		return bad("value", c.Value, err.Error())
 	}
 	return re, size, nil
+}
+
+// maxOnePassRanges bounds the copies of character ranges, of 12 bytes each, in a one-pass matcher. That
+// matcher is faster for the usual patterns, which stay below this.
+const maxOnePassRanges = 1024
+
+// countClassRanges counts the ranges in a pattern's character classes: one in [a-z], hundreds in \pL.
+func countClassRanges(t *syntax.Regexp) (n int) {
+	if t.Op == syntax.OpCharClass {
+		return len(t.Rune) / 2
+	}
+	for _, sub := range t.Sub {
+		n += countClassRanges(sub)
+	}
+	return n
 }
 
 // patternSize is about how many instructions a pattern compiles to.

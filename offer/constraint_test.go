@@ -1,6 +1,7 @@
 package offer_test
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 
@@ -171,4 +172,21 @@ func TestConstraints_AnyPartitionCanBeAskedFor(t *testing.T) {
 	require.False(t, passes(offer.Matches, "gpu"))
 	require.False(t, passes(offer.NotEquals, "long"))
 	require.True(t, passes(offer.NotEquals, "debug"), "as for every other attribute")
+}
+
+// Go's one-pass matcher copies a character class for each repetition, which took 2 to 4 MB for these.
+func TestConstraints_RepeatedClassesAreNotCopied(t *testing.T) {
+	host := &offer.Slave{Hostname: strings.Repeat("é", 240)}
+	for _, pattern := range []string{`\pL{240}`, `^\pL{1,240}$`, `(?i)[\pL\pN]{240}`} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		c, err := offer.CompileConstraints([]offer.ConstraintGroup{{{Of: offer.OfHostname, Op: offer.Matches, Value: pattern}}})
+		runtime.ReadMemStats(&after)
+
+		require.NoError(t, err)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20), pattern)
+		require.True(t, c.Pass(host), pattern)
+		require.False(t, c.Pass(&offer.Slave{Hostname: "-" + host.Hostname}), pattern)
+		require.False(t, c.Pass(&offer.Slave{Hostname: host.Hostname + "-"}), pattern)
+	}
 }
