@@ -432,7 +432,7 @@ func TestNoInstanceThatIsNeededIsKilled(t *testing.T) {
 	for seed := range seeds(t, 120) {
 		changeFleet(t, seed)
 	}
-	for _, seed := range []uint64{193, 353, 466, 552, 611, 672, 695, 799, 910, 933} { // each has failed once
+	for _, seed := range []uint64{193, 353, 466, 552, 611, 672, 695, 721, 799, 910, 933} { // each has failed once
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { changeFleet(t, seed) })
 	}
 }
