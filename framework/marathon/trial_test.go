@@ -51,7 +51,7 @@ func TestTrial_ARollbackWaitsForIt(t *testing.T) {
 		s.put(map[string]any{"id": "/web", "cmd": "v1", "instances": 0, "upgradeStrategy": map[string]any{"rollbackAfterSeconds": 45}})
 		for _, cmd := range []string{"v1", "v2", "crash"} {
 			s.release(cmd)
-			require.Less(t, s.deployed(), 150*time.Second)
+			require.Less(t, s.deployed(), 160*time.Second)
 		}
 		a, _ := s.m.App("/web")
 		require.Equal(t, "v2", a.Cmd)

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
 )
 
 // live lets some seconds pass, in which every probe succeeds.
@@ -176,6 +179,36 @@ func TestTrial_AwaitsAnUnansweredProbe(t *testing.T) {
 
 			w.play(answer + " web3 web4; pass 1s")
 			require.Equal(t, want, w.staying("good"))
+		})
+	}
+}
+
+// Marathon hears of a slave's probe that hangs only when it has timed out.
+func TestTrial_OutlastsASlavesProbe(t *testing.T) {
+	for check, seconds := range map[string]int{
+		`"protocol":"MESOS_HTTP"`:                                        82,
+		`"protocol":"COMMAND","command":{"value":"ok"}`:                  82,
+		`"protocol":"MESOS_HTTP","timeoutSeconds":10`:                    75,
+		`"protocol":"MESOS_HTTP","timeoutSeconds":200`:                   262,
+		`"protocol":"MESOS_HTTP","intervalSeconds":300`:                  75,
+		`"protocol":"MESOS_TCP","intervalSeconds":10`:                    42,
+		`"protocol":"MESOS_TCP","intervalSeconds":1`:                     25,
+		`"protocol":"MESOS_TCP","intervalSeconds":1,"timeoutSeconds":2`:  7,
+		`"protocol":"MESOS_TCP","intervalSeconds":10,"timeoutSeconds":5`: 27,
+	} {
+		t.Run(check, func(t *testing.T) {
+			w := servingWorld(t, `,"healthChecks":[{`+check+`}]`)
+			reportHealthy := func(names ...string) {
+				for _, name := range names {
+					id := offer.TaskID(w.id(name))
+					w.tell(launcher.Outcome{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running, Healthy: new(true)}})
+				}
+			}
+			reportHealthy("web1", "web2")
+			w.force(`"cmd":"new"`)
+			w.play("place")
+			reportHealthy("web3", "web4")
+			w.requireOldStayFor(seconds)
 		})
 	}
 }

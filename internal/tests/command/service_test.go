@@ -235,7 +235,7 @@ func TestADeploymentGoesOnAfterMarathonWasKilled(t *testing.T) {
 	app := func(version string) string {
 		return fmt.Sprintf(`{"id":"/web","cmd":"echo $MESOS_TASK_ID >> %[1]s/starts-%[2]s; exec sleep 1000","instances":%[3]d,"cpus":0.1,"mem":32,"portDefinitions":[],
 			"upgradeStrategy":{"minimumHealthCapacity":1,"maximumOverCapacity":0.34},
-			"healthChecks":[{"protocol":"COMMAND","command":{"value":"test -e %[1]s/well-%[2]s"},"delaySeconds":0,"intervalSeconds":1,"gracePeriodSeconds":600}]}`, dir, version, n)
+			"healthChecks":[{"protocol":"COMMAND","command":{"value":"test -e %[1]s/well-%[2]s"},"delaySeconds":0,"intervalSeconds":1,"timeoutSeconds":5,"gracePeriodSeconds":600}]}`, dir, version, n)
 	}
 	tasks := func() (ids []string) {
 		var shown struct{ Tasks []struct{ ID, State string } }
