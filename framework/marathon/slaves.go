@@ -22,9 +22,15 @@ func (r *reign) watchSlavesFor(tasks ...launcher.Task) {
 		return k.Op == launcher.GroupBy && of != offer.OfHostname
 	}
 	for i := range tasks {
-		if slices.ContainsFunc(tasks[i].Constraints, byZone) && r.watchesSlaves.CompareAndSwap(false, true) {
-			r.session.WatchSlaves(r.handleSlaves)
+		if slices.ContainsFunc(tasks[i].Constraints, byZone) {
+			r.watchSlaves()
 		}
+	}
+}
+
+func (r *reign) watchSlaves() {
+	if r.watchesSlaves.CompareAndSwap(false, true) {
+		r.session.WatchSlaves(r.handleSlaves)
 	}
 }
 

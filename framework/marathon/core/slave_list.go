@@ -18,6 +18,41 @@ const maxCachedGroupings = 1024
 // sizeNames are the resources by which a slave can be too small for an app.
 var sizeNames = [...]string{resource.CPUs, resource.Mem, resource.GPUs}
 
+// A size has an amount for each of sizeNames.
+type size [len(sizeNames)]resource.Scalar
+
+// sizeOf returns the size of an instance.
+func sizeOf(def *spec.App) (s size) {
+	parts := []*spec.App{def}
+	if def.Pod != nil {
+		parts = def.Pod.Parts()
+	}
+
+	for _, part := range parts {
+		resources := part.Resources()
+		for n, name := range sizeNames {
+			s[n] += resources.Scalar(name)
+		}
+	}
+	return s
+}
+
+func sizeOfSlave(slave *offer.Slave) (s size) {
+	for n, name := range sizeNames {
+		s[n] = slave.Resources.Scalar(name)
+	}
+	return s
+}
+
+func (s size) fitsIn(room size) bool {
+	for n := range s {
+		if s[n] > room[n] {
+			return false
+		}
+	}
+	return true
+}
+
 // zoneRules are the constraints of an app that GROUP_BY spreads over zones, racks or the like.
 type zoneRules struct {
 	groupBy  []fieldRule
@@ -26,7 +61,7 @@ type zoneRules struct {
 
 	filter    offer.ConstraintGroup // the constraints that depend on the slave alone
 	filterKey string
-	size      [len(sizeNames)]resource.Scalar // of an instance
+	size      size // of an instance
 }
 
 // A fieldRule is a constraint that depends on the places of the other instances.
@@ -60,17 +95,22 @@ func zoneRulesOf(def *spec.App) *zoneRules {
 		return nil
 	}
 
-	z := &zoneRules{}
+	z := &zoneRules{size: sizeOf(def)}
 	for _, k := range def.Rules() {
 		z.add(k)
 	}
 	z.filterKey = fmt.Sprintf("%q", def.Constraints)
-	for _, task := range def.FinishedTasks() {
-		for n, name := range sizeNames {
-			z.size[n] += task.Resources.Scalar(name)
-		}
-	}
 	return z
+}
+
+// slaveFilterOf compiles the constraints that depend on the slave alone. Every slave passes nil.
+func slaveFilterOf(def *spec.App) *offer.Constraints {
+	var z zoneRules
+	for _, k := range def.Rules() {
+		z.add(k)
+	}
+	filter, _ := offer.CompileConstraints([]offer.ConstraintGroup{z.filter}) // it refuses an empty group
+	return filter
 }
 
 func (z *zoneRules) add(k launcher.Constraint) {
@@ -100,26 +140,22 @@ func (z *zoneRules) add(k launcher.Constraint) {
 }
 
 // fits reports whether an instance would fit a slave if that were empty.
-func (z *zoneRules) fits(s *offer.Slave) bool {
-	for n, name := range sizeNames {
-		if s.Resources.Scalar(name) < z.size[n] {
-			return false
-		}
-	}
-	return true
-}
+func (z *zoneRules) fits(s *offer.Slave) bool { return z.size.fitsIn(sizeOfSlave(s)) }
 
 // A slaveList has the slaves that take work. It is empty while the master does not list them.
 type slaveList struct {
 	usable  []*offer.Slave
+	sizes   map[offer.SlaveID]size                  // of the usable ones
 	grouped map[[2]string]map[string][]*offer.Slave // the results of groups, by field and filterKey
 }
 
 func (c *Core) handleSlaves(listed []offer.ListedSlave) {
-	c.slaves = slaveList{}
+	c.slaves = slaveList{sizes: map[offer.SlaveID]size{}}
 	for _, s := range listed {
 		if !s.Unreachable && !s.Draining {
-			c.slaves.usable = append(c.slaves.usable, comparableSlave(s))
+			slave := comparableSlave(s)
+			c.slaves.usable = append(c.slaves.usable, slave)
+			c.slaves.sizes[s.ID] = sizeOfSlave(slave)
 		}
 	}
 
