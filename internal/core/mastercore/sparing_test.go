@@ -66,6 +66,33 @@ func TestSparing_WhoSpares(t *testing.T) {
 	}
 }
 
+// A launcher asks to use a slave last after jobs have failed there.
+func TestSparing_BesideASlaveThatIsUsedLast(t *testing.T) {
+	for demand, want := range map[string][]int{
+		"cpus:1*5 last=h1":          {0, 1, 1, 1, 1, 1, 0, 0},
+		"cpus:1*5 last=h8":          {1, 1, 1, 1, 1, 0, 0, 0},
+		"cpus:1*8 last=h1,h2":       {0, 0, 2, 2, 2, 2, 0, 0},
+		"cpus:1*23 last=h1":         {0, 4, 4, 4, 4, 4, 3, 0},
+		"cpus:1*29 last=h1":         {1, 4, 4, 4, 4, 4, 4, 4},
+		"cpus:1*7 last=h1 prefer=a": {0, 1, 1, 1, 1, 1, 1, 1},
+	} {
+		w := newSparingWorld(t, 8, "cpus:4 rack=a")
+		assert.Equal(t, want, w.place("c98", "d "+demand), demand)
+	}
+}
+
+func TestSparing_SparedSlavesPrecedeOneThatIsUsedLast(t *testing.T) {
+	for kind, lines := range map[string][]string{
+		"too large to spare": {"c9 register h9 cpus:64"},
+		"degraded":           {"c9 register h9 cpus:4", "c10 register h10 cpus:4", "c10 pong is=degraded"},
+	} {
+		w := newSparingWorld(t, 8, "cpus:4")
+		w.place("c99", "fill cpus:4*7")
+		w.play(lines...)
+		assert.Equal(t, 1, w.place("c98", "job cpus:1 last=h9")[0], kind)
+	}
+}
+
 func TestSparing_CountsOnlySlavesThatPassTheConstraints(t *testing.T) {
 	w := newSparingWorld(t, 4, "cpus:4 rack=a")
 	w.add(4, "cpus:4 rack=b")
