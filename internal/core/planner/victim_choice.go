@@ -128,7 +128,7 @@ func prune(victims []victim, g goal) ([]victim, bool) {
 
 // trimmed trims what a search has found. If that fails, the search learns what to try next.
 func (h *search) trimmed(found *search) *search {
-	found, h.answers = found.trim(found.slavesUsed())
+	found, h.answers = found.trim(found.slavesToTrim())
 	h.together = h.together || found == nil && h.d.gang
 	return found
 }
@@ -136,8 +136,9 @@ func (h *search) trimmed(found *search) *search {
 // maxTrimmed bounds the victims that are tried one by one. Each costs a placement.
 const maxTrimmed = 16
 
-// slavesUsed returns the slaves of the search's units and, unless they are colocated, of its victims.
-func (h *search) slavesUsed() (slaves []uint32) {
+// slavesToTrim returns the slaves of the search's units and, unless they are colocated, of its victims.
+// Slaves that lacked only quota room follow, because some of the victims may free that room.
+func (h *search) slavesToTrim() (slaves []uint32) {
 	for _, sl := range h.fit.slots {
 		slaves = append(slaves, sl.slave)
 	}
@@ -146,13 +147,18 @@ func (h *search) slavesUsed() (slaves []uint32) {
 			slaves = append(slaves, t.Slave)
 		}
 	}
+	for _, n := range h.lackedQuota {
+		if !slices.Contains(slaves, n) {
+			slaves = append(slaves, n)
+		}
+	}
 	return slaves
 }
 
 // trim spares the victims of earlier units that those of later units have made needless on some slaves.
 // If one is needed only to keep another from striking back, it fails and returns that other.
 func (h *search) trim(slaves []uint32) (best *search, answers *Task) {
-	alreadyPruned := h.units < 2 && h.given == nil
+	alreadyPruned := h.units < 2 && h.given == nil && len(h.lackedQuota) == 0
 	if alreadyPruned {
 		return h, nil
 	}
