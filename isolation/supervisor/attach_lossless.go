@@ -5,7 +5,7 @@ package supervisor
 import "time"
 
 // maxLosslessBytes bounds the queue of a lossless session. The task waits from maxQueuedBytes on. The
-// rest is room for what its pipes hold when it ends.
+// rest is room for what it prints while it stops, and for what its pipes hold when it ends.
 const maxLosslessBytes = 4 * maxQueuedBytes
 
 // firstSessionWait is how long after its start a task with an open input waits for its first session,
@@ -26,7 +26,8 @@ func (t *taskStreams) pace() {
 	}
 }
 
-// stopPacing lets the copiers read the rest of an ended task's output.
+// stopPacing lets the copiers read the rest of the output of a task that is stopping or has ended. A
+// session whose queue overflows is then disconnected, and its client turns to the files.
 func (t *taskStreams) stopPacing() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
