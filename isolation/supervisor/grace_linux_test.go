@@ -2,6 +2,10 @@ package supervisor
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -107,6 +111,27 @@ func TestGraceSignalsProcessesOutsideTheGroup(t *testing.T) {
 		b.exited("a")
 		require.Equal(t, "up\nterm\n", b.output("a", "stdout"))
 	})
+}
+
+// The handler waits for a worker in another session, which was stopped too.
+func TestGraceContinuesStoppedProcesses(t *testing.T) {
+	t.Parallel()
+	line := `trap 'kill $!; wait $!; exit 7' TERM; ` +
+		`setsid sh -c 'trap "echo saved; exit" TERM; kill -STOP $PPID; echo up; kill -STOP $$; while :; do sleep 0.05; done' & wait`
+	b := newBench(t)
+	b.r.Start(b.spec("a", line), false)
+	task := b.started("a")
+	b.printed("a", "up\n")
+	testenv.Eventually(t, "both are stopped", func() bool {
+		return !slices.ContainsFunc(processTrees([]int{task}), func(id process.ID) bool {
+			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", id.PID))
+			return !strings.Contains(string(status), "T (stopped)")
+		})
+	})
+
+	b.r.Kill("a", false)
+	require.Equal(t, offer.Exit{Code: 7}, b.exited("a").Exit)
+	require.Equal(t, "up\nsaved\n", b.output("a", "stdout"))
 }
 
 func TestStopSignalReplacesSIGTERM(t *testing.T) {

@@ -55,7 +55,7 @@ func (s *supervised) signal(arguments string) {
 	switch {
 	case !send:
 	case all:
-		for _, id := range processTrees(append(s.orphans(), s.first.PID)) {
+		for _, id := range s.processes() {
 			_ = id.Signal(number) // it has ended meanwhile
 		}
 	default:

@@ -39,7 +39,11 @@ func (l softLimits) raise() {
 // ownGroup makes a process the leader of a new group, which signalGroup reaches.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
+// signalGroup sends SIGCONT before SIGTERM, which a stopped process could not handle.
 func signalGroup(leader, signal int) {
+	if signal == sigTerm {
+		_ = syscall.Kill(-leader, syscall.SIGCONT)
+	}
 	_ = syscall.Kill(-leader, syscall.Signal(signal)) // the group may have ended
 }
 
