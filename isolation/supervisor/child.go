@@ -29,6 +29,7 @@ type child struct {
 	streams  []*os.File      // stdin, stdout and stderr
 	terminal bool            // stdin becomes the controlling terminal
 	users    *os.File        // the container's user namespace, or nil
+	lastPID  int             // see assignment.LastPID
 	enter    *namespaces     // the namespaces that an exec command enters; nil for the task
 	cancel   <-chan struct{} // closed to give up on namespaces that are not ready yet
 

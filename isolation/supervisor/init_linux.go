@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"syscall"
 
@@ -32,10 +33,10 @@ func (c *child) startInit() (init *initProcess, procfs int, err error) {
 		return nil, -1, os.NewSyscallError("socketpair", err)
 	}
 	conn := os.NewFile(uintptr(pair[0]), "init")
-	s := newScript(1, 16)
+	s := newScript(1, 18)
 	defer s.release()
 	var p *proc
-	if err = s.becomeInit(pair[1], c.dir); err == nil {
+	if err = s.becomeInit(pair[1], c.dir, c.lastPID); err == nil {
 		s.link()
 		_, err = conn.Write([]byte{initEcho})
 	}
@@ -69,7 +70,7 @@ func (c *child) startInit() (init *initProcess, procfs int, err error) {
 }
 
 // becomeInit writes the script of init, whose three streams are the socket conn.
-func (s *script) becomeInit(conn int, dir string) error {
+func (s *script) becomeInit(conn int, dir string, lastPID int) error {
 	if err := s.passFiles([]int{conn, conn, conn}); err != nil {
 		return err
 	}
@@ -78,11 +79,17 @@ func (s *script) becomeInit(conn int, dir string) error {
 	const ignore = 1 // SIG_IGN, which exec preserves
 	s.add(required, unix.SYS_RT_SIGACTION, "ignore SIGCHLD", uintptr(unix.SIGCHLD), pin(s, &signalAction{ignore}), 0, sigsetSize)
 
-	const context, mount = 3, 4 // the next free descriptors
+	const context, mount, counter = 3, 4, 5 // the next free descriptors
 	s.expect(context, unix.SYS_FSOPEN, "create /proc", pin(s, &[]byte("proc\x00")[0]), unix.FSOPEN_CLOEXEC)
 	s.add(required, unix.SYS_FSCONFIG, "create /proc", context, unix.FSCONFIG_CMD_CREATE)
 	s.expect(mount, unix.SYS_FSMOUNT, "mount /proc", context, unix.FSMOUNT_CLOEXEC,
 		unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NODEV|unix.MOUNT_ATTR_NOEXEC)
+
+	// ns_last_pid acts on its writer's namespace, so init sets it. The kernel may lack or refuse it.
+	sysctl, value := []byte("sys/kernel/ns_last_pid\x00"), []byte(strconv.Itoa(lastPID))
+	s.add(optional, unix.SYS_OPENAT, "open ns_last_pid", mount, pin(s, &sysctl[0]), unix.O_WRONLY|unix.O_CLOEXEC)
+	s.add(optional, unix.SYS_WRITE, "set ns_last_pid", counter, pin(s, &value[0]), uintptr(len(value)))
+
 	rights := unix.UnixRights(mount)
 	message := &unix.Msghdr{Iov: &unix.Iovec{Base: new(byte)}, Iovlen: 1, Control: &rights[0]}
 	message.Iov.SetLen(1)

@@ -98,6 +98,7 @@ func TestNamespacesNeedNoRoot(t *testing.T) {
 	require.Equal(t, want, out, errs)
 	b.stop("a")
 	require.True(t, b.exited("a").Exit.Success())
+	b.requireDistantPIDs()
 }
 
 // connect is a task that talks to itself on the loopback, and prints which networks there are.
@@ -168,9 +169,26 @@ func TestATaskSeesOnlyItself(t *testing.T) {
 	f := strings.Fields(out)
 	require.Equal(t, []string{"1", f[0]}, f[1:3], "itself and the first process: %s", out)
 	require.Len(t, f, 4, out)
-	pid, err := strconv.Atoi(f[0])
-	require.NoError(t, err)
-	require.Less(t, pid, 20)
+}
+
+// Scripts use $$ to name their files in shared directories.
+func TestTasksGetDifferentPIDs(t *testing.T) {
+	t.Parallel()
+	b := newApart(t, namespace.Config{})
+	b.requireDistantPIDs()
+}
+
+// requireDistantPIDs leaves room between the tasks' PIDs for those of their children.
+func (b *bench) requireDistantPIDs() {
+	var pids []int
+	for _, id := range []string{"p", "q", "r", "s"} {
+		pid, err := strconv.Atoi(strings.TrimSpace(b.run(b.spec(id, "echo $$"))))
+		require.NoError(b.t, err)
+		for _, other := range pids {
+			require.Greater(b.t, max(pid-other, other-pid), 1000, "%d after %v", pid, pids)
+		}
+		pids = append(pids, pid)
+	}
 }
 
 func TestNamespacesAreTheContainersOwn(t *testing.T) {

@@ -27,6 +27,7 @@ type assignment struct {
 	Dir     string
 	Attempt int // the claim to take
 	Plan    *isolation.Plan
+	LastPID int // in a new PID namespace, the task gets the PID after this one
 
 	// These are copied from the Spec.
 	Function string

@@ -109,7 +109,7 @@ func (s *supervised) forkTask() (c *child, err error) {
 	if s.users, err = newUserNamespace(s.Plan); err != nil {
 		return nil, err
 	}
-	c = &child{reaper: s.reaper, dir: s.Dir, plan: s.Plan, function: s.Function, users: s.users, cancel: s.cancel}
+	c = &child{reaper: s.reaper, dir: s.Dir, plan: s.Plan, function: s.Function, users: s.users, lastPID: s.LastPID, cancel: s.cancel}
 	if c.streams, err = s.openStreams(); err == nil && s.Function != "" {
 		c.data, err = anonymousFile(s.Dir, "data", s.Data)
 	}
