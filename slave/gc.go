@@ -12,7 +12,16 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/isolation/disk"
+	"github.com/meros-project/meros/slave/internal/volumes"
 	"github.com/meros-project/meros/slave/internal/workdir"
+)
+
+// A sandbox below smallSandbox keeps its firstDay while more than ampleSpace is free. A large disk can
+// lack its headroom for weeks, and deleting a job's few lines of output would not help it.
+const (
+	smallSandbox = 10 << 20
+	firstDay     = 24 * time.Hour
+	ampleSpace   = 5 << 30
 )
 
 // A collector garbage-collects old sandboxes and destroyed volumes. It scans all of WorkDir, so it
@@ -29,6 +38,8 @@ type collector struct {
 	unused    atomic.Int64  // sandboxes: those that the last scan kept, and those released since
 	listed    time.Time     // the time of the last full scan
 	oldest    time.Time     // the oldest last use that this scan found
+
+	small map[unusedSandbox]bool // those that this scan kept for their size; they are not measured again
 }
 
 func (c *collector) init() {
@@ -140,12 +151,25 @@ func (s *Slave) collectOnce(ctx context.Context) (deleted int) {
 	if len(all) > limit {
 		surplus = len(all) - limit + limit/10 // so that the next scan is not due at once
 	}
+
+	knownSmall := c.small
+	c.small = map[unusedSandbox]bool{}
 	for i, u := range all {
-		if ctx.Err() != nil || i >= surplus && now.Sub(u.last) <= s.currentSandboxAge() {
+		mayStay := i >= surplus
+		young := mayStay && now.Sub(u.last) <= s.currentSandboxAge()
+		spared := mayStay && !young && s.sparesIfSmall(u) && (knownSmall[u] || volumes.SmallerThan(ctx, u.path, smallSandbox))
+		if ctx.Err() != nil || young {
 			c.oldest = minTime(c.oldest, u.last)
 			c.unused.Add(int64(len(all) - i))
 			break
 		}
+		if spared {
+			c.small[u] = true
+			c.oldest = minTime(c.oldest, u.last)
+			c.unused.Add(1)
+			continue
+		}
+
 		c.reclaiming.Lock()
 		gone, err := s.deleteSandbox(ctx, u.path)
 		c.reclaiming.Unlock()
@@ -158,6 +182,13 @@ func (s *Slave) collectOnce(ctx context.Context) (deleted int) {
 		}
 	}
 	return deleted
+}
+
+// sparesIfSmall reports whether a sandbox is in its first day, and the disk can afford to keep a small one.
+func (s *Slave) sparesIfSmall(u unusedSandbox) bool {
+	d := s.collector.space(s.workDir.Path)
+	hasInodes := !d.NoInodes && d.InodeUsage < 1-s.cfg.DiskHeadroom
+	return d.Free > ampleSpace && hasInodes && u.last.After(s.running.cutoff(min(firstDay, s.cfg.SandboxAge)))
 }
 
 func minTime(a, b time.Time) time.Time {

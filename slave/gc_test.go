@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -59,6 +60,7 @@ func newStillLife(t *testing.T) *stillLife {
 	s.collector.now = func() time.Time { return l.now }
 	s.running.now = s.collector.now
 	s.running.clock.Observe(l.now.Add(-10_000 * time.Hour))
+	s.collector.space = func(string) workdir.Space { return workdir.Space{Total: 4 << 30, Used: 2 << 30, Free: 2 << 30} }
 	s.collector.usage = func(dir string) (float64, error) {
 		require.Equal(t, s.cfg.WorkDir, dir)
 		return l.usage + l.each*float64(len(l.left())), nil
@@ -148,6 +150,48 @@ func TestAFullDiskTakesTheOldestSandboxesAndNoMoreThanItMust(t *testing.T) {
 		l.left(), "40 h old, with half of the disk left: that one may stay")
 	l.collector.usage = func(string) (float64, error) { return 0, errors.New("no answer") }
 	require.Zero(t, l.collectOnce(t.Context()), "a disk that says nothing is not full")
+}
+
+// The disk is 91 % full, with 17 GiB free.
+func TestCollector_SmallSandboxKeepsItsFirstDay(t *testing.T) {
+	t.Parallel()
+	const tasks = "s-1/frameworks/f-1/tasks/"
+	for name, c := range map[string]struct {
+		change func(*stillLife, *workdir.Space)
+		kept   bool
+	}{
+		"Kept":         {func(*stillLife, *workdir.Space) {}, true},
+		"DayIsOver":    {func(l *stillLife, _ *workdir.Space) { l.now = l.now.Add(2 * time.Hour) }, false},
+		"LittleIsFree": {func(_ *stillLife, d *workdir.Space) { d.Free = 5 << 30 }, false},
+		"FewInodes":    {func(_ *stillLife, d *workdir.Space) { d.InodeUsage = 0.95 }, false},
+		"ShorterAge":   {func(l *stillLife, _ *workdir.Space) { l.cfg.SandboxAge = time.Hour }, false},
+		"Surplus":      {func(l *stillLife, _ *workdir.Space) { l.cfg.MaxSandboxes = 0 }, false},
+		"HasGrown":     {func(l *stillLife, _ *workdir.Space) { l.largeSandbox(tasks+"small", time.Hour) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newStillLife(t)
+			space := workdir.Space{Total: 190 << 30, Used: 173 << 30, Free: 17 << 30}
+			l.collector.space = func(string) workdir.Space { return space }
+			l.usage = 0.91
+			small := l.sandbox(tasks+"small", 23*time.Hour)
+			l.largeSandbox(tasks+"large", time.Minute)
+
+			l.collectOnce(t.Context())
+			require.Equal(t, []string{tasks + "small"}, l.left())
+			require.EqualValues(t, 1, l.collector.unused.Load())
+			require.Zero(t, l.currentSandboxAge(), "images get no first day")
+
+			c.change(l, &space)
+			l.collectOnce(t.Context())
+			require.Equal(t, c.kept, len(globbed(small)) > 0)
+		})
+	}
+}
+
+func (l *stillLife) largeSandbox(path string, age time.Duration) {
+	data := make([]byte, 11<<20)
+	_, _ = rand.Read(data) // the file system may compress
+	require.NoError(l.t, os.WriteFile(filepath.Join(l.sandbox(path, age), "data"), data, 0o644))
 }
 
 func TestWhatASlaveWasDeletingWhenItWasStoppedIsDeletedByTheNext(t *testing.T) {

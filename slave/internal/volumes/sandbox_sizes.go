@@ -90,6 +90,21 @@ func allocatedBelow(ctx context.Context, dir string) (sum int64, err error) {
 	return sum, ignoreMissing(err)
 }
 
+// SmallerThan reports whether the files below a directory take less than limit bytes. It is false if
+// they cannot be read. Each counts for at least a sector, which bounds the walk.
+func SmallerThan(ctx context.Context, dir string, limit uint64) bool {
+	const sector = 512
+	var sum uint64
+	err := walkVolume(ctx, dir, func(_ *os.Root, _ string, info fs.FileInfo) error {
+		sum += max(sector, workdir.AllocatedBytes(info))
+		if sum >= limit {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return err == nil
+}
+
 func ignoreMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
