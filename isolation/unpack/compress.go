@@ -2,9 +2,12 @@ package unpack
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 
@@ -38,7 +41,41 @@ func tarXZ(ctx context.Context, root *os.Root, _ string, f *os.File, o Options) 
 	if err != nil {
 		return err
 	}
+	if err := checkXZFooter(f); err != nil {
+		return fmt.Errorf("xz: %w", err)
+	}
 	return untar(newTree(m, root), z)
+}
+
+// checkXZFooter checks that the file ends with a stream's footer, apart from padding. The decoder
+// reports a clean end for a file that is cut where a block begins.
+func checkXZFooter(f *os.File) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+
+	end := info.Size()
+	for buffer := make([]byte, 4096); end > 0; {
+		tail := buffer[:min(end, int64(len(buffer)))]
+		if _, err := f.ReadAt(tail, end-int64(len(tail))); err != nil {
+			return err
+		}
+		padding := len(tail) - len(bytes.TrimRight(tail, "\x00"))
+		end -= int64(padding)
+		if padding < len(tail) {
+			break
+		}
+	}
+
+	var footer [12]byte // a checksum, the six bytes that it covers, and a magic number
+	if _, err := f.ReadAt(footer[:], max(end-int64(len(footer)), 0)); err != nil {
+		return err
+	}
+	if string(footer[10:]) != "YZ" || binary.LittleEndian.Uint32(footer[:]) != crc32.ChecksumIEEE(footer[4:10]) {
+		return errors.New("the file is truncated or damaged: it does not end with a stream's footer")
+	}
+	return nil
 }
 
 // withChecksum makes untar read past the last entry, to the checksum that ends the stream.

@@ -3,9 +3,11 @@ package unpack
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -97,4 +99,29 @@ func FuzzXZDictionary(f *testing.F) {
 		size := xzDictionary(head)
 		require.True(t, size == 0 || size >= 4<<10 && size <= 4<<30, size)
 	})
+}
+
+// The decoder takes the end of its input for the end of the stream where a block or the index begins.
+func TestArchiveXZ_Truncated(t *testing.T) {
+	good := helloXZ(t)
+	for size := range len(good) {
+		root, err := os.OpenRoot(t.TempDir())
+		require.NoError(t, err)
+		require.NoError(t, root.WriteFile("a.txz", good[:size], 0o600))
+		f, err := root.Open("a.txz")
+		require.NoError(t, err)
+
+		require.Error(t, Archive(t.Context(), root, "a.txz", f, Options{}), "%d of %d bytes", size, len(good))
+		require.NoError(t, errors.Join(f.Close(), root.Close()))
+	}
+}
+
+func TestArchiveXZ_PaddingAndSeveralStreams(t *testing.T) {
+	good := helloXZ(t)
+	for _, size := range []int{4, 4092, 4096, 10000} {
+		padded := slices.Concat(good, make([]byte, size))
+		require.NoError(t, unpackHello(t, "a.txz", padded), size)
+		require.NoError(t, unpackHello(t, "a.txz", slices.Concat(padded, good)), size)
+		require.Error(t, unpackHello(t, "a.txz", slices.Concat(padded, good[:12])), "only the second stream's header")
+	}
 }
