@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -87,9 +88,22 @@ func (s *snapshotStore) Create(version hraft.SnapshotVersion, index, term uint64
 	}
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configured, t)
 	if err != nil {
+		s.removeUnstarted(term, index)
 		return nil, err
 	}
 	return sealingSink{sink, filepath.Join(s.dir, snapshotsDir, sink.ID())}, nil
+}
+
+// removeUnstarted deletes the directory that a failed Create has left. A snapshot that is being
+// written has a state file, and stays.
+func (s *snapshotStore) removeUnstarted(term, index uint64) {
+	dir := filepath.Join(s.dir, snapshotsDir)
+	names, _ := fs.Glob(os.DirFS(dir), fmt.Sprintf("%d-%d-*%s", term, index, unfinishedSuffix))
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(dir, name, snapshotStateFile)); errors.Is(err, fs.ErrNotExist) {
+			_ = os.RemoveAll(filepath.Join(dir, name)) // the next start tries again
+		}
+	}
 }
 
 // Open implements hraft.SnapshotStore. It finds damage that happened while the master was running.
@@ -118,16 +132,41 @@ type openedSnapshot struct {
 	last position
 }
 
+// A sealingSink seals a finished snapshot, and frees the disk space of one that failed.
 type sealingSink struct {
 	hraft.SnapshotSink
 	path string
 }
 
 func (s sealingSink) Close() error {
-	if err := s.SnapshotSink.Close(); err != nil {
+	if err := s.finish(s.SnapshotSink.Close); err != nil {
 		return err
 	}
 	return sealSnapshot(s.path)
+}
+
+func (s sealingSink) Cancel() error { return s.finish(s.SnapshotSink.Cancel) }
+
+// finish calls the library's Close or Cancel, and removes the remains if that fails. After a write
+// error the library leaves the state file open, perhaps unlinked, so only truncating frees its space.
+func (s sealingSink) finish(end func() error) error {
+	unfinished := s.path + unfinishedSuffix
+	var state *os.File
+	if runtime.GOOS != "windows" { // where an open file keeps its directory from being renamed
+		state, _ = os.OpenFile(filepath.Join(unfinished, snapshotStateFile), os.O_WRONLY, 0)
+		defer state.Close()
+	}
+
+	err := end()
+	if err == nil {
+		return nil
+	}
+
+	_, missing := os.Stat(s.path) // Close can also fail after the snapshot is in place
+	if state != nil && errors.Is(missing, fs.ErrNotExist) {
+		err = errors.Join(err, state.Truncate(0))
+	}
+	return errors.Join(err, os.RemoveAll(unfinished))
 }
 
 // sealSnapshot adds a checksum to the metadata, unless it has one or the snapshot is gone.
