@@ -156,6 +156,8 @@ type conn struct {
 	since int64  // the session's last zxid when this connection was opened
 	held  []byte // the unread part of an answer's header
 	body  int    // the unread bytes after that header
+
+	renewal atomic.Int32 // the number of the last request that renews watches; 0 before the first
 }
 
 func (c *conn) shaken() bool { return c.size > 0 && c.seen >= c.size }
@@ -201,12 +203,17 @@ func (c *conn) readAnswer(p []byte) (int, error) {
 		if length < frameHead-4 || length > maxPacket {
 			return 0, fmt.Errorf("zookeeper: an answer has %d bytes (allowed: %d to %d)", length, frameHead-4, maxPacket)
 		}
-		// Events and pings have negative numbers.
-		if request, zxid := int32(binary.BigEndian.Uint32(head[4:])), int64(binary.BigEndian.Uint64(head[8:])); request >= 0 && zxid > 0 {
+		request, zxid := int32(binary.BigEndian.Uint32(head[4:])), int64(binary.BigEndian.Uint64(head[8:]))
+		if request >= 0 && zxid > 0 { // events and pings have negative numbers
 			c.d.zxid.Store(zxid)
 		}
 		clear(head[8:])
 		c.held, c.body = head, int(length)-(frameHead-4)
+		if request > 0 && request == c.renewal.Load() {
+			if err := c.checkRenewal(); err != nil {
+				return 0, err
+			}
+		}
 	}
 	if len(c.held) > 0 {
 		n := copy(p, c.held)
@@ -218,6 +225,25 @@ func (c *conn) readAnswer(p []byte) (int, error) {
 	return n, err
 }
 
+// checkRenewal reads the error code of the answer that renews the watches. The library would go on
+// without them if the server throttles that request, so the connection ends, and the next one asks
+// for the same changes.
+func (c *conn) checkRenewal() error {
+	const codeThrottled = -127
+	code := make([]byte, min(4, c.body))
+	if _, err := io.ReadFull(c.Conn, code); err != nil {
+		return err
+	}
+	c.held = append(c.held, code...)
+	c.body -= len(code)
+
+	if len(code) == 4 && int32(binary.BigEndian.Uint32(code)) == codeThrottled {
+		c.d.zxid.Store(c.since)
+		return errors.New("zookeeper: the server has throttled the renewal of watches")
+	}
+	return nil
+}
+
 // Write puts the zxid into the two requests that have one. The library writes each request whole.
 func (c *conn) Write(p []byte) (int, error) {
 	var offset int
@@ -227,6 +253,7 @@ func (c *conn) Write(p []byte) (int, error) {
 		offset = 8 // after the length and the protocol's version
 	case binary.BigEndian.Uint32(p[8:]) == opSetWatches:
 		offset = 12 // after the length, the number and the kind
+		c.renewal.Store(int32(binary.BigEndian.Uint32(p[4:])))
 	}
 	if offset > 0 {
 		p = bytes.Clone(p)

@@ -26,6 +26,7 @@ const (
 	longSilence  = 30 * time.Second // beyond its timeout, before the log says that a session is not resumed
 	maxPacket    = 8 << 20
 	wantsSASL    = "unknown error: -124" // the library's words for a code that it does not know
+	throttled    = "unknown error: -127" // the server is overloaded, and has skipped the request
 )
 
 // errSession says that the session has ended: expired, or closed.
@@ -241,6 +242,11 @@ func (s *session) wait(ctx context.Context) error {
 func transient(err error) bool {
 	for _, e := range []error{zk.ErrConnectionClosed, zk.ErrNoServer, zk.ErrSessionMoved, zk.ErrClosing, zk.ErrSessionExpired, io.EOF, io.ErrClosedPipe, net.ErrClosed} {
 		if errors.Is(err, e) {
+			return true
+		}
+	}
+	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
+		if cause.Error() == throttled {
 			return true
 		}
 	}
