@@ -223,6 +223,10 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("discovery: Config.Bind is %q: %w", g.cfg.Bind, err)
 	}
+	if ip.IsUnspecified() { // both listen for IPv4 and IPv6, but the library would announce [::] itself
+		ip = net.IPv4zero
+	}
+
 	c := memberlist.DefaultLANConfig()
 	c.TCPTimeout = tcpTimeout
 	// A member that is probed when it dies is suspected after one interval, and given up when the suspicion is confirmed and 3*log10(n)

@@ -90,7 +90,7 @@ var dependencies = []dependency{
 	},
 	{
 		name: "the name server", real: silentNameServer, sample: []moment{whileIdle}, problems: noticeWaits, backoff: time.Minute,
-		uses: []string{"internal/base/dial/dial.go", "internal/base/dial/names.go", "internal/base/httpclient/httpclient.go"},
+		uses: []string{"internal/base/dial/dial.go", "internal/base/dial/names.go", "internal/base/httpclient/httpclient.go", "internal/cli/server/gossip.go"},
 	},
 	{
 		name: "the audit log's directory", real: silentAuditLog, sample: []moment{beforeStart, midExchange},
