@@ -10,11 +10,24 @@ import (
 // filledStart matches a start as parseSchedule writes it into a schedule that has none.
 var filledStart = lazy.Regexp(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(Z|[+-]\d\d:\d\d)$`)
 
-// checkEdit is check for a job that may replace a stored one. A schedule without a start keeps the
+// checkNew is check for a definition that is about to be stored. It also refuses malformed schedules
+// and periods. A stored job that has one keeps its meaning, and can still be resumed and run.
+func (c *Chronos) checkNew(j Job, now time.Time) (*core.Job, *Error) {
+	def, bad := c.check(j, now)
+	if bad != nil {
+		return nil, bad
+	}
+	if bad := checkSyntax(&j, def.Schedule); bad != nil {
+		return nil, bad
+	}
+	return def, nil
+}
+
+// checkEdit is checkNew for a job that may replace a stored one. A schedule without a start keeps the
 // stored start if the edit is about something else. Sending the same job again asks for new runs, and
 // so does enabling it.
 func (c *Chronos) checkEdit(j Job, now time.Time) (*core.Job, *Error) {
-	def, bad := c.check(j, now)
+	def, bad := c.checkNew(j, now)
 	if bad != nil || len(j.Parents) > 0 || !startsNow(&j) {
 		return def, bad
 	}

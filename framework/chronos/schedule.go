@@ -119,6 +119,35 @@ func parsePeriod(text string) (core.Period, error) {
 	return core.Period{Months: int(months), Days: int(days), Time: time.Duration(seconds * float64(time.Second))}, nil
 }
 
+// wellFormedPeriod matches a period in which each number has a unit, and the units come once and in
+// order. The library checks neither, and reads P1T12H as 112 hours.
+var wellFormedPeriod = lazy.Regexp(`^P([\d.]+Y)?([\d.]+M)?([\d.]+W)?([\d.]+D)?(T([\d.]+H)?([\d.]+M)?([\d.]+S)?)?$`)
+
+// checkSyntax refuses the mistakes that the parsers have passed over in a job's schedule and periods.
+func checkSyntax(j *Job, schedule *core.Schedule) *Error {
+	const rule = "must have a unit after each number, in the order of P1Y2M3W4DT5H6M7S"
+	for _, f := range []struct{ field, value string }{{"epsilon", j.Epsilon}, {"lease", j.Lease}} {
+		if f.value != "" && !wellFormedPeriod().MatchString(f.value) {
+			return wrong(f.field, f.value, rule)
+		}
+	}
+
+	parts := repeating().FindStringSubmatch(strings.TrimSpace(j.Schedule))
+	if parts != nil && !wellFormedPeriod().MatchString(parts[3]) {
+		return wrong("schedule", j.Schedule, fmt.Sprintf("the period %q %s", parts[3], rule))
+	}
+
+	if schedule == nil {
+		return nil
+	}
+	if crontab, ok := schedule.Calendar.(calendar.Crontab); ok {
+		if err := crontab.Validate(); err != nil {
+			return wrong("schedule", j.Schedule, err.Error())
+		}
+	}
+	return nil
+}
+
 // parseSpan reads a period that is a length of time.
 func parseSpan(field, text string, least, most time.Duration) (time.Duration, *Error) {
 	p, err := parsePeriod(text)

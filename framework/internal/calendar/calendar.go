@@ -74,13 +74,17 @@ func fixedZone(name string) *time.Location {
 var shortZones = map[string]string{"PST": "America/Los_Angeles", "CST": "America/Chicago", "JST": "Asia/Tokyo"}
 
 // A Crontab is a parsed crontab expression in a time zone.
-type Crontab struct{ spec *cron.SpecSchedule }
+type Crontab struct {
+	spec *cron.SpecSchedule
+	text string
+}
 
 // lastWeekday matches Quartz's spelling of a month's last Friday, 5L, which the library spells 5#L.
 var lastWeekday = regexp.MustCompile(`(?i)\b([0-7]|sun|mon|tue|wed|thu|fri|sat)L\b`)
 
 // ParseCrontab reads the five fields of crontab(5), with Quartz's L, W and #, or a name such as
 // @daily. As in Vixie cron, a day matches if either the day of the month or the day of the week does.
+// It accepts what may be stored; check a new expression with Validate too.
 func ParseCrontab(text string, zone *time.Location) (Crontab, error) {
 	if len(text) > 200 || strings.Contains(text, "TZ=") || strings.HasPrefix(text, "@every") {
 		return Crontab{}, errors.New("at most 200 bytes, without TZ= and @every")
@@ -103,17 +107,38 @@ func ParseCrontab(text string, zone *time.Location) (Crontab, error) {
 		return Crontab{}, errors.New("it names no times")
 	}
 	spec.Location = zone
+	crontab := Crontab{spec, text}
 	// StrictDays refuses February 30, but not 30W or L-30 in February.
-	if len(spec.DomConstraints) > 0 && spec.Next(time.Unix(0, 0)).IsZero() {
+	if len(spec.DomConstraints) > 0 && crontab.Next(time.Unix(0, 0)).IsZero() {
 		return Crontab{}, errors.New("its months have no such day")
 	}
-	return Crontab{spec}, nil
+	return crontab, nil
+}
+
+// Validate refuses the mistakes that the parser passes over: it skips an empty item of a list, and
+// reads *-5 as *.
+func (c Crontab) Validate() error {
+	for field := range strings.FieldsSeq(c.text) {
+		for item := range strings.SplitSeq(field, ",") {
+			if item == "" {
+				return fmt.Errorf("the list %q has an empty item (allowed: a list such as 0,30)", field)
+			}
+			if strings.HasPrefix(item, "*-") || strings.HasPrefix(item, "?-") {
+				return fmt.Errorf("the range %q has no first value (allowed: a range such as 0-5, or a step such as */5)", item)
+			}
+		}
+	}
+	return nil
 }
 
 // Next returns the first matching time after a moment, or zero if there is none. A fixed time that
 // comes twice, because clocks are set back, matches once. An expression for every hour goes on.
 func (c Crontab) Next(after time.Time) time.Time {
 	const everyHour = 1<<24 - 1
+	if c.spec.Minute == 0 || c.spec.Hour == 0 { // the library would try each minute of 40 years
+		return time.Time{}
+	}
+
 	t := c.spec.Next(after)
 	for !t.IsZero() && c.spec.Hour&everyHour != everyHour && repeated(t.In(c.spec.Location)) {
 		t = c.spec.Next(t)

@@ -36,6 +36,16 @@ func TestCrontab_DaysRelativeToTheMonth(t *testing.T) {
 	}
 }
 
+// A stored expression may have a field without values.
+func TestCrontab_EmptyFieldNeverMatches(t *testing.T) {
+	for _, text := range []string{", * * * *", "* , * * *", "* * * * ,"} {
+		crontab, err := ParseCrontab(text, time.UTC)
+		require.NoError(t, err)
+		require.Error(t, crontab.Validate())
+		require.Zero(t, crontab.Next(time.Unix(1e9, 0)))
+	}
+}
+
 func TestCrontab_RefusesImpossibleDays(t *testing.T) {
 	for _, text := range []string{"0 0 L-31 * *", "0 0 32W * *", "0 0 W * *", "0 0 WL * *", "0 0 1W-5 * *", "0 0 * * 5#6", "0 0 * * 8L", "0 0 * * L",
 		"0 0 * * 1-5L", "0 0 30 2 *", "0 0 30W 2 *", "0 0 L-30 2 *"} {
