@@ -24,6 +24,7 @@ const (
 	// A virtual IP does not change, while endpoints do. In seconds.
 	virtualTTL, endpointTTL = 30, 1
 	maxUDPBytes             = 1232 // of an answer; larger ones may be fragmented
+	maxSRVBytes             = 8192 // of an SRV answer over UDP, for a client that asks for large ones
 	maxDNSConns             = 512  // TCP connections at once, for each address
 	// hostLabel begins the label that SRV targets add to a service's name, as in ip-10-0-0-5.
 	hostLabel = "ip-"
@@ -109,10 +110,7 @@ func (s *Server) serveDNS(ctx context.Context, wg *sync.WaitGroup) {
 		reply := s.answer(context.WithoutCancel(ctx), query, client.Addr().Unmap(), network)
 		size := dns.MaxMsgSize
 		if network == "udp" {
-			size = dns.MinMsgSize
-			if opt := query.IsEdns0(); opt != nil {
-				size = min(int(opt.UDPSize()), maxUDPBytes)
-			}
+			size = udpLimit(query)
 		}
 		reply.Truncate(size)
 		_ = w.WriteMsg(reply)
@@ -137,6 +135,25 @@ func (s *Server) serveDNS(ctx context.Context, wg *sync.WaitGroup) {
 			})
 		}
 	}
+}
+
+// udpLimit returns the size of the largest answer to a query over UDP. HAProxy does not repeat a
+// truncated SRV query over TCP. An offer of up to 4,096 bytes is many clients' default, and so is no
+// sign that fragments reach them.
+func udpLimit(query *dns.Msg) int {
+	opt := query.IsEdns0()
+	if opt == nil {
+		return dns.MinMsgSize
+	}
+
+	offered := int(opt.UDPSize())
+	asksForInstances := slices.ContainsFunc(query.Question, func(q dns.Question) bool {
+		return q.Qtype == dns.TypeSRV && dns.IsSubDomain(zone, dns.CanonicalName(q.Name))
+	})
+	if asksForInstances && offered > dns.DefaultMsgSize {
+		return min(offered, maxSRVBytes)
+	}
+	return min(offered, maxUDPBytes)
 }
 
 // answer resolves cluster names for everybody, and other names only for this host and its tasks.

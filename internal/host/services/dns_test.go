@@ -148,8 +148,16 @@ func TestUpstream_ReadsTheHostsSettings(t *testing.T) {
 	u.init(nil, task)
 	u.path = filepath.Join(t.TempDir(), "resolv.conf")
 	require.NoError(t, os.WriteFile(u.path, []byte("nameserver 198.18.0.1\r\nnameserver 192.0.2.53\r\nsearch a.test b.test\r\n"), 0o600))
-	require.Equal(t, []string{"192.0.2.53:53"}, u.resolvers(), "never itself")
+	require.Equal(t, []string{"192.0.2.53:53"}, u.settings().servers, "never itself")
 	require.Equal(t, "nameserver 198.18.0.1\noptions ndots:1\nsearch a.test b.test\n", string(u.resolvConfFor(task)))
+}
+
+func TestUpstream_WithoutANameserver(t *testing.T) {
+	for listens, want := range map[string][]string{DefaultDNS: {"127.0.0.1:53"}, "0.0.0.0:53": nil, "127.0.0.1:53": nil} {
+		s := newServer(Config{Dir: t.TempDir(), DNS: listens, Logger: slog.New(slog.DiscardHandler)}, testSubnet)
+		s.upstream.path = filepath.Join(t.TempDir(), "missing")
+		require.Equal(t, want, s.upstream.settings().servers, listens)
+	}
 }
 
 func TestDNS_FirstUseAsksTheMaster(t *testing.T) {

@@ -67,6 +67,11 @@ func TestUpstream_PrefersTheResolverThatAnswers(t *testing.T) {
 		return reply != nil && reply.Authoritative
 	}
 	require.False(t, fromFirst())
+	testenv.Eventually(t, "the first counts as silent", func() bool {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		return len(u.silent) == 1
+	})
 	awake.Store(true)
 	require.False(t, fromFirst(), "the second is asked first now")
 	testenv.Eventually(t, "the host's order returns", fromFirst)

@@ -112,6 +112,7 @@ func newServer(cfg Config, subnet netip.Prefix) *Server {
 	s.file = &changeLog[catalog, catalogChange]{path: filepath.Join(cfg.Dir, catalogFile), diff: (*catalog).changeSince}
 	s.store = s.file.save
 	s.upstream.init(cfg.Resolvers, s.resolver())
+	s.upstream.listens, _ = cfg.listenAddress() // Validate has checked it
 	var err error
 	if s.catalog, err = loadCatalog(filepath.Join(cfg.Dir, catalogFile), subnet); err != nil {
 		cfg.Logger.Warn("discarding the stored endpoints; names resolve again once a master leads", "err", err)

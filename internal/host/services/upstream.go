@@ -1,9 +1,13 @@
 package services
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,22 +17,25 @@ import (
 )
 
 const (
-	hostResolvConf  = "/etc/resolv.conf"
-	rereadEvery     = 5 * time.Second
-	upstreamTimeout = 2 * time.Second // for each resolver
-	maxForwarded    = 1024            // queries at once; this also ends a forwarding loop
+	hostResolvConf = "/etc/resolv.conf"
+	rereadEvery    = 5 * time.Second
+	failoverAfter  = 2 * time.Second  // without an answer, the next resolver is asked too
+	defaultTimeout = 5 * time.Second  // the C library's, for each resolver
+	maxTimeout     = 30 * time.Second // likewise
+	maxForwarded   = 1024             // queries at once; this also ends a forwarding loop
 )
 
 // upstream forwards queries for names outside the cluster.
 type upstream struct {
-	path  string // of the host's resolv.conf
-	fixed []string
-	self  netip.Addr
-	slots chan struct{}
+	path    string // of the host's resolv.conf
+	fixed   []string
+	self    netip.Addr
+	listens netip.AddrPort // the server's configured address
+	slots   chan struct{}
 
 	mu      sync.Mutex
 	read    time.Time
-	servers []string
+	current resolverSettings
 	silent  map[string]time.Time // when each resolver that gave no answer was last tried
 }
 
@@ -37,38 +44,65 @@ func (u *upstream) init(fixed []string, self netip.Addr) {
 	u.silent = map[string]time.Time{}
 }
 
-// hostConfig returns the host's resolver settings, which are empty if it has none.
-func (u *upstream) hostConfig() *dns.ClientConfig {
-	if cfg, err := dns.ClientConfigFromFile(u.path); err == nil {
-		return cfg
-	}
-	return &dns.ClientConfig{Ndots: 1}
+// resolverSettings say which resolvers to ask, and how.
+type resolverSettings struct {
+	servers []string
+	timeout time.Duration // for each of them
+	tcpOnly bool
 }
 
-// resolvers returns the configured resolvers, or the host's, which DHCP may change at any time.
-func (u *upstream) resolvers() []string {
+// useVC matches the option with which the C library asks only over TCP.
+var useVC = regexp.MustCompile(`(?m)^options\b.*\suse-vc(\s|$)`)
+
+// hostConfig returns the host's resolv.conf, or the C library's defaults if it has none.
+func (u *upstream) hostConfig() (cfg *dns.ClientConfig, tcpOnly bool) {
+	text, _ := os.ReadFile(u.path)
+	cfg, err := dns.ClientConfigFromReader(bytes.NewReader(text))
+	if err != nil {
+		cfg = &dns.ClientConfig{Ndots: 1}
+	}
+	if len(cfg.Servers) == 0 {
+		cfg.Servers = []string{"127.0.0.1"}
+	}
+	return cfg, useVC.Match(text)
+}
+
+// settings returns the configured resolvers, or the host's, which DHCP may change at any time.
+func (u *upstream) settings() resolverSettings {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if time.Since(u.read) < rereadEvery {
-		return u.servers
+		return u.current
 	}
+
 	names := u.fixed
+	next := resolverSettings{timeout: defaultTimeout}
 	if len(names) == 0 {
-		names = u.hostConfig().Servers
+		host, tcpOnly := u.hostConfig()
+		names = host.Servers
+		next.tcpOnly = tcpOnly
+		next.timeout = min(max(time.Duration(host.Timeout)*time.Second, defaultTimeout), maxTimeout)
 	}
-	u.read, u.servers = time.Now(), nil
 	for _, name := range names {
-		if a, ok := resolverAddress(name); ok && a.Addr() != u.self {
-			u.servers = append(u.servers, a.String())
+		if a, ok := resolverAddress(name); ok && !u.isSelf(a) {
+			next.servers = append(next.servers, a.String())
 		}
 	}
-	return u.servers
+	u.read, u.current = time.Now(), next
+	return next
+}
+
+// isSelf reports whether a query to a resolver would come back to this server.
+func (u *upstream) isSelf(resolver netip.AddrPort) bool {
+	coversLoopback := u.listens.Addr().IsUnspecified() && u.listens.Port() == resolver.Port()
+	onLoopback := resolver.Addr().Is4() && resolver.Addr().IsLoopback()
+	return resolver.Addr() == u.self || resolver == u.listens || coversLoopback && onLoopback
 }
 
 // ranked returns the resolvers with the silent ones last, and the silent ones that are due for
 // another try. The host's order returns with their first answer: they may know private names.
 func (u *upstream) ranked() (servers, retry []string) {
-	all := u.resolvers()
+	all := u.settings().servers
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	var last []string
@@ -79,20 +113,26 @@ func (u *upstream) ranked() (servers, retry []string) {
 			continue
 		}
 		last = append(last, server)
-		if len(all) > 1 && time.Since(tried) > upstreamTimeout {
+		if len(all) > 1 && time.Since(tried) > failoverAfter {
 			u.silent[server], retry = time.Now(), append(retry, server)
 		}
 	}
 	return append(servers, last...), retry
 }
 
-// ask queries one resolver, and records whether it is silent. Halfway to the timeout it sends a
+// ask queries one resolver, and records whether it is silent. If the answer is late it sends a
 // probe, so that one slow name or lost packet does not count.
 func (u *upstream) ask(ctx context.Context, query *dns.Msg, network, server string) (*dns.Msg, error) {
+	settings := u.settings()
+	if settings.tcpOnly {
+		network = "tcp"
+	}
+
+	const late = failoverAfter / 2
 	began := time.Now()
 	var alive atomic.Bool
-	defer time.AfterFunc(upstreamTimeout/2, func() { alive.Store(probe(ctx, server, upstreamTimeout/2)) }).Stop()
-	answer, _, err := (&dns.Client{Net: network, Timeout: upstreamTimeout}).ExchangeContext(ctx, query, server)
+	defer time.AfterFunc(late, func() { alive.Store(settings.probe(ctx, server)) }).Stop()
+	answer, _, err := (&dns.Client{Net: network, Timeout: settings.timeout}).ExchangeContext(ctx, query, server)
 	cutInRecord := err != nil && answer != nil && answer.Truncated && answer.Id == query.Id
 	if cutInRecord {
 		answer, err = truncatedReply(query), nil
@@ -102,7 +142,7 @@ func (u *upstream) ask(ctx context.Context, query *dns.Msg, network, server stri
 	defer u.mu.Unlock()
 	if err == nil || alive.Load() {
 		delete(u.silent, server)
-	} else if time.Since(began) > upstreamTimeout/2 { // a quick failure delays nobody
+	} else if time.Since(began) > late { // a quick failure delays nobody
 		u.silent[server] = began
 	}
 	return answer, err
@@ -120,8 +160,12 @@ func truncatedReply(query *dns.Msg) *dns.Msg {
 }
 
 // probe reports whether a resolver answers a query that needs no other server.
-func probe(ctx context.Context, server string, timeout time.Duration) bool {
-	_, _, err := (&dns.Client{Timeout: timeout}).ExchangeContext(ctx, new(dns.Msg).SetQuestion("localhost.", dns.TypeA), server)
+func (s resolverSettings) probe(ctx context.Context, server string) bool {
+	client := dns.Client{Timeout: s.timeout}
+	if s.tcpOnly {
+		client.Net = "tcp"
+	}
+	_, _, err := client.ExchangeContext(ctx, new(dns.Msg).SetQuestion("localhost.", dns.TypeA), server)
 	return err == nil
 }
 
@@ -129,8 +173,9 @@ func probe(ctx context.Context, server string, timeout time.Duration) bool {
 func ProbeResolvers(ctx context.Context, fixed []string) (answering, silent []string) {
 	var u upstream
 	u.init(fixed, netip.Addr{})
-	for _, server := range u.resolvers() {
-		if !probe(ctx, server, upstreamTimeout) {
+	settings := u.settings()
+	for _, server := range settings.servers {
+		if !settings.probe(ctx, server) {
 			silent = append(silent, server)
 		} else {
 			answering = append(answering, server)
@@ -140,7 +185,7 @@ func ProbeResolvers(ctx context.Context, fixed []string) (answering, silent []st
 }
 
 // exchange asks the resolvers in turn. It returns nil if none answers.
-func (u *upstream) exchange(ctx context.Context, query *dns.Msg, network string) (reply *dns.Msg) {
+func (u *upstream) exchange(ctx context.Context, query *dns.Msg, network string) *dns.Msg {
 	select {
 	case u.slots <- struct{}{}:
 		defer func() { <-u.slots }()
@@ -153,25 +198,72 @@ func (u *upstream) exchange(ctx context.Context, query *dns.Msg, network string)
 	for _, server := range retry { // in the background, so that no task waits for it
 		go u.ask(context.WithoutCancel(ctx), forward.Copy(), network, server)
 	}
-	for _, server := range servers {
-		answer, err := u.ask(ctx, forward, network, server)
-		if err != nil {
-			continue
-		}
-		reply = answer
+
+	reply := u.askInTurn(ctx, forward, network, servers)
+	if reply != nil {
 		reply.Id = query.Id
-		if reply.Rcode != dns.RcodeServerFailure && reply.Rcode != dns.RcodeRefused {
-			break
-		}
 	}
 	return reply
+}
+
+// askInTurn asks the next resolver when one fails or is slow, and goes on listening to the slow one.
+// NXDOMAIN counts only once the resolvers before have had their time: they may know private names.
+func (u *upstream) askInTurn(ctx context.Context, query *dns.Msg, network string, servers []string) *dns.Msg {
+	type result struct {
+		rank   int
+		answer *dns.Msg // nil after an error
+	}
+	results := make(chan result, len(servers))
+	var waiting []bool // for each resolver that was asked
+	var failure, denial result
+	for {
+		var slow <-chan time.Time
+		if rank := len(waiting); rank < len(servers) && denial.answer == nil {
+			waiting = append(waiting, true)
+			slow = time.After(failoverAfter)
+			own := query.Copy()
+			go func() {
+				answer, err := u.ask(ctx, own, network, servers[rank])
+				if err != nil {
+					answer = nil
+				}
+				results <- result{rank, answer}
+			}()
+		}
+		if denial.answer != nil && !slices.Contains(waiting[:denial.rank], true) {
+			return denial.answer
+		}
+		if !slices.Contains(waiting, true) {
+			return failure.answer
+		}
+
+		select {
+		case <-slow:
+		case r := <-results:
+			waiting[r.rank] = false
+			switch {
+			case r.answer == nil:
+			case r.answer.Rcode == dns.RcodeServerFailure || r.answer.Rcode == dns.RcodeRefused:
+				failure = r
+			case r.answer.Rcode != dns.RcodeNameError:
+				return r.answer
+			case denial.answer == nil || r.rank < denial.rank:
+				denial = r
+			}
+		}
+	}
 }
 
 // resolvConfFor returns the tasks' resolv.conf, with the host's search domains. It names no second
 // resolver, because musl asks all at once and would take its answer that a cluster name is unknown.
 func (u *upstream) resolvConfFor(resolver netip.Addr) []byte {
-	host := u.hostConfig()
+	host, _ := u.hostConfig()
 	text := fmt.Appendf(nil, "nameserver %s\noptions ndots:%d\n", resolver, host.Ndots)
+	settings := u.settings()
+	untilLastIsAsked := time.Duration(len(settings.servers)-1) * failoverAfter
+	if timeout := untilLastIsAsked + settings.timeout; timeout > defaultTimeout {
+		text = fmt.Appendf(text, "options timeout:%d\n", timeout/time.Second)
+	}
 	if len(host.Search) > 0 {
 		text = fmt.Appendf(text, "search %s\n", strings.Join(host.Search, " "))
 	}

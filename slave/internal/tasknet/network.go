@@ -9,8 +9,8 @@
 //   - nft flush ruleset: The slave checks its rules every 2 s, and restores them.
 //   - The host replaces /etc/resolv.conf: Tasks without an image see the host's file until the
 //     slave mounts its own again. It checks twice a second while it runs.
-//   - A resolver is silent for 2 s: It is asked last, until it answers a query in the background.
-//     One slow name does not count.
+//   - A resolver is silent: After 2 s the next one is asked too. After the host's timeout, at least
+//     5 s, it is asked last, until it answers a query in the background. One slow name does not count.
 //
 // With service names off, a bridge task without an image keeps seeing the host's new
 // /etc/resolv.conf until it is restarted.
