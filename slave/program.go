@@ -18,9 +18,9 @@ func (s *Slave) program() *message.Program {
 		features &^= message.FeatureTunnel
 	}
 	if !supervisor.Entered() { // a runtime of the user's own may have any function
-		return &message.Program{Unlisted: true, Features: features, Lends: s.cfg.Lend}
+		return &message.Program{Unlisted: true, Features: features, Lends: s.cfg.Lend, Release: message.Release}
 	}
-	p := &message.Program{Functions: supervisor.Functions(), Features: features, Lends: s.cfg.Lend}
+	p := &message.Program{Functions: supervisor.Functions(), Features: features, Lends: s.cfg.Lend, Release: message.Release}
 	if len(p.Functions) == 0 {
 		return p
 	}

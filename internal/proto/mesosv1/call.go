@@ -28,7 +28,7 @@ func (c *Call) Subscription() (*message.Subscribe, error) {
 	if err != nil {
 		return nil, &InvalidFramework{fmt.Errorf("subscribe.%w", err)}
 	}
-	return &message.Subscribe{Framework: f, Suppressed: suppressed, Inverse: true}, nil
+	return &message.Subscribe{Framework: f, Suppressed: suppressed, Inverse: true, Release: message.Release}, nil
 }
 
 const (

@@ -115,6 +115,7 @@ func TestStandby_FailoverNeedsNoDial(t *testing.T) {
 // followAsSlave registers, answers pings, and counts itself in connected.
 func followAsSlave(link *uplink.Link, n int, connected *atomic.Int64) uplink.Attempt {
 	info := offer.Slave{Hostname: fmt.Sprint("s", n), Resources: resource.Must("cpus:1")}
+	program := &message.Program{Unlisted: true, Release: message.Release}
 	return func(ctx context.Context, leader election.Peer, _ int) (answered bool, err error) {
 		session, err := link.Connect(ctx, leader)
 		if err != nil {
@@ -123,9 +124,9 @@ func followAsSlave(link *uplink.Link, n int, connected *atomic.Int64) uplink.Att
 		defer session.Close()
 		defer context.AfterFunc(ctx, func() { _ = session.Conn.Close() })()
 
-		var next message.Message = &message.SlaveReregister{Slave: info, Last: true}
+		var next message.Message = &message.SlaveReregister{Slave: info, Last: true, Program: program}
 		if info.ID == "" {
-			next = &message.SlaveRegister{Nonce: offer.UUID{1, byte(n), byte(n >> 8)}, Slave: info}
+			next = &message.SlaveRegister{Nonce: offer.UUID{1, byte(n), byte(n >> 8)}, Slave: info, Program: program}
 		}
 		for ; session.Conn.Send(message.Envelope{Message: next}) == nil; next = (&message.Pong{}) {
 			envs, err := session.Receive(nil)
