@@ -83,26 +83,28 @@ func TestCaps_Connections(t *testing.T) {
 func TestCaps_OperatorCalls(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newSecured(t, tenantsPolicy(), master.Config{MaxCalls: 8})
-		alice, bob := s.dial("alice"), s.dial("bob")
-		a := alice.subscribe(offer.Framework{Name: "a", Roles: []string{"team-alice"}})
-		b := bob.subscribe(offer.Framework{Name: "b", Roles: []string{"team-bob"}})
-		kill := func(p *peer, id offer.FrameworkID, seq uint64) {
-			p.send(&message.Operate{Seq: seq, Verb: message.VerbKill, Framework: id, Task: "none"})
+		owned := map[string]offer.FrameworkID{}
+		for _, who := range []string{"alice", "bob"} {
+			owned[who] = s.dial(who).subscribe(offer.Framework{Name: who, Roles: []string{"team-" + who}})
+		}
+		kill := func(who string) chan string {
+			answer := make(chan string, 1)
+			go func() {
+				_, text := s.ask(who, "POST /operate", `{"verb":"kill","task_id":"none","framework_id":"`+string(owned[who])+`"}`)
+				answer <- text
+			}()
 			synctest.Wait()
+			return answer
 		}
+
 		resume := s.m.Stall(t.Context())
-		for seq := range uint64(3) {
-			kill(alice, a, seq+1)
-		}
-		kill(bob, b, 1)
+		first, second, third, other := kill("alice"), kill("alice"), kill("alice"), kill("bob")
 		resume()
-		refused := next[*message.Operated](alice)
-		require.Equal(t, []any{uint64(3), offer.ReasonLimitReached}, []any{refused.Seq, refused.Reason})
-		require.NotEqual(t, offer.ReasonLimitReached, next[*message.Operated](bob).Reason)
-		kill(alice, a, 4)
-		for range 3 {
-			require.NotEqual(t, offer.ReasonLimitReached, next[*message.Operated](alice).Reason)
+		require.Contains(t, <-third, "operator calls")
+		for _, answer := range []chan string{first, second, other} {
+			require.NotContains(t, <-answer, "operator calls")
 		}
+		require.NotContains(t, <-kill("alice"), "operator calls")
 	})
 }
 

@@ -67,8 +67,6 @@ func TestATaskOnPlainLoopbackIsNoOperator(t *testing.T) {
 	require.NoError(t, err)
 	p := &peer{t: t, c: transport.NewConn(nc, transport.ConnConfig{})}
 	defer p.c.Close()
-	p.send(&message.Operate{Verb: message.VerbSetWeight, Role: "a", Weight: 3000})
-	require.Equal(t, offer.ReasonForbidden, next[*message.Operated](p).Reason)
 	p.send(&message.SlaveRegister{Slave: offer.Slave{Hostname: "fake"}})
 	require.Equal(t, offer.ReasonForbidden, next[*message.SlaveRefused](p).Reason)
 	p.subscribe(offer.Framework{Name: "nested"})

@@ -100,3 +100,12 @@ func TestOldNodes_RefusedSlaveKeepsItsConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestOldNodes_OperateIsRefused(t *testing.T) {
+	withBarePeer(t, func(t *testing.T, _ *master.Master, p *peer, send func(message.Message)) {
+		send(&message.Operate{Seq: 7, Verb: message.VerbSetWeight, Role: "a", Weight: 3000})
+		answer := next[*message.Operated](p)
+		require.EqualValues(t, 7, answer.Seq)
+		require.Equal(t, offer.ReasonUnsupported, answer.Reason)
+	})
+}

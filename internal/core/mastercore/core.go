@@ -92,10 +92,6 @@ func (c *Core) received(ev Received) {
 	sentBySlave := kind >= message.KindSlaveRegister && kind < message.KindSlaveRegistered
 	sentByFramework := kind >= message.KindSubscribe && kind < message.KindSubscribed || kind == message.KindToExecutor
 	switch {
-	case kind == message.KindOperate:
-		if call, ok := ev.Message.(*message.Operate); ok {
-			c.operate(ev.Principal, call, answerTo{conn: ev.Conn, seq: call.Seq})
-		}
 	case sentBySlave:
 		c.counts.messages[kind]++
 		c.fromSlave(ev.Conn, peer, ev.Message)

@@ -8,24 +8,13 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// answerTo identifies who awaits the result of an operator's call: a token of the shell, or a
-// connection. The zero value discards the result.
-type answerTo struct {
-	token uint64
-	conn  ConnID
-	seq   uint64
-}
+// answerTo identifies who awaits the result of an operator's call, by a token of the shell. The zero
+// value discards the result.
+type answerTo struct{ token uint64 }
 
 func (c *Core) answer(to answerTo, bad *offer.Refusal) {
-	switch {
-	case to.token != 0:
+	if to.token != 0 {
 		c.emit(Answer{to.token, bad})
-	case to.conn != 0:
-		m := &message.Operated{Seq: to.seq}
-		if bad != nil {
-			m.Reason, m.Message = bad.Reason, bad.Message
-		}
-		c.send(to.conn, m)
 	}
 }
 

@@ -33,7 +33,8 @@ const (
 	VerbMarkGoneIfLost // Slave; refused if it has returned or has volumes
 )
 
-// Operate is one operator's call; only the fields that the verb names are read. Answered by Operated with the same Seq.
+// Operate is one operator's call; only the fields that the verb names are read.
+// On a node connection, a master refuses it by an Operated with the same Seq.
 type Operate struct {
 	Seq       uint64
 	Verb      Verb
@@ -60,7 +61,7 @@ type Quota struct {
 	Guarantee, Limit resource.Quantities
 }
 
-// Operated answers Operate. ReasonNone means done, and, where the registry is concerned, committed.
+// Operated refuses an Operate.
 type Operated struct {
 	Seq     uint64
 	Reason  offer.Reason
