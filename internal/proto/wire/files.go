@@ -2,18 +2,6 @@ package wire
 
 import "github.com/meros-project/meros/offer"
 
-// filesGuard does for Task.Files what secretsGuard does for Task.Secrets. It precedes that one.
-const filesGuard = "this task uses the file store: upgrade the masters and slaves/"
-
-func (c *codec) taskFiles(v *offer.Task) {
-	optional(c, &v.Files, (*codec).files)
-	if last := len(v.Volumes) - 1; !c.enc && v.Files.Transfers() && last >= 0 && v.Volumes[last].ContainerPath == filesGuard {
-		if v.Volumes = v.Volumes[:last]; last == 0 {
-			v.Volumes = nil
-		}
-	}
-}
-
 func (c *codec) files(v *offer.Files) {
 	const released = 4
 	fields := 5

@@ -1,37 +1,6 @@
 package wire
 
-import (
-	"slices"
-
-	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/offer"
-)
-
-// privateGuard is to a private task what secretsGuard is to one with secrets: an older node would
-// open it to everybody.
-const privateGuard = "this task is a private service: upgrade the masters and slaves/"
-
-// addPrivateGuard returns the task as it is written.
-func addPrivateGuard(t *offer.Task) *offer.Task { return addGuard(t, t.Private(), privateGuard) }
-
-func dropPrivateGuard(t *offer.Task) { dropGuard(t, t.Private(), privateGuard) }
-
-func addGuard(t *offer.Task, needed bool, guard string) *offer.Task {
-	if !needed {
-		return t
-	}
-	guarded := *t
-	guarded.Volumes = append(slices.Clip(t.Volumes), offer.Volume{ContainerPath: guard})
-	return &guarded
-}
-
-func dropGuard(t *offer.Task, needed bool, guard string) {
-	if last := len(t.Volumes) - 1; needed && last >= 0 && t.Volumes[last].ContainerPath == guard {
-		if t.Volumes = t.Volumes[:last]; last == 0 {
-			t.Volumes = nil
-		}
-	}
-}
+import "github.com/meros-project/meros/internal/core/message"
 
 func (c *codec) guard(v *message.Guard) {
 	o := c.open(4)

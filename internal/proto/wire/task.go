@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"slices"
+	"strings"
 
 	"github.com/meros-project/meros/offer"
 )
@@ -144,35 +144,6 @@ func (c *codec) secretRef(v *offer.SecretRef) {
 	c.shut(o)
 }
 
-// secretsGuard is an invalid mount point that follows the volumes of a task with stored secrets. A node
-// that does not know Task.Secrets would run the task without them. It refuses the task instead, and
-// quotes this text.
-const secretsGuard = "this task uses stored secrets: upgrade the masters and slaves/"
-
-func (c *codec) taskVolumes(v *offer.Task) {
-	if c.enc && (len(v.Secrets) > 0 || v.Files.Transfers()) {
-		guarded := slices.Clip(v.Volumes)
-		if v.Files.Transfers() {
-			guarded = append(guarded, offer.Volume{ContainerPath: filesGuard})
-		}
-		if len(v.Secrets) > 0 {
-			guarded = append(guarded, offer.Volume{ContainerPath: secretsGuard})
-		}
-		list(c, &guarded, (*codec).mount)
-		return
-	}
-	list(c, &v.Volumes, (*codec).mount)
-}
-
-func (c *codec) taskSecrets(v *offer.Task) {
-	list(c, &v.Secrets, (*codec).secretRef)
-	if last := len(v.Volumes) - 1; !c.enc && len(v.Secrets) > 0 && last >= 0 && v.Volumes[last].ContainerPath == secretsGuard {
-		if v.Volumes = v.Volumes[:last]; last == 0 {
-			v.Volumes = nil
-		}
-	}
-}
-
 func (c *codec) killPolicy(v *offer.KillPolicy) {
 	o := c.open(3)
 	signed(c, &v.Grace)
@@ -228,18 +199,9 @@ func (c *codec) task(v *offer.Task) {
 	sharedList(c, &v.Limits, &c.wroteLimits, &c.last.limits, (*codec).limit)
 	optional(c, &v.Command, (*codec).command)
 	if fields > plain && (c.enc || c.left > 0) {
-		if c.enc {
-			guarded := addGuard(v, v.Principal.Name != "", principalGuard)
-			guarded = addGuard(guarded, v.Runner != "", runnerGuard)
-			guarded = addGuard(guarded, v.DiskIO != offer.DiskIO{}, diskIOGuard)
-			c.furnishing(addPrivateGuard(addGuard(guarded, v.StopSignal != 0, stopSignalGuard)))
-		} else {
-			c.furnishing(v)
-			dropPrivateGuard(v)
-			dropGuard(v, v.StopSignal != 0, stopSignalGuard)
-			dropGuard(v, v.DiskIO != offer.DiskIO{}, diskIOGuard)
-			dropGuard(v, v.Runner != "", runnerGuard)
-			dropGuard(v, v.Principal.Name != "", principalGuard)
+		c.furnishing(v)
+		if !c.enc {
+			dropGuards(v)
 		}
 	}
 	c.shut(o)
@@ -267,7 +229,7 @@ func (c *codec) furnishing(v *offer.Task) {
 	optional(c, &v.Health, (*codec).healthCheck)
 	signed(c, &v.Lease)
 	number(c, &v.Network)
-	c.taskVolumes(v)
+	list(c, &v.Volumes, (*codec).mount)
 	optional(c, &v.Streams, (*codec).streams)
 	c.flag(&v.ShareCgroups)
 	text(c, &v.Hostname)
@@ -279,11 +241,11 @@ func (c *codec) furnishing(v *offer.Task) {
 	text(c, &v.WorkingDir)
 	list(c, &v.Rlimits, (*codec).rlimit)
 	number(c, &v.ShmSize)
-	c.taskSecrets(v)
+	list(c, &v.Secrets, (*codec).secretRef)
 	optional(c, &v.Resolver, (*codec).resolver)
 	c.flag(&v.Endless)
 	optional(c, &v.Warning, (*codec).timeWarning)
-	c.taskFiles(v)
+	optional(c, &v.Files, (*codec).files)
 	signed(c, &v.StopSignal)
 	signed(c, &v.DiskIO.Bandwidth)
 	signed(c, &v.DiskIO.IOPS)
@@ -292,17 +254,20 @@ func (c *codec) furnishing(v *offer.Task) {
 	text(c, &v.Principal.Ticket)
 }
 
-// stopSignalGuard does for Task.StopSignal what secretsGuard does for Task.Secrets.
-const stopSignalGuard = "this task has a stop signal: upgrade the masters and slaves/"
+// dropGuards removes the invalid mount points that earlier releases appended to a task's volumes, so
+// that nodes without one of its fields refused it. Slaves' journals still have them.
+func dropGuards(t *offer.Task) {
+	for n := len(t.Volumes); n > 0 && isGuard(t.Volumes[n-1]); n-- {
+		t.Volumes = t.Volumes[:n-1]
+		if n == 1 {
+			t.Volumes = nil
+		}
+	}
+}
 
-// diskIOGuard does the same for Task.DiskIO.
-const diskIOGuard = "this task has disk limits: upgrade the masters and slaves/"
-
-// runnerGuard does the same for Task.Runner.
-const runnerGuard = "this task names a runner: upgrade the masters and slaves/"
-
-// principalGuard does the same for Task.Principal.
-const principalGuard = "this task has a principal: upgrade the masters and slaves/"
+func isGuard(v offer.Volume) bool {
+	return strings.HasPrefix(v.ContainerPath, "this task ") && strings.HasSuffix(v.ContainerPath, ": upgrade the masters and slaves/")
+}
 
 func (c *codec) timeWarning(v *offer.TimeWarning) {
 	o := c.open(2)
