@@ -64,8 +64,6 @@ func (e *Elector) followerProblems() []offer.Problem {
 	answering := slices.DeleteFunc(slices.Clone(servers), func(s hraft.Server) bool {
 		return string(s.ID) == e.nodeID || e.health.silentLongerThan(e.cfg.unresponsiveAfter(), s.ID, term)
 	})
-	// A follower that is stuck at a snapshot lags too, but its disk and its link are not the cause.
-	advancing := slices.DeleteFunc(slices.Clone(answering), func(s hraft.Server) bool { return e.health.snapshots.loops(s.ID, term) })
-	return slices.Concat(e.health.lag.problems(advancing, term, r.LastIndex()),
+	return slices.Concat(e.health.lag.problems(answering, term, r.LastIndex()),
 		e.health.delay.problems(answering, term, countVoters(servers)), e.health.snapshots.problems(answering))
 }

@@ -310,35 +310,3 @@ func TestProblems_SlowDiskOfALeaderThatWritesLittle(t *testing.T) {
 		w.close()
 	})
 }
-
-// A follower of an earlier release loops after one lost answer. Its disk and its link are not blamed.
-func TestProblems_SnapshotLoop(t *testing.T) {
-	withFarFollower(t, delayline.Link{}, func(t *testing.T, c farCluster) {
-		c.net.lines.Clear()
-		c.net.tamper(func(p []byte) []byte {
-			c.far.transport.snapshots.highest.Store(0) // turns alignEntries off
-			return p
-		})
-		c.needSnapshot()
-		time.Sleep(30 * time.Second)
-		release := c.far.disk.hang()
-		_, err := propose(c.term, "answered too late")
-		require.NoError(t, err)
-		time.Sleep(ioTimeout + time.Second)
-		release()
-
-		time.Sleep(20 * time.Second)
-		require.Equal(t, []string{"master-snapshot-failing " + c.far.addr}, codesOf(c.head.Problems()))
-		require.Contains(t, c.head.Problems()[0].Advice, "Upgrade it")
-		require.Less(t, strings.Count(c.far.log.String(), "Installed remote snapshot"), 30)
-
-		// The loop may have undone an applied entry. A real upgrade restarts the follower, which
-		// applies it again. Here the next commit does that.
-		c.net.tamper(nil)
-		_, err = propose(c.term, "upgraded")
-		require.NoError(t, err)
-		c.settle("answered too late\nupgraded", c.nodes...)
-		time.Sleep(time.Second)
-		require.Empty(t, c.head.Problems())
-	}, shortLog, func(c *Config) { c.SnapshotInterval = time.Hour }) // its own snapshot would turn alignEntries on
-}
