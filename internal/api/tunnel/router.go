@@ -33,7 +33,7 @@ const (
 
 var (
 	errOtherSlave   = errors.New("another slave answers at this address")
-	errUnidentified = errors.New("the server does not say which slave it is") // as in an earlier release
+	errUnidentified = errors.New("the server does not say which slave it is")
 )
 
 // HealthStatus returns a slave's answer to GET /health. An address alone does not identify a slave:
@@ -84,9 +84,6 @@ type route struct {
 	used   time.Time
 }
 
-// A guess is the way to a server that may not be the slave. It is kept while its answers are successes.
-type guess struct{ http.RoundTripper }
-
 // Client returns a client for URLs at a slave's address. Without an ID it only dials.
 func (r *Router) Client(id offer.SlaveID, address string) *http.Client {
 	return httpclient.New(httpclient.Options{Wrap: func(http.RoundTripper) http.RoundTripper { return target{r, id, address} }})
@@ -115,8 +112,7 @@ func (t target) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := way.RoundTrip(req)
-	_, guessed := way.(guess)
-	if err != nil || guessed && resp.StatusCode >= http.StatusBadRequest {
+	if err != nil {
 		t.router.setChosen(rt, nil)
 	}
 	return resp, err
@@ -222,9 +218,6 @@ func (t target) choose(ctx context.Context, tunnels http.RoundTripper) (http.Rou
 				return tunnels, nil
 			}
 		}
-	}
-	if errors.Is(directErr, errUnidentified) {
-		return guess{t.router.Direct}, nil
 	}
 	return nil, fmt.Errorf("%w; no tunnel either: %v", directErr, tunnelErr)
 }

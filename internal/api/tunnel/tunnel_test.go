@@ -30,7 +30,7 @@ func (w fakeWay) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestRouter_Choose(t *testing.T) {
-	const itself, another, older, dropped, refused fakeWay = 204, 421, 200, 0, -1
+	const itself, another, unrelated, dropped, refused fakeWay = 204, 421, 200, 0, -1
 	for name, c := range map[string]struct {
 		direct, tunnel fakeWay
 		want           string
@@ -40,15 +40,15 @@ func TestRouter_Choose(t *testing.T) {
 		"firewall":           {dropped, itself, "tunnel", headStart},
 		"loopback":           {refused, itself, "tunnel", 0},
 		"shared address":     {another, itself, "tunnel", 0},
-		"unrelated server":   {older, itself, "tunnel", 0},
-		"earlier release":    {older, refused, "guess", 0},
+		"unrelated server":   {unrelated, itself, "tunnel", 0},
+		"only such a server": {unrelated, refused, "the server does not say which slave it is; no tunnel either: refused", 0},
 		"only another slave": {another, refused, "another slave answers at this address; no tunnel either: refused", 0},
 		"no way":             {dropped, refused, "no answer within 18s; no tunnel either: refused", chooseTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			way, err := target{&Router{Direct: &c.direct}, "s-1", "127.0.0.1:1"}.choose(t.Context(), &c.tunnel)
-			got := map[http.RoundTripper]string{&c.direct: "direct", &c.tunnel: "tunnel", guess{&c.direct}: "guess"}[way]
+			got := map[http.RoundTripper]string{&c.direct: "direct", &c.tunnel: "tunnel"}[way]
 			if err != nil {
 				got = err.Error()
 			}

@@ -82,9 +82,9 @@ func TestLogs_EndsWithAnArrayThatHadAMemberOnADeadSlave(t *testing.T) {
 
 func TestLogs_ExplainsARefusalForAnEndedTask(t *testing.T) {
 	t.Parallel()
-	slave := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	slave := httptest.NewServer(asAnySlave(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "not allowed", http.StatusForbidden)
-	}))
+	})))
 	defer slave.Close()
 	ctx, c, task := onDeadSlave(t)
 	task.SlaveAddress = slave.Listener.Addr().String()

@@ -28,9 +28,9 @@ type trashScene struct {
 
 // recover makes a dry run. The entry is of the volume of an instance.
 func (s trashScene) recover(t *testing.T, instance string, args ...string) (string, error) {
-	far := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	far := httptest.NewServer(asAnySlave(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, cmp.Or(s.farAnswer, "{}"))
-	}))
+	})))
 	defer far.Close()
 
 	routes := http.NewServeMux()
@@ -47,7 +47,7 @@ func (s trashScene) recover(t *testing.T, instance string, args ...string) (stri
 			fmt.Fprint(w, strings.ReplaceAll(answer, "HOST", r.Host))
 		})
 	}
-	server := httptest.NewServer(routes)
+	server := httptest.NewServer(asAnySlave(routes))
 	defer server.Close()
 
 	var out strings.Builder

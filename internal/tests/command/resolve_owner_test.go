@@ -52,6 +52,8 @@ func TestLogs_TakesTasksOnlyFromTheirScheduler(t *testing.T) {
 			"/service/chronos/ping": row{}, "/service/chronos/v1/scheduler/jobs/summary": jobs, "/nightly/v1/scheduler/jobs/summary": jobs}
 		if answer, ok := answers[r.URL.Path]; ok {
 			assert.NoError(t, json.NewEncoder(w).Encode(answer))
+		} else if r.URL.Path == "/health" && r.URL.Query().Has("slave_id") {
+			w.WriteHeader(http.StatusNoContent)
 		} else if r.URL.Path == "/files/follow" {
 			w.Header().Set("Meros-End", "true")
 			fmt.Fprintln(w, r.FormValue("path"))
