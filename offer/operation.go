@@ -24,7 +24,7 @@ const (
 	OperationDestroyEmpty
 	// OperationRelabel gives the last reservation of Resources, which may include volumes, the
 	// operation's Labels in place of its own. The slave stores the change before it starts a task on
-	// the relabelled volumes. It needs Offer.CanRelabel.
+	// the relabelled volumes.
 	OperationRelabel
 )
 

@@ -56,8 +56,8 @@ const (
 	Recorded CopyState = ""
 	// Filling is a copy on which no task has started. It has at most the data of its source.
 	Filling CopyState = "filling"
-	// Untracked is a copy on a slave that could not record the end of the move. It may be
-	// incomplete, or have the newest data.
+	// Untracked is a copy that an earlier release made without recording the end of the move. It
+	// may be incomplete, or have the newest data.
 	Untracked CopyState = "untracked"
 	// Unstamped is like Untracked, but was made without a lineage. Only its source is known.
 	Unstamped CopyState = "unstamped"
@@ -74,15 +74,11 @@ func stateIn(labels []resource.Label) CopyState {
 }
 
 // MarkCopy returns the labels for new volumes that are yet to be filled.
-func MarkCopy(labels []resource.Label, canRelabel bool) []resource.Label {
+func MarkCopy(labels []resource.Label) []resource.Label {
 	if stampIn(labels) == (Stamp{}) {
 		return labels
 	}
-	state := Untracked
-	if canRelabel {
-		state = Filling
-	}
-	return append(slices.Clip(labels), resource.Label{Key: stateLabel, Value: string(state)})
+	return append(slices.Clip(labels), resource.Label{Key: stateLabel, Value: string(Filling)})
 }
 
 // BeforeStart returns the labels that a reservation must have before a task starts on its volumes,

@@ -80,10 +80,10 @@ func isNotScalar(r resource.Resource) bool { return r.Type != resource.ScalarTyp
 // reservationOps returns the operations that reserve a task's resources and create its volumes, and
 // the resources that result. All but its ports are reserved, so that it finds room on that slave
 // again.
-func (t *Task) reservationOps(role string, framework offer.FrameworkID, canRelabel bool) (reserve, create offer.Operation, own resource.Resources, err error) {
+func (t *Task) reservationOps(role string, framework offer.FrameworkID) (reserve, create offer.Operation, own resource.Resources, err error) {
 	labels := append(slices.Clone(t.VolumeLabels), resource.Label{Key: inventory.TaskLabel, Value: string(t.Task.ID)})
 	if t.VolumesOnly {
-		labels = inventory.MarkCopy(labels, canRelabel)
+		labels = inventory.MarkCopy(labels)
 	}
 	if framework != "" {
 		labels = append(labels, resource.Label{Key: offer.FrameworkLabel, Value: string(framework)})
@@ -140,7 +140,7 @@ func (t *Task) validateVolumes(path string, cfg Config) error {
 			return invalidField(fmt.Sprintf("%s.Volumes[%d].Size", path, i), v.Size, "must be above 0")
 		}
 	}
-	if _, _, _, err := t.reservationOps(role, "", false); err != nil {
+	if _, _, _, err := t.reservationOps(role, ""); err != nil {
 		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("launcher: %s.Volumes: %v", path, err))
 	}
 	return nil
@@ -215,7 +215,7 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 		return false
 	}
 	t := m.task
-	z, ok := c.resizeFrom(t, l.list, l.s)
+	z, ok := c.resizeFrom(t, l.list)
 	if !ok {
 		m.unit.waitReason = fmt.Sprintf("needs volumes that are not among the %s reserved for it on slave %s", clip(l.list.Unstacked().String()), m.task.Home)
 		return false
@@ -247,7 +247,7 @@ func (c *Core) reserveAndCreate(m *member, l *launch, s *slot) (out []Making) {
 		}
 		return out
 	}
-	reserve, create, own, err := m.task.reservationOps(m.unit.role, c.framework, s.canRelabel)
+	reserve, create, own, err := m.task.reservationOps(m.unit.role, c.framework)
 	if err != nil {
 		panic(err) // it was validated
 	}

@@ -214,9 +214,9 @@ func (c *Core) placeUnit(u *unit) bool {
 		if m.lookingUp {
 			return false
 		}
-		return !m.class.stuck(c.run.id) && !c.leaveToMaster(u) && c.place(f, m)
+		return !m.class.stuck(c.run.id) && !c.needsGrant(u) && c.place(f, m)
 	}
-	return !c.leaveToMaster(u) && c.placeGroup(f, u)
+	return !c.needsGrant(u) && c.placeGroup(f, u)
 }
 
 // place finds a slot for a member and takes its resources.

@@ -47,7 +47,8 @@ func (d movedDatabase) listCopy(generation int, state inventory.CopyState) strin
 		labels = append(labels, inventory.Stamp{Lineage: d.c.Volumes()[0].Lineage, Generation: generation}.Labels()...)
 	}
 	if state == inventory.Filling || state == inventory.Untracked {
-		labels = inventory.MarkCopy(labels, state == inventory.Filling)
+		labels = inventory.MarkCopy(labels)
+		labels[len(labels)-1].Value = string(state)
 	}
 	n := len(d.volumes.Volumes)
 	return d.list(fmt.Sprintf("db.00000000-0000-4000-8000-%012d", n), offer.SlaveID(fmt.Sprint("copy", n)), labels...)
