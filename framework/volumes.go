@@ -2,7 +2,6 @@ package framework
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -28,7 +27,7 @@ type volumeQuery struct {
 
 // ListVolumes asks the master which persistent volumes exist, since a framework's own records can be
 // old or lost. It calls done once, as a handler, unless the session ends first. The question is
-// repeated until a master answers; done gets an error if that master is too old.
+// repeated until a master answers, so the error is always nil.
 func (s *Session) ListVolumes(query offer.VolumeQuery, done func(offer.VolumeList, error)) {
 	query = plain.Clone(query)
 	s.After(0, func(context.Context, *Session) error {
@@ -67,9 +66,5 @@ func (all *volumeQueries) handlePage(s *Session, page *message.VolumePage) {
 		return
 	}
 	all.open = slices.Delete(all.open, i, i+1)
-	if page.Refused != "" {
-		q.done(offer.VolumeList{}, errors.New(page.Refused))
-		return
-	}
 	q.done(q.list, nil)
 }

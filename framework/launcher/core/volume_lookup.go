@@ -12,7 +12,7 @@ import (
 // ListVolumes is the effect that asks the master which volumes exist.
 type ListVolumes struct{ Query offer.VolumeQuery }
 
-// VolumesListed answers ListVolumes. List is empty if the master is too old.
+// VolumesListed answers ListVolumes.
 type VolumesListed struct{ List offer.VolumeList }
 
 func (ListVolumes) effect()  {}

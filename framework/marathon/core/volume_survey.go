@@ -14,11 +14,8 @@ import (
 // ListVolumes is the effect that asks the master which volumes exist.
 type ListVolumes struct{ Query offer.VolumeQuery }
 
-// VolumesListed answers ListVolumes. Unavailable means that the master is too old.
-type VolumesListed struct {
-	List        offer.VolumeList
-	Unavailable bool
-}
+// VolumesListed answers ListVolumes.
+type VolumesListed struct{ List offer.VolumeList }
 
 // WipeIfEmpty is the effect that destroys the volumes of an ended instance, unless they hold data.
 type WipeIfEmpty struct{ Instance, Role string }
@@ -29,9 +26,9 @@ func (VolumesListed) event() {}
 
 // A survey compares the records with the volumes that exist, for as long as any app has volumes.
 type survey struct {
-	enabled bool // see Loaded.ListsVolumes
-	works   bool // the last answer had a list
-	poll    inventory.Poll
+	enabled  bool // see Loaded.ListsVolumes
+	answered bool // there has been a list
+	poll     inventory.Poll
 	// The query in flight is about these. Later ones may be newer than its answer.
 	apps    []*appSurvey
 	records map[*idleVolume]bool
@@ -102,7 +99,7 @@ func (c *Core) reconcileVolumes(a *app) {
 	}
 	for _, h := range a.idleVolumes {
 		// Only a list ends the wait for volumes that were never created.
-		if h.Unused && !h.discarding && c.survey.works {
+		if h.Unused && !h.discarding && c.survey.answered {
 			h.discarding = true
 			c.effect(WipeIfEmpty{h.ID, h.Role})
 			c.surveyNow()
@@ -192,7 +189,7 @@ func (c *Core) askForVolumes() {
 func (c *Core) handleVolumes(ev VolumesListed) {
 	s, list := &c.survey, inventory.Index(ev.List)
 	s.poll.Answered()
-	s.works = !ev.Unavailable
+	s.answered = true
 	unrecorded, ownerless := c.findUnrecorded(list)
 	if len(ownerless)+len(s.ownerless) > 0 {
 		c.scheduleReview()
@@ -205,10 +202,8 @@ func (c *Core) handleVolumes(ev VolumesListed) {
 		}
 		found.listed = true
 		found.askedAt, found.answeredAt = s.askedAt, c.now
-		if s.works {
-			found.unrecorded = append(unrecorded[a], c.absentOrphans(a, list, ev.List.Settling)...)
-			found.list = list
-		}
+		found.unrecorded = append(unrecorded[a], c.absentOrphans(a, list, ev.List.Settling)...)
+		found.list = list
 		if found.settled || !ev.List.Settling {
 			c.followMoves(a)
 		}

@@ -14,7 +14,6 @@ type VolumePage struct {
 	Serial     uint64
 	From, Next uint32 // Next is zero on the last page
 	offer.VolumeList
-	Refused string // why there is no list
 }
 
 func (*ListVolumes) Kind() Kind { return KindListVolumes }

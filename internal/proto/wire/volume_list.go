@@ -20,7 +20,7 @@ func volumeListMessages(t *[256]kind[message.Message]) {
 		list(c, &v.Volumes, (*codec).listedVolume)
 		list(c, &v.Complete, text)
 		c.flag(&v.Settling)
-		text(c, &v.Refused)
+		text(c, new(string)) // retired
 		list(c, &v.Gone, text)
 		list(c, &v.TakenDown, text)
 		list(c, &v.Unscheduled, text)

@@ -110,9 +110,6 @@ func (c *Core) handleSlavesChecked(ev SlavesChecked) {
 	if len(ev.Asked) > 0 {
 		c.checkSlavesLater()
 	}
-	if ev.Failed {
-		return
-	}
 	absenceEnded := d.update(c.now, ev)
 	if absenceEnded || len(d.absent) > 0 && d.running.SaveDue() {
 		c.saveAbsences()

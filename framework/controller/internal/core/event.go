@@ -57,10 +57,7 @@ type (
 		Err    string
 	}
 	// SlavesChecked answers CheckSlaves. A slave is absent unless it is Accounted for or Gone.
-	SlavesChecked struct {
-		Asked, Accounted, Gone []offer.SlaveID
-		Failed                 bool // the master is too old to say
-	}
+	SlavesChecked struct{ Asked, Accounted, Gone []offer.SlaveID }
 	// SlavesProbed answers ProbeSlaves.
 	SlavesProbed struct{ Asked, Connected []offer.SlaveID }
 	// Draining is a drain notice.

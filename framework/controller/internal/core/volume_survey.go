@@ -15,7 +15,7 @@ import (
 // ListVolumes is the effect that asks the master which volumes exist.
 type ListVolumes offer.VolumeQuery
 
-// VolumesListed answers ListVolumes. It is empty if the master is too old.
+// VolumesListed answers ListVolumes.
 type VolumesListed offer.VolumeList
 
 // A survey compares the records with the volumes that exist, for as long as any key has volumes.
