@@ -80,7 +80,7 @@ type app struct {
 }
 
 // Unproven reports whether Marathon has not yet seen the current version fully available.
-func (a app) Unproven() bool { return a.VersionAvailable != nil && !*a.VersionAvailable }
+func (a app) Unproven() bool { return !a.VersionAvailable }
 
 func (a app) ref() marathonapi.Ref {
 	if a.Pod {
@@ -103,7 +103,7 @@ func (s scheduler) marathon() marathonapi.Client {
 
 // Badge sums up the app's health.
 func (a app) Badge() badge {
-	noneAvailable := a.TasksAvailable != nil && *a.TasksAvailable == 0 && a.Instances > 0
+	noneAvailable := !a.Pod && a.TasksAvailable == 0 && a.Instances > 0
 	failed := a.LastTaskFailure != nil && a.LastTaskFailure.Timestamp >= a.Version
 	switch {
 	case a.TasksUnhealthy > 0:
@@ -118,7 +118,7 @@ func (a app) Badge() badge {
 		return badge{idle, "Suspended"}
 	case a.TasksRunning < a.Instances:
 		return badge{warn, "Waiting"}
-	case a.TasksAvailable != nil && *a.TasksAvailable < a.Instances:
+	case a.TasksAvailable < a.Instances:
 		return badge{busy, "Starting"}
 	case len(a.HealthChecks) > 0 && a.TasksHealthy >= a.Instances:
 		return badge{good, "Healthy"}
@@ -237,6 +237,7 @@ func appOfPod(p marathonapi.Pod) app {
 		if i.Stable() {
 			a.TasksRunning++
 			a.TasksHealthy++
+			a.TasksAvailable++
 		}
 		for _, c := range i.Containers {
 			a.Tasks = append(a.Tasks, marathonapi.Task{ID: c.ContainerID, State: c.Status, Host: i.AgentHostname,

@@ -47,7 +47,7 @@ func (q *request) version(name string, fallback stamp) (stamp, error) {
 // history reads the versions of an app.
 func (s scheduler) history(a *app) (h versionHistory, err error) {
 	ctx := s.q.Context()
-	kept, err := s.marathon().History(ctx, &marathonapi.Status{Ref: a.ref(), Proven: a.VersionAvailable})
+	kept, err := s.marathon().History(ctx, &marathonapi.Status{Ref: a.ref()})
 	if err != nil {
 		return h, err
 	}

@@ -34,7 +34,7 @@ func (c Client) appCapacity(ctx context.Context, id string) (Capacity, bool) {
 	type app struct {
 		Container       struct{ Volumes []volumeKind }
 		Tasks           []Task
-		TasksAvailable  *int
+		TasksAvailable  int
 		LastTaskFailure struct {
 			Failure
 			SlaveID offer.SlaveID
@@ -42,12 +42,12 @@ func (c Client) appCapacity(ctx context.Context, id string) (Capacity, bool) {
 	}
 	answer, err := get[struct{ App app }](ctx, c, AppRef(id).path())
 	a := answer.App
-	if err != nil || a.TasksAvailable == nil {
+	if err != nil {
 		return Capacity{}, false
 	}
 
 	k := Capacity{
-		Available:        *a.TasksAvailable,
+		Available:        a.TasksAvailable,
 		TasksPerInstance: 1,
 		Resident:         slices.ContainsFunc(a.Container.Volumes, volumeKind.persistent),
 		LastFailure:      a.LastTaskFailure.Failure,
@@ -77,7 +77,7 @@ func (c Client) podCapacity(ctx context.Context, id string) (Capacity, bool) {
 
 	status := p.status()
 	k := Capacity{
-		Available:        *status.Available,
+		Available:        status.Available,
 		TasksPerInstance: len(p.Spec.Containers),
 		Resident:         slices.ContainsFunc(p.Spec.Volumes, volumeKind.persistent),
 	}

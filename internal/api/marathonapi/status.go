@@ -19,9 +19,9 @@ type Status struct {
 	Ref
 	Instances   int      `json:"instances"`
 	Running     int      `json:"running"`
-	Outdated    int      `json:"outdated"`            // of the running ones, those with an older configuration
-	Healthy     *int     `json:"healthy,omitempty"`   // nil without health checks
-	Available   *int     `json:"available,omitempty"` // nil with an older Marathon
+	Outdated    int      `json:"outdated"`          // of the running ones, those with an older configuration
+	Healthy     *int     `json:"healthy,omitempty"` // nil without health checks
+	Available   int      `json:"available"`
 	Deploying   bool     `json:"deploying"`
 	Waiting     []string `json:"waiting,omitempty"` // why instances wait
 	Version     Time     `json:"version"`           // empty while it is being removed
@@ -32,7 +32,7 @@ type Status struct {
 	TrialSecondsLeft int `json:"trial_seconds_left,omitempty"` // while an upgrade is on trial
 
 	AvailableNew  int             `json:"-"` // available, and of the current configuration
-	Proven        *bool           `json:"-"` // all instances of Version were once available; nil with an older Marathon
+	Proven        bool            `json:"-"` // all instances of Version were once available
 	RollbackAfter time.Duration   `json:"-"`
 	Slaves        []offer.SlaveID `json:"-"` // one for each instance
 	Deployments   []Time          `json:"-"` // the versions of those in progress
@@ -129,7 +129,7 @@ func (a App) status() Status {
 		if t.State == offer.Running.String() {
 			s.Running++
 			s.OutdatedSecrets += min(len(t.OutdatedSecrets), 1)
-			if t.Outdated || s.Proven == nil && t.Version < a.VersionInfo.LastConfigChangeAt {
+			if t.Outdated {
 				s.Outdated++
 			}
 		}
@@ -139,11 +139,11 @@ func (a App) status() Status {
 
 func (p Pod) status() Status {
 	s := Status{Ref: Ref{p.ID, KindPod}, Instances: p.Spec.Scaling.Instances, Version: p.Spec.Version,
-		Available: new(0), Proven: p.VersionAvailable, RollbackAfter: p.Spec.Scheduling.Upgrade.rollbackAfter()}
+		Proven: p.VersionAvailable, RollbackAfter: p.Spec.Scheduling.Upgrade.rollbackAfter()}
 	for _, i := range p.Instances {
 		s.Slaves = append(s.Slaves, i.AgentID)
 		if i.Stable() {
-			*s.Available++
+			s.Available++
 			if strings.HasSuffix(i.SpecReference, string(s.Version)) {
 				s.AvailableNew++
 			}
@@ -211,7 +211,7 @@ func (s *Status) Summary() string {
 		return "starting"
 	case s.Healthy != nil && *s.Healthy < s.Instances:
 		return "unhealthy"
-	case s.Available != nil && *s.Available < s.Instances:
+	case s.Available < s.Instances:
 		return "starting"
 	case s.Outdated > 0 && s.Kind == KindPod:
 		return fmt.Sprintf("running, %d on an old version (apply its definition again)", s.Outdated)

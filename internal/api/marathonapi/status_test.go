@@ -14,7 +14,7 @@ func TestSummary_OfUnreachableInstances(t *testing.T) {
 		"starting":                      {"TASK_RUNNING", "TASK_UNREACHABLE", "TASK_STAGING"},
 		"running":                       {"TASK_RUNNING", "TASK_UNREACHABLE", "TASK_RUNNING"},
 	} {
-		app, pod := App{Instances: 2, Version: "1"}, Pod{}
+		app, pod := App{Instances: 2, TasksAvailable: 2, Version: "1"}, Pod{}
 		pod.Spec.Scaling.Instances, pod.Spec.Version = 2, "1"
 		for _, state := range states {
 			app.Tasks = append(app.Tasks, Task{State: state})
@@ -29,7 +29,7 @@ func TestSummary_OfUnreachableInstances(t *testing.T) {
 }
 
 func TestSummary_OfOldInstances(t *testing.T) {
-	app := App{ID: "/web", Instances: 1, Version: "1", Tasks: []Task{{State: "TASK_RUNNING", Outdated: true}}}
+	app := App{ID: "/web", Instances: 1, TasksAvailable: 1, Version: "1", Tasks: []Task{{State: "TASK_RUNNING", Outdated: true}}}
 	s := app.status()
 	require.Equal(t, "running, 1 on an old version (meros apps restart /web)", s.Summary())
 	s.Deploying = true

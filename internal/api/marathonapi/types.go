@@ -29,15 +29,13 @@ type App struct {
 	HealthChecks    []struct{}
 	UpgradeStrategy Upgrade
 	Version         Time
-	VersionInfo     struct{ LastConfigChangeAt Time }
 
 	TasksStaged, TasksRunning, TasksHealthy, TasksUnhealthy int
-	// TasksAvailable and VersionAvailable are nil with an older Marathon.
-	TasksAvailable   *int
-	VersionAvailable *bool
-	Deployments      []struct{}
-	Tasks            []Task
-	LastTaskFailure  *Failure
+	TasksAvailable                                          int
+	VersionAvailable                                        bool
+	Deployments                                             []struct{}
+	Tasks                                                   []Task
+	LastTaskFailure                                         *Failure
 }
 
 // An Upgrade is the upgrade strategy of an app or a pod.
@@ -79,11 +77,11 @@ type Pod struct {
 			HealthCheck *struct{}
 		}
 	}
-	VersionAvailable   *bool
+	VersionAvailable   bool
 	Instances          []PodInstance
 	TerminationHistory []struct {
 		InstanceID, Message string
-		TaskID              string // empty from an older Marathon
+		TaskID              string // empty if an earlier release has stored the failure
 		TerminatedAt        Time
 	}
 }
@@ -91,7 +89,7 @@ type Pod struct {
 // A PodInstance is one instance of a pod.
 type PodInstance struct {
 	Status, SpecReference string
-	Outdated              bool // false with an older Marathon
+	Outdated              bool
 	OutdatedSecrets       []string
 	AgentID               offer.SlaveID
 	AgentHostname         string
@@ -117,7 +115,7 @@ type Deployment struct {
 // An Action is what a deployment does about one app or pod at present. The ID of the other is empty.
 type Action struct {
 	Action, App, Pod string
-	TrialSecondsLeft int // zero unless an upgrade is on trial, and with an older Marathon
+	TrialSecondsLeft int // zero unless an upgrade is on trial
 }
 
 // DescribeTrial words a TrialSecondsLeft that is not zero.

@@ -17,9 +17,9 @@ func TestFollower_Outcome(t *testing.T) {
 	deploying := marathonapi.Status{Ref: a, Version: "2", Deployments: []marathonapi.Time{"2"}}
 	for want, last := range map[string][]marathonapi.Status{
 		"rolled back":                {{Ref: a, Version: "3"}},
-		"cancelled before":           {{Ref: a, Version: "2", Proven: new(false)}},
+		"cancelled before":           {{Ref: a, Version: "2"}},
 		"cancelled, and the app rem": nil,
-		"":                           {{Ref: a, Version: "2", Proven: new(true)}},
+		"":                           {{Ref: a, Version: "2", Proven: true}},
 	} {
 		p := newFollower(silent, false)
 		done, err := p.update(start, []marathonapi.Status{deploying}, ours)
@@ -103,7 +103,7 @@ func TestFollower_SeesAHotfixThroughBesideABrokenApp(t *testing.T) {
 		require.False(t, done)
 	}
 
-	web.Deployments = nil
+	web.Deployments, web.Proven = nil, true
 	_, err := f.update(start.Add(70*time.Second), []marathonapi.Status{mail, web}, rollouts)
 	require.ErrorContains(t, err, "/mail: the deployment has failed")
 }

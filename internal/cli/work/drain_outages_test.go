@@ -31,7 +31,6 @@ func TestOverdueDrain_Outage(t *testing.T) {
 	for name, fields := range map[string]string{
 		"at its minimum":     `"tasksAvailable":3,` + failed,
 		"others serve":       `"tasksAvailable":1,` + starting,
-		"an older Marathon":  failed,
 		"persistent volumes": `"tasksAvailable":0,"container":{"volumes":[{"persistent":{"size":1}}]},` + failed,
 		"an earlier failure": `"tasksAvailable":0,"lastTaskFailure":{"timestamp":"2025-12-31T23:59:00.000Z"}`,
 		"no replacement's":   `"tasksAvailable":0,"lastTaskFailure":{"timestamp":"2026-01-01T00:01:00.000Z","slaveId":"drained"}`,
