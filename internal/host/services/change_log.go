@@ -34,7 +34,6 @@ type changeLog[S, C any] struct {
 // imports a slave would compile it again.
 type stateLog[S any] interface {
 	save(s *S) error
-	compact()
 }
 
 func headerOf(whole []byte) []byte { return fmt.Appendf(nil, "%08x\n", crc32.ChecksumIEEE(whole)) }
@@ -51,14 +50,6 @@ func (l *changeLog[S, C]) save(s *S) (err error) {
 		l.last = nil
 	}
 	return err
-}
-
-// compact folds the changes into the file, which is all that an older release reads. If it fails,
-// the pair is as good as before.
-func (l *changeLog[S, C]) compact() {
-	if l.last != nil && l.replace(l.last) != nil {
-		l.last = nil
-	}
 }
 
 // append replaces the file instead once the changes would outgrow it.

@@ -75,7 +75,7 @@ func TestChangeLog_ReadsBackEveryState(t *testing.T) {
 		require.Equal(t, asJSON(t, c), stored())
 	}
 
-	log.compact()
+	require.NoError(t, log.replace(c.snapshot()))
 	c.update(changes("last"), now)
 	require.NoError(t, log.save(c.snapshot()))
 	lines, err := os.ReadFile(log.path + changesSuffix)
@@ -85,7 +85,7 @@ func TestChangeLog_ReadsBackEveryState(t *testing.T) {
 
 	empty := asJSON(t, newCatalog(testSubnet))
 	require.NoError(t, os.WriteFile(log.path, []byte(empty), 0o600))
-	require.Equal(t, empty, stored(), "an older release has replaced the file")
+	require.Equal(t, empty, stored(), "the changes belong to another file")
 }
 
 func asJSON(t *testing.T, c *catalog) string {

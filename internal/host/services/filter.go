@@ -434,7 +434,6 @@ func (f *Filter) Run(ctx context.Context) {
 			select {
 			case <-f.save:
 			case <-ctx.Done():
-				f.file.compact()
 				return
 			}
 			select {

@@ -172,7 +172,6 @@ func (s *Server) storeInBackground() (flush func()) {
 			}
 			failing = err != nil
 		}
-		s.file.compact()
 	}()
 	return func() {
 		s.store = store
