@@ -16,8 +16,8 @@ type DemandReceiver interface {
 }
 
 // SupportsDemands reports whether the master of the latest subscription plans for demands. It is
-// false before the first call of Scheduler.Subscribed, with an older master, and with an allocator
-// that has no planner. A scheduler must then use plain offers.
+// false before the first call of Scheduler.Subscribed, and with an allocator that has no planner. A
+// scheduler must then use plain offers.
 func (s *Session) SupportsDemands() bool { return s.supportsDemands.Load() }
 
 // Declare tells the master what the framework is waiting for; see offer.Demand. Declaring an ID

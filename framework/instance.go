@@ -30,7 +30,7 @@ type InstanceReceiver interface {
 
 // MessageInstance sends bytes from a stand-by instance to LeadingInstance, or from the leading
 // instance to one that has written to it. Delivery is best effort: the message is dropped while
-// either side is not connected, and by masters that are too old to forward it.
+// either side is not connected.
 func (s *Session) MessageInstance(to Instance, data []byte) error {
 	if len(data) > MaxInstanceMessage {
 		return s.invalid(offer.Refuse(offer.ReasonTooLarge,

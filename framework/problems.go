@@ -19,7 +19,7 @@ type problems struct {
 // the console. Source names the component that reports them, so that a scheduler and its launcher
 // do not replace each other's. An empty list clears them. The master keeps the first
 // offer.MaxProblems, in the order of their sources, while the framework is connected. The session
-// sends them again after a failover. Older masters show none.
+// sends them again after a failover.
 func (s *Session) SetProblems(source string, list []offer.Problem) error {
 	p := &s.problems
 	p.mu.Lock()

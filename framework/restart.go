@@ -57,8 +57,8 @@ type lastPanicKey struct{}
 // waits 1 s first, doubling up to a minute. It returns any other result, and nil if ctx ends meanwhile.
 //
 // Run should make a new scheduler, and must pass its context to the session, which then reports the
-// problem "scheduler-panicked" for ten minutes. A standby does so in a message to the leading instance,
-// which an [InstanceReceiver] of an earlier release must ignore. Log may be nil.
+// problem "scheduler-panicked" for ten minutes. A standby does so in a message to the leading instance.
+// Log may be nil.
 func RestartOnPanic(ctx context.Context, log *slog.Logger, run func(context.Context) error) error {
 	backoff := retry.Backoff{First: firstRestartDelay, Max: maxRestartDelay}
 	next := ctx

@@ -6,8 +6,7 @@ import (
 )
 
 // Signal sends a Unix signal to a running task of a command or a function. It is not confirmed: it
-// is lost if the task does not run yet, or if its slave or the master is away or of release 3 or
-// older.
+// is lost if the task does not run yet, or if its slave or the master is away.
 func (s *Session) Signal(task offer.TaskID, slave offer.SlaveID, signal offer.Signal) error {
 	if err := validateID("signal: task", string(task)); err != nil {
 		return s.invalid(err)

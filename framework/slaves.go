@@ -26,8 +26,8 @@ type slaveWatch struct {
 
 // WatchSlaves calls f as a handler with all slaves, the oldest first, and again within seconds of each
 // change. F may keep the list, but must not change the slices inside it. It gets an error instead while
-// the access policy denies the framework access.ViewCluster, or the master is too old. A later call
-// replaces f, and nil ends the watch.
+// the access policy denies the framework access.ViewCluster. A later call replaces f, and nil ends the
+// watch.
 func (s *Session) WatchSlaves(f func(slaves []offer.ListedSlave, err error)) {
 	s.After(0, func(context.Context, *Session) error {
 		s.slaves = slaveWatch{notify: f, stop: s.slaves.stop}

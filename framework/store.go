@@ -53,7 +53,7 @@ func (s *Session) ListStore(prefix string, one bool, done func([]keyvalue.Entry,
 
 // ViewStore reads parts of values from the leading master, without its log. It sees each commit that
 // has been answered, if this session has used ListStore before. Done is called as in ListStore, but
-// in no order with other calls. A master of an earlier release gives ReasonUnsupported.
+// in no order with other calls.
 func (s *Session) ViewStore(q keyvalue.Query, done func(keyvalue.Excerpts, offer.Reason)) {
 	s.callStore(func(token uint64) message.Message {
 		return &message.ReadStore{Seq: token, View: plain.Clone(&q)}

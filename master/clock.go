@@ -188,7 +188,7 @@ func (c *leaderClock) dueChanges() []registry.ItemChange {
 }
 
 // skewOf returns how far a peer's clock is ahead at least, from a date that it read between two local
-// ones. An older master sends none.
+// ones.
 func skewOf(theirs, asked, answered time.Time) time.Duration {
 	if theirs.IsZero() {
 		return 0

@@ -12,10 +12,9 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// Sessions and slaves limit the bytes that they have in flight, but older releases and HTTP
-// schedulers do not, and many senders may share one receiver. So the master sheds what can be sent
-// again. It never stops reading: a slave would seem to be unreachable, and a scheduler of release 4
-// would overflow its own queue.
+// Sessions and slaves limit the bytes that they have in flight, but HTTP schedulers do not, and many
+// senders may share one receiver. So the master sheds what can be sent again. It never stops reading: a
+// slave would seem to be unreachable.
 //
 // Senders keep little in flight because a connection keeps its order: pings and lease renewals wait
 // behind whatever was sent before them. Tasks of up to 2 KiB and statuses of up to 512 bytes do not

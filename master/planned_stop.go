@@ -14,7 +14,7 @@ import (
 // Every outage must be a warning within a minute.
 const restartAllowance = 45 * time.Second
 
-// announceStop polls the other masters a last time, with a parameter that older ones ignore.
+// announceStop polls the other masters a last time.
 func (m *Master) announceStop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()

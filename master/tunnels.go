@@ -97,7 +97,7 @@ func (t *slaveTunnels) dial(ctx context.Context, id offer.SlaveID, from string) 
 		return nil, ep.slaveAbsent(ctx, id)
 	}
 	if !c.tunnels.offered.Load() {
-		return nil, fmt.Errorf("slave %s opens no tunnels: it runs an earlier release, has them turned off, or has TLS without client certificates", id)
+		return nil, fmt.Errorf("slave %s opens no tunnels: it has them turned off, or has TLS without client certificates", id)
 	}
 	releaseMaster, err := t.slots.Take(ctx, "tunnels", tunnel.MaxPerMaster)
 	if err != nil {

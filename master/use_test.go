@@ -98,7 +98,7 @@ func TestTop_AsksTheSlavesOfVisibleTasks(t *testing.T) {
 
 		all := s.top("admin", "by=apps")
 		require.Equal(t, 0.5, all.Total.Used.CPUs)
-		require.Equal(t, []top.Missing{{Slave: "s-3", Hostname: "2-host", Why: "runs an older release, which does not report use"}}, all.Missing)
+		require.Equal(t, []top.Missing{{Slave: "s-3", Hostname: "2-host", Why: "does not report use"}}, all.Missing)
 		require.Nil(t, all.Rows[2].Used)
 		require.Equal(t, each.CPUs().Float(), all.Rows[2].Requested.CPUs)
 		require.Zero(t, slaves[2].queries.Load(), "it would close its connection")

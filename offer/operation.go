@@ -19,8 +19,7 @@ const (
 	// OperationShrinkVolume is its reverse. Resources are the volume as it is to be, and the reserved
 	// disk that this frees. It fails if the volume holds more than its new size.
 	OperationShrinkVolume
-	// OperationDestroyEmpty is Destroy if all of the volumes are empty, and fails otherwise. Masters
-	// and slaves of release 4 or older refuse it.
+	// OperationDestroyEmpty is Destroy if all of the volumes are empty, and fails otherwise.
 	OperationDestroyEmpty
 	// OperationRelabel gives the last reservation of Resources, which may include volumes, the
 	// operation's Labels in place of its own. The slave stores the change before it starts a task on

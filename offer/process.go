@@ -15,7 +15,7 @@ type Rlimit struct {
 
 var rlimitNames = []string{"core", "fsize", "memlock", "nofile", "nproc", "stack"}
 
-// A Resolver changes how a container looks up names. Slaves of older versions ignore it.
+// A Resolver changes how a container looks up names.
 type Resolver struct {
 	Hosts       []HostEntry // added to /etc/hosts; at most 256
 	Nameservers []string    // IP addresses that replace those of /etc/resolv.conf; at most 3

@@ -66,7 +66,7 @@ type Task struct {
 	Files *Files `json:",omitempty"` // from and for the cluster's file store; nil means none
 
 	// StopSignal asks a command or a function to end; see ParseSignal. Zero means the image's, or
-	// SIGTERM. Masters and slaves that are too old for it refuse the task.
+	// SIGTERM.
 	StopSignal int `json:",omitzero"`
 
 	// DiskIO limits the disk traffic of a command or a function. It needs a slave with AbilityDiskIO.
@@ -140,11 +140,10 @@ type KillPolicy struct {
 	// WithinBudget, in the policy of a kill call, has the master delay the kill while the task's
 	// Budget needs the task, for DefaultDrainDeadline at most. It keeps a rolling upgrade and a
 	// simultaneous drain or preemption from each taking the last spare task. With it, a Grace of
-	// zero means the task's own. Older masters kill at once.
+	// zero means the task's own.
 	WithinBudget bool `json:",omitzero"`
 	// KeepRoom, in the policy of a kill call, says that an Endless task will be replaced, so the master
-	// keeps its room as after a crash. With it, a Grace of zero means the task's own. Older masters
-	// ignore the field.
+	// keeps its room as after a crash. With it, a Grace of zero means the task's own.
 	KeepRoom bool `json:",omitzero"`
 }
 

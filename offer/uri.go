@@ -117,7 +117,7 @@ type Image struct {
 	// or of `docker save`. The slave's configuration says which registries and paths are allowed.
 	// TAG defaults to "latest", and a short name such as "nginx:1" means Docker Hub.
 	Reference string
-	// Pull says when the registry is asked. Slaves of older versions ignore it.
+	// Pull says when the registry is asked.
 	Pull PullPolicy `json:",omitzero"`
 }
 

@@ -11,8 +11,7 @@ type VolumeQuery struct {
 	Roles []string
 	// Slaves are those for which the framework needs to know whether the list is complete.
 	Slaves []SlaveID
-	// Own adds the volumes of any role that have this framework's FrameworkLabel. Older masters
-	// ignore it.
+	// Own adds the volumes of any role that have this framework's FrameworkLabel.
 	Own bool
 }
 
@@ -24,13 +23,12 @@ type VolumeList struct {
 	Complete []SlaveID
 	// Settling is true while slaves return to a new leading master, for a minute at most.
 	Settling bool
-	// Gone has those of Slaves that are gone, or have left this leader. Masters of release 6 name none.
+	// Gone has those of Slaves that are gone, or have left this leader.
 	Gone []SlaveID
 	// TakenDown has those of Slaves that are drained or down for maintenance, until their window ends, or
-	// for a day without one. Masters of release 7 name none.
+	// for a day without one.
 	TakenDown []SlaveID
-	// Unscheduled has those of TakenDown that are drained without a maintenance window. Masters of
-	// release 8 name none.
+	// Unscheduled has those of TakenDown that are drained without a maintenance window.
 	Unscheduled []SlaveID
 }
 
@@ -44,10 +42,9 @@ type ListedVolume struct {
 	Own    bool
 	// Unconfirmed is true if its slave is silent or busy with an operation, so it may no longer exist.
 	Unconfirmed bool
-	// Support says which of the framework's tasks its slave can run. It is zero under a master of
-	// release 5, and until the slave has registered.
+	// Support says which of the framework's tasks its slave can run. It is zero until the slave has
+	// registered.
 	Support Support
 	// Withheld is true while nothing of its slave is offered, as when that is drained or unreachable.
-	// It is false under a master of release 6.
 	Withheld bool
 }

@@ -15,7 +15,7 @@ const (
 )
 
 // checkLaterRestore returns why a leader turns this slave away as if it did not lead, or nil. A master
-// does that to a slave that has seen a later epoch, and one of an older release reports it nowhere else.
+// does that to a slave that has seen a later epoch.
 func (s *Slave) checkLaterRestore(ctx context.Context, address string) error {
 	answer, err := s.askMaster(ctx, address)
 	seen := s.reign.Load()
@@ -24,5 +24,5 @@ func (s *Slave) checkLaterRestore(ctx context.Context, address string) error {
 	}
 	return offer.Refuse(offer.ReasonOldReign, fmt.Sprintf("slave: master %s leads in epoch %d, but this slave has followed a later restore, in epoch %d. "+
 		"Unless the masters of that restore still run, take a new backup or snapshot of this master, "+
-		"and restore that with the newest release's command, on a host whose clock is right; older masters can start on the result", address, answer.Reign, seen))
+		"and restore that on a host whose clock is right", address, answer.Reign, seen))
 }

@@ -48,7 +48,7 @@ type hello struct {
 	At       position `json:"at"`
 	Identity string   `json:"identity,omitempty"`
 
-	// Vacancy says why the node has no leader. It is empty if it has one, and from older versions.
+	// Vacancy says why the node has no leader. It is empty if it has one.
 	Vacancy string `json:"vacancy,omitempty"`
 	// Stalled is true if the node's disk has stalled in the last minute.
 	Stalled bool `json:"stalled,omitempty"`

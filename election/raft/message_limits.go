@@ -8,8 +8,7 @@ import (
 	"github.com/meros-project/meros/internal/base/msgpackhead"
 )
 
-// Limits of one raft message. The largest is an AppendEntries of maxPartBytes. Earlier releases have the
-// same limits.
+// Limits of one raft message. The largest is an AppendEntries of maxPartBytes.
 const (
 	maxMessage  = 8 << 20
 	maxBlob     = 1 << 20 // a string or byte string

@@ -104,8 +104,8 @@ func (k aclKeeper) applySubjects(current []zk.ACL) (*offer.Problem, error) {
 		obstacle := fmt.Sprintf("--zk-subject would lock out master %s, which has the subject %q", id, running[id])
 		advice := subjectAdvice(listed, running)
 		if running[id] == "" {
-			obstacle = fmt.Sprintf("master %s runs an older release or has no certificate", id)
-			advice = "Upgrade that master, and give it --zk-tls-cert."
+			obstacle = fmt.Sprintf("master %s has no certificate", id)
+			advice = "Give that master --zk-tls-cert."
 		}
 		if isOpen(current) {
 			return k.openProblem(", because "+obstacle, advice), nil

@@ -24,7 +24,7 @@ const (
 	handoverTime = 2 * announceEvery
 )
 
-// announce is the verb of a message that has only an announcement. Release 4 refuses it.
+// announce is the verb of a message that has only an announcement.
 const announce core.Verb = "announce"
 
 // An announcement is what the leader needs to know of a standby.

@@ -229,7 +229,7 @@ func (r *logReader) lookUp(ctx context.Context) (logState, error) {
 	if s.first, s.attempt = recovery.SplitAttempt(t.ID); s.attempt == 0 {
 		s.first, s.attempt = t.ID, 1
 	}
-	launched := t.Slave != "" || s.attempt > 1 // all that an older leader says
+	launched := t.Slave != "" || s.attempt > 1 // for a reply without a Log
 	if reply.Log != nil {
 		launched, s.stored = reply.Log.Task != "", reply.Log.Stored
 	}

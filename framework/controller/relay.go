@@ -16,7 +16,7 @@ type relayed struct {
 	Reply core.Reply
 }
 
-// A forwarded is a standby's request. From is nil in reads, and in all requests of release 4.
+// A forwarded is a standby's request. From is nil in reads.
 type forwarded struct {
 	core.Request
 	From *announcement `json:",omitempty"`
@@ -28,7 +28,7 @@ func (in *instance) send(q core.Request, replies chan<- core.Reply) (forget func
 	local := in.screenAndDo(q, func(reply core.Reply) { offerReply(replies, reply) })
 	if s := in.session.Load(); !local && s != nil {
 		m := forwarded{Request: q}
-		if q.Verb.Writes() { // an older leader then yields instead of refusing a new field
+		if q.Verb.Writes() { // a leader with an older build then yields instead of refusing a new field
 			m.From = in.announcement()
 		}
 		text, err := json.Marshal(m)

@@ -111,7 +111,7 @@ func (l *Launcher) Wipe(task offer.TaskID, role string) error {
 }
 
 // WipeIfEmpty is Wipe for the volumes of an ended task that has probably never run. If any holds data,
-// or the slave is too old to check, all stay and a Kept outcome follows.
+// all stay and a Kept outcome follows.
 func (l *Launcher) WipeIfEmpty(task offer.TaskID, role string) error {
 	if l.durable != nil {
 		return invalid("WipeIfEmpty is not allowed with Config.Store, whose tasks have no persistent volumes")

@@ -78,7 +78,7 @@ func serveThroughLeader(ctx context.Context, cfg framework.Config, api http.Hand
 			return
 		}
 		if err != nil && !failing {
-			cfg.Logger.Warn("failed to connect the API to the leader, retrying; older masters must be upgraded for it", "err", err)
+			cfg.Logger.Warn("failed to connect the API to the leader, retrying", "err", err)
 		}
 		failing = err != nil
 	}

@@ -64,7 +64,7 @@ func WaitFirst(ctx context.Context, id string, race Race) (Winner, error) {
 	if err != nil {
 		return Winner{}, err
 	}
-	if got := answer.Received; got != nil { // release 4 may name a child too, and has consumed the signal
+	if got := answer.Received; got != nil { // an early release's answer may name a child too, and has consumed the signal
 		return Winner{Signal: &Signal[json.RawMessage]{Payload: got.Payload, ID: got.ID, Sender: got.Sender, Time: got.Time}}, nil
 	}
 	if i := slices.Index(w.Any, answer.Child); i >= 0 {

@@ -28,8 +28,7 @@ type loanWatch struct {
 }
 
 // lendHistory is the slave's setting in its present life. In a campaign every third slave never
-// lends, like one of an older release, and the others are now and then restarted without the
-// setting.
+// lends, and the others are now and then restarted without the setting.
 func (s *slave) lendHistory() time.Duration {
 	if s.w.cfg.Use == nil && (s.number%3 == 2 || s.life%5 == 4) {
 		return 0

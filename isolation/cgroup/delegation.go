@@ -90,7 +90,7 @@ func unifiedMount(table string) string {
 func (i *Isolator) claimNamespaceRoot(mount string) bool {
 	kind, err := os.ReadFile(filepath.Join(mount, "cgroup.type"))
 	if strings.TrimSpace(string(kind)) == "domain threaded" {
-		// Release 4 enabled this controller beside the processes, which keeps them from moving.
+		// An early release enabled this controller beside the processes, which keeps them from moving.
 		_ = i.kernel.write(filepath.Join(mount, "cgroup.subtree_control"), "-"+cpu)
 	}
 	return err == nil

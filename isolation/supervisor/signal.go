@@ -11,7 +11,7 @@ import (
 )
 
 // commandSignal is followed by a signal's number, whether it is for all processes, and whether it is
-// sent only once. Supervisors of release 3 and older ignore it.
+// sent only once. The earliest supervisors ignore it.
 const commandSignal = "signal"
 
 // maxPendingSignals bounds the signals that wait for a container's supervisor. More are dropped.

@@ -47,7 +47,7 @@ func (c *call) withHold(ctx context.Context, v *volumeapi.Volume, first marathon
 	if err := h.begin(ctx, first); err != nil {
 		noRoute := statusOf(err) == http.StatusNotFound || statusOf(err) == http.StatusMethodNotAllowed
 		switch {
-		case idleOfObject && (noRoute || c.options.AllowUnheld): // as from a controller that is too old for holds
+		case idleOfObject && (noRoute || c.options.AllowUnheld): // nothing uses the volume, so it can do without a hold
 			return do(ctx, unheld)
 		case usedByObject:
 			return fmt.Errorf("task %s uses the volume, and its controller did not stop it: %w", v.Owner, err)

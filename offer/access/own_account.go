@@ -21,7 +21,7 @@ func ownAccount(p *Principal) string {
 	return "~" + p.Name
 }
 
-// usersFor returns a rule's users with principalUser spelled out, which older nodes understand too.
+// usersFor returns a rule's users with principalUser spelled out.
 func (r *Rule) usersFor(p *Principal) []string {
 	if !slices.Contains(r.Users, principalUser) {
 		return r.Users

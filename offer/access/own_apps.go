@@ -3,7 +3,7 @@ package access
 import "context"
 
 // OwnApps, among the frameworks of a rule for ExecTask, stands for the tasks of the Marathon apps and
-// pods that the caller may write. It has the form of a name so that older nodes still read the policy.
+// pods that the caller may write.
 const OwnApps = "name:" + ownAppsName
 
 const ownAppsName = marathonName + "/own"

@@ -2,8 +2,7 @@
 //
 // A schedule stores the latest due time that it has passed, and that mark never goes back. Beside it,
 // it keeps the few spans that it passed without running anything. When the clock is set back, the due
-// times in those spans run as the clock reaches them. Forgetting a span, as an older release does,
-// never repeats a run.
+// times in those spans run as the clock reaches them. Forgetting a span never repeats a run.
 package unserved
 
 import (

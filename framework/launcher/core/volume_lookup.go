@@ -107,7 +107,7 @@ func (c *Core) repeatLookup() {
 }
 
 // sweepEvery is how often dormant wipes look at the offers. A reservation whose volumes are already
-// destroyed is in no list, and an old master lists nothing.
+// destroyed is in no list.
 const sweepEvery = 10 * time.Minute
 
 // reviewWipes lets the wipes rest whose volumes cannot be offered. A slave that is gone, drained or

@@ -16,8 +16,7 @@ type groupVersion struct {
 	emptied bool
 }
 
-// A storedGroup is a groupVersion in the store; nil for a deletion. Older releases read an emptied
-// group as one without settings.
+// A storedGroup is a groupVersion in the store; nil for a deletion.
 type storedGroup struct {
 	spec.GroupInfo
 	Emptied bool `json:"emptied,omitempty"`

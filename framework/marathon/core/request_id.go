@@ -56,7 +56,7 @@ func checkStorable(id string) error {
 			return errors.New(`must have no name that is empty, "." or ".."`)
 		}
 	}
-	if strings.Contains(id, "@") || !utf8.ValidString(id) { // with an @, earlier releases cannot read the store
+	if strings.Contains(id, "@") || !utf8.ValidString(id) { // an @ separates the parts of a stored key
 		return errors.New("must be UTF-8 without @")
 	}
 	if err := offer.ValidateID("task ID", spec.Safe(id)+"."+offer.UUID{}.String()); err != nil {

@@ -205,7 +205,7 @@ func (c *Core) takeIdleVolume(a *app) *idleVolume {
 		if len(free) == 0 || spare && c.replacements(a) > 0 {
 			continue
 		}
-		// Records of release 4 have no rank. The volumes with the most starts are the best guess.
+		// Early records have no rank. The volumes with the most starts are the best guess.
 		h := slices.MinFunc(free, func(x, y *idleVolume) int {
 			return cmp.Or(a.rankDirection()*cmp.Compare(x.Rank, y.Rank), cmp.Compare(y.Attempts, x.Attempts))
 		})

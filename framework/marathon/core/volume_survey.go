@@ -260,7 +260,7 @@ func (c *Core) checkRecords(a *app, list *inventory.List) {
 		case lacking && h.discarding:
 			a.dropIdleVolume(h)
 			c.storeFindings([]Change{{Key: volumePrefix + h.ID}})
-		case lacking: // also if they are spare, as release 4 calls all volumes of a stopped app
+		case lacking: // also if they are spare, as early records call all volumes of a stopped app
 			h.missing = !h.Unused && !h.Gone
 		case list.Has(h.ID, h.Slave):
 			h.missing = false

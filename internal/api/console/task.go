@@ -252,7 +252,7 @@ type reading struct {
 	System      float64 `json:"cpus_system_time_secs"`
 	Memory      float64 `json:"mem_total_bytes"`
 	RSS         float64 `json:"mem_rss_bytes"`
-	Reclaimable float64 `json:"mem_reclaimable_bytes"` // zero from an older slave
+	Reclaimable float64 `json:"mem_reclaimable_bytes"`
 	MemoryLimit float64 `json:"mem_limit_bytes"`
 }
 

@@ -72,7 +72,7 @@ func (c *Client) fetchOnce(ctx context.Context, name string, body []byte) (_ off
 	case answer.Error != "":
 		return nil, true, errors.New(answer.Error)
 	}
-	return nil, true, fmt.Errorf("secret %q: master %s answers %s; upgrade the masters", name, masters[0], resp.Status)
+	return nil, true, fmt.Errorf("secret %q: master %s answers %s", name, masters[0], resp.Status)
 }
 
 // TaskCredentials asks the leader once.

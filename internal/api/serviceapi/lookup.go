@@ -26,7 +26,7 @@ func LookUp(ctx context.Context, masters *client.Client, name string) (found Add
 	if err = masters.Do(ctx, http.MethodGet, "/access/services/"+name, nil, &found); !errors.Is(err, client.ErrNotFound) {
 		return found, err
 	}
-	frameworks, listErr := masters.Frameworks(ctx) // masters of older versions lack that route
+	frameworks, listErr := masters.Frameworks(ctx)
 	for _, f := range frameworks {
 		if f.Name == name && f.Connected && f.WebURL != "" {
 			return Address{URL: f.WebURL}, nil
@@ -42,7 +42,7 @@ func LookUp(ctx context.Context, masters *client.Client, name string) (found Add
 // listedAsDisconnected is for tenants, who see a shared framework only among the problems.
 func listedAsDisconnected(ctx context.Context, masters *client.Client, name string) bool {
 	var answer struct{ Problems []client.ClusterProblem }
-	_ = masters.Do(ctx, http.MethodGet, "/problems", nil, &answer) // older masters lack the route
+	_ = masters.Do(ctx, http.MethodGet, "/problems", nil, &answer)
 	return slices.ContainsFunc(answer.Problems, func(p client.ClusterProblem) bool {
 		return p.Code == "framework-disconnected" && p.FrameworkName == name
 	})

@@ -143,7 +143,7 @@ func (c Cluster) Top(ctx context.Context, q Query) Result {
 func (c Cluster) whyUnlinked(s *mastercore.SlaveBrief) string {
 	switch _, connected := c.Links[s.ID]; {
 	case connected:
-		return "runs an older release, which does not report use"
+		return "does not report use"
 	case s.State == mastercore.SlaveRecovering:
 		return "has not reached the new leader yet"
 	case s.State == mastercore.SlaveConnected: // the view is a moment old

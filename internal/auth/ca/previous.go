@@ -9,7 +9,7 @@ import (
 
 // A node keeps the certificate before its newest, which a wrong clock may have dated.
 
-// previousFile is like IdentityFile. It is optional, and older releases ignore it.
+// previousFile is like IdentityFile.
 const previousFile = "previous.pem"
 
 func validAt(leaf *x509.Certificate, now time.Time) bool {

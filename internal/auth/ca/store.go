@@ -47,7 +47,8 @@ type stored struct {
 	Refused bool `json:"refused,omitempty"`
 	// Revoked means that they gave a revocation as the reason.
 	Revoked bool `json:"revoked,omitempty"`
-	// Token is the ID of the join token that admitted the node. Older releases do not set it.
+	// Token is the ID of the join token that admitted the node. It is empty in the files of earlier
+	// releases.
 	Token string `json:"token,omitempty"`
 }
 

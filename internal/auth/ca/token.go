@@ -115,7 +115,7 @@ type Grant struct {
 	// Uses is how many more nodes may join, and Lifetime how long their certificates are valid.
 	Uses     int           `json:"uses,omitempty"`
 	Lifetime time.Duration `json:"lifetime_ns,omitempty"`
-	// SingleUse means that an operator made it for one node. Older masters do not set it.
+	// SingleUse means that an operator made it for one node.
 	SingleUse bool `json:"single_use,omitempty"`
 	// Parent is the credential that signed in. Revoking it ends the session.
 	Parent string `json:"parent,omitempty"`

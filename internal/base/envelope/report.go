@@ -68,8 +68,7 @@ type Report struct {
 	// Running report, it asks the slave to deliver the checkpoint even if the process succeeds at once.
 	Workflow bool `json:"workflow,omitempty"`
 	// Program is the digest of the function's program. It comes with each suspension and Fault,
-	// with the failure of a job that has a version, and the progress of one that was parked. Earlier
-	// releases send none.
+	// with the failure of a job that has a version, and the progress of one that was parked.
 	Program string `json:"program,omitempty"`
 	// Progress is the function's latest, or nil if this attempt has reported none.
 	Progress *Progress `json:"progress,omitempty"`
@@ -79,7 +78,7 @@ type Report struct {
 	Batch []byte `json:"batch,omitempty"`
 	More  bool   `json:"more,omitempty"`
 	// Failures has the children whose failures a Suspended attempt has read. It is nil, and not empty,
-	// from a program of release 6 or earlier.
+	// in the reports of early releases.
 	Failures ChildSet `json:"failures,omitzero"`
 	// Cancel has the keys of children that a Suspended attempt cancels. With Wait, the job runs again
 	// when that is over, whatever its children do.

@@ -18,7 +18,7 @@ func newUI() *cobra.Command {
 	cmd := cmdutil.ClientCommand("ui", "Print a link to the web console", func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		link, expires, err := c.ConsoleLink(cmd.Context())
 		if errors.Is(err, client.ErrNotFound) {
-			return errors.New("this master serves no console: it is an older version, or its program left the console out")
+			return errors.New("this master serves no console: its program left the console out")
 		}
 		if err != nil {
 			return err

@@ -70,5 +70,5 @@ type Whoami struct {
 	access.Principal
 	DefaultRole string   `json:"default_role"`
 	DefaultUser string   `json:"default_user"`
-	Roles       []string `json:"roles"` // of a tenant; nil for other callers, and from older masters
+	Roles       []string `json:"roles"` // of a tenant; nil for other callers
 }

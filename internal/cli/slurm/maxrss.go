@@ -60,7 +60,7 @@ func (p peakReader) maxRSS(r *row) string {
 	var peak uint64
 	for _, t := range history.Tasks {
 		if slices.Contains(tasks, string(t.ID)) {
-			peak = max(peak, cmp.Or(t.PeakRSS, t.PeakMemory)) // release 4 has only the latter
+			peak = max(peak, cmp.Or(t.PeakRSS, t.PeakMemory)) // an early record has only the latter
 		}
 	}
 	if peak == 0 {

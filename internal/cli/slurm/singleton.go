@@ -12,7 +12,7 @@ import (
 
 // A job with --dependency=singleton depends on the open jobs of its user and name, which gives the
 // order. The launcher adds those that are submitted at the same moment. The jobs also share a limit,
-// for a launcher of release 4 and for a job that runs again after its end, by a requeue or a restore.
+// for a job that runs again after its end, by a requeue or a restore.
 
 const (
 	singleton = "singleton"

@@ -70,5 +70,5 @@ func findLauncher(ctx context.Context, s *restSession, given string) (*jobclient
 	case len(names) > 0:
 		return nil, fmt.Errorf("the masters have no launcher of their own; choose one of %q with --launcher", names)
 	}
-	return nil, errors.New("the masters have no launcher for batch jobs: upgrade all of them or, in a Go program, set master.Config.Batch")
+	return nil, errors.New("the masters have no launcher for batch jobs: in a Go program, set master.Config.Batch")
 }

@@ -100,7 +100,7 @@ func printBatchJobs(cmd *cobra.Command, found []jobapi.Job) error {
 	})
 }
 
-// batchNumber is empty for a job of an older launcher, which gives none.
+// batchNumber is empty for a job that has none.
 func batchNumber(j *jobapi.Job) string {
 	if j.Number == 0 {
 		return ""

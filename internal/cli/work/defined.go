@@ -23,7 +23,7 @@ type Item struct {
 	Name  string `json:"name"` // of an object, KIND/NAME
 	State string `json:"state"`
 
-	// These fields are for a launcher's items. Launchers of earlier releases list no roles.
+	// These fields are for a launcher's items.
 	Launcher, JobName, Role string `json:"-"`
 }
 

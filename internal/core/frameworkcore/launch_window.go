@@ -9,8 +9,7 @@ import (
 )
 
 const (
-	// launchWindowBytes is the weight of the launches that may be on their way to one slave. A master
-	// of release 4 drops a slave that is twice as far behind.
+	// launchWindowBytes is the weight of the launches that may be on their way to one slave.
 	launchWindowBytes = 4 << 20
 	// maxOfferDelay is about half of the time after which a master may rescind a grant. A task can be
 	// silent for long after it has arrived, as while its image is pulled.

@@ -89,8 +89,8 @@ func (c *Core) sendKill(slot uint32, policy *offer.KillPolicy) {
 	}
 }
 
-// endGraceBySignal repeats a task's kill without a grace if its framework sends it SIGKILL. A slave of
-// release 5 signals only the first process, and the planner must learn that the task leaves now.
+// endGraceBySignal repeats a task's kill without a grace if its framework sends it SIGKILL. The planner
+// must learn that the task leaves now.
 func (c *Core) endGraceBySignal(n uint32, m *message.ToExecutor) {
 	const sigkill = 9
 	if m.Signal.Number != sigkill {

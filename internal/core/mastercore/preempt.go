@@ -147,8 +147,7 @@ func (c *Core) killOf(slot, framework uint32, id offer.TaskID, policy *offer.Kil
 	return m
 }
 
-// withEviction returns a status with the master's reason for the kill, which slaves of older
-// versions and custom executors leave out.
+// withEviction returns a status with the master's reason for the kill, which custom executors leave out.
 func (c *Core) withEviction(slot uint32, m *message.StatusUpdate) *message.StatusUpdate {
 	if m.Status.State != offer.Killed {
 		return m

@@ -1,7 +1,6 @@
 package message
 
 // A Condition is the result of a slave's self-check. Each implies the effects of those before it.
-// Slaves of older releases always appear Fit.
 type Condition uint8
 
 // The conditions, from best to worst.

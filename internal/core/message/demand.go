@@ -2,9 +2,8 @@ package message
 
 import "github.com/meros-project/meros/offer"
 
-// Demands changes what a framework waits for; see offer.Demand. Withdraw is applied first. A
-// framework may send it only if Subscribed.Demands is set: an older master closes the connection.
-// Keep one message under offer.MaxGroupBytes, as offer.SizeOfDemand counts.
+// Demands changes what a framework waits for; see offer.Demand. Withdraw is applied first. Keep one
+// message under offer.MaxGroupBytes, as offer.SizeOfDemand counts.
 type Demands struct {
 	Declare  []offer.Demand
 	Withdraw []offer.DemandID // unknown ones are ignored; grants stay valid until they are answered

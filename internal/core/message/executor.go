@@ -70,7 +70,7 @@ func (*ExecutorMessage) Kind() Kind    { return KindExecutorMessage }
 func (*ExecutorStop) Kind() Kind       { return KindExecutorStop }
 
 // ConcurrencyLabel is the key of an executor's label that says how many of its tasks share the limits
-// of one. It is no field, because older masters would drop that and so change the executor's definition.
+// of one. It is no field, so that the executor's stored definition keeps its form.
 const ConcurrencyLabel = "meros.concurrency"
 
 // Concurrency returns the value of ConcurrencyLabel among an executor's labels, and at least 1.

@@ -137,7 +137,7 @@ type Leader struct {
 	Known   bool
 	ID      string
 	Address string
-	Reach   *Reach // nil unless it was asked for, and from an older master
+	Reach   *Reach // nil unless it was asked for
 }
 
 // TaskRef names a task.

@@ -6,8 +6,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// Problems replaces the problems that a framework reports. A framework may send it only if
-// Subscribed.Problems is set: an older master closes the connection.
+// Problems replaces the problems that a framework reports.
 type Problems struct{ Problems []offer.Problem }
 
 // Draining goes only to a framework that subscribed with Drains.

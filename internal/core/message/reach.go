@@ -10,7 +10,7 @@ type Masters struct {
 	// Survey asks the slave to report although it reaches the leader.
 	Survey bool
 	// Spread is the time over which slaves spread their dials after a failure. It is zero in a small
-	// cluster, and from an older master.
+	// cluster.
 	Spread time.Duration
 }
 

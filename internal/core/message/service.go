@@ -2,9 +2,7 @@ package message
 
 import "github.com/meros-project/meros/offer"
 
-// The messages of service discovery. Older peers do not know them: slaves and frameworks send them
-// only if the master's welcome has Services set, and the master sends them only to a slave that
-// has sent one, or has reported a ServiceState.
+// The messages of service discovery.
 
 // SetReady is a framework's verdict on a task with Discovery.AwaitReady.
 type SetReady struct {

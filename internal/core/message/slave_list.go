@@ -18,7 +18,6 @@ type SlaveList struct {
 	Unchanged  bool   // Digest is the one that was sent, so Slaves is left out
 	Refused    string // why there is no list
 	// Version changes with any page. If the first page has the one that was sent, all are unchanged.
-	// It is zero from an older master.
 	Version uint64
 }
 

@@ -115,7 +115,7 @@ func (s *State) admitSlave(op *AdmitSlave) Result {
 	return Result{Slave: r.Slave.ID}
 }
 
-// storable drops what older masters would skip.
+// storable drops what the log's feature level lacks.
 func (s *State) storable(slave offer.Slave) offer.Slave {
 	slave.Ephemeral = slave.Ephemeral && s.Level() >= EphemeralLevel
 	return slave

@@ -95,8 +95,7 @@ func readWithChanges(path string) (whole, changes []byte, err error) {
 	return whole, changes, err
 }
 
-// replayChanges ignores the changes of another file, such as one that an older release has replaced,
-// and a last line that was cut short.
+// replayChanges ignores the changes of another file, and a last line that was cut short.
 func replayChanges[C any](whole, changes []byte, apply func(*C)) error {
 	lines, belong := bytes.CutPrefix(changes, headerOf(whole))
 	if !belong {

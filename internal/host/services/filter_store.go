@@ -34,7 +34,7 @@ type admission struct {
 	Version uint64
 	Expires time.Time `json:",omitzero"`
 
-	run uint64 // in which the slave has confirmed; zero after a restart, and from an older master
+	run uint64 // in which the slave has confirmed; zero after a restart
 }
 
 // filterChange is the stored format of a change; see changeLog.

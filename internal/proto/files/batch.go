@@ -17,7 +17,7 @@ import (
 )
 
 // Small files travel in batches. A batch is only a shortcut: after any failure its files go one by one,
-// which waits for the store, names the file at fault, and works with older masters.
+// which waits for the store and names the file at fault.
 const (
 	MaxSmallFile  = 64 << 10
 	MaxBatchFiles = 128

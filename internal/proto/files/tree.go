@@ -35,7 +35,7 @@ type Entry struct {
 	Path string        `json:"path"`
 	Mode fs.FileMode   `json:"mode"`
 	Ref  offer.FileRef `json:"ref,omitempty"`
-	// Modified is in nanoseconds since 1970. Zero means unknown, as in the trees of release 4.
+	// Modified is in nanoseconds since 1970. Zero means unknown, as in early trees.
 	Modified int64 `json:"mtime_ns,omitempty"`
 }
 

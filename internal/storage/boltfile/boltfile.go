@@ -5,8 +5,8 @@
 // every transaction. Open therefore either yields exactly what was last committed or returns an
 // error that wraps integrity.ErrDamaged.
 //
-// The digest has a bucket of its own, which earlier releases ignore. A file that they wrote last
-// gets only the structural check, and a new digest with its next transaction.
+// The digest has a bucket of its own. A file that a release without it wrote last gets only the
+// structural check, and a new digest with its next transaction.
 package boltfile
 
 import (

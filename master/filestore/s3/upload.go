@@ -20,8 +20,7 @@ import (
 const (
 	partSize = 16 << 20 // is buffered for each upload
 	maxParts = 10_000
-	// retryFor begins with the first failure. It is less than the 30 s after which a sender of an
-	// earlier release gives up.
+	// retryFor begins with the first failure.
 	retryFor     = 20 * time.Second
 	firstBackoff = 100 * time.Millisecond
 	maxBackoff   = 3 * time.Second

@@ -69,7 +69,7 @@ type Watch struct {
 func New(env Env) *Watch { return &Watch{env: env} }
 
 type reachAnswer struct {
-	reach *message.Reach // nil from an older master
+	reach *message.Reach // nil if it has sent none
 	at    time.Time
 }
 

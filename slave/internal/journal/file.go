@@ -41,7 +41,7 @@ func (j *Journal) pad(blockEnd int64) {
 	}
 }
 
-// trimPadding removes the zeros, which earlier releases would report as a torn write.
+// trimPadding removes the zeros, so that a stopped slave's journal ends with its last record.
 func (j *Journal) trimPadding() {
 	if j.padded > j.size && j.file.Truncate(j.size) == nil {
 		j.reserved = 0 // truncating has freed the preallocated blocks too

@@ -14,7 +14,7 @@ import (
 const hostPIDNamespace = "pid:[4026531836]"
 
 // PathName returns a hash of the work directory's path. It names the slave's bridge and packet
-// rules, which belong to a network namespace. Up to release 4 it also named the cgroups.
+// rules, which belong to a network namespace. It once named the cgroups too.
 func PathName(dir string) string { return shortHash(ResolveLinks(dir)) }
 
 // InstanceName returns the name that distinguishes this slave's cgroups and runtime files from those

@@ -22,10 +22,10 @@ const (
 	maxLabelBytes = 256
 )
 
-// Metadata is what release 4 does not know of an object, and would drop from its Record.
+// Metadata is the part of an object that is stored beside its Record.
 type Metadata struct {
 	// UID tells this creation of the object from others of its name. Like Created, it is zero if
-	// release 4 has created the object.
+	// an early release has created the object.
 	UID     string            `json:"ID,omitempty"`
 	Created time.Time         `json:",omitzero"`
 	Labels  map[string]string `json:",omitempty"` // replaced, never changed
@@ -34,10 +34,9 @@ type Metadata struct {
 	Blocked *Mark    `json:",omitempty"`
 }
 
-// storedMetadata looks to release 4 like the record of an idle task without volumes. That release
-// hides such a record from passes, keeps it, and deletes it with its object. So an object that it
-// creates again inherits neither an identity nor, since they need this entry, values and events.
-// No field of Metadata but UID may have the JSON name of one of taskRecord.
+// storedMetadata is stored like the record of an idle task without volumes, which a release without
+// metadata kept, and deleted with its object. Values and events need this entry. No field of Metadata
+// but UID may have the JSON name of one of taskRecord.
 type storedMetadata struct {
 	*Metadata
 	Ended, Stopping, Idle bool
@@ -139,7 +138,8 @@ func (c *Core) loadAttachment(o *object, e keyvalue.Entry, into any) {
 	}
 }
 
-// loadInputs reads values or events, after all objects. It deletes those that release 4 has left behind.
+// loadInputs reads values or events, after all objects. It deletes those that an early release has left
+// behind.
 func (c *Core) loadInputs(e keyvalue.Entry) {
 	prefix, name, _ := strings.Cut(e.Key, "/")
 	o := c.objectNamed(name)

@@ -19,11 +19,11 @@ import (
 const (
 	formatVersion = 1
 	extraVersion  = 2
-	// groupArrayVersion has the layout of extraVersion. It makes release 4 refuse an array of groups,
-	// whose members it would launch with the same task IDs.
+	// groupArrayVersion has the layout of extraVersion. It made an earlier release refuse an array of
+	// groups, and is now part of the format.
 	groupArrayVersion = 3
-	// roundVersion has that layout too. It makes release 9 refuse a workflow that has continued, which
-	// it would start over from its first input.
+	// roundVersion has that layout too. It made an earlier release refuse a workflow that has
+	// continued, and is now part of the format.
 	roundVersion = 4
 )
 
