@@ -32,7 +32,7 @@ func traceBenchmark() benchmark {
 			tenants := fs.Int("tenants", 1, "launchers, each in its own role, to which the users or else the jobs are dealt in turn")
 			cpus := fs.Int("cpus", sched.ClusterCPUs, "cpus of the cluster")
 			noLimits := fs.Bool("no-limits", false, "submit the jobs without time limits; EASY still knows them")
-			noYield := fs.Bool("no-yield", false, "plans do not yield to small jobs, as with a negative --max-yield")
+			noYield := fs.Bool("no-yield", false, "plans do not yield to small jobs, as with --max-yield 1ns")
 			return func(ctx context.Context, r *report) error {
 				for _, err := range []error{within("from", *from, 0, maxGenerated), within("jobs", *jobs, 1, maxGenerated),
 					within("windows", *windows, 1, maxGenerated/max(*jobs, 1)), within("tenants", *tenants, 1, maxTenants),

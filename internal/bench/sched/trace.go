@@ -35,7 +35,7 @@ type Setting struct {
 	Tenants int // launchers, each in its own role
 	// NoLimits keeps the jobs' time limits from the cluster. EASY still knows them.
 	NoLimits bool
-	// NoYield turns off the yielding of plans to small jobs.
+	// NoYield leaves plans no time to yield to small jobs.
 	NoYield bool
 }
 
@@ -70,7 +70,7 @@ func Play(ctx context.Context, jobs []Job, s Setting, limit time.Duration) (star
 	}
 	yield := maxYield
 	if s.NoYield {
-		yield = -1
+		yield = time.Nanosecond
 	}
 	c, err := newCluster(ctx, machines, yield, roles...)
 	if err != nil {

@@ -15,7 +15,7 @@ type tieReporter interface {
 // only behind a plan, so that tied roles still take turns at the plan itself.
 func (p *Planner) breakTies(list []*demand) {
 	alloc, ok := p.alloc.(tieReporter)
-	if !ok || !p.yielding() || p.pass.roles < 2 || len(p.rivals(list[0])) == 0 {
+	if !ok || p.pass.roles < 2 || len(p.rivals(list[0])) == 0 {
 		return
 	}
 	type tiedRole struct {

@@ -26,7 +26,7 @@ func (p *Planner) countTurn(pl *plan) {
 
 // serveSkipped gives the next plan to a role below its share that has waited for a whole round.
 func (p *Planner) serveSkipped() bool {
-	if !p.yielding() || p.pass.roles < 3 {
+	if p.pass.roles < 3 {
 		return false
 	}
 	firsts := p.firstOfRoles()
