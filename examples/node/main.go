@@ -37,7 +37,8 @@ func main() {
 	check(err)
 	check(node.Register("primes", jobs.Serve)) // one node leads, the others stand by
 
-	http.HandleFunc("PUT /jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("PUT /jobs/{id}", func(w http.ResponseWriter, r *http.Request) {
 		var in Range
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<10)).Decode(&in); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
@@ -49,7 +50,8 @@ func main() {
 			_ = json.NewEncoder(w).Encode(out)
 		}
 	})
-	go func() { check((&http.Server{Addr: *api, ReadHeaderTimeout: 10 * time.Second}).ListenAndServe()) }()
+	server := &http.Server{Addr: *api, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	go func() { check(server.ListenAndServe()) }()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -184,6 +184,10 @@ func TestEveryJobRunsOnceWhileNodesAreKilled(t *testing.T) {
 	require.Equal(t, http.StatusConflict, status, answer)
 	_, answer = c.put(0, "backwards", `{"from": 2, "to": 1}`)
 	require.Contains(t, answer, "to 1 is less than from 2")
+	resp, err := http.Get("http://" + c.api[0] + "/debug/vars")
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	require.Equal(t, http.StatusNotFound, resp.StatusCode, "expvar would show the command line")
 	t.Logf("%d jobs", finished.Load())
 }
 
