@@ -97,12 +97,18 @@ func (m *Master) newSSO() *singleSignOn {
 	}
 	return &singleSignOn{m: m, lifetime: cmp.Or(c.Lifetime, 8*time.Hour), provider: c.Client.Open(signon.Config{Issuer: c.Issuer, ClientID: c.ClientID,
 		ClientSecret: string(c.ClientSecret), UsernameClaim: cmp.Or(c.UsernameClaim, "email"), GroupsClaim: cmp.Or(c.GroupsClaim, "groups"),
-		Scopes: c.Scopes, RootCAs: c.RootCAs, Proxy: c.Proxy, TrustEmail: c.TrustEmail, GroupsOptional: m.ssoGroupsOptional})}
+		Scopes: c.Scopes, RootCAs: c.RootCAs, Proxy: c.Proxy, TrustEmail: c.TrustEmail, GroupsOptional: m.ssoGroupsOptional,
+		GroupsRequired: m.ssoGroupsRequired})}
 }
 
 func (m *Master) ssoGroupsOptional() bool {
 	policy, err := m.Policy()
 	return err == nil && m.cfg.Authorizer == nil && !restrictsSSOGroups(policy)
+}
+
+func (m *Master) ssoGroupsRequired() bool {
+	policy, err := m.Policy()
+	return err != nil || restrictsSSOGroups(policy) && policy.Mode != access.AuditOnly
 }
 
 // restrictsSSOGroups reports whether a user without their groups could escape a restriction.

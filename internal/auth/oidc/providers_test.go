@@ -29,6 +29,8 @@ func TestClaims_OfRealProviders(t *testing.T) {
 		{"restricting", verified, `<html>`, "does not answer"},
 		{"groups", ``, `<html>`, "does not answer"},
 		{"groups", verified, ``, "[] <nil>"},
+		{"restricting", verified, ``, "did not report your groups"},
+		{"restricting", verified, `{"sub":"1"}`, "[] <nil>"},
 		{"groups", verified + `,"_claim_names":{"groups":"src1"}`, ``, "above 200 groups"},
 	} {
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -44,6 +46,7 @@ func TestClaims_OfRealProviders(t *testing.T) {
 		defer proxy.Close()
 		p := New(Config{Issuer: issuer, UsernameClaim: "email", GroupsClaim: c.claim, Proxy: &url.URL{Scheme: "http", Host: proxy.Listener.Addr().String()}})
 		p.cfg.GroupsOptional = func() bool { return c.claim != "restricting" }
+		p.cfg.GroupsRequired = func() bool { return c.claim == "restricting" }
 		var claims map[string]any
 		require.NoError(t, json.Unmarshal([]byte(`{"sub":"1","email":"a@example.com"`+c.token+`}`), &claims))
 		asked := p.with(t.Context(), func(ctx context.Context, found *oidc.Provider) error {

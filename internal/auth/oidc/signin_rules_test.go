@@ -116,3 +116,15 @@ func TestVerify_RefusesATokenThatIsNotForThisClusterNow(t *testing.T) {
 	require.ErrorContains(t, err, "signature")
 	require.NotErrorIs(t, err, signon.ErrProvider)
 }
+
+func TestVerify_RefusesUnknownGroupsIfThePolicyRestrictsAny(t *testing.T) {
+	issuer, p := startEchoIssuer(t)
+	_, err := p.Verify(t.Context(), issuer.sign(t, nil))
+	require.NoError(t, err)
+
+	p.cfg.GroupsRequired = func() bool { return true }
+	_, err = p.Verify(t.Context(), issuer.sign(t, nil))
+	require.ErrorContains(t, err, "did not report your groups")
+	_, err = p.Verify(t.Context(), issuer.sign(t, map[string]any{"groups": []string{}}))
+	require.NoError(t, err)
+}

@@ -24,6 +24,8 @@ type Config struct {
 	TrustEmail                     bool
 	// GroupsOptional reports whether a user gains nothing by losing their groups. Nil means no.
 	GroupsOptional func() bool
+	// GroupsRequired reports whether the policy restricts a group of the provider. Nil means no.
+	GroupsRequired func() bool
 }
 
 // A Provider signs people in; see package internal/auth/oidc.
