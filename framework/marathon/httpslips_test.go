@@ -29,7 +29,11 @@ func TestSlips_DestroyNoVolume(t *testing.T) {
 		want    string
 	}{
 		{`DELETE /v2/apps/shop/db/tasks?host=&wipe=true`, 200, `{"tasks":[]}`},
-		{`DELETE /v2/apps/shop/db/tasks?hostname=x&wipe`, 400, `send DELETE /v2/apps/shop/db/tasks?wipe=true"`},
+		{`DELETE /v2/apps/shop/db/tasks?hostname=x`, 400, `the parameter \"hostname\" is not known`},
+		{`DELETE /v2/apps/shop/db/tasks?host=*&id=x`, 400, `the parameter \"id\" is not known`},
+		{`DELETE /v2/apps/shop/db/tasks?host=elsewhere&id=x`, 200, `{"tasks":[]}`},
+		{`DELETE /v2/apps/web/tasks?force=true&scale=false&embed=apps.tasks&_=1`, 200, `{"tasks":[]}`},
+		{`DELETE /v2/apps/shop/db/tasks?_=1&wipe`, 400, `send DELETE /v2/apps/shop/db/tasks?wipe=true"`},
 		{`DELETE /v2/apps/shop/db/tasks/?wipe=true`, 400, `the task's ID is empty`},
 		{`DELETE /v2/apps/shop/db/tasks?wipe=true&wipe=false`, 400, `several values`},
 		{`DELETE /v2/apps/shop/db/tasks?wipe=true {"host":"x"}`, 400, `would be ignored`},
