@@ -12,13 +12,18 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/base/fieldname"
+	"github.com/meros-project/meros/internal/base/strictjson"
 )
 
 // A decoder reads the JSON of a job as the original Chronos does: a number or a boolean may be
-// quoted, any scalar may stand for a string, and unknown fields are ignored.
+// quoted, any scalar may stand for a string, and unknown fields are ignored unless they look misspelled.
 type decoder struct {
 	strict   bool // refuse what would be ignored
 	warnings []string
+
+	// unknownFields become the first warnings. Answers are cut, and must not hide a field that meros apply refuses.
+	unknownFields []string
 }
 
 func (d *decoder) job(body []byte) (Job, *Error) {
@@ -34,6 +39,7 @@ func (d *decoder) job(body []byte) (Job, *Error) {
 	if err := d.value("", body, reflect.ValueOf(&j).Elem()); err != nil {
 		return j, err
 	}
+	d.warnings = append(d.unknownFields, d.warnings...)
 	d.warnAboutCounters(&j)
 	if j.Shell && j.Command != "" && len(j.Arguments) > 0 {
 		d.warnings = append(d.warnings, "arguments: ignored: a shell command takes none; add them to command, or set shell to false")
@@ -65,8 +71,6 @@ func (d *decoder) warnAboutCounters(j *Job) {
 		}
 	}
 }
-
-const unknownField = "is not a field of a job"
 
 func malformed(field, message string) *Error { return &Error{http.StatusBadRequest, field, message} }
 
@@ -128,7 +132,7 @@ func (d *decoder) object(path string, fields map[string]json.RawMessage, to refl
 		switch i := fieldIndex(to.Type(), name); {
 		case i < 0 && string(fields[name]) == "null":
 		case i < 0:
-			err = d.ignore(field, unknownField)
+			err = d.unknown(field, name, fields, to.Type())
 		case seen[i]:
 			err = malformed(field, "appears twice in different letter case: must appear once")
 		default:
@@ -142,10 +146,39 @@ func (d *decoder) object(path string, fields map[string]json.RawMessage, to refl
 	return nil
 }
 
+// unknown refuses a near miss of a field that is absent, and ignores any other field. Clients send
+// more fields than we know.
+func (d *decoder) unknown(field, name string, siblings map[string]json.RawMessage, t reflect.Type) *Error {
+	if fieldname.IsComment(name) {
+		return d.ignore(field, fieldname.UnknownInJob)
+	}
+
+	known, _ := strictjson.FieldsOf(t)
+	reason, meant := fieldname.UnknownInJob, fieldname.Suggest(name, known)
+	if meant != "" {
+		reason += fieldname.DidYouMean + meant + "?"
+	}
+	misspelled := meant != "" && fieldname.IsNearMiss(name, meant) && !hasField(siblings, meant)
+	if misspelled || d.strict {
+		return malformed(field, reason)
+	}
+	d.unknownFields = append(d.unknownFields, field+": ignored: it "+reason)
+	return nil
+}
+
+func hasField(fields map[string]json.RawMessage, name string) bool {
+	for key, value := range fields {
+		if strings.EqualFold(key, name) && string(value) != "null" {
+			return true
+		}
+	}
+	return false
+}
+
 // fieldIndex finds a struct's field by its JSON name in any letter case; -1 if there is none.
 func fieldIndex(t reflect.Type, name string) int {
 	for i := range t.NumField() {
-		if tag, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ","); strings.EqualFold(tag, name) {
+		if tag, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ","); tag != "" && strings.EqualFold(tag, name) {
 			return i
 		}
 	}

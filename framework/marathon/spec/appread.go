@@ -112,7 +112,7 @@ func (o *object) app(base *App, group string) *App {
 	o.labels("labels", &a.Labels)
 	o.texts("acceptedResourceRoles", &a.AcceptedResourceRoles)
 	o.text("stopSignal", &a.StopSignal)
-	read(o, "secrets", &a.Secrets, "an object such as {\"password\":{\"source\":\"/db/password\"}}")
+	o.secrets(&a.Secrets)
 	var grace int
 	if o.integer("taskKillGracePeriodSeconds", &grace) {
 		a.TaskKillGracePeriodSeconds = &grace

@@ -205,7 +205,7 @@ func (o *object) pod(p *Pod) {
 		p.Networks[0].Mode = Bridged
 	}
 	o.environment("environment", &p.Environment)
-	read(o, "secrets", &p.Secrets, "an object such as {\"password\":{\"source\":\"/db/password\"}}")
+	o.secrets(&p.Secrets)
 	o.objects("containers", func(o *object) { p.Containers = append(p.Containers, o.podContainer(p.bridged())) })
 	o.objects("volumes", func(o *object) {
 		var v PodVolume
@@ -344,6 +344,8 @@ func (o *object) exec() *Exec {
 
 func (o *object) podHealth() *PodHealth {
 	h := &PodHealth{GracePeriodSeconds: 300, IntervalSeconds: 60, TimeoutSeconds: 20, MaxConsecutiveFailures: 3, DelaySeconds: 2}
+	o.checkFields("http", o.fields["http"], "endpoint", "path", "scheme")
+	o.checkFields("tcp", o.fields["tcp"], "endpoint")
 	read(o, "http", &h.HTTP, "an object with endpoint, path and scheme")
 	read(o, "tcp", &h.TCP, "an object with endpoint")
 	o.child("exec", func(o *object) { h.Exec = o.exec() })

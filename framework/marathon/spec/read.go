@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/base/fieldname"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -23,6 +25,7 @@ type object struct {
 	path   string
 	fields map[string]json.RawMessage
 	known  []string // for the error
+	given  []string // the known fields that were there
 }
 
 // open reads the outermost object.
@@ -75,9 +78,12 @@ func shown(raw json.RawMessage) string {
 // take takes a field out; null means absent.
 func (o *object) take(name string) (json.RawMessage, bool) {
 	o.known = append(o.known, name)
-	raw, there := o.fields[name]
+	raw, there := o.fields[name], o.has(name)
+	if there {
+		o.given = append(o.given, name)
+	}
 	delete(o.fields, name)
-	return raw, there && string(bytes.TrimSpace(raw)) != "null"
+	return raw, there
 }
 
 // has reports whether a field is there that was not read yet.
@@ -299,44 +305,56 @@ func (o *object) close() {
 		}
 	}
 	slices.Sort(left)
-	for _, name := range left[:min(len(left), maxProblems)] {
-		path := name
-		if len(path) > 60 {
-			path = path[:60] + "..."
-		}
-		if near := nearest(name, o.known); near != "" {
-			o.ignored(o.path+"/"+path, "is not a known field; did you mean "+near+"?")
-		} else {
-			o.ignored(o.path+"/"+path, "is not a known field")
-		}
+	for _, name := range left {
+		o.unknown(name)
 	}
 }
 
-// nearest finds the known name that differs in case, or by one letter more, less or other.
-func nearest(name string, known []string) string {
-	for _, k := range known {
-		if strings.EqualFold(k, name) || len(name) < 60 && near(strings.ToLower(k), strings.ToLower(name)) {
-			return k
-		}
+// unknown refuses a near miss of a field that is absent, and ignores any other field. Clients send
+// more fields than we know.
+func (o *object) unknown(name string) {
+	path := o.path + "/" + name
+	if len(name) > 60 {
+		path = o.path + "/" + name[:60] + "..."
 	}
-	return ""
+	if fieldname.IsComment(name) || fieldname.IsOriginal(path) {
+		o.ignored(path, fieldname.UnknownInApp)
+		return
+	}
+
+	reason, meant := fieldname.UnknownInApp, fieldname.Suggest(name, o.known)
+	if meant != "" {
+		reason += fieldname.DidYouMean + meant + "?"
+	}
+	misspelled := meant != "" && fieldname.IsNearMiss(name, meant) && !slices.Contains(o.given, meant)
+	if misspelled || o.reader.Strict {
+		o.add(path, "%s", reason)
+		return
+	}
+	o.reader.warnOfUnknown(path, reason)
 }
 
-func near(a, b string) bool {
-	if len(a) > len(b) {
-		a, b = b, a
+// checkFields reports the unknown fields of an object that encoding/json reads, in any letter case.
+func (o *object) checkFields(path string, raw json.RawMessage, known ...string) {
+	inner := object{checker: o.checker, path: o.path + "/" + path, known: known}
+	_ = json.Unmarshal(raw, &inner.fields) // its reader reports what is no object
+	for name := range inner.fields {       // map order does not affect the result
+		if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) }); i >= 0 {
+			inner.given = append(inner.given, known[i])
+			delete(inner.fields, name)
+		}
 	}
-	if len(b)-len(a) > 1 || len(a) < 3 {
-		return false
+	inner.close()
+}
+
+// secrets reads the secrets of an app or a pod.
+func (o *object) secrets(to *map[string]Secret) {
+	var all map[string]json.RawMessage
+	_ = json.Unmarshal(o.fields["secrets"], &all) // read reports what is wrong
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		o.checkFields("secrets/"+name, all[name], "source", "owner", "mode", "onChange")
 	}
-	i := 0
-	for i < len(a) && a[i] == b[i] {
-		i++
-	}
-	if len(a) == len(b) {
-		return a[min(i+1, len(a)):] == b[min(i+1, len(b)):]
-	}
-	return a[i:] == b[i+1:]
+	read(o, "secrets", to, `an object such as {"password":{"source":"/db/password"}}`)
 }
 
 // A Value of an environment is a text, or names one of the app's secrets.

@@ -1,13 +1,13 @@
 package spec
 
 // A Reader reads the definitions of one request and collects what it ignores. The zero value is
-// lenient, like the original Marathon.
+// lenient, like the original Marathon, except that it refuses a misspelled field.
 type Reader struct {
 	// Strict refuses a field that would otherwise be ignored.
 	Strict bool
 	// Replace reads a group that omits its dependencies as having none.
 	Replace bool
-	// Warnings name the ignored fields, at most 100, each as "PATH: reason".
+	// Warnings name the ignored fields, at most 200, each as "PATH: reason".
 	Warnings []string
 }
 
@@ -32,6 +32,13 @@ func (r *Reader) Ignore(path, reason string) *Error {
 func (r *Reader) warn(path, text string) {
 	if len(r.Warnings) < maxProblems {
 		r.Warnings = append(r.Warnings, path+": "+text)
+	}
+}
+
+// warnOfUnknown has room beyond the other warnings, which must not hide a field that meros apply refuses.
+func (r *Reader) warnOfUnknown(path, reason string) {
+	if len(r.Warnings) < 2*maxProblems {
+		r.Warnings = append(r.Warnings, path+": ignored: it "+reason)
 	}
 }
 

@@ -26,7 +26,10 @@ func TestReaderOrdinaryForms(t *testing.T) {
 		{`"container":{"type":"mesos","volumes":[{"containerPath":"a/","hostPath":"/a/","mode":"ro"}]}`, `"container":{"type":"MESOS","volumes":[{"containerPath":"a","hostPath":"/a","mode":"RO"}]}`, ""},
 		{`"healthChecks":[{"path":"ping"}]`, `"healthChecks":[{"path":"/ping"}]`, ""},
 		{`"uris":["http://a/b"],"fetch":[]`, `"fetch":[{"uri":"http://a/b"}]`, ""},
-		{`"instanses":2`, `"instances":1`, "/instanses: ignored: it is not a known field; did you mean instances?"},
+		{`"instanses":2,"instances":3`, `"instances":3`, "/instanses: ignored: it is not a known field; did you mean instances?"},
+		{`"memory":2`, `"instances":1`, "/memory: ignored: it is not a known field; did you mean mem?"},
+		{`"_env":{}`, `"instances":1`, "/_env: ignored: it is not a known field"},
+		{`"instanses":null`, `"instances":1`, ""},
 		{image + `,"portMappings":[{"containerPort":80}]}}`, image + `}}`, "/container/portMappings: ignored"},
 		{image + `,"network":"bridge"}},"portDefinitions":[{"port":80}]`, image + `,"network":"BRIDGE"}}`, "/portDefinitions: ignored"},
 	} {
@@ -112,4 +115,22 @@ func TestLoadAppRestoresWhatWasStored(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, a, loaded)
 	}
+}
+
+func TestReader_RefusesNearMisses(t *testing.T) {
+	for fields, want := range map[string]string{
+		`"acess":"tenant"`:                             "/acess: is not a known field; did you mean access?",
+		`"acess":"tenant","access":null`:               "/acess: is not a known field; did you mean access?",
+		`"healthchecks":[]`:                            "did you mean healthChecks?",
+		`"container":{"volume":[]}`:                    "/container/volume: is not a known field; did you mean volumes?",
+		`"secrets":{"s":{"Source":"s","onChang":"x"}}`: "/secrets/s/onChang: is not a known field; did you mean onChange?",
+	} {
+		_, err := new(spec.Reader).App(spec.NewApp("/a"), "/", []byte(`{"cmd":"x",`+fields+`}`))
+		require.NotNil(t, err, fields)
+		require.Len(t, err.Details, 1)
+		require.ErrorContains(t, err, want)
+	}
+	_, err := new(spec.Reader).Pod("/p", []byte(`{"containers":[{"name":"c","healthCheck":{"http":{"endpoint":"e","pth":"/"}}}]}`))
+	require.NotNil(t, err)
+	require.ErrorContains(t, err, "/containers/0/healthCheck/http/pth: is not a known field; did you mean path?")
 }

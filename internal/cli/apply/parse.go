@@ -29,6 +29,8 @@ type value struct {
 	raw   json.RawMessage
 	keys  []string // of an object; as many as items
 	items []*value // of an object or a list
+
+	hasAnchor bool // it defines a YAML anchor, or one of its parts does
 }
 
 func (v *value) isObject() bool { return v.raw[0] == '{' }
@@ -262,7 +264,7 @@ func (c *yamlConverter) value(n *yaml.Node, depth int) (*value, error) {
 	if err := c.check(n, depth); err != nil {
 		return nil, err
 	}
-	v, from := &value{line: n.Line}, len(c.out)
+	v, from := &value{line: n.Line, hasAnchor: n.Anchor != ""}, len(c.out)
 	children, keys, brackets := n.Content, []*yaml.Node(nil), "[]"
 	switch n.Kind {
 	case yaml.AliasNode:
@@ -294,6 +296,8 @@ func (c *yamlConverter) value(n *yaml.Node, depth int) (*value, error) {
 		if keys != nil {
 			item.line = keys[i].Line
 		}
+		item.hasAnchor = item.hasAnchor && child.Kind != yaml.AliasNode
+		v.hasAnchor = v.hasAnchor || item.hasAnchor
 		v.items = append(v.items, item)
 	}
 	c.out = append(c.out, brackets[1])

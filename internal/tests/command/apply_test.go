@@ -87,6 +87,8 @@ func TestApplyChecksEverythingFirst(t *testing.T) {
 	require.Regexp(t, `bad.yaml:3: job b: parents: "a" would depend on itself\nbad.yaml:4: job c: parents: "none" is not a job`, c.sh(1, "meros apply bad.yaml"))
 	c.write("bad.yaml", "- {id: a, cmd: x, dependencies: [b]}\n- {id: b, cmd: x, dependencies: [a]}")
 	require.Contains(t, c.sh(1, "meros apply bad.yaml"), "do not work together")
+	c.write("bad.yaml", "- "+app+"- {id: db, cmd: x, colour: red}\n- name: j\n  command: x\n  shedule: R//PT1H\n")
+	require.Regexp(t, "^bad.yaml:2: app /db: colour: is not a known field.*\nbad.yaml:5: job j: shedule: .*did you mean schedule", c.sh(1, "meros apply bad.yaml"))
 	for _, list := range []struct {
 		apps, commandBytes int
 		want               string
@@ -107,12 +109,12 @@ func TestApplyChecksEverythingFirst(t *testing.T) {
 
 	c.write("all.yaml", `
 - {name: child, command: "true", parents: [parent]}
-- {name: parent, command: "true", schedule: R//PT24H, colour: red}
+- {name: parent, command: "true", schedule: R//PT24H, x-colour: red}
 - {id: shop, apps: [`+strings.TrimSpace(app)+`, {id: idle, cmd: x, instances: 0}]}
 - {id: pod, containers: [{name: c, resources: {cpus: 0.1, mem: 32}, exec: {command: {shell: exec sleep 3600}}}]}
 `)
 	out := c.sh(0, "meros apply all.yaml")
-	for _, want := range []string{"all.yaml:3: job parent: colour: warning", "job parent: created\njob child: created", "/pod: done, 1 of 1", "/shop/web: done, 1 of 1"} {
+	for _, want := range []string{"all.yaml:3: job parent: x-colour: warning", "job parent: created\njob child: created", "/pod: done, 1 of 1", "/shop/web: done, 1 of 1"} {
 		require.Contains(t, out, want)
 	}
 	require.Equal(t, 4, strings.Count(c.sh(0, "meros apply all.yaml"), ": unchanged"))

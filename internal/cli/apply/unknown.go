@@ -1,0 +1,58 @@
+package apply
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/internal/base/fieldname"
+)
+
+// noteWarning passes on a server's warning about d, of the form "FIELD: text". One about an unknown
+// field becomes a problem: a server must tolerate its clients, but a file is written by a person.
+func (a *Applier) noteWarning(d *definition, warning string) {
+	unknown := fieldname.UnknownInApp
+	if d.kind == kindJob {
+		unknown = fieldname.UnknownInJob
+	}
+	field, hint, isUnknown := strings.Cut(warning, ": ignored: it "+unknown)
+
+	switch {
+	case !isUnknown:
+		field, text, _ := strings.Cut(warning, ": ")
+		a.Warn(d.problem(field, "warning: %s", text))
+	case d.mayIgnore(field, hint):
+		a.Warn(d.problem(field, "warning: ignored: it %s", unknown))
+	case hint != "":
+		a.problems = append(a.problems, d.problem(field, "%s%s", unknown, hint))
+	default:
+		a.problems = append(a.problems, d.problem(field, "%s; remove it, or begin its name with x-", unknown))
+	}
+}
+
+// mayIgnore reports whether an unknown field is a comment, one of the original's, or holds a YAML
+// anchor. hint is the server's suggestion, if any.
+func (d *definition) mayIgnore(field, hint string) bool {
+	name, v := d.find(field)
+	meant := strings.TrimSuffix(strings.TrimPrefix(hint, fieldname.DidYouMean), "?")
+	holdsAnchor := v != nil && v.hasAnchor && !fieldname.IsNearMiss(name, meant)
+	return holdsAnchor || fieldname.IsComment(name) || d.kind != kindJob && fieldname.IsOriginal(field)
+}
+
+// find returns the last key of /a/0/key or a[0].key, which may itself contain separators, and its
+// value. The value is nil if the server has shortened the key.
+func (d *definition) find(field string) (key string, v *value) {
+	separator, rest := "/", strings.TrimPrefix(field, "/")
+	if d.kind == kindJob {
+		separator, rest = ".", strings.NewReplacer("[", ".", "]", "").Replace(field)
+	}
+	for v = d.value; ; {
+		if i := slices.Index(v.keys, rest); i >= 0 {
+			return rest, v.items[i]
+		}
+		first, after, _ := strings.Cut(rest, separator)
+		if v = v.get(first); v == nil {
+			return rest, nil
+		}
+		rest = after
+	}
+}
