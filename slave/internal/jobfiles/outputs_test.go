@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -102,5 +103,35 @@ func TestOutputs_AbsoluteLinks(t *testing.T) {
 			return cmp.Or(r.s.selectOutputs(task, selection, root), selected)
 		})
 		require.Equal(t, stored, errors.Is(err, selected), "%s: %v", output, err)
+	}
+}
+
+func TestOutputs_APatternInAnInputDirectorySkipsNothing(t *testing.T) {
+	r := newInputRig(t)
+	ref := r.store(files.KindFile, "old")
+	sandbox, err := r.provide(r.tree(files.Entry{Path: "data/a.csv", Mode: 0o644, Ref: ref}, files.Entry{Path: "data/b.txt", Mode: 0o644, Ref: ref}))
+	require.NoError(t, err)
+	root, err := os.OpenRoot(sandbox)
+	require.NoError(t, err)
+	defer root.Close()
+	stored := func(pattern string) (names []string, err error) {
+		task, selection := r.s.of(sandbox), new(files.Selection)
+		task.Outputs = []string{pattern}
+		err = r.s.selectOutputs(task, selection, root)
+		return slices.DeleteFunc([]string{"data/a.csv", "data/b.txt", "data/new.csv"}, func(name string) bool { return !selection.Has(name) }), err
+	}
+
+	_, err = stored("data/*.csv")
+	require.ErrorContains(t, err, "only inputs that are unchanged")
+
+	require.NoError(t, root.WriteFile("data/new.csv", nil, 0o644))
+	for pattern, want := range map[string][]string{
+		"data/*.csv": {"data/a.csv", "data/new.csv"},
+		"*/*.csv":    {"data/new.csv"},
+		"**/*.csv":   {"data/new.csv"},
+	} {
+		got, err := stored(pattern)
+		require.NoError(t, err, pattern)
+		require.Equal(t, want, got, pattern)
 	}
 }
