@@ -133,11 +133,12 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 		f.broken, f.incomplete = broken, incomplete
 		return f
 	}
-	job.newOutput = func(incomplete *atomic.Bool) taskOutput { return files(stdout, stderr, incomplete) }
+	job.stdout, job.stdoutIsData = stdout, takesData(cmd.OutOrStdout())
+	job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput { return files(stdout, stderr, incomplete) }
 	switch {
 	case f.count > 1:
 		var mu sync.Mutex
-		job.newOutput = func(incomplete *atomic.Bool) taskOutput {
+		job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput {
 			lines := [2]*lineWriter{{mu: &mu, out: stdout}, {mu: &mu, out: stderr}}
 			return &memberOutput{files(lines[0], lines[1], incomplete), lines}
 		}
@@ -147,7 +148,9 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 			return err
 		}
 		job.interactive = true
-		job.newOutput = func(incomplete *atomic.Bool) taskOutput { return newAttachment(t, files(stdout, stderr, incomplete)) }
+		job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput {
+			return newAttachment(t, files(stdout, stderr, incomplete))
+		}
 	}
 	return job.follow(cmd.Context(), cfg)
 }

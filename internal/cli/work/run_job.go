@@ -35,10 +35,13 @@ type runJob struct {
 	masters     *client.Client
 	interactive bool
 	notices     io.Writer
-	newOutput   func(incomplete *atomic.Bool) taskOutput
+	newOutput   func(stdout io.Writer, incomplete *atomic.Bool) taskOutput
 	unwritten   <-chan error // has why the output cannot be written
 	leader      func(context.Context) (address string)
 	trouble     func(context.Context) (err error, lasting bool)
+
+	stdout       io.Writer
+	stdoutIsData bool // see takesData
 
 	seenSlaves  bool // only for follow
 	askedPolicy bool // likewise
@@ -69,6 +72,7 @@ type runMember struct {
 	evictions      int // of all its attempts
 	host           string
 	output         taskOutput
+	stdout         *attemptWriter    // nil unless stdoutIsData; the ranks of a gang share one
 	incomplete     *atomic.Bool      // some output could not be read
 	checked        offer.CheckResult // as last reported
 	started, ended bool
@@ -113,7 +117,16 @@ func (j *runJob) track(rank int, id offer.TaskID) {
 	m := &j.members[rank]
 	delete(j.ranks, m.id)
 	*m, j.ranks[id] = runMember{id: id, attempt: m.attempt + 1, evictions: m.evictions, incomplete: new(atomic.Bool)}, rank
-	m.output = j.newOutput(m.incomplete)
+
+	stdout := j.stdout
+	if j.stdoutIsData {
+		m.stdout = &attemptWriter{out: j.stdout}
+		if rank > 0 && j.flags.isGang() {
+			m.stdout = j.members[0].stdout
+		}
+		stdout = m.stdout
+	}
+	m.output = j.newOutput(stdout, m.incomplete)
 }
 
 // outputIncomplete ignores attempts that were repeated: their slave may have left with their last lines.
@@ -285,10 +298,15 @@ func (j *runJob) displacement(st *offer.Status) string {
 	return cmdutil.OneLine(errors.New(st.Message))
 }
 
-// repeats reports whether an attempt never started or was displaced, so that another follows. An
+// interrupted reports whether an attempt never started or was displaced, so that another is due. An
 // interactive command that has started is not repeated, since it has consumed its input.
-func (j *runJob) repeats(st *offer.Status) bool {
+func (j *runJob) interrupted(st *offer.Status) bool {
 	return st != nil && !j.killed && !j.members[j.ranks[st.TaskID]].late && (st.State == offer.Dropped || displaced(st) && !j.interactive)
+}
+
+// repeats reports whether another attempt follows. If so, no more of this one's output is written.
+func (j *runJob) repeats(st *offer.Status) bool {
+	return j.interrupted(st) && j.members[j.ranks[st.TaskID]].stdout.withdraw()
 }
 
 func (j *runJob) announceRepeat(st *offer.Status, what string) {
@@ -361,7 +379,7 @@ func (j *runJob) kill() {
 func (j *runJob) abandon() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.cause == nil || j.left == 0 || j.repeats(j.cause) {
+	if j.cause == nil || j.left == 0 || j.interrupted(j.cause) {
 		return false
 	}
 	// MPI ranks notice a dead host before the master does.
@@ -416,6 +434,10 @@ func (j *runJob) failure(st *offer.Status, late bool) error {
 		}
 		j.noticef("%s", why)
 		return statusOf(*st.Exit)
+	}
+	if j.interrupted(st) { // only its output has kept it from being repeated
+		return fmt.Errorf("%s%s; the command is not repeated, because a pipe or a file already has part of its output. "+
+			"To let it start over, append to a file with >>, or use meros submit --wait --stdout FILE -- COMMAND", who, j.displacement(st))
 	}
 	if st.Exit == nil || st.Exit.Success() { // also a command that exits 0 when its time limit stops it
 		if j.flags.mpi && strings.Contains(st.Message, mpi.Program+": ") {

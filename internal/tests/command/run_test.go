@@ -365,29 +365,16 @@ func TestRunPreemptsALowerPriorityWhichStartsOver(t *testing.T) {
 	testenv.Integration(t) // slow
 	t.Parallel()
 	c := startCluster(t, 1, 1)
-	low := background(t, c.args("run", "--cpus", "2", "--mem", "32", "--", "sh", "-c", "echo started; exec sleep 1000")...)
-	testenv.Eventually(t, "it runs", func() bool { return low.stdout.String() == "started\n" })
+	low := background(t, c.args("run", "--cpus", "2", "--mem", "32", "--", "sh", "-c", "echo started >&2; exec sleep 1000")...)
+	starts := func() int { return strings.Count(low.stderr.String(), "started\n") }
+	testenv.Eventually(t, "it runs", func() bool { return starts() == 1 })
 	out, errs, code := meros(t, c.args("run", "--priority", "1", "--preempt", "--mem", "32", "--", "echo", "urgent")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, "urgent\n", out)
-	testenv.Eventually(t, "it runs again", func() bool { return low.stdout.String() == "started\nstarted\n" })
+	testenv.Eventually(t, "it runs again", func() bool { return starts() == 2 })
 	require.Regexp(t, `preempted for .*"run echo".*; the command is queued again`, low.stderr.String())
 	require.NoError(t, low.cmd.Process.Signal(syscall.SIGTERM))
 	require.Equal(t, 143, low.wait())
-}
-
-func TestRun_StartsOverAfterADrain(t *testing.T) {
-	testenv.Integration(t) // slow
-	t.Parallel()
-	c := startCluster(t, 1, 2)
-	job := background(t, c.args("run", "--mem", "32", "--", "sh", "-c", "echo started; case $MESOS_TASK_ID in *.*) echo ended;; *) exec sleep 1000;; esac")...)
-	testenv.Eventually(t, "it runs", func() bool { return job.stdout.String() == "started\n" })
-	slave := c.tasks()[0].SlaveID
-	_, errs, code := meros(t, c.args("drain", slave)...)
-	require.Zero(t, code, errs)
-	require.Zero(t, job.wait(), job.stderr.String())
-	require.Equal(t, "started\nstarted\nended\n", job.stdout.String())
-	require.Regexp(t, "slave "+slave+` \(slave-\d\) is being drained; the command is queued again`, job.stderr.String())
 }
 
 func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
