@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -27,7 +28,11 @@ func job(id, command string, after ...string) launcher.Task {
 }
 
 func runByCommand(_ *rand.Rand, t *offer.Task) (time.Duration, offer.Exit) {
-	text, _, fails := strings.Cut(t.Command.Value, " ")
+	line := t.Command.Value
+	if line == jobvars.Starter {
+		line = t.Command.Arguments[6]
+	}
+	text, _, fails := strings.Cut(line, " ")
 	d, _ := time.ParseDuration(text)
 	if fails {
 		return d, offer.Exit{Code: 3}

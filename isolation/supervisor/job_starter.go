@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/outputfile"
 	"github.com/meros-project/meros/internal/host/mpi"
 )
 
@@ -24,6 +25,13 @@ const heldOutputFD = 3
 // redirectNotice tells the reader of a job's standard output (0) or error (1) where the rest of it is.
 func redirectNotice(stream int, path, host string) string {
 	return fmt.Sprintf("meros: standard %s goes to %s on %s\n", [...]string{"output", "error"}[stream], path, host)
+}
+
+// isOpenAs reports whether a path leads to an open file, which may be nil.
+func isOpenAs(name string, file *os.File) bool {
+	named, _ := os.Stat(name) // SameFile is false for nil
+	open, _ := file.Stat()
+	return os.SameFile(named, open)
 }
 
 // runJobStarter is jobvars.Starter. It runs in the container and as the task's user, so it can open
@@ -55,13 +63,12 @@ func runJobStarter(args []string) (status int) {
 		if name == "" {
 			continue
 		}
-		flags := os.O_WRONLY | os.O_CREATE | os.O_APPEND
-		if mode == jobvars.Truncate {
-			flags |= os.O_TRUNC
+		if mode == jobvars.Replace && i == 1 && isOpenAs(name, files[0]) { // it has just been replaced
+			mode = jobvars.Append
 		}
 		path, _ := filepath.Abs(name) // only for messages
 		var err error
-		if files[i], err = os.OpenFile(name, flags, 0o666); err != nil {
+		if files[i], err = outputfile.Open(name, mode); err != nil {
 			return fail(jobvars.ExitOutput, "user %d cannot write the output file %s on %s: %v", os.Getuid(), path, host, errors.Unwrap(err))
 		}
 		fmt.Fprint([...]*os.File{os.Stdout, os.Stderr}[i], redirectNotice(i, path, host))

@@ -35,8 +35,9 @@ type Process struct {
 	Stdout string `json:",omitempty"`
 	// Stderr is a file for errors. Empty means that of Stdout.
 	Stderr string `json:",omitempty"`
-	// Append keeps what the files have. Otherwise the first attempt empties a file, unless the ranks
-	// of a group or the members of an array share it.
+	// Append keeps what the files have. Otherwise the first attempt empties a file, and each later one
+	// moves the earlier output to a hidden name beside it. The ranks of a group or the members of an
+	// array always append to a file that they share, and so does an Endless task that restarts.
 	Append bool `json:",omitzero"`
 }
 
@@ -89,9 +90,16 @@ func (m *member) wrapCommand(t *offer.Task) {
 	for _, pattern := range [...]string{p.Stdout, cmp.Or(p.Stderr, p.Stdout)} {
 		name, letters, _ := filepattern.Expand(pattern, values, "atr")
 		shared := len(u.members) > 1 && !strings.Contains(letters, "t") || values['A'] != values['j'] && !strings.ContainsAny(letters, "ja")
-		mode := jobvars.Truncate
-		if p.Append || shared || u.attempt > 1 {
+		var mode string
+		switch {
+		case p.Append, shared:
 			mode = jobvars.Append
+		case u.attempt <= 1:
+			mode = jobvars.Truncate
+		case u.appendsRetries, t.Endless:
+			mode = jobvars.Append
+		default:
+			mode = jobvars.Replace
 		}
 		args = append(args, mode, name)
 	}

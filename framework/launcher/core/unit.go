@@ -40,6 +40,8 @@ type unit struct {
 	carried *envelope.Attempt // what a function without a queue has left for its next attempt; see sleep.go
 	asleep  bool              // it backs off for a sleep of that function
 
+	appendsRetries bool // see Restored.AppendsRetries
+
 	endWithFirst bool
 	requeued     int // the attempt that was ended by Requeued, or 0
 

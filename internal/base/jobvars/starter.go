@@ -18,6 +18,9 @@ const Starter = "meros-job"
 const (
 	Truncate = "truncate"
 	Append   = "append"
+	// Replace begins a new file, and keeps the old one under a hidden name. A supervisor that does not
+	// know this mode appends.
+	Replace = "replace"
 )
 
 // The exit statuses of a Starter that fails. They are those of systemd, which programs hardly use.

@@ -311,15 +311,16 @@ func (a *agent) describeJob(v variables) {
 	v["SLURM_JOB_UID"], v["SLURM_JOB_GID"], v["ENVIRONMENT"] = strconv.Itoa(os.Getuid()), strconv.Itoa(os.Getgid()), "BATCH"
 }
 
-// redirect opens the script's files. A later attempt appends, so that no output is lost.
+// redirect opens the script's files.
 func (a *agent) redirect(cmd *exec.Cmd, v variables) error {
-	j, files := &a.job, outputFiles{appends: a.job.Append || v["SLURM_RESTART_COUNT"] != ""}
+	j, files := &a.job, outputFiles{job: &a.job, marks: a.directory}
 	output := cmp.Or(j.Output, v.defaultOutput())
-	stdout, err := files.open(v.fileName(output))
+	stdout, err := files.open(v.fileName(output), v.namesOwnFile(output))
 	if err != nil {
 		return err
 	}
-	stderr, err := files.open(v.fileName(cmp.Or(j.Error, output)))
+	errorOutput := cmp.Or(j.Error, output)
+	stderr, err := files.open(v.fileName(errorOutput), v.namesOwnFile(errorOutput))
 	if err != nil {
 		return err
 	}
@@ -329,35 +330,6 @@ func (a *agent) redirect(cmd *exec.Cmd, v variables) error {
 		cmd.Stdin, err = os.Open(v.fileName(j.Input))
 	}
 	return err
-}
-
-// outputFiles opens each file once.
-type outputFiles struct {
-	appends bool
-	opened  map[string]*os.File
-}
-
-func (o *outputFiles) open(name string) (*os.File, error) {
-	if file := o.opened[name]; file != nil {
-		return file, nil
-	}
-	flags := os.O_WRONLY | os.O_CREATE | os.O_APPEND
-	if !o.appends {
-		flags |= os.O_TRUNC
-	}
-	path := name
-	if name == "none" {
-		path = os.DevNull
-	}
-	file, err := os.OpenFile(path, flags, 0o666)
-	if err != nil {
-		return nil, fmt.Errorf("user %s cannot write an output file: %w", userName(), err)
-	}
-	if o.opened == nil {
-		o.opened = map[string]*os.File{}
-	}
-	o.opened[name] = file
-	return file, nil
 }
 
 // relaySignals passes signals on until the script has ended or, on a node without one, until SIGTERM.

@@ -46,6 +46,8 @@ type spec struct {
 	Input, Output, Error string `json:",omitempty"`
 	Append               bool   `json:",omitempty"`
 	Umask                int
+	// ReplacesOutput makes a later attempt begin new files. A job that was stored without it appends.
+	ReplacesOutput bool `json:",omitempty"`
 	// GPUs is by node. It is nil in a job of an earlier release, whose steps do not wait for GPUs.
 	GPUs    []int  `json:",omitempty"`
 	GPUType string `json:",omitempty"`
@@ -226,7 +228,7 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 		v[jobvars.ArrayNumber] = ""
 	}
 	sp := spec{Tasks: l.tasks, CPUs: l.cpus, Input: o.last("input"), Output: o.last("output"), Error: o.last("error"), Append: b.appends,
-		Umask: ownUmask(), SoftLimits: c.propagatedLimits(), Domain: c.flags.TLS.Domain, GPUs: l.gpus(), GPUType: s.gpuType}
+		Umask: ownUmask(), SoftLimits: c.propagatedLimits(), Domain: c.flags.TLS.Domain, GPUs: l.gpus(), GPUType: s.gpuType, ReplacesOutput: true}
 	for _, cpus := range l.cpus {
 		sp.Threads = append(sp.Threads, threadsFor(cpus, s.cpuLimit))
 	}

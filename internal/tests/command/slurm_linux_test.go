@@ -65,7 +65,7 @@ srun sh -c 'exit $SLURM_PROCID' 2>/dev/null; echo $?`))
 	assert.Equal(t, "step\nscript\n0\n", run("", `trap 'echo script; exit 0' USR1
 srun sh -c 'trap "echo step; exit 0" USR1; scancel -s USR1 $SLURM_JOB_ID; sleep 600 & wait'
 scancel -b -s USR1 $SLURM_JOB_ID; sleep 600 & wait`))
-	assert.Regexp(t, `^RUNNING\n.*CANCELLED.*\n(.*batch show.*\n)?again\n0\n$`, run("", `[ "$SLURM_RESTART_COUNT" ] && exec echo again
+	assert.Regexp(t, `^RUNNING\n.*CANCELLED.*\n(.*batch show.*\n)?again\n0\n$`, run("--open-mode=append", `[ "$SLURM_RESTART_COUNT" ] && exec echo again
 squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600`))
 	assert.Equal(t, "1\n", run("", "srun --export=NONE true && kill -USR2 $$"))
 	assert.Equal(t, "FAILED|3:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nFAILED|0:12\n", sh(ann, "sacct -nP -o state,exitcode"))
@@ -129,7 +129,7 @@ squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600
 
 	// The agent asks for the cause only briefly, so a busy machine may need a second try.
 	testenv.Eventually(t, "a job's output names the cause", func() bool {
-		return strings.Contains(run("", `[ "$SLURM_RESTART_COUNT" ] || { scontrol requeue $SLURM_JOB_ID; exec sleep 600; }`), "DUE TO JOB REQUEUE")
+		return strings.Contains(run("--open-mode=append", `[ "$SLURM_RESTART_COUNT" ] || { scontrol requeue $SLURM_JOB_ID; exec sleep 600; }`), "DUE TO JOB REQUEUE")
 	})
 }
 
