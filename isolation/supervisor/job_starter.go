@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/base/outputfile"
 	"github.com/meros-project/meros/internal/host/mpi"
+	"github.com/meros-project/meros/isolation"
 )
 
 // heldOutputFD is the file for standard output, if setUpJob has opened it before it failed. It stays
@@ -57,6 +58,7 @@ func runJobStarter(args []string) (status int) {
 		}
 		_ = os.Setenv("PWD", dir)
 	}
+	inImage := os.Getenv("MESOS_SANDBOX") == isolation.SandboxPath
 	var files [2]*os.File
 	for i := range files {
 		mode, name := args[1+2*i], args[2+2*i]
@@ -70,6 +72,9 @@ func runJobStarter(args []string) (status int) {
 		var err error
 		if files[i], err = outputfile.Open(name, mode); err != nil {
 			return fail(jobvars.ExitOutput, "user %d cannot write the output file %s on %s: %v", os.Getuid(), path, host, errors.Unwrap(err))
+		}
+		if err := outputfile.CheckLasting(files[i], inImage); err != nil {
+			return fail(jobvars.ExitOutput, "on %s, %v", host, err)
 		}
 		fmt.Fprint([...]*os.File{os.Stdout, os.Stderr}[i], redirectNotice(i, path, host))
 	}

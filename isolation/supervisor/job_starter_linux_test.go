@@ -201,3 +201,65 @@ func TestJobSetup_OnADeadFileSystemCanBeKilled(t *testing.T) {
 		require.Equal(t, offer.Exit{Signal: int(syscall.SIGKILL)}, b.exitedAfterAll("hung").Exit)
 	}
 }
+
+func TestJobSetup_RefusesAFileInAPrivateDirectory(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	shown, err := os.MkdirTemp("/var/tmp", "mr")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(shown)) })
+	require.NoError(t, os.Chmod(shown, 0o777))
+	shared := publicDir(t)
+	require.NoError(t, os.Symlink("/var/tmp", shared+"/scratch"))
+	b := newBench(t)
+	b.apart(process.Config{}, namespace.Config{Sandboxes: filepath.Dir(b.spec("any", "").Sandbox), HostPaths: []string{shown}})
+
+	for n, c := range []struct {
+		dir, stdout, stderr string
+		refused             bool
+	}{
+		{stdout: "/var/tmp/x", refused: true},
+		{stderr: "/var/tmp/x", refused: true},
+		{dir: "/var/tmp", stdout: "x", refused: true},
+		{stdout: shared + "/scratch/x", refused: true},
+		{dir: shared + "/scratch", stdout: "x", refused: true},
+		{dir: "/var/tmp"},
+		{stdout: "/var/tmp/volume/x"},
+		{stdout: shared + "/x"}, // the sandboxes are below /tmp, so it is not private
+	} {
+		s := b.job(fmt.Sprint(n), c.dir, c.stdout, c.stderr, "true")
+		s.Environment = append(s.Environment, offer.Variable{Name: "MESOS_SANDBOX", Value: s.Sandbox})
+		s.Volumes = []offer.Volume{{HostPath: shown, ContainerPath: "/var/tmp/volume"}}
+		b.r.Start(s, false)
+		b.started(s.Container)
+		status, said := b.exited(s.Container).Exit.Code, b.output(s.Container, "stderr")
+		if c.refused {
+			require.Equal(t, jobvars.ExitOutput, status, "%+v", c)
+			require.Contains(t, said, "/var/tmp/x would be lost")
+		} else {
+			require.Zero(t, status, "%+v: %s", c, said)
+		}
+	}
+	require.FileExists(t, shown+"/x")
+}
+
+func TestJobSetup_RefusesAFileInTheImage(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	root := makeRoot(t, "sh", "true")
+	require.NoError(t, os.Mkdir(root+"/logs", 0o777))
+	require.NoError(t, os.Chmod(root+"/logs", 0o777))
+	require.NoError(t, os.Symlink("/volume", root+"/link"))
+	b := rooted(t, root)
+
+	n := 0
+	for path, status := range map[string]int{"/logs/x": jobvars.ExitOutput, "/volume/x": 0, "/link/x": 0, "x": 0, "/dev/null": 0} {
+		n++
+		s := b.rootedSpec(fmt.Sprint(n), "")
+		s.Command = b.job(s.Container, "", path, "", "true").Command
+		s.Volumes = []offer.Volume{{ContainerPath: "/volume", SandboxPath: "own"}}
+		b.r.Start(s, false)
+		b.started(s.Container)
+		require.Equal(t, status, b.exited(s.Container).Exit.Code, "%s: %s", path, b.output(s.Container, "stderr"))
+	}
+}

@@ -24,6 +24,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/outputfile"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/offer"
@@ -322,6 +323,9 @@ func (a *agent) redirect(cmd *exec.Cmd, v variables) error {
 	errorOutput := cmp.Or(j.Error, output)
 	stderr, err := files.open(v.fileName(errorOutput), v.namesOwnFile(errorOutput))
 	if err != nil {
+		return err
+	}
+	if err := cmp.Or(outputfile.CheckLasting(stdout, false), outputfile.CheckLasting(stderr, false)); err != nil {
 		return err
 	}
 	here, _ := os.Getwd()

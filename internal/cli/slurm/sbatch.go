@@ -176,7 +176,7 @@ func (c *call) readJob() (*batchJob, error) {
 }
 
 // warnOfTemporary names the first of a job's directory and files that tasks do not share. The job
-// would succeed, and its output be lost.
+// would fail, but only its slave knows that for sure.
 func (c *call) warnOfTemporary(directory string, files ...string) {
 	for _, path := range append([]string{""}, files...) {
 		if !filepath.IsAbs(path) {

@@ -45,3 +45,19 @@ func TestOutputFile_HasTheLastAttempt(t *testing.T) {
 }
 
 var cancelNotice = regexp.MustCompile(`.*(CANCELLED|batch show).*`)
+
+func TestOutputFile_InAPrivateDirectoryFailsTheJob(t *testing.T) {
+	testenv.Root(t)
+	if strings.HasPrefix(os.TempDir(), "/var/tmp") {
+		t.Skip("a slave shares the directory that has its work directory")
+	}
+	t.Parallel()
+	u, shared := newFileUser(t, startCluster(t, 1, 1)), openFolder(t)
+	u.must("slurm", "install", shared+"/bin")
+	ran := filepath.Join(shared, "ran")
+
+	assert.Contains(t, u.sh(false, "meros submit --wait --stdout /var/tmp/x -- touch "+ran), "private /tmp or /var/tmp")
+	id := strings.Fields(u.sh(false, "cd "+shared+"; bin/sbatch --parsable -W --mem 64 -o /var/tmp/x --wrap 'touch ran' 2>/dev/null"))[0]
+	assert.Contains(t, u.must("logs", id, "--stderr"), "/var/tmp/x would be lost")
+	assert.NoFileExists(t, ran)
+}

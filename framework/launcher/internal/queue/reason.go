@@ -70,8 +70,8 @@ func (j *record) advice(r job.Reason) string {
 		if j.run.decisive().status().Reason == offer.ReasonCommandExecutorFailed { // the slave's message says why
 			return ""
 		}
-		return fmt.Sprintf(": the job's user could not open an output file on %s; its directory must exist there, and be writable",
-			j.run.decisive().Hostname)
+		return fmt.Sprintf(": the job's user could not open an output file on %s; its directory must exist there, be writable, "+
+			"and not be the task's private /tmp or /var/tmp", j.run.decisive().Hostname)
 	}
 	return ""
 }
