@@ -50,7 +50,8 @@ func (p *preparer) prepare(ctx context.Context, spec *isolation.Spec) (mounts []
 	if err := p.s.runners.gate.Prepare(ctx, spec, plan); err != nil {
 		return nil, err
 	}
-	if err := (isolation.Chain{p.s.runners.gate, p.s.fileStore.Inputs(), p.s.runners.fetcher}).Provide(ctx, spec, plan); err != nil {
+	providers := isolation.Chain{p.s.runners.gate, p.s.fileStore.Inputs(), p.s.runners.fetcher, p.s.fileStore.Ranks()}
+	if err := providers.Provide(ctx, spec, plan); err != nil {
 		return nil, err
 	}
 	if plan.User != nil {

@@ -16,17 +16,26 @@ func (u *unit) firstHasSucceeded() bool {
 
 // forgiveOthers makes the ends of all members successes once the first has succeeded, in whichever
 // order they have come: a member may fail because the first is gone, and be reported before it.
+// A member that has written an output which is not stored fails instead.
 func (u *unit) forgiveOthers() {
 	if !u.firstHasSucceeded() {
 		return
 	}
 	u.cause = nil
 	for _, m := range u.members {
-		if m.ended && m.state != offer.Finished && !m.deferredOOM() {
-			m.state = offer.Finished
-			m.status.State, m.status.Reason, m.status.Exit = offer.Finished, offer.ReasonNone, nil
-			m.status.Message = "ended with the first member"
+		if !m.ended || m.state == offer.Finished || m.deferredOOM() {
+			continue
 		}
+		if message, unstored := jobvars.UnstoredMessage(m.status.Data); unstored {
+			m.state = offer.Failed
+			m.status.State, m.status.Reason, m.status.Exit = offer.Failed, offer.ReasonCommandExecutorFailed, nil
+			m.status.Message = message
+			u.cause = m
+			continue
+		}
+		m.state = offer.Finished
+		m.status.State, m.status.Reason, m.status.Exit = offer.Finished, offer.ReasonNone, nil
+		m.status.Message = "ended with the first member"
 	}
 }
 

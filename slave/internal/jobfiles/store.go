@@ -41,6 +41,7 @@ type Store struct {
 	stop    context.CancelFunc
 	storing sync.WaitGroup
 	tasks   sync.Map // *taskFiles by container, for tasks with transfers
+	ranks   sync.Map // *rankWatch by container
 }
 
 type taskFiles struct {
@@ -58,6 +59,7 @@ func Open(env Env) *Store {
 	s.key = s.fileTokenKey()
 	s.cache.dir, s.cache.entries = filepath.Join(env.Dir, "inputs"), map[offer.FileRef]*cachedInput{}
 	_ = os.RemoveAll(s.cache.dir) // a crash may have left half a file, which a download would replace
+	s.loadRanks()
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -98,10 +100,16 @@ func (s *Store) Kill(container string) {
 	if t := s.of(container); t != nil {
 		t.kill()
 	}
+	if w := s.rankOf(container); w != nil {
+		w.killed.Store(true)
+	}
 }
 
 // Forget drops what Expect has recorded.
 func (s *Store) Forget(container string) {
 	s.Kill(container)
 	s.tasks.Delete(container)
+	if _, watched := s.ranks.LoadAndDelete(container); watched {
+		_ = os.Remove(filepath.Join(s.ranksDir(), container)) // loadRanks removes what stays
+	}
 }

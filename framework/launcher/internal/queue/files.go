@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -99,6 +101,30 @@ func (j *record) describeFiles(v *job.Job) {
 	}
 	if stored := j.storedFiles(); stored != (offer.StoredFiles{}) {
 		v.Outputs, v.Logs, v.Result = stored.Outputs, stored.Logs, nil
+	}
+	if _, unstored := jobvars.UnstoredMessage(v.Result); unstored {
+		v.Result = nil
+	}
+}
+
+// watchOtherRanks has a gang fail if a copy of the first member writes one of that member's outputs,
+// which would be lost.
+func (s Spec) watchOtherRanks() {
+	first := &s.member(0).Task
+	if s.Group == nil || first.Files == nil || len(first.Files.Outputs) == 0 || first.Command == nil {
+		return
+	}
+
+	outputs, _ := json.Marshal(first.Files.Outputs) // plain data
+	watch := offer.Variable{Name: jobvars.Unstored, Value: string(outputs)}
+	for i := 1; i < s.size(); i++ {
+		t := &s.member(i).Task
+		isCopy := t.Command != nil && t.Command.Value == first.Command.Value && slices.Equal(t.Command.Arguments, first.Command.Arguments)
+		hasOwnOutputs := t.Files != nil && len(t.Files.Outputs) > 0
+		if isCopy && !hasOwnOutputs {
+			t.Command = new(*t.Command)
+			t.Command.Environment = append(slices.Clip(t.Command.Environment), watch)
+		}
 	}
 }
 
