@@ -32,6 +32,33 @@ func (s *secured) setSecret(who, name string, value []byte) (int, string) {
 	return s.ask(who, "PUT /secrets/"+name, string(body))
 }
 
+// A request that was meant for alice/db must not change alice.
+func TestSecrets_RefuseUnknownParametersAndFields(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSecured(t, secretsPolicy(), master.Config{})
+		status, _ := s.setSecret("alice", "alice", []byte("x"))
+		require.Equal(t, http.StatusOK, status)
+
+		for _, slip := range [][2]string{
+			{"DELETE /secrets/alice?id=db", ""},
+			{"DELETE /secrets/alice?id=db;x", ""},
+			{"DELETE /secrets/alice", `{"id":"db"}`},
+			{"PUT /secrets/alice?id=db", `{"value":"eHl6"}`},
+			{"PUT /secrets/alice", `{"hunter2":"db","value":"eHl6"}`},
+		} {
+			status, text := s.ask("alice", slip[0], slip[1])
+			assert.Equal(t, http.StatusBadRequest, status, slip)
+			assert.NotContains(t, text, "hunter2")
+		}
+		_, text := s.ask("alice", "GET /secrets", "")
+		assert.Contains(t, text, `"bytes":1,`)
+
+		status, _ = s.ask("alice", "DELETE /secrets/alice", "{}")
+		assert.Equal(t, http.StatusOK, status)
+	})
+}
+
 func TestSecrets_ScopeAndLimits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
