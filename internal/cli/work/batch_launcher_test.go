@@ -72,10 +72,11 @@ func TestCommands_LeadToAProgramsLauncher(t *testing.T) {
 	})
 	t.Run("SecretUsers", func(t *testing.T) {
 		list := cmdutil.ClientCommand("secret", "", func(cmd *cobra.Command, c *client.Client, _ []string) error {
-			fmt.Fprint(cmd.OutOrStdout(), SecretUsers(cmd, c))
-			return nil
+			users, unanswered := SecretUsers(cmd, c)
+			fmt.Fprint(cmd.OutOrStdout(), users)
+			return unanswered
 		})
-		require.Contains(t, run(list), "map[db:[order]]")
+		require.Contains(t, run(list), "map[db:[order]]Error: ask meros-batch: ", "it is listed, but does not answer")
 	})
 	t.Run("StoredResult", func(t *testing.T) {
 		require.Contains(t, run(newBatch(), "show", "large", "--launcher", "words"), "meros fetch large --launcher words")

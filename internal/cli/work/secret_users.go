@@ -3,6 +3,8 @@ package work
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -12,26 +14,26 @@ import (
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/apply"
-	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
 
 const secretUsersTimeout = 5 * time.Second
 
 // SecretUsers returns, by secret, the apps, pods, jobs and functions that name it and that the caller may view.
-// It leaves out a framework that it does not find, and prints a notice for one that does not answer.
-func SecretUsers(cmd *cobra.Command, master *client.Client) map[string][]string {
+// The error names the first framework that did not answer; the others' users are returned with it.
+func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]string, unanswered error) {
 	s, users := sideSession(cmd, master), map[string][]string{}
 	defer s.close()
 	for _, list := range [][2]string{{marathonName, "/v2/apps"}, {marathonName, "/v2/pods"}, {chronosName, "/v1/scheduler/jobs"}} {
 		ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
 		var answer json.RawMessage
-		if api, err := s.connect(ctx, list[0], list[0], ""); err == nil {
-			if err := api.do(ctx, http.MethodGet, list[1], nil, &answer); err != nil {
-				cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s may have further users of secrets: %v", list[0], err)
-			}
+		api, err := s.connect(ctx, list[0], list[0], "")
+		if err == nil {
+			err = api.do(ctx, http.MethodGet, list[1], nil, &answer)
 		}
 		cancel()
+		unanswered = cmp.Or(unanswered, asUnanswered(list[0], err))
+
 		var all struct{ Apps []json.RawMessage }
 		if json.Unmarshal(answer, &all) != nil {
 			_ = json.Unmarshal(answer, &all.Apps) // pods and jobs come as a bare list
@@ -44,12 +46,21 @@ func SecretUsers(cmd *cobra.Command, master *client.Client) map[string][]string 
 			}
 		}
 	}
-	addFunctions(cmd, s, users)
-	return users
+	return users, cmp.Or(unanswered, addFunctions(cmd, s, users))
+}
+
+// asUnanswered returns nil if the framework does not exist, or shows the caller nothing.
+func asUnanswered(framework string, err error) error {
+	missing, isMissing := errors.AsType[notRunning](err)
+	refusal, isRefusal := errors.AsType[*client.Error](err)
+	if err == nil || isMissing && !missing.away || isRefusal && refusal.Status == http.StatusForbidden {
+		return nil
+	}
+	return fmt.Errorf("ask %s: %w", framework, err)
 }
 
 // addFunctions adds the functions whose open calls name a secret, in any launcher.
-func addFunctions(cmd *cobra.Command, s *restSession, users map[string][]string) {
+func addFunctions(cmd *cobra.Command, s *restSession, users map[string][]string) (unanswered error) {
 	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
 	defer cancel()
 	names, _ := jobclient.Launchers(ctx, s.master) // the caller may lack the right to list frameworks
@@ -59,13 +70,12 @@ func addFunctions(cmd *cobra.Command, s *restSession, users map[string][]string)
 		if err == nil {
 			counts, err = jobs.Count(ctx, jobapi.Filter{})
 		}
-		if err != nil {
-			cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s may have further users of secrets: %v", name, err)
-		}
+		unanswered = cmp.Or(unanswered, asUnanswered(name, err))
 		for _, c := range counts {
 			for _, secret := range c.Secrets {
 				users[secret] = append(users[secret], c.Name)
 			}
 		}
 	}
+	return unanswered
 }

@@ -53,10 +53,11 @@ func TestSecrets_AChangeRestartsTheApp(t *testing.T) {
 	require.Equal(t, "newnew", tenant.must("exec", "-n", "web.team-a", "--", "cat", "a", "b"))
 
 	require.Regexp(t, `(?m)^team-a/key .* /team-a/web$`, tenant.must("secret", "list"))
-	require.Contains(t, tenant.notices("secret", "delete", "team-a/key"), "warning: it is used by /team-a/web")
+	tenant.fails("is used by /team-a/web", "secret", "delete", "team-a/key")
+	require.Contains(t, tenant.must("secret", "list"), "team-a/key")
+	tenant.must("secret", "delete", "team-a/key", "--force")
 	tenant.must("apps", "delete", "/team-a/web", "--yes")
 	notices := tenant.notices("secret", "delete", "team-a/db")
-	require.NotContains(t, notices, "warning")
 	require.Contains(t, notices, "to undo this, run meros secret set team-a/db")
 }
 

@@ -150,7 +150,7 @@ func TestCluster_Standard(t *testing.T) {
 	u.eventually(0, "check", "lost=0 unknown=0")
 
 	// Plant a loss of each kind.
-	u.expect(0, "as shop meros secret delete "+u.confirmed("secret"))
+	u.expect(0, "as shop meros secret delete --force "+u.confirmed("secret"))
 	u.expect(0, "as research meros jobs delete "+u.confirmed("cron job"))
 	u.expect(0, `on desk sh -c 'rm $(grep -rl `+job+job+` "$LAB/files")'`)
 	u.expect(0, "power-off s1")
