@@ -50,6 +50,7 @@ func inVolumeFlagTerms(err error) error {
 	text := strings.NewReplacer(
 		"set Options.AllowReclaimable", "add --reclaimable",
 		"set Options.AllowAttributeLoss", "add --allow-attribute-loss",
+		"set Options.Stop or Options.AllowInUse", "add --stop to stop its instance during the save, or --live to copy them all the same",
 		"Config.MarathonAddress", "--marathon",
 		"; correct Config.Marathon, or set Options.AllowUnheld", "",
 		"set Options.EndWait", "run the command again",

@@ -18,7 +18,7 @@ import (
 func newVolumeSave() *cobra.Command {
 	var flags volumes.Options
 	const long = `Write a volume to FILE as a tar archive; - is standard output. The files of a running database do
-not fit together: use --stop, or the database's own backup. An operator may also name an entry of the trash.`
+not fit together, so a volume in use needs --stop or --live. An operator may also name an entry of the trash.`
 	cmd := volumeCommand("save VOLUME FILE", "Write a volume as a tar archive", long, false, func(inv *volumeList, v *volumeapi.Volume, _ string, args []string) error {
 		what := fmt.Stringer(v)
 		if inv.entry != nil {
@@ -28,17 +28,14 @@ not fit together: use --stop, or the database's own backup. An operator may also
 	})
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().BoolVar(&flags.Stop, "stop", false, "stop the instance during the save, so that the archive is consistent")
+	cmd.Flags().BoolVar(&flags.AllowInUse, "live", false, "copy the files while the instance runs, although they may not fit together")
 	return cmd
 }
 
 func (c *volumeCall) saveTo(file string, what fmt.Stringer) (err error) {
-	c.options.AllowInUse = true
-	c.onStep(func(step volumes.Step) error {
-		if step.Volume.State == volumes.InUse && !c.options.Stop {
-			c.notice("%v is in use; --stop stops its instance during the save", c.v)
-		}
-		return nil
-	})
+	if c.options.Stop && c.options.AllowInUse {
+		return cmdutil.Usagef("save: --stop and --live exclude each other")
+	}
 
 	var result volumes.Result
 	write := func(w io.Writer) (err error) {

@@ -64,7 +64,7 @@ func TestSlave_OnlyDialsOut(t *testing.T) {
 		"upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0, "minUptimeSeconds": 0},
 		"container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 2}}]}}`))
 	await("first", "logs", "/db")
-	must("volumes", "save", "/db", path("saved.tar"))
+	must("volumes", "save", "/db", path("saved.tar"), "--live")
 	must("volumes", "restore", "/db", path("saved.tar"))
 
 	// Followed output outlives the master that relays it.

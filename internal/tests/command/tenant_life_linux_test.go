@@ -91,10 +91,10 @@ func (l *tenantLife) appCommands() {
 	for _, name := range []string{"db", "app:DB", "team-a/db"} {
 		assert.Contains(t, a.must("status", name), "/team-a/db")
 		assert.Equal(t, "row\n", a.must("exec", name, "--", "cat", "data/f"))
-		assert.Contains(t, a.must("volumes", "save", name, "-"), "row\n")
+		assert.Contains(t, a.must("volumes", "save", name, "-", "--live"), "row\n")
 	}
 	a.fails("cannot share standard output", "volumes", "save", "db", "-", "--json")
-	assert.Regexp(t, `"copied_bytes": [1-9]`, a.must("volumes", "save", "db", t.TempDir()+"/db.tar", "--json"))
+	assert.Regexp(t, `"copied_bytes": [1-9]`, a.must("volumes", "save", "db", t.TempDir()+"/db.tar", "--live", "--json"))
 	a.fails("not finished after", "logs", "db", "-f", "--timeout", "200ms")
 	assert.Contains(t, a.must("get", "apps"), "/team-a/db")
 	assert.Contains(t, a.must("get", "app/db"), "/team-a/db")

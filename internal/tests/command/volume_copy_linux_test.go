@@ -80,7 +80,7 @@ func TestVolumes_KeepAttributesAndHoles(t *testing.T) {
 	requireWhole()
 
 	saved := filepath.Join(c.dir, "saved.tar")
-	c.said("volumes", "save", "/db", saved)
+	c.said("volumes", "save", "/db", saved, "--live")
 	require.NoError(t, exec.CommandContext(t.Context(), "gzip", "-k", saved).Run())
 	require.NoError(t, os.Truncate(saved, 4096))
 	_, errs, code := meros(t, "volumes", "restore", "/db", saved, "--master", c.seeds)
