@@ -45,6 +45,11 @@ func (c *call) move(ctx context.Context, id string, slave offer.SlaveID) error {
 	if err := c.checkMove(ctx, v, to); err != nil {
 		return err
 	}
+	numericUser, err := c.survey.Marathon.HasNumericUser(ctx, v.Set.App)
+	if err != nil && !errors.Is(err, client.ErrNotFound) { // a pod is no app
+		return fmt.Errorf("ask Marathon for the user of %s: %w", v.Set.App, err)
+	}
+	c.options.NumericOwner = c.options.NumericOwner || numericUser
 	if err := c.confirm(ctx, v, 0); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ type Options struct {
 	// for room, for an app whose own constraints keep the new volumes from being placed.
 	Stop bool
 	// NumericOwner makes Restore, Recover and Move keep the numbers of the files' owners and ignore
-	// their names. Set it for an app with an image or a numeric user.
+	// their names. Move does so by itself for an app with a numeric user and no image.
 	NumericOwner bool
 	// EndWait makes Delete destroy nothing, and only end an object's wait for the volume's data.
 	EndWait bool

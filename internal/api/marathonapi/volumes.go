@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/offer"
@@ -88,4 +89,16 @@ func DescribeVolumes(sets []Volumes, app string, nameSlave func(offer.SlaveID) s
 		}
 	}
 	return described
+}
+
+// HasNumericUser reports whether an app runs under the same user ID on every slave. That is not so
+// with an image, whose root is each slave's default task user.
+func (c Client) HasNumericUser(ctx context.Context, id string) (bool, error) {
+	type app struct {
+		User      string
+		Container struct{ Docker *struct{} }
+	}
+	answer, err := get[struct{ App app }](ctx, c, AppRef(id).path())
+	_, notNumeric := strconv.ParseUint(answer.App.User, 10, 32)
+	return notNumeric == nil && answer.App.Container.Docker == nil, err
 }
