@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
@@ -203,6 +204,31 @@ func TestTerms_Caps(t *testing.T) {
 		status, _ := s.ask("operator", "GET /events?follow=true", "")
 		require.Equal(t, 200, status)
 		synctest.Wait()
+	})
+}
+
+func TestStatus_ShowsAnExecutorsStderrOnlyToItsReaders(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSecured(t, tenantsPolicy(), master.Config{})
+		slave, on := s.slave()
+		_, id := s.tenant(slave, on)
+		slave.send(&message.StatusUpdate{Framework: id, Latest: offer.Dropped, Status: &offer.Status{TaskID: "secret-task", SlaveID: on,
+			State: offer.Dropped, UUID: offer.UUID{1}, Time: time.Now(), Message: "its executor ended; stderr: hunter2"}})
+		time.Sleep(time.Second) // views are this fresh
+
+		for who, mayRead := range map[string]bool{"alice": true, "operator": true, "viewer": false} {
+			for _, path := range []string{"/events", "/tasks?order=asc", "/history"} {
+				_, text := s.ask(who, "GET "+path, "")
+				assert.Contains(t, text, "its executor ended", "%s: %s", who, path)
+				assert.Equal(t, mayRead, strings.Contains(text, "hunter2"), "%s: %s", who, path)
+			}
+		}
+		for _, call := range [][2]string{{"GET /state", ""}, {"POST /api/v1", `{"type":"GET_TASKS"}`}} {
+			_, text := s.ask("viewer", call[0], call[1])
+			assert.Contains(t, text, "secret-task", call[0])
+			assert.NotContains(t, text, "hunter2", call[0])
+		}
 	})
 }
 

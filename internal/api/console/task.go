@@ -132,13 +132,19 @@ func buildTask(q *request) (any, error) {
 		p.describe(q)
 	}
 	q.title = p.Name
+	visible := func(message string) string {
+		if p.CanRead {
+			return message
+		}
+		return taskhistory.WithoutStderr(message)
+	}
 	if t.State.Terminal() || t.State == offer.Unreachable {
-		if p.Outcome = t.Status.Message; p.Outcome == "" && t.Status.Exit != nil {
+		if p.Outcome = visible(t.Status.Message); p.Outcome == "" && t.Status.Exit != nil {
 			p.Outcome = t.Status.Exit.String()
 		}
 	}
 	for _, e := range q.s.statuses.of(t) {
-		row := historyRow{stateBadge(e.state, e.health < 0), e.message, e.at}
+		row := historyRow{stateBadge(e.state, e.health < 0), visible(e.message), e.at}
 		if e.health > 0 && e.state == offer.Running {
 			row.Badge.Text = "Healthy"
 		}

@@ -39,6 +39,16 @@ func (v *viewData) Redacted(redact func(resource.Resources) resource.Resources) 
 	return &View{&out}
 }
 
+// A MessageEditor returns the part of a task's status message that a caller may see.
+type MessageEditor func(f *offer.Framework, task offer.TaskID, message string) string
+
+// EditingMessages returns a view in which the status messages of tasks have passed through edit.
+func (v *viewData) EditingMessages(edit MessageEditor) *View {
+	out := *v
+	out.editMessage = edit
+	return &View{&out}
+}
+
 func (v *viewData) redacted(r resource.Resources) resource.Resources {
 	if v.redact == nil {
 		return r

@@ -36,6 +36,7 @@ type viewReader interface {
 	Filtered(visible func(offer.Framework) bool) *View
 	Sharing(shared func(*offer.Framework, offer.TaskID) bool) *View
 	Redacted(redact func(resource.Resources) resource.Resources) *View
+	EditingMessages(edit MessageEditor) *View
 	HiddenFrameworks() iter.Seq[Framework]
 	ServesNames() bool
 	AllSlavesLack(a offer.Abilities) bool

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -130,6 +131,7 @@ func Ask(ctx context.Context, q *Query, peers []Peer, known []Record) (Result, e
 	for i := range result.Records {
 		if r := &result.Records[i]; !access.Can(ctx, access.ReadTask, r.Object()) {
 			r.Command = "" // it may say as much as the output does
+			r.Message = WithoutStderr(r.Message)
 		}
 	}
 	for _, s := range sources {
@@ -218,4 +220,11 @@ func withoutRepeats(records []Record) []Record {
 		seen[run] = true
 		return repeated
 	})
+}
+
+// WithoutStderr returns a status message for a caller who may not read the task's output. A slave
+// appends the end of the stderr of an executor that failed to start.
+func WithoutStderr(message string) string {
+	rest, _, _ := strings.Cut(message, "; stderr: ")
+	return rest
 }
