@@ -17,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/internal/stall"
+	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/plain"
 )
 
@@ -218,6 +219,9 @@ func (e *Elector) open(ctx context.Context) (_ *node, err error) {
 	peers, err := bootstrapPeers(e.cfg.Bootstrap)
 	if err != nil {
 		return nil, err
+	}
+	if err := nodedir.CheckMaster(e.cfg.Dir); err != nil {
+		return nil, fmt.Errorf("raft: %w", err)
 	}
 	if err := checkSeedComplete(e.cfg.Dir); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/proto/transport"
 )
@@ -74,8 +75,12 @@ func (f *quorumFlags) run(cmd *cobra.Command) error {
 		}
 		return conn, err
 	}
+	owner, known := nodedir.MasterOwner(f.workDir)
+	runsAsRoot := known && owner == 0
 	done, err := raft.RecoverQuorum(cmd.Context(), raft.Config{Dir: f.workDir, Cluster: f.cluster}, dial)
-	err = errors.Join(err, KeepOwner(f.workDir))
+	if !runsAsRoot {
+		err = errors.Join(err, KeepOwner(f.workDir))
+	}
 	switch {
 	case errors.Is(err, raft.ErrStillThere):
 		return fmt.Errorf("nothing was changed: %w", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	embedded "github.com/meros-project/meros"
+	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/isolation/fetch"
@@ -348,6 +349,9 @@ func (f *slaveFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if err := f.checkIdentity(); err != nil {
+		return err
+	}
+	if err := nodedir.CheckSlave(f.workDir); err != nil { // before the credentials are opened
 		return err
 	}
 	f.log.NonBlocking = true // a slave must go on renewing leases while its disk hangs

@@ -31,6 +31,7 @@ func ownedByAnother(t *testing.T, dir string) (check func()) {
 			require.NoError(t, err)
 			st := info.Sys().(*syscall.Stat_t)
 			require.Equal(t, []uint32{nobody, nobody}, []uint32{st.Uid, st.Gid}, path)
+			require.NoError(t, os.Lchown(path, 0, 0)) // the test starts the master as root
 			files++
 		})
 		require.Greater(t, files, 3)

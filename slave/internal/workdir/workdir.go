@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/taskdir"
@@ -54,6 +55,9 @@ type Dir struct {
 func Open(ctx context.Context, dir string) (*Dir, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
+		return nil, fmt.Errorf("slave: WorkDir: %w", err)
+	}
+	if err := nodedir.CheckSlave(dir); err != nil {
 		return nil, fmt.Errorf("slave: WorkDir: %w", err)
 	}
 	// Tasks of other users must be able to reach their sandbox, but not to look around.

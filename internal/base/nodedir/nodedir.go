@@ -1,0 +1,54 @@
+// Package nodedir keeps root from starting a node in another user's work directory. The files that
+// root would write there would lock that user out.
+package nodedir
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/shellword"
+)
+
+// MasterOwner returns the user as whom the master in dir runs. Each start of a Raft master replaces
+// its rollback guard, so that file tells more than the identity, which stays the first user's.
+func MasterOwner(dir string) (uid int, known bool) { return ownerOfFirst(dir, "guard", "identity") }
+
+// CheckMaster refuses root if the master in dir is another user's. Dir may be empty or missing.
+func CheckMaster(dir string) error {
+	uid, _ := MasterOwner(dir)
+	return check("master", dir, uid)
+}
+
+// CheckSlave is CheckMaster for a slave, whose journal each start replaces.
+func CheckSlave(dir string) error {
+	uid, _ := ownerOfFirst(dir, "meta/journal")
+	return check("slave", dir, uid)
+}
+
+func ownerOfFirst(dir string, names ...string) (uid int, known bool) {
+	if dir == "" {
+		return 0, false
+	}
+	for _, name := range names {
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			inode, known := osfile.InodeOf(info)
+			return inode.UID, known
+		}
+	}
+	return 0, false
+}
+
+func check(node, dir string, owner int) error {
+	if os.Geteuid() != 0 || owner == 0 {
+		return nil
+	}
+	// The content of a slave's sandboxes and volumes must keep its owners.
+	own := dir
+	if node == "slave" {
+		own = filepath.Join(dir, "meta")
+	}
+	return fmt.Errorf("the %s in %s belongs to user %d, whom a start as root would lock out; start it as that user or, "+
+		"to run it as root from now on, run: %s", node, dir, owner, shellword.Join("chown", "-RH", "root", own))
+}
