@@ -34,13 +34,15 @@ func (m *Master) Save(ctx context.Context, w io.Writer) error {
 // cluster could have reached. Slaves therefore accept the restored masters, and a slave that was
 // admitted after the snapshot keeps its ID. A snapshot from a later version is refused.
 //
+// The cluster starts on hold, until [Master.Resume].
+//
 // The reign also exceeds that of every earlier restore, if this host's clock is later than theirs was.
 func TakeUp(saved *election.SavedFile) (election.Snapshot, error) {
 	return restore.TakeUp(saved, false)
 }
 
-// TakeUpPaused is TakeUp with the queue of Config.Batch paused, if the snapshot has one. It starts no job
-// until meros batch resume, so that jobs which have finished since the save can be cancelled first.
+// TakeUpPaused is TakeUp with the queue of Config.Batch paused, if the snapshot has one. The pause outlasts
+// the cluster's hold, until meros batch resume.
 func TakeUpPaused(saved *election.SavedFile) (election.Snapshot, error) {
 	return restore.TakeUp(saved, true)
 }

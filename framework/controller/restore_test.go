@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/offer/hold"
 )
 
 // After the snapshot, one task is restarted and another is added. The restored leader adopts the
@@ -66,6 +67,7 @@ func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
 	require.NoError(t, err)
 	l.Restart(0)
 	shows("GET /tasks", "~lost~")
+	require.NoError(t, l.Node(0).Master().Resume(l.ctx, hold.Resumption{Confirmed: true}))
 
 	scale("old", "new")
 	require.True(t, knowsOfRestore.Load())

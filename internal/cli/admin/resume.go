@@ -17,10 +17,10 @@ import (
 
 func newResume() *cobra.Command {
 	cmd := cmdutil.ClientCommand("resume [FRAMEWORK]", "End the hold of a restored cluster", resume)
-	cmd.Long = `End the hold of a cluster that was restored or copied from a backup. The command shows the missing slaves
-and the work that would start or end, and asks for confirmation. Without a terminal, it needs --yes if
-work would end, or if a missing slave or framework leaves that unknown. Without --yes, it first waits up
-to 30s for returning slaves and frameworks to report.
+	cmd.Long = `End the hold of a cluster that was restored from a backup or a snapshot, or copied. The command shows the
+missing slaves and the work that would start or end, and asks for confirmation. Without a terminal, it
+needs --yes if work would end, or if a missing slave or framework leaves that unknown. Without --yes, it
+first waits up to 30s for returning slaves and frameworks to report.
 
 With FRAMEWORK, an id or a name, only that framework is resumed. Drains, preemption, pools and the
 collection of files wait for the whole cluster.`

@@ -35,7 +35,9 @@ Snapshots work with any election backend. To move a cluster to another backend, 
   meros master --work-dir EMPTY ...                  the others join it, see meros members --help
 or, for masters that use ZooKeeper:
   meros snapshot restore FILE --zk zk://H1,H2/EMPTY
-  meros master --zk zk://H1,H2/EMPTY ...             each of them`,
+  meros master --zk zk://H1,H2/EMPTY ...             each of them
+and then:
+  meros resume`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return cmdutil.Usagef("snapshot: argument %q: must be save or restore", args[0])
@@ -114,7 +116,8 @@ The restored cluster keeps its identity. Its leader epoch (reign) and ID counter
 cluster could have reached, so slaves return to it with their tasks. Changes made after the snapshot are lost. Make sure
 that no old master runs, or ever starts again with its old work directory.
 
-Batch jobs that have finished since the snapshot run again. With --pause-batch you can cancel them first.
+The cluster starts on hold: look at meros status, cancel the batch jobs that have finished since the snapshot, and
+then run meros resume.
 
 Start the master with the same address, and let others join: see meros members --help. On ZooKeeper start all of them, each with an empty
 work directory. For a node that a program embeds, --work-dir is the directory "master" in its Config.Dir.`,
@@ -127,7 +130,7 @@ work directory. For a node that a program embeds, --work-dir is the directory "m
 	flags.StringVar(&f.id, "id", "", "the master's `id`; derived from its address by default")
 	flags.StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; snapshots of other clusters are refused")
 	flags.StringSliceVar(&f.zk.address, "zk", nil, "empty or missing path on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file that contains it; none by default")
-	flags.BoolVar(&f.pauseBatch, "pause-batch", false, "start no batch job until meros batch resume")
+	flags.BoolVar(&f.pauseBatch, "pause-batch", false, "keep the batch queue paused after meros resume, until meros batch resume")
 	f.zk.addSecurity(cmd)
 	cmdutil.AddJSON(cmd)
 	return cmd
@@ -151,9 +154,11 @@ func (f *restoreFlags) restore(cmd *cobra.Command, path string) error {
 		report := snapshotReport(saved)
 		report["master_id"] = self.ID
 		warnIfSecured(cmd, state)
-		return cmdutil.PrintResult(cmd, report, "restored: %s; %s", describe(saved), startAdvice(self, f.workDir))
+		return cmdutil.PrintResult(cmd, report, "restored: %s; %s; %s", describe(saved), startAdvice(self, f.workDir), resumeAdvice)
 	})
 }
+
+const resumeAdvice = "the cluster is on hold: look at meros status, and then run meros resume"
 
 // startAdvice gives no whole command, because a snapshot does not say how its masters were started.
 func startAdvice(self election.Peer, workDir string) string {
@@ -216,6 +221,6 @@ func (f *restoreFlags) restoreZK(cmd *cobra.Command, path string) error {
 			return err
 		}
 		warnIfSecured(cmd, state)
-		return cmdutil.PrintResult(cmd, snapshotReport(saved), "restored: %s; start the masters with --zk and empty work directories", describe(saved))
+		return cmdutil.PrintResult(cmd, snapshotReport(saved), "restored: %s; start the masters with --zk and empty work directories; %s", describe(saved), resumeAdvice)
 	})
 }

@@ -268,5 +268,6 @@ func (c *cluster) restore() {
 	c.run("snapshot restore " + file + " --advertise " + firstMaster + " --work-dir " + log)
 	require.NoError(c.t, os.Remove(file))
 	c.master, c.queue = c.startMaster("first", firstMaster, "")
+	c.retry("resume --yes")
 	c.retry("submit --launcher queue --wait -- job")
 }

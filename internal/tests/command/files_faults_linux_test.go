@@ -95,6 +95,7 @@ func TestFiles_Faults(t *testing.T) {
 	startNode(t, c.dir, "restored", "master", "--listen", c.seeds, "--work-dir", restored)
 	testenv.Eventually(t, "the jobs are back", func() bool { _, err := u.try("batch", "show", "both"); return err == nil })
 	u.sh(true, "meros fetch both again; chmod -R u+w again; cmp large again/d/e/large")
+	u.sh(true, "meros resume --yes")
 	assert.Contains(t, u.sh(false, "meros files collect"), "meros files resume")
 	u.sh(true, "meros files resume; meros files collect")
 

@@ -177,6 +177,7 @@ func TestSecrets_NoFileOrAnswerHoldsAValue(t *testing.T) {
 	require.NoError(t, os.Rename(filepath.Join(c.workDir(first), "pki"), filepath.Join(restored, "pki")))
 	startNode(t, c.dir, "restored", "master", "--work-dir", restored, "--listen", first)
 	admin.leader()
+	admin.must("resume", "--yes")
 	run()
 	admin.fails("--unlisted", "ca", "revoke", lateID)
 	late.must("acl", "whoami")

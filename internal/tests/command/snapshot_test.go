@@ -55,6 +55,15 @@ func (c *cluster) steady() (release func()) {
 	}
 }
 
+// resume ends the hold of a restored cluster, once it has a leader.
+func (c *cluster) resume() {
+	c.t.Helper()
+	testenv.Eventually(c.t, "the cluster is resumed", func() bool {
+		out, _, _ := meros(c.t, c.args("resume", "--yes")...)
+		return strings.Contains(out, "is resumed")
+	})
+}
+
 // slaveIDs are those of the slaves that are connected.
 func (c *cluster) slaveIDs() (ids []string) {
 	for _, m := range c.members() {
@@ -95,6 +104,8 @@ func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
 	c.join("master-2", addresses[2])
 	testenv.Eventually(t, "the command is known to the new masters", func() bool { return c.running("steady") == 1 })
 	require.Equal(t, before, c.slaveIDs())
+	require.Contains(t, out, "meros resume")
+	c.resume()
 
 	// The one that was restored is not needed any more.
 	c.masters[addresses[0]].kill()

@@ -123,6 +123,7 @@ func TestSnapshot_RestoresTheBatchQueuePaused(t *testing.T) {
 		c.awaitOutput("is paused", "status")
 	}
 	restart("first")
+	c.resume()
 	c.said("reactivate", "s-1")
 	submit("new")
 	restart("second") // the pause outlasts a commit and a failover

@@ -65,6 +65,7 @@ func TestVolumes_RestoreFollowsMoves(t *testing.T) {
 	require.Zero(t, code, errs)
 	c.masters[c.seeds].kill()
 	c.masters[c.seeds] = startNode(t, c.dir, "restored", "master", "--listen", c.seeds, "--work-dir", restored)
+	c.resume()
 	awaitStarts("x", "xxxx")
 	c.awaitOutput("does not use the orphaned volume "+first.ID, "status")
 	awaitVolumes(regexp.QuoteMeta(first.ID) + ` .* 1,outdated +orphaned\n.* /db .* 3 +in-use\n`)

@@ -59,6 +59,7 @@ func TestReturn_LinksTheCertificateToTheSlave(t *testing.T) {
 			require.NoError(t, os.RemoveAll(workDir))
 			c.run("snapshot restore " + snapshot + " --work-dir " + workDir + " --advertise " + masterAddress)
 			c.startMaster()
+			c.run("resume --yes")
 			return m
 		},
 		"AfterALeave": func(t *testing.T, c *cluster) *machine {

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/offer/hold"
 )
 
 // restoreSnapshot restarts the only node with a log that is made from a snapshot.
@@ -29,6 +30,7 @@ func restoreSnapshot(t *testing.T, c *clustertest.Cluster, path, logDir string) 
 	_, err = raft.Seed(raft.Config{Dir: logDir, Cluster: saved.Cluster}, c.Masters()[0], saved.Index, state)
 	require.NoError(t, err)
 	c.Restart(0)
+	testenv.Eventually(t, "the cluster resumes", func() bool { return c.Node(0).Master().Resume(t.Context(), hold.Resumption{Confirmed: true}) == nil })
 }
 
 // The launcher recognizes a restore by itself, and takes over tasks that began after the snapshot.

@@ -323,6 +323,7 @@ func TestTakeUp_PausesOnlyTheBuiltInLauncher(t *testing.T) {
 			require.GreaterOrEqual(t, view.Reign(), reign+registry.SkippedReigns)
 			require.Equal(t, keys, strings.Join(storeKeys(t, view, launcher), " "))
 			require.Empty(t, storeKeys(t, view, namesake))
+			require.True(t, view.Items().OnHold())
 		}
 	})
 }

@@ -29,7 +29,12 @@ func TakeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
 			return nil, fmt.Errorf("master: pause the batch queue: %w", err)
 		}
 	}
-	if err := state.Restore(registry.Restoration{Reign: registry.RestoredReign(saved.Reign, time.Now())}); err != nil {
+	now := time.Now()
+	hold := &registry.Hold{Since: now, Saved: saved.Taken}
+	if former, held := state.Items().Hold(); held {
+		hold.Copy = former.Copy // a copy never resumes by itself
+	}
+	if err := state.Restore(registry.Restoration{Reign: registry.RestoredReign(saved.Reign, now), Hold: hold}); err != nil {
 		return nil, fmt.Errorf("master: restore the registry: %w", err)
 	}
 	return snapshots.Of(state.View()), nil
