@@ -4,9 +4,11 @@ package aging
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -82,7 +85,18 @@ func (c *cluster) liveTenant(name string) {
 		context delete member`)
 	c.refusedForSchedule("tenant remove --ignore-absent-slaves "+name, name)
 	c.retry("tenant remove --ignore-absent-slaves " + name)
-	c.refusedForSchedule("tenant add "+name, name)
+	c.refusedForSchedule("tenant add --same-team "+name, name)
+	c.freeTenantName(name)
+}
+
+// freeTenantName deletes the rule that remembers a removed tenant, which only an operator may do.
+func (c *cluster) freeTenantName(name string) {
+	var p access.Policy
+	require.NoError(c.t, json.Unmarshal([]byte(c.run("acl show --json")), &p))
+	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return r.Name == "removed tenant "+name })
+	text, err := json.Marshal(p)
+	require.NoError(c.t, err)
+	c.feed(string(text), "acl set -")
 }
 
 // refusedForSchedule runs a command while a program's schedule, which has no owner, uses a role.

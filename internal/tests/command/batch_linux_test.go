@@ -179,7 +179,7 @@ func TestBatch_TenantsAreKeptApart(t *testing.T) {
 	c.join("slave")
 	admin, a, b, login := c.admin, newUser(t), newUser(t), regexp.MustCompile(`(?m)^  meros .*`)
 	a.must(splitWords(t, login.FindString(admin.must("tenant", "add", "team-a", "--user", "nobody", "--limit", "cpus:0.5")))[1:]...)
-	b.must(splitWords(t, login.FindString(admin.must("tenant", "add", "team-b", "--user", "nobody")))[1:]...)
+	b.must(splitWords(t, login.FindString(admin.must("tenant", "add", "team-b", "--user", "nobody", "--share-user")))[1:]...)
 	a.must("secret", "set", "team-a/word", "--file", writeTempFile(t, "sesame"))
 
 	require.Equal(t, "team-a-train\n", a.must("submit", "--id", "train", "--cpus", "0.1", "--secret", "team-a/word,env=WORD", "--wait", "--", "sh", "-c", "echo $WORD"))

@@ -40,7 +40,7 @@ func TestSlurm_TenantsOverTLS(t *testing.T) {
 	c.admin.must("slurm", "install", bin)
 	ann, bob := newUser(t), newUser(t)
 	for name, u := range map[string]cliUser{"team-a": ann, "team-b": bob} {
-		u.must(splitWords(t, regexp.MustCompile(`(?m)^  meros .*`).FindString(c.admin.must("tenant", "add", name, "--user", "nobody")))[1:]...)
+		u.must(splitWords(t, regexp.MustCompile(`(?m)^  meros .*`).FindString(c.admin.must("tenant", "add", name, "--user", "nobody", "--share-user")))[1:]...)
 	}
 	sh := func(u cliUser, line string) string {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*testenv.Timeout)

@@ -64,7 +64,7 @@ func startTenantLife(t *testing.T) *tenantLife {
 	l.chronos = start("chronos", ports[2])
 	for name, u := range map[string]cliUser{"team-a": l.a, "team-b": l.b} {
 		var added struct{ Token pki.Token }
-		l.admin.decode(&added, "tenant", "add", name, "--user", "nobody", "--limit", "cpus:1")
+		l.admin.decode(&added, "tenant", "add", name, "--user", "nobody", "--share-user", "--limit", "cpus:1")
 		assert.Contains(t, u.must("login", added.Token.Token, "--json"), `"principal": "`+name)
 	}
 	l.succeeds(l.a, "apps", "list")
@@ -207,8 +207,12 @@ func (l *tenantLife) interruptedRemoval() {
 
 	interrupt()
 	admin.must("tenant", "remove", "team-c")
-	assert.NotContains(t, admin.must("acl", "show")+admin.must("token", "list"), "team-c")
+	assert.NotContains(t, l.policyWithoutMark("team-c")+admin.must("token", "list"), "team-c")
 	assert.Regexp(t, `team-c .*revoked`, admin.must("ca", "list"))
+}
+
+func (l *tenantLife) policyWithoutMark(removed string) string {
+	return strings.Replace(l.admin.must("acl", "show"), "removed tenant "+removed, "", 1)
 }
 
 func (l *tenantLife) removal() {
@@ -236,7 +240,7 @@ func (l *tenantLife) removal() {
 	assert.Contains(t, l.succeeds(admin, "tenant", "remove", "team-a", "--dry-run"), "nothing was changed")
 	require.Equal(t, policy, admin.must("acl", "show"))
 	assert.Contains(t, l.succeeds(admin, "tenant", "remove", "team-a", "--json"), entry)
-	assert.NotContains(t, admin.must("acl", "show")+admin.must("tenant", "list"), "team-a")
+	assert.NotContains(t, l.policyWithoutMark("team-a")+admin.must("tenant", "list"), "team-a")
 	testenv.Eventually(t, "its role leaves the list", func() bool { return !strings.Contains(admin.must("roles"), "team-a") })
 	assert.Regexp(t, `team-a +none +none`, admin.must("quota", "team-a"))
 	assert.Regexp(t, `team-a .*revoked`, admin.must("ca", "list"))

@@ -48,7 +48,7 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 		startNode(t, c.dir, name, name, "--http", ports[1+i], "--tls-dir", filepath.Join(c.dir, name), "--join-token", token)
 	}
 	a.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-a", "--user", "nobody", "--limit", "cpus:0.35")))[1:]...)
-	b.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-b", "--user", "nobody")))[1:]...)
+	b.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-b", "--user", "nobody", "--share-user")))[1:]...)
 
 	for i, definition := range []string{
 		`{"id":"/team-a/web","user":"nobody","cmd":"echo from the app; exec sleep 600","cpus":0.1,"mem":32,"instances":1}`,
@@ -126,7 +126,7 @@ func TestTenants_DockerHostsAndDNSStayInTheirTask(t *testing.T) {
 
 	for i, name := range []string{"team-a", "team-b"} {
 		u := newUser(t)
-		u.must(splitWords(t, commands.FindString(c.admin.must("tenant", "add", name, "--user", "nobody")))[1:]...)
+		u.must(splitWords(t, commands.FindString(c.admin.must("tenant", "add", name, "--user", "nobody", "--share-user")))[1:]...)
 		testenv.Eventually(t, "the tenant reaches Chronos", func() bool {
 			_, err := u.try("jobs")
 			return err == nil

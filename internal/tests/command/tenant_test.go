@@ -31,8 +31,16 @@ func TestACL_ExamplePolicyOnDev(t *testing.T) {
 	assert.Regexp(t, `cpus:0.5 +cpus:1 .*guarantee`, u.must("quota", "team-b"), "it keeps its limit, and preempts")
 	u.must("tenant", "allow", "cache")
 	assert.Contains(t, u.must("acl", "show"), "cache/team-b-*")
+	u.fails("--share-user", "tenant", "add", "team-c", "--user", "team-b")
+	assert.NotContains(t, u.must("roles")+u.must("tenant", "list"), "team-c")
+	u.must("tenant", "add", "team-c", "--user", "team-b", "--share-user")
+	u.must("tenant", "add", "team-c", "--user", "team-b") // an existing tenant gets another login
+
 	u.must("tenant", "remove", "team-b") // without a CA
 	assert.NotContains(t, u.must("acl", "show"), "cache/team-b-*")
+	u.fails("--same-team", "tenant", "add", "team-b", "--user", "other")
+	u.must("tenant", "add", "team-b", "--user", "other", "--same-team")
+	assert.NotContains(t, u.must("acl", "show"), "removed tenant")
 	u.must("secret", "set", "x", "--file", file)
 	u.must("run", "--cpus", "0.1", "--secret", "x,env=X", "--", "sh", "-c", `test -n "$X"`)
 }
