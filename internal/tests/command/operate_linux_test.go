@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -159,10 +158,9 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 	require.Equal(t, []string{"GET_TASKS", "UPDATE_QUOTA", "DRAIN_AGENT", "REACTIVATE_AGENT", "TEARDOWN", "SUBSCRIBE"}, ran)
 }
 
-// endDrained stops a `meros run` that waits for another slave, because its own is being drained.
+// endDrained waits for a `meros run` whose slave is being drained. Its output has gone to a pipe, so it fails.
 func endDrained(t *testing.T, job *job) {
 	t.Helper()
-	testenv.Eventually(t, "meros run reports the drain", func() bool { return strings.Contains(job.stderr.String(), "is being drained") })
-	require.NoError(t, job.cmd.Process.Signal(syscall.SIGTERM))
-	require.Equal(t, 143, job.wait())
+	require.Equal(t, 1, job.wait())
+	require.Contains(t, job.stderr.String(), "is being drained")
 }

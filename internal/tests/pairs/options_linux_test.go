@@ -284,14 +284,14 @@ var options = []option{
 		name: "out", uses: []string{"end"},
 		submit:  "--out result",
 		task:    `"Files": {"Outputs": ["result"]}`,
-		prelude: `echo computed >$box/result`,
+		prelude: `[ "${MEROS_RANK:-0}" != 0 ] || echo computed >$box/result`,
 		after:   hasOutputs,
 	},
 	{
 		name: "out-on-failure", uses: []string{"end"}, only: "own-apps",
 		submit:  "--out result --out missing --out-on-failure",
 		task:    `"Files": {"Outputs": ["missing", "result"], "OutputsOnFailure": true}`,
-		prelude: `echo computed >$box/result; trap 'exit 3' EXIT`,
+		prelude: `[ "${MEROS_RANK:-0}" != 0 ] || echo computed >$box/result; trap 'exit 3' EXIT`,
 		end:     failsWithOutputs,
 	},
 	{
