@@ -16,7 +16,7 @@ apps:
     mem: 64
     env: {VERSION: v1}
     portDefinitions: [{name: http, port: 8000}]
-    healthChecks: [{protocol: MESOS_HTTP, path: /health, delaySeconds: 0, intervalSeconds: 1}]
+    healthChecks: [{protocol: MESOS_HTTP, path: /health, delaySeconds: 0, intervalSeconds: 1, timeoutSeconds: 2}]
 
   - id: proxy
     cmd: exec /usr/local/bin/shop proxy :$PORT0 http://web.shop.meros:8000
