@@ -43,7 +43,6 @@ func TestHandlerAcceptsOrdinaryJobs(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, answer.Body.Close())
 	require.Equal(t, []any{204, `299 - "colour: ignored: it is not a field of a job"`}, []any{answer.StatusCode, answer.Header.Get("Warning")})
-	require.Contains(t, x.ok("POST", "/scheduler/plan", `{"name":"a","command":"ls","arguments":["-l"]}`), "arguments: ignored")
 	cluster := &site{t: t, url: "http://" + x.master}
 	x.until(func() bool { return strings.Contains(cluster.ok("GET", "/frameworks", ""), `"hostname":"127.0.0.1"`) })
 }
@@ -158,4 +157,25 @@ func TestLease_WarnsBeyondThePeriod(t *testing.T) {
 	require.Contains(t, post(edited), warning)
 	require.Equal(t, "PT600S", x.job("a").Lease)
 	require.Empty(t, post(`{"name":"a","command":"true","schedule":"R/2040-01-01T00:00:00Z/PT10S"}`), "it states none")
+}
+
+// meros apply sends only a job whose plan shows a change.
+func TestPlan_ShowsArgumentsThatBeginToCount(t *testing.T) {
+	x := startIdleSite(t, chronos.Config{})
+	const text = `{"name":"a","command":"ls","arguments":["-l"],"schedule":"0 0 1 1 *"}`
+	j := chronos.NewJob("", "")
+	require.NoError(t, json.Unmarshal([]byte(text), &j))
+	require.NoError(t, chronos.AddUnmarkedJob(x.c, j))
+	effective := func() []string {
+		var plan struct{ Before chronos.Job }
+		require.NoError(t, json.Unmarshal([]byte(x.ok("POST", "/scheduler/plan", text)), &plan))
+		return plan.Before.Arguments
+	}
+
+	x.ok("PATCH", "/scheduler/job/a", `{"disabled":true}`)
+	require.Empty(t, effective())
+	require.Equal(t, j.Arguments, x.job("a").Arguments)
+
+	x.ok("POST", "/scheduler/iso8601", text)
+	require.Equal(t, j.Arguments, effective())
 }

@@ -41,9 +41,6 @@ func (d *decoder) job(body []byte) (Job, *Error) {
 	}
 	d.warnings = append(d.unknownFields, d.warnings...)
 	d.warnAboutCounters(&j)
-	if j.Shell && j.Command != "" && len(j.Arguments) > 0 {
-		d.warnings = append(d.warnings, "arguments: ignored: a shell command takes none; add them to command, or set shell to false")
-	}
 	if j.Container == nil || reflect.ValueOf(*j.Container).IsZero() {
 		j.Container = nil
 		return j, nil

@@ -1,4 +1,22 @@
 package chronos
 
+import (
+	"bytes"
+
+	"github.com/meros-project/meros/framework/chronos/core"
+)
+
 // Routes returns the handlers by pattern.
 var Routes = (*Chronos).routes
+
+// AddUnmarkedJob stores a job as if that was done before shell jobs got their arguments.
+func AddUnmarkedJob(c *Chronos, j Job) error {
+	def, bad := c.check(j, c.clock())
+	if bad != nil {
+		return bad
+	}
+	def.Spec = bytes.TrimSuffix(def.Spec, []byte(argumentsSuffix))
+	done := make(chan error, 1)
+	c.ask(func(err error) { done <- err }, func(id uint64) core.Event { return core.Put{ID: id, Job: *def} })
+	return <-done
+}

@@ -207,7 +207,6 @@ const (
 	rowDoubtful   = "doubtful definitions"
 	rowPast       = "a schedule that starts in the past"
 	rowManual     = "`PUT /job/NAME`"
-	rowArguments  = "a shell job's own `arguments`"
 	rowVariables  = "a run's variables"
 	rowConstraint = "constraints"
 	rowParents    = "deleting a parent"
@@ -372,7 +371,7 @@ var runs = []behaviour{
 	{file: "JobUtilsSpec.scala", name: "ArgumentsOfTheRequest", observe: prints(`"command": "echo >OUT day"`, "?arguments=-n+1:2"), original: "day -n 1:2"},
 	{file: "TaskUtilsSpec.scala", name: "Semicolon", observe: prints(`"command": "echo >OUT"`, "?arguments=1+%3B+false"), original: "1 false"},
 	{file: "MesosTaskBuilder.scala", name: "ShellSyntaxInArguments", observe: prints(`"command": "echo >OUT"`, "?arguments=$((6*7))"), original: "42", meros: "$((6*7))", row: rowManual},
-	{file: "TaskUtilsSpec.scala", name: "ArgumentsOfTheJob", observe: prints(`"command": "echo >OUT day", "arguments": ["1"]`, ""), original: "day 1", meros: "day", row: rowArguments},
+	{file: "TaskUtilsSpec.scala", name: "ArgumentsOfTheJob", observe: prints(`"command": "echo >OUT day", "arguments": ["1"]`, ""), original: "day 1"},
 	{file: "TaskUtilsSpec.scala", name: "TaskID", observe: prints(`"command": "echo $mesos_task_id >OUT"`, ""), original: "ct:TIME:0:@a:", meros: "ct:TIME:0:@a", row: rowVariables},
 	{file: "MesosTaskBuilderSpec.scala", name: "Variables", original: "@a me node0 TIME 0 0.5",
 		observe: prints(`"owner": "me", "command": "echo $CHRONOS_JOB_NAME $CHRONOS_JOB_OWNER $HOST $CHRONOS_JOB_RUN_TIME $CHRONOS_JOB_RUN_ATTEMPT $CHRONOS_RESOURCE_CPU >OUT"`, "")},

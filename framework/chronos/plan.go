@@ -46,6 +46,9 @@ func (c *Chronos) servePlan(w http.ResponseWriter, r *http.Request) error {
 		if startsNow(&j) && sameButForStart(old, after) {
 			after = old
 		}
+		if hasShellArguments(&old) && !old.appendsArguments {
+			old.Arguments = nil // they have no effect yet, so sending them again is a change
+		}
 		before = &old
 	}
 	warnings := append(c.leaseWarnings(j), d.warnings[:min(len(d.warnings), 100)]...)

@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"bytes"
 	"os"
 	"testing"
 
@@ -73,6 +74,20 @@ func TestTask_StoredJobWithNotifyOnSuccess(t *testing.T) {
 
 	var earlier struct{ Name, Command, CPUs, Mem, Disk any }
 	require.NoError(t, strict(encodeSpec(j), &earlier), "as a release without the field reads it")
+}
+
+// The fixture is a job as encodeSpec wrote it when shell jobs began to get their arguments.
+func TestTask_StoredJobWithShellArguments(t *testing.T) {
+	j, got := storedTask(t, "testdata/stored-arguments.jsonl")
+	require.True(t, j.NotifyOnSuccess)
+	require.Equal(t, "ls -l $HOME", got.Task.Command.Value)
+	require.Equal(t, "ls '$x'", command(&j, core.Run{Arguments: "$x"}).Value)
+
+	object, _, _ := bytes.Cut(encodeSpec(j), []byte("\n"))
+	earlier, err := decodeSpec(object)
+	require.NoError(t, err)
+	require.Equal(t, "ls;", command(&earlier, core.Run{}).Value)
+	require.Equal(t, object, encodeSpec(earlier), "pausing it changes nothing else")
 }
 
 // A retry inherits where its own run has failed, and the next run cannot take that history from it.
