@@ -68,7 +68,8 @@ type Pool struct {
 	// Roles are those for whose demands machines are added, with the roles below them. Defaults to
 	// all. Any role may use a machine that is there.
 	Roles []string `json:"roles,omitempty"`
-	// MaxCostPerHour bounds the sum of the machines' prices. Defaults to no limit.
+	// MaxCostPerHour bounds the sum of the machines' prices. Defaults to no limit, which JSON must
+	// ask for by leaving it out.
 	MaxCostPerHour float64 `json:"max_cost_per_hour,omitempty"`
 }
 
@@ -135,12 +136,19 @@ func (p *Pool) UnmarshalJSON(data []byte) error {
 	}
 
 	const unset = math.MinInt
-	out := Pool{Max: unset}
+	out := Pool{Max: unset, MaxCostPerHour: math.NaN()}
 	doc := poolJSON{plainPool: (*plainPool)(&out)}
 	if err := json.Unmarshal(data, &doc); err != nil {
 		return err
 	}
 	out.IdleTime, out.BootTimeout = time.Duration(doc.IdleTime), time.Duration(doc.BootTimeout)
+
+	if out.MaxCostPerHour == 0 && out.Max > 0 {
+		return errors.New("max_cost_per_hour 0: would mean no limit (allowed: above 0; leave it out for no limit, or set max to 0 to spend nothing)")
+	}
+	if math.IsNaN(out.MaxCostPerHour) {
+		out.MaxCostPerHour = 0
+	}
 	if out.Max == unset {
 		if len(out.Types) > 0 { // Validate could not tell this from 0, which would empty the pool
 			return fmt.Errorf("max: is missing (allowed: 0 to %d)", MaxMachines)

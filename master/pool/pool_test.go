@@ -40,6 +40,7 @@ func TestPool_RefusalNamesTheField(t *testing.T) {
 		{`"price":2`, `"price":"$2"`, `types[0].price "$2": is not valid (allowed: a number)`},
 		{`"price":2`, `"reclaimable":"yes"`, `types[0].reclaimable "yes": is not valid (allowed: true or false)`},
 		{`"price":2}`, `"price":2},"b"`, `types[1] "b": is not valid (allowed: an object)`},
+		{`"max":3`, `"max":3,"max_cost_per_hour":0`, "max_cost_per_hour 0: would mean no limit"},
 		{`"max":3`, `"max":3,"roles":["/"]`, "roles[0]"},
 		{`"max":3`, `"max":3,"min":2,"max_cost_per_hour":3`, "max_cost_per_hour 3: pays for fewer than 2"},
 		{`"max":3`, `"max":3,"settings":{"a b":""}`, `settings: key "a b"`},

@@ -71,7 +71,7 @@ func TestPool_LimitsShapeJobs(t *testing.T) {
 	u.sh(true, "sbatch --test-only --wrap true -N 3")
 	require.Contains(t, u.sh(false, "sbatch --test-only --wrap true -N 4"), "could not hold")
 	require.Equal(t, "4\n", u.sh(true, "scontrol show nodes | grep -c NodeName"))
-	require.Contains(t, u.sh(true, binary+" pool set "+file("max: 3, max_cost_per_hour: 0")), "lifts the limit of 3")
+	require.Contains(t, u.sh(true, binary+" pool set "+file("max: 3")), "lifts the limit of 3")
 
 	u.must("pool", "set", file("max: 0"))
 	require.Equal(t, "2 drain~\n", u.sh(true, "sinfo -h -o '%D %t'"))
