@@ -415,7 +415,7 @@ func (j *runJob) outcome() error {
 		return j.verdict
 	case j.cause != nil:
 		return j.failure(j.cause, late)
-	case late: // a slave of an earlier release calls exit status 0 on the stop signal finished
+	case late:
 		return fmt.Errorf("killed after --max-time %v", j.flags.maxTime)
 	}
 	return nil

@@ -76,7 +76,7 @@ func ofKill(r offer.Reason) (_ Kind, known bool) {
 	return Lost, false
 }
 
-// SupervisorLost reports a task whose supervisor ended without a result. Older slaves call that
+// SupervisorLost reports a task whose supervisor ended without a result. Early records call that
 // TASK_FAILED.
 func SupervisorLost(st *offer.Status) bool {
 	unexplained := st.Reason == offer.ReasonExecutorTerminated && st.Exit == nil && st.Source == offer.SourceSlave

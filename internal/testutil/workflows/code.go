@@ -1,5 +1,4 @@
-// Package workflows generates the code of workflows, edits it as a deploy would, and runs it. It uses
-// only the API of release 6, so that the tests of deploys can build it against that release too.
+// Package workflows generates the code of workflows, edits it as a deploy would, and runs it.
 package workflows
 
 import (
@@ -49,7 +48,7 @@ type Statement struct {
 	// Cured says that the code has the correction of the Defect.
 	Defect Defect
 	Cured  bool
-	// Local is for Environment.Options, since release 6 lacks that option.
+	// Local is for Environment.Options.
 	Local bool
 }
 
