@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -12,8 +13,11 @@ import (
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 const (
@@ -116,4 +120,25 @@ func checkEveryRoute(t *testing.T, c *clustertest.Cluster, calls *launcher.Launc
 			}
 		}
 	}
+}
+
+func TestTask_ShowsAnExecutorsStderrOnlyToItsReaders(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{})
+	l := runLauncher(t, c, "alpha", "*")
+	small := resource.Must("cpus:0.1;mem:32")
+	executor := &offer.Executor{ID: "e", Resources: small, Command: &offer.Command{Shell: true, Value: "echo hunter$((1+1)) >&2; exit 1"}}
+	require.NoError(t, l.Submit(launcher.Task{Task: offer.Task{ID: "t", Resources: small, Executor: executor}}))
+	testenv.Eventually(t, "the subscription", func() bool { return l.Session() != nil })
+	page := "task?id=t&framework=" + string(l.Session().ID())
+	admin := newReader(t, c, 0)
+	admin.page(page, http.StatusOK, "its executor ended", "hunter2")
+
+	policy := access.Initial()
+	policy.Rules = append(policy.Rules, access.Rule{Principals: []string{"group:local"}, Grant: "admin"})
+	require.NoError(t, c.Node(0).Master().SetPolicy(t.Context(), policy))
+	token, err := c.Node(0).Master().CreateToken(t.Context(), pki.TokenSpec{Principal: "prometheus", Groups: []string{access.GroupViewer}})
+	require.NoError(t, err)
+	viewer := admin.with("Authorization", "Bearer "+token.Token)
+	require.NotContains(t, viewer.page(page, http.StatusOK, "its executor ended"), "hunter2")
 }
