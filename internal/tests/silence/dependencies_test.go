@@ -37,7 +37,7 @@ var dependencies = []dependency{
 	},
 	{
 		name: "a master's HTTP API", virtual: silentAskedMaster, backoff: 30 * time.Second,
-		uses: []string{"master/client/client.go", "master/client/errors.go", "master/client/forwarded.go", "master/client/operate.go",
+		uses: []string{"master/client/client.go", "master/client/errors.go", "master/client/forwarded.go",
 			"master/forward.go", "master/master.go", "master/problem_peers.go", "master/reach.go", "internal/auth/ca/client.go",
 			"internal/proto/files/client.go", "framework/environment.go", "framework/launcher/files.go", "framework/service/task.go",
 			"framework/web/access.go", "internal/cli/server/quorum.go"},
