@@ -76,7 +76,7 @@ func slaveToDrain(cmd *cobra.Command, c *client.Client, name string, gone bool) 
 	if err != nil {
 		return "", err
 	}
-	return id, confirmGone(cmd, c, name, id)
+	return id, confirmGone(cmd, c, id)
 }
 
 func newDrain() *cobra.Command {
@@ -135,21 +135,12 @@ all the same. This does not apply to apps with persistent volumes, or with --dea
 }
 
 // confirmGone names the volumes that are lost with a slave, even if it does not ask.
-func confirmGone(cmd *cobra.Command, c *client.Client, typed string, id offer.SlaveID) error {
+func confirmGone(cmd *cobra.Command, c *client.Client, id offer.SlaveID) error {
 	what := fmt.Sprintf("slave %s can never come back", id)
 	if work.NameVolumes(cmd, c, id, true) > 0 {
 		what += ", and the data of these volumes are lost"
 	}
-	s, _ := c.FindSlave(cmd.Context(), string(id)) // only for its name
-	return confirmRemoval(cmd, typed, string(id), s.Hostname, what)
-}
-
-// confirmRemoval asks before a slave or a framework is removed. Its name is as good as its ID.
-func confirmRemoval(cmd *cobra.Command, typed, id, name, what string) error {
-	if strings.EqualFold(typed, name) || !strings.HasPrefix(id, typed) {
-		typed = id
-	}
-	return cmdutil.ConfirmDeletion(cmd, typed, id, what)
+	return cmdutil.Confirm(cmd, what)
 }
 
 func newWeight() *cobra.Command {

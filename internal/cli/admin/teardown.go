@@ -55,7 +55,7 @@ func teardown(cmd *cobra.Command, c *client.Client, args []string) error {
 	if cmdutil.IsDryRun(cmd) {
 		return cmdutil.PrintDryRun(cmd, what)
 	}
-	if err := confirmRemoval(cmd, args[0], string(id), f.Name, what); err != nil {
+	if err := cmdutil.Confirm(cmd, what); err != nil {
 		return err
 	}
 

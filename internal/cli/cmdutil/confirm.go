@@ -33,7 +33,7 @@ func PrintDryRun(cmd *cobra.Command, what string) error {
 
 // Confirm asks for confirmation at a terminal, unless --yes is set.
 func Confirm(cmd *cobra.Command, what string) error {
-	if yes, _ := cmd.Flags().GetBool("yes"); yes || !atTerminal(cmd) {
+	if yes, _ := cmd.Flags().GetBool("yes"); yes || !AtTerminal(cmd) {
 		return nil
 	}
 	return ask(cmd, what)
@@ -46,7 +46,7 @@ func AskIfPossible(cmd *cobra.Command, what string) (confirmed bool, err error) 
 	if err := Confirm(cmd, what); err != nil {
 		return false, err
 	}
-	return yes || atTerminal(cmd), nil
+	return yes || AtTerminal(cmd), nil
 }
 
 // ConfirmDeletion is Confirm for deleting id, which the user called typed. An abbreviation needs an
@@ -55,13 +55,14 @@ func ConfirmDeletion(cmd *cobra.Command, typed, id, what string) error {
 	switch {
 	case typed == id || "/"+typed == id:
 		return Confirm(cmd, what)
-	case atTerminal(cmd):
+	case AtTerminal(cmd):
 		return ask(cmd, what)
 	}
 	return Usagef("%s: %.200q only abbreviates %s: without a terminal, give the whole ID", cmd.Name(), typed, id)
 }
 
-func atTerminal(cmd *cobra.Command) bool {
+// AtTerminal reports whether a question could be answered.
+func AtTerminal(cmd *cobra.Command) bool {
 	in, _ := cmd.InOrStdin().(*os.File)
 	return in != nil && term.IsTerminal(int(in.Fd()))
 }

@@ -111,7 +111,7 @@ func MayListen(flag, address string, allowed bool) error {
 	return BadFlag(flag, address, "plain text is allowed on loopback only; set --tls-ca, --tls-cert and --tls-key, or --insecure")
 }
 
-// FrameworkID resolves a framework's id, name or id prefix. An empty name stays empty.
+// FrameworkID resolves a framework's id or name. An empty name stays empty.
 func FrameworkID(ctx context.Context, c *client.Client, name string) (offer.FrameworkID, error) {
 	if name == "" {
 		return "", nil
@@ -128,7 +128,10 @@ func FrameworkID(ctx context.Context, c *client.Client, name string) (offer.Fram
 			return service.ID, nil
 		}
 	}
-	return f.ID, WithHint(err, "meros frameworks --all")
+	if err != nil {
+		return "", WithHint(err, "meros frameworks --all")
+	}
+	return f.ID, refusePrefix(name, string(f.ID), f.Name)
 }
 
 // SlaveID is FrameworkID for slaves.
@@ -137,7 +140,18 @@ func SlaveID(ctx context.Context, c *client.Client, name string) (offer.SlaveID,
 		return "", nil
 	}
 	s, err := c.FindSlave(ctx, name)
-	return s.ID, WithHint(err, "meros slaves")
+	if err != nil {
+		return "", WithHint(err, "meros slaves")
+	}
+	return s.ID, refusePrefix(name, string(s.ID), s.Hostname)
+}
+
+// refusePrefix fails unless typed is an ID or a name. The IDs are counters, so a prefix saves nothing.
+func refusePrefix(typed, id, name string) error {
+	if strings.EqualFold(typed, id) || strings.EqualFold(typed, name) {
+		return nil
+	}
+	return Usagef("%.200q only abbreviates %s: give the whole ID", typed, id)
 }
 
 // WithHint completes the error of a Find method.

@@ -24,6 +24,7 @@
 //
 // # Resolving names
 //
-// An ID wins over a name, and a name over a prefix. Running work wins over ended work. The commands
-// that destroy or replace a volume accept a prefix of its ID only at a terminal.
+// An ID wins over a name, and a name over a prefix. Running work wins over ended work. A prefix
+// counts only at a terminal, or if it has the first eight digits of a generated ID. The commands that
+// delete something or replace a volume accept no abbreviation without a terminal.
 package work

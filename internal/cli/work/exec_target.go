@@ -3,7 +3,6 @@ package work
 import (
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -13,9 +12,9 @@ import (
 	"github.com/meros-project/meros/master/client"
 )
 
-// onlyTask returns the one task that a name stands for. A live task's name, a unique prefix of its ID
-// and an app's whole ID come before the other names of meros status, because scripts rely on them.
-// They need no answer from Marathon, Chronos or the launcher.
+// onlyTask returns the one task that a name stands for. A live task's ID or name and an app's whole ID
+// come before the other names of meros status, because scripts rely on them. They need no answer from
+// Marathon, Chronos or the launcher.
 func (r *resolver) onlyTask(name string) (client.Task, error) {
 	task, err := findTaskOrInstance(r.cmd, r.master, name)
 	unresolved := errors.Is(err, client.ErrNotFound) || errors.As(err, new(*cmdutil.UsageError)) || errors.As(err, new(*client.AmbiguousError))
@@ -23,7 +22,6 @@ func (r *resolver) onlyTask(name string) (client.Task, error) {
 		return task, err
 	}
 	if err == nil && !task.State.Terminal() {
-		r.warnOfShadowedApp(name, task)
 		return task, nil
 	}
 	s, err := r.resolve(name)
@@ -41,26 +39,14 @@ func (r *resolver) onlyTask(name string) (client.Task, error) {
 	return onlyOne(name, s.live(), fmt.Errorf("%s has no running task; see meros status %s", s, cmdutil.ShellWord(name)))
 }
 
-// warnOfShadowedApp warns if name was taken as a prefix of an ID, and is another app's short name.
-func (r *resolver) warnOfShadowedApp(name string, chosen client.Task) {
-	hasShortName := func(t client.Task) bool { return !t.State.Terminal() && strings.EqualFold(path.Base(appOf(t)), name) }
-	isPrefix := matchOf(name, string(chosen.ID), chosen.Name) == noMatch && strings.HasPrefix(string(chosen.ID), name)
-	if !isPrefix || hasShortName(chosen) {
-		return
-	}
-	tasks, _ := r.master.Tasks(r.cmd.Context(), client.TaskFilter{}) // only the warning depends on them
-	if i := slices.IndexFunc(tasks, hasShortName); i >= 0 {
-		warnOfPrefix(r.cmd, name, string(chosen.ID), appOf(tasks[i]))
-	}
-}
-
-func warnOfPrefix(cmd *cobra.Command, name, id, shadowed string) {
-	cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s is taken as a prefix of %s; if you meant %s, give that whole name", name, id, shadowed)
-}
-
-// findTaskOrInstance is findTask that also takes the ID of a Marathon app or pod for its only task.
+// findTaskOrInstance is findTask that also takes the ID of a Marathon app or pod for its only task. It
+// takes a prefix only if that has the generated part of an ID.
 func findTaskOrInstance(cmd *cobra.Command, c *client.Client, name string) (client.Task, error) {
 	task, notFound := findTask(cmd, c, name)
+	isPrefix := notFound == nil && matchOf(name, string(task.ID), task.Name) == noMatch
+	if isPrefix && !hasGeneratedPart(name, string(task.ID)) {
+		notFound = client.ErrNotFound
+	}
 	if !errors.Is(notFound, client.ErrNotFound) {
 		return task, notFound
 	}

@@ -52,7 +52,7 @@ func runWithAnswers(t *testing.T, cmd *cobra.Command, answers map[string]string,
 	return out.String()
 }
 
-func TestOnlyTask_UniquePrefixWinsOverAShortName(t *testing.T) {
+func TestOnlyTask_AShortNameWinsOverAPrefix(t *testing.T) {
 	t.Parallel()
 	const rest = `.184fb46b-9fe3-4aff-8b5a-111c601e3d1a", "state": "TASK_RUNNING", "framework_id": "f-1"}`
 	answers := map[string]string{
@@ -62,7 +62,7 @@ func TestOnlyTask_UniquePrefixWinsOverAShortName(t *testing.T) {
 		"/service/marathon/v2/apps":  `{"apps": [{"id": "/db2"}, {"id": "/shop/db"}]}`,
 		"/service/marathon/v2/pods/": `[]`,
 	}
-	for name, want := range map[string]string{"db": `if you meant /shop/db.*\n/db2$`, "db2": `^/db2$`, "sho": `^/shop/db$`, "app:db": `^/shop/db$`} {
+	for name, want := range map[string]string{"db": `^/shop/db$`, "db2": `^/db2$`, "shop_db.184fb46b": `^/shop/db$`, "app:db": `^/shop/db$`} {
 		cmd := resolvingCommand("find TASK", "", func(r *resolver, args []string) error {
 			task, err := r.onlyTask(args[0])
 			r.cmd.Print(appOf(task))

@@ -53,7 +53,7 @@ and may start a replacement, as Marathon does.
 
 An app loses all its instances, a Chronos job its started runs but not its schedule, a batch job is
 cancelled, and a meros run that waits leaves the queue. On a terminal, a mere prefix of a task's id
-needs your confirmation, or --yes.` + namesHelp
+needs your confirmation.` + namesHelp
 	addFramework(cmd)
 	cmdutil.AddYes(cmd)
 	cmd.Flags().BoolVar(&wait, "wait", false, "return only when the tasks have ended")
@@ -76,7 +76,7 @@ func confirmKill(cmd *cobra.Command, name string, s *subject) error {
 		return fmt.Errorf("%s has no instance to kill; meros apps scale %s 0 keeps it from starting one", s, s.id)
 	case s.kind == kindJob && len(live) == 0 && s.job.State == "idle":
 		return fmt.Errorf("%s has no run to kill", s)
-	case s.match == byPrefix:
+	case s.match == byPrefix && hasGeneratedPart(name, s.id): // acceptPrefix has asked about the others
 		return cmdutil.Confirm(cmd, fmt.Sprintf("%s matches task %s (%s), which will be killed", name, s.id, s.tasks[0].Name))
 	}
 	if err := s.checkOneFramework(); err != nil || s.kind != kindApp || len(live) == 1 {

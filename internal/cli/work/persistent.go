@@ -29,7 +29,7 @@ func newVolumes() *cobra.Command {
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().Bool("trash", false, "list only the deleted data that slaves still keep, which --json otherwise leaves out")
 	ack := apiCommand("ack APP", "Acknowledge that an app has restarted on empty volumes", marathonName, func(cmd *cobra.Command, api *restAPI, args []string) error {
-		app, err := findApp(cmd.Context(), api, args[0])
+		app, err := findApp(cmd, api, args[0])
 		if err == nil {
 			_, err = app.marathon.ChangeVolumes(cmd.Context(), app.ID, marathonapi.VolumeRequest{Action: "acknowledge"})
 		}

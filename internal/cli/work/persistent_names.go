@@ -12,7 +12,6 @@ import (
 
 // find returns the volume with an ID or a unique prefix of one, or the only volume of an app or an object.
 // With whole, any one of an instance's volumes will do. The string is the name that was matched, in full.
-// An app's whole ID and a unique prefix come before other names, because scripts rely on them.
 func (inv *volumeList) find(name string, whole bool) (*volumeapi.Volume, string, error) {
 	kind, owner := splitKind(name)
 	if strings.HasPrefix(owner, "/") {
@@ -31,19 +30,18 @@ func (inv *volumeList) find(name string, whole bool) (*volumeapi.Volume, string,
 		}
 	}
 
-	withPrefix := inv.matching(whole, func(v *volumeapi.Volume) bool { return name != "" && strings.HasPrefix(v.ID, name) })
-	hasShortName := func(v *volumeapi.Volume) bool {
+	withShortName := inv.matching(whole, func(v *volumeapi.Volume) bool {
 		id := volumeOwner(v, kind)
 		return id != "" && strings.EqualFold(path.Base(id), owner)
-	}
-	withShortName := inv.matching(whole, hasShortName)
+	})
 	if len(withShortName) > 0 {
-		fullName := volumeOwner(withShortName[0], kind)
-		if len(withPrefix) != 1 {
-			return onlyVolume(name, fullName, withShortName)
-		}
-		if !hasShortName(withPrefix[0]) {
-			warnOfPrefix(inv.cmd, name, withPrefix[0].ID, fullName)
+		return onlyVolume(name, volumeOwner(withShortName[0], kind), withShortName)
+	}
+
+	withPrefix := inv.matching(whole, func(v *volumeapi.Volume) bool { return name != "" && strings.HasPrefix(v.ID, name) })
+	if len(withPrefix) == 1 {
+		if err := acceptPrefix(inv.cmd, "volume", name, withPrefix[0].ID); err != nil {
+			return nil, "", err
 		}
 	}
 	if len(withPrefix) > 0 {

@@ -35,18 +35,17 @@ func TestVolumeList_FindsTheNamesOfStatus(t *testing.T) {
 		require.Error(t, err, name)
 	}
 
-	var notices strings.Builder
-	inv.cmd = newVolumes()
-	inv.cmd.SetErr(&notices)
+	inv.cmd = newVolumeSave()
+	inv.cmd.SetIn(strings.NewReader(""))
 	find := func(name string) string {
 		v, _, err := inv.find(name, false)
 		require.NoError(t, err, name)
 		return v.ID
 	}
-	require.Equal(t, "db2.0", find("db"), "a unique prefix wins, as in earlier releases")
-	require.Contains(t, notices.String(), "if you meant /shop/db")
-	inv.Volumes = append(inv.Volumes, ofApp("db3.0", "/db3"), ofApp("cache_sessions.0", "/cache/sessions"))
-	require.Equal(t, "shop_db.0", find("db"), "the prefix is ambiguous")
+	require.Equal(t, "shop_db.0", find("db"), "a short name wins over a prefix")
+	_, _, err := inv.find("shop_d", false)
+	require.ErrorContains(t, err, "no such volume")
+	inv.Volumes = append(inv.Volumes, ofApp("cache_sessions.0", "/cache/sessions"))
 	require.Equal(t, "cache_sessions.0", find("cache/sessions"), "an app wins over an object")
 	require.Equal(t, object, find("object:cache/sessions"))
 }

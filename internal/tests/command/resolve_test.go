@@ -56,7 +56,7 @@ func TestResolve_Commands(t *testing.T) {
 	require.Equal(t, 2, strings.Count(c.sh(0, "meros kill --wait web"), "killing task shop_web."))
 	c.sh(0, "meros submit --id lonely --cpus 0.1 --mem 16 -- sh -c 'echo up; exec sleep 900'")
 	shows("meros logs lonely", `^up\n$`)
-	require.Contains(t, c.sh(0, "meros kill --wait lone"), "killing task lonely", "scripts may give a unique prefix")
+	require.Contains(t, c.sh(0, "meros kill --wait task:lonely"), "killing task lonely")
 	c.sh(0, "meros batch cancel lonely") // the launcher replaces a task that somebody else killed
 	c.sh(0, "meros apps delete --force /shop/web")
 	testenv.Eventually(t, "the replacements have ended", func() bool { return len(c.tasks()) == 0 })

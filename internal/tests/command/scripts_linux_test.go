@@ -1,0 +1,46 @@
+//go:build integration
+
+package command
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+func TestScripts_APrefixMatchesNothing(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	c := startAppsCluster(t)
+	c.write("all.yaml", `[{id: /webshop, cmd: exec sleep 900, cpus: 0.1, mem: 16},
+  {name: backup-purge, command: "true", schedule: "R/2999-01-01T00:00:00Z/P1D"}]`)
+	c.sh(0, "meros apply all.yaml")
+	instance := c.tasks()[0].ID
+	c.sh(0, "meros submit --id train10 --cpus 0.1 --mem 16 -- sleep 900")
+	testenv.Eventually(t, "both run", func() bool { return c.running("webshop")+c.running("train10") == 2 })
+
+	for _, line := range []string{"kill train1", "kill --yes task:train1", "logs train1", "status train1", "exec train1 -- true", "apps scale web 0",
+		"apps show web", "jobs run backup", "jobs pause backup", "status " + instance[:len("webshop.1234567")]} {
+		assert.Contains(t, c.sh(1, "meros "+line), "no such", line)
+	}
+	assert.Contains(t, c.sh(2, "meros deactivate s-"), "only abbreviates s-1")
+	assert.Contains(t, c.sh(0, "meros status "+instance[:len("webshop.12345678")]), instance)
+
+	require.Zero(t, onScreen(t, c.args("status", "train1")...).job.wait())
+	for _, args := range [][]string{c.args("kill", "--yes", "train1"), append([]string{"jobs"}, c.args("run", "backup")...)} {
+		s := onScreen(t, args...)
+		s.shows("Go on?")
+		s.types("n\n")
+		require.Equal(t, 1, s.job.wait())
+	}
+	require.Equal(t, 2, c.running("webshop")+c.running("train10"))
+
+	s := onScreen(t, append([]string{"apps"}, c.args("scale", "web", "0")...)...)
+	s.shows("web is only the beginning of the app /webshop. Go on?")
+	s.types("y\n")
+	require.Zero(t, s.job.wait())
+	c.sh(0, "meros kill --wait train10")
+}
