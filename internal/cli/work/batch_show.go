@@ -22,7 +22,7 @@ import (
 // maxShownData bounds a job's input, result and checkpoint, except with --json.
 const maxShownData = 500
 
-// defaultBatchLimit is how many jobs a list has.
+// defaultBatchLimit is how many jobs a list has on a terminal.
 const defaultBatchLimit = 50
 
 func newBatchList(use, short string) *cobra.Command {
@@ -48,7 +48,7 @@ func newBatchList(use, short string) *cobra.Command {
 			return err
 		}
 		filter.Steps = filter.TopLevel && len(f.names)+len(f.states) > 0
-		found, more, err := collectBatchJobs(cmd.Context(), jobs, jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, limit)
+		found, more, err := collectBatchJobs(cmd.Context(), jobs, jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, listLimit(cmd, limit, 0))
 		if err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func newBatchList(use, short string) *cobra.Command {
 	})
 	f.add(cmd)
 	cmd.Flags().BoolVar(&failed, "failed", false, "the same as --state failed")
-	cmd.Flags().IntVar(&limit, "limit", defaultBatchLimit, "the most jobs to list, or 0 for all")
+	cmd.Flags().IntVar(&limit, "limit", defaultBatchLimit, "the most jobs to list, or 0 for all, which is the default without a terminal")
 	cmdutil.AddJSON(cmd)
 	return cmd
 }

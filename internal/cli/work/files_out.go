@@ -145,12 +145,15 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 	if first, err := endedJobs(ctx, s.launcher, s.batch, 1); err != nil || len(first) == 0 || first[0].Logs == "" {
 		return false, nil
 	}
-	jobs, err := endedJobs(ctx, s.launcher, s.batch, maxLogInstances)
-	if err != nil {
-		return true, err
+	jobs, limit := []jobapi.Job{s.batch}, r.memberLimit()
+	if s.batch.Array != nil {
+		var err error
+		if jobs, _, err = s.launcher.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{Parent: s.id}, OldestFirst: true}, limit); err != nil {
+			return true, err
+		}
 	}
-	if len(jobs) == maxLogInstances {
-		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "showing at most %d members; give a member's ID for its output", maxLogInstances)
+	if s.memberCount() > limit {
+		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "showing at most %d members; give a member's ID for its output", limit)
 	}
 	t, stream := &files.Client{Transport: r.master, Patience: time.Second}, "stdout"
 	if opts.Stderr {
@@ -158,6 +161,10 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 	}
 	shown := len(jobs)
 	for i, j := range jobs {
+		j, err := s.launcher.Get(ctx, j.ID) // a list leaves out the logs
+		if err != nil {
+			return true, err
+		}
 		if j.Logs == "" {
 			shown--
 			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s has no stored logs", j.ID)
@@ -168,9 +175,9 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 			return i > 0, err // the slave may still have them
 		}
 		if _, hasGap := tree.Find(stream + jobvars.GapSuffix); hasGap { // it may be in the tail
-			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s: %s", j.ID, jobvars.GapNotice)
+			opts.Warn(storedGap(j.ID))
 		} else if _, lost := tree.Find(stream + jobvars.LostSuffix); lost && opts.Tail == 0 {
-			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s: %v", j.ID, client.ErrOutputLost)
+			opts.Warn(fmt.Errorf("%s: %w", j.ID, client.ErrOutputLost))
 		}
 		prefix := ""
 		if s.batch.Array != nil {
@@ -180,8 +187,14 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 			return true, err
 		}
 	}
-	return true, s.checkComplete(shown, false, r.cmd.ErrOrStderr())
+	return true, s.checkComplete(shown, limit, false, r.cmd.ErrOrStderr())
 }
+
+// A storedGap is client.ErrOutputLost for the job with this ID, whose slave could not write.
+type storedGap string
+
+func (id storedGap) Error() string { return string(id) + ": " + jobvars.GapNotice }
+func (storedGap) Unwrap() error    { return client.ErrOutputLost }
 
 // NewFiles returns the command for the file store, without its subcommand move.
 func NewFiles() *cobra.Command {

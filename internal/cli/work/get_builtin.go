@@ -3,6 +3,7 @@ package work
 import (
 	"context"
 	"errors"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -62,7 +63,7 @@ func getBuiltIn(cmd *cobra.Command, s *restSession, kind string, args []string) 
 	if err != nil {
 		return err
 	}
-	found, err := newestBatchJobs(ctx, jobs, defaultBatchLimit, cmd.ErrOrStderr())
+	found, err := newestBatchJobs(ctx, jobs, listLimit(cmd, defaultBatchLimit, 0), cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func getBuiltIn(cmd *cobra.Command, s *restSession, kind string, args []string) 
 
 // printAllWork lists what it can, and fails if that is not all.
 func printAllWork(cmd *cobra.Command, s *restSession) error {
-	items, failures := s.definedWork(cmd, defaultBatchLimit)
+	items, failures := s.definedWork(cmd, listLimit(cmd, defaultBatchLimit, math.MaxInt32))
 	failures = slices.DeleteFunc(failures, func(err error) bool {
 		refusal, refused := errors.AsType[*client.Error](err)
 		return refused && refusal.Status == http.StatusForbidden

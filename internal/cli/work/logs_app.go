@@ -37,6 +37,8 @@ var marathonTaskID = lazy.Regexp(`^([a-z0-9._-]+)\.([0-9a-f]{8})(?:-[0-9a-f]{4})
 
 var attemptSuffix = lazy.Regexp(`\.\d+$`)
 
+func withoutAttempt(id offer.TaskID) string { return attemptSuffix().ReplaceAllString(string(id), "") }
+
 // instanceOf returns the app of a task and a short name for the task, or two empty strings.
 func instanceOf(id offer.TaskID) (app, label string) {
 	m := marathonTaskID().FindStringSubmatch(string(id))
@@ -55,11 +57,13 @@ type mergedLogs struct {
 
 	// finished is set once no more tasks will start.
 	finished atomic.Bool
+	// unread counts the tasks that could not be followed to their end.
+	unread atomic.Int64
 
 	mu  sync.Mutex // keeps lines whole
 	out io.Writer
-	// read has the tasks that were read to their end, without the number of the attempt.
-	read map[string]bool
+	// read has each member's last task that was read to its end, by its ID without the attempt.
+	read map[string]offer.TaskID
 }
 
 // currentInstances returns the instances that have not ended. Before them comes the last one that has failed,
@@ -135,6 +139,7 @@ func (l *mergedLogs) follow(ctx context.Context, opts client.OutputOptions) erro
 		select {
 		case places <- struct{}{}:
 		default:
+			l.unread.Add(1)
 			opts.Warn(fmt.Errorf("not following %s: %d instances are followed already, which is the limit", t.ID, maxLogInstances))
 			return
 		}
@@ -143,6 +148,7 @@ func (l *mergedLogs) follow(ctx context.Context, opts client.OutputOptions) erro
 			if err := l.copy(ctx, t, opts); isOutputError(err) {
 				cancel(err)
 			} else if err != nil && ctx.Err() == nil {
+				l.unread.Add(1)
 				opts.Warn(err)
 			}
 		})
@@ -175,7 +181,7 @@ func (l *mergedLogs) copy(ctx context.Context, t client.Task, opts client.Output
 	if err == nil && l.subject.kind == kindBatch {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.read[attemptSuffix().ReplaceAllString(string(t.ID), "")] = true
+		l.read[withoutAttempt(t.ID)] = t.ID
 	}
 	return err
 }

@@ -160,7 +160,9 @@ func (r *resolver) newAttempts(ctx context.Context, s *subject, seen map[offer.T
 		seen[a.ID], tasks = len(found) > 0, append(tasks, found...) // the leader may not list it yet
 	}
 	if unseen == 0 && j.Array != nil && len(attempts) == maxLogInstances {
-		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "no members are followed beyond the first %d", maxLogInstances)
+		if r.memberLimit() == maxLogInstances {
+			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "no members are followed beyond the first %d", maxLogInstances)
+		}
 		return nil, true, nil
 	}
 	return tasks, j.State.Ended(), nil

@@ -70,7 +70,7 @@ func TestLogs_FailsWhenAJobEndsOnADeadSlave(t *testing.T) {
 func TestLogs_EndsWithAnArrayThatHadAMemberOnADeadSlave(t *testing.T) {
 	t.Parallel()
 	ctx, c, task := onDeadSlave(t)
-	logs := &mergedLogs{client: c, subject: &subject{kind: kindBatch}, tasks: []client.Task{task}, later: jobHasEnded, read: map[string]bool{}}
+	logs := &mergedLogs{client: c, subject: &subject{kind: kindBatch}, tasks: []client.Task{task}, later: jobHasEnded, read: map[string]offer.TaskID{}}
 	var notice error
 
 	err := logs.print(ctx, io.Discard, client.OutputOptions{Follow: true, Warn: func(err error) { notice = err }})

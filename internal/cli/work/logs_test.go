@@ -64,7 +64,7 @@ func TestCheckComplete(t *testing.T) {
 		s := &subject{kind: kindBatch, id: "a", ended: c.ended}
 		s.batch = jobapi.Job{Array: &jobapi.Array{First: 1, Last: c.members}, Children: map[jobapi.State]int{jobapi.Running: c.running}}
 		var notices strings.Builder
-		err := s.checkComplete(c.shown, c.followed, &notices)
+		err := s.checkComplete(c.shown, maxLogInstances, c.followed, &notices)
 		require.Equal(t, c.fails, err != nil, "%s: %v", name, err)
 		require.Equal(t, c.notice == "", notices.Len() == 0, name)
 		require.Contains(t, notices.String(), c.notice, name)

@@ -49,7 +49,7 @@ are not in the queue, so their pauses follow the table.`
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().StringVar(&f.framework, "framework", "", "only those of the framework with this id or `name`; by default of all")
 	cmd.Flags().StringVar(&f.role, "role", "", "only those in this `role` or below; by default all")
-	cmd.Flags().IntVar(&f.limit, "limit", 100, "show at most this `number` of rows")
+	cmd.Flags().IntVar(&f.limit, "limit", 100, "show at most this `number` of rows; all by default without a terminal")
 	return cmd
 }
 
@@ -61,6 +61,7 @@ func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 	if err != nil {
 		return err
 	}
+	f.limit = listLimit(cmd, f.limit, maxQueueRows)
 	query := url.Values{"framework": {string(framework)}, "role": {f.role}, "limit": {strconv.Itoa(f.limit)}}
 	var answer struct {
 		Demands json.RawMessage
@@ -70,7 +71,9 @@ func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 		return err
 	}
 	if answer.Total > f.limit {
-		fmt.Fprintf(cmd.ErrOrStderr(), "showing %d of %d rows; see --limit\n", f.limit, answer.Total)
+		if err := reportOmission(cmd, "the queue has %d rows, more than the --limit of %d", answer.Total, f.limit); err != nil {
+			return err
+		}
 	}
 	if cmdutil.WantsJSON(cmd) {
 		return cmdutil.PrintJSON(cmd.OutOrStdout(), answer.Demands)

@@ -32,7 +32,8 @@ time, cpu time and peak memory. A TIME is an age such as 90m, 24h or 7d, or a lo
 2027-01-31 or "2027-01-31 08:00".
 
 Slaves keep their ended tasks for at least as long as the sandboxes. A slave that is down is named on
-standard error, because its tasks are missing from the list.`
+standard error, because its tasks are missing from the list. With --since, --until or --failed, and
+without a terminal or --limit, the exit status is then 1.`
 	cmd.Example = `  meros tasks --since 24h --failed
   meros tasks --since 7d --until 6d --json`
 	cmdutil.AddJSON(cmd)
@@ -44,7 +45,7 @@ standard error, because its tasks are missing from the list.`
 	flags.StringVar(&f.since, "since", "", "only tasks that ended at this `TIME` or later; by default at any time")
 	flags.StringVar(&f.until, "until", "", "only tasks that ended before this `TIME`; by default at any time")
 	flags.BoolVar(&f.failed, "failed", false, "only tasks that ended without finishing or being killed")
-	flags.IntVar(&f.limit, "limit", 1000, "read at most this `number` of ended tasks from the slaves, the newest")
+	flags.IntVar(&f.limit, "limit", 1000, "read at most this `number` of ended tasks from the slaves, the newest; all by default without a terminal")
 	return cmd
 }
 
@@ -81,6 +82,7 @@ func (f *tasksFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error
 	if err != nil {
 		return err
 	}
+	filter.Limit = listLimit(cmd, f.limit, maxTaskLimit)
 	if filter.Framework, err = cmdutil.FrameworkID(ctx, c, f.framework); err != nil {
 		return err
 	}

@@ -3,6 +3,8 @@
 package command
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -43,4 +45,27 @@ func TestScripts_APrefixMatchesNothing(t *testing.T) {
 	s.types("y\n")
 	require.Zero(t, s.job.wait())
 	c.sh(0, "meros kill --wait train10")
+}
+
+func TestScripts_GetAllOutputOrFail(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	c := &appsCluster{cluster: startCluster(t, 1, 1)}
+	const submit = "meros submit --cpus 0.1 --mem 16 "
+	c.sh(0, submit+"--id large --wait --keep-output 10 -- head -c 12000000 /dev/zero")
+	assert.Contains(t, c.sh(1, "meros logs large >/dev/null"), "some output is missing")
+	c.sh(1, "meros logs -f task:large >/dev/null")
+	c.sh(0, "meros logs large --tail 1 >/dev/null")
+
+	const members = 103
+	c.sh(0, submit+fmt.Sprintf("--id array --array 1-%d --store-logs -- echo hi", members))
+	for _, line := range []string{"logs -f array", "logs array"} { // from the slave, and then from the store
+		assert.Equal(t, members, strings.Count(c.sh(0, "meros "+line), " | hi\n"), line)
+	}
+	assert.Equal(t, members, strings.Count(c.sh(0, "meros batch list array --json"), `"parent"`))
+	assert.Equal(t, 3, strings.Count(c.sh(0, "meros batch list array --json --limit 3"), `"parent"`))
+
+	s := onScreen(t, append([]string{"batch"}, c.args("list", "array")...)...)
+	s.shows("these are the first 50")
+	require.Zero(t, s.job.wait())
 }

@@ -25,7 +25,7 @@ func TestTasksHistory(t *testing.T) {
 	leader.start()
 	testenv.Eventually(t, "the slave is named as missing", func() bool {
 		_, errs, code := meros(t, c.args("tasks", "--since", "24h")...)
-		return code == 0 && strings.Contains(errs, "part of the history is missing: slave s-1 (slave-1)")
+		return code == 1 && strings.Contains(errs, "part of the history is missing: slave s-1 (slave-1)")
 	})
 	c.slaves[0].start()
 	await := func(want string, args ...string) (out string) {

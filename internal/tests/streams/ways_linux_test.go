@@ -62,9 +62,9 @@ var ways = []*way{
 	{"sbatch -o", readsAfterwards, sbatchOutput},
 	{"exec", 0, inIdleTask("meros exec -n %s -- $TASK >out")},
 	{"attach", watches, attachOutput},
-	{"logs", readsAfterwards, logs(submit + "--wait -- $TASK && meros logs $NAME >out")},
-	{"logs -f", 0, logs(submit + "-- $TASK && meros logs -f $NAME >out")},
-	{"stored logs", readsAfterwards, logs(submit + "--wait --store-logs -- $TASK && meros logs $NAME >out")},
+	{"logs", readsAfterwards, shell(submit + "--wait -- $TASK && meros logs $NAME >out")},
+	{"logs -f", 0, shell(submit + "-- $TASK && meros logs -f $NAME >out")},
+	{"stored logs", readsAfterwards, shell(submit + "--wait --store-logs -- $TASK && meros logs $NAME >out")},
 	{"job's files", readsAfterwards, jobFiles},
 	{"ATTACH_CONTAINER_OUTPUT", watches | speaksMesos, mesosOutput},
 	{"Client.Attach", watches, goAttach},
@@ -82,17 +82,6 @@ var ways = []*way{
 
 func shell(line string) func(*cell) error {
 	return func(x *cell) error { return x.shell(line) }
-}
-
-// logs is shell for a command of which a notice is enough.
-func logs(line string) func(*cell) error {
-	return func(x *cell) error {
-		err := x.shell(line)
-		if notices := x.stderr.String(); err == nil && strings.Contains(notices, "output is missing") {
-			return errors.New(notices)
-		}
-		return err
-	}
 }
 
 func sbatchOutput(x *cell) error {
