@@ -9,8 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/api/jobclient"
 )
 
-// parseScript returns a script, and the options of its #SBATCH lines. Only lines before the first
-// command count, and only if they are not indented.
+// parseScript returns a script, and the options of its #SBATCH lines.
 func parseScript(from io.Reader) (text string, given options, err error) {
 	switch text, err = jobclient.ReadScript(from); {
 	case errors.Is(err, jobclient.ErrNotText):
@@ -22,17 +21,9 @@ func parseScript(from io.Reader) (text string, given options, err error) {
 	case jobclient.Interpreter(text) == nil:
 		return "", nil, errors.New("this does not look like a batch script: its first line must be #! and an interpreter, as in #!/bin/sh")
 	}
-	var words []string
-	for i, line := range strings.Split(text, "\n") {
-		if rest, is := strings.CutPrefix(line, "#SBATCH"); is {
-			more, err := splitDirective(rest)
-			if err != nil {
-				return "", nil, &optionError{fmt.Errorf("line %d of the script: %w", i+1, err)}
-			}
-			words = append(words, more...)
-		} else if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			break
-		}
+	words, err := directiveWords(text)
+	if err != nil {
+		return "", nil, err
 	}
 	given, rest, err := sbatchOptions.parse(words, false)
 	if err == nil && len(rest) > 0 {
@@ -42,6 +33,40 @@ func parseScript(from io.Reader) (text string, given options, err error) {
 		return "", nil, fmt.Errorf("#SBATCH: %w", err)
 	}
 	return text, given, nil
+}
+
+// directiveWords returns the words of the #SBATCH lines, up to a line that cannot be read. Only lines
+// before the first command count, and only if they are not indented.
+func directiveWords(script string) (words []string, err error) {
+	for i, line := range strings.Split(script, "\n") {
+		if rest, is := strings.CutPrefix(line, "#SBATCH"); is {
+			more, err := splitDirective(rest)
+			if err != nil {
+				return words, &optionError{fmt.Errorf("line %d of the script: %w", i+1, err)}
+			}
+			words = append(words, more...)
+		} else if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			break
+		}
+	}
+	return words, nil
+}
+
+// Directives returns the options of a script's #SBATCH lines by their long names. It passes over those
+// that sbatch would refuse.
+func Directives(script string) map[string]string {
+	words, _ := directiveWords(script)
+	found := map[string]string{}
+	for i := range words {
+		given, _, err := sbatchOptions.parse(words[i:i+1], false)
+		if err != nil && i+1 < len(words) { // the next word may be its value
+			given, _, _ = sbatchOptions.parse(words[i:i+2], false)
+		}
+		for name := range given {
+			found[name] = given.last(name)
+		}
+	}
+	return found
 }
 
 // noBreakSpaces look like the space between two options, but would join them.

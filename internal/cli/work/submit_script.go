@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/slurm"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -44,10 +45,38 @@ func readBatchScript(cmd *cobra.Command, path string) (*batchScript, error) {
 	if err != nil {
 		return nil, cmdutil.Usagef("script %q: %v", path, err)
 	}
-	if strings.Contains("\n"+s.text, "\n#SBATCH") {
+	return s, checkDirectives(cmd, path, slurm.Directives(s.text))
+}
+
+// decisiveDirectives are the options of sbatch that say how often a script runs, or after which jobs.
+var decisiveDirectives = []struct {
+	option  string
+	isCount bool     // 1 is the same as none
+	flags   []string // each replaces the option
+}{
+	{"array", false, []string{"array"}},
+	{"dependency", false, []string{"after", "after-any", "after-failure"}},
+	{"ntasks", true, []string{"count"}},
+	{"ntasks-per-node", true, []string{"count"}},
+	{"nodes", true, []string{"count"}},
+}
+
+// checkDirectives refuses a script that would give another result without its #SBATCH lines.
+func checkDirectives(cmd *cobra.Command, path string, directives map[string]string) error {
+	for _, d := range decisiveDirectives {
+		value := directives[d.option]
+		least, _, _ := strings.Cut(value, "-")
+		matters := value != "" && !(d.isCount && least == "1")
+		if matters && !slices.ContainsFunc(d.flags, cmd.Flags().Changed) {
+			return cmdutil.Usagef("script %q: its line #SBATCH --%s=%.80s would have no effect; use sbatch, or give --%s before the script",
+				path, d.option, value, d.flags[0])
+		}
+	}
+
+	if len(directives) > 0 {
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the #SBATCH lines of %s have no effect; give their options as flags, or use sbatch", path)
 	}
-	return s, nil
+	return nil
 }
 
 // slurmVariable matches where a script or a command reads a variable of Slurm, in any language.
