@@ -27,7 +27,7 @@ exit $({ { "$@" 4>&-; echo $? >&4; } | sed "s/^/$SLURM_PROCID: /" >&3; } 4>&1)`
 // in this process, where other users cannot see it.
 func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	for _, name := range strings.Fields("output error input exclusive ntasks-per-gpu cpus-per-gpu mem-per-gpu mincpus") {
-		if r.has(name) {
+		if r.has(name) && (name != "input" || r.last(name) != "none") {
 			return &optionError{fmt.Errorf("--%s is not supported on Meros outside a job; use it in a script of sbatch", name)}
 		}
 	}
@@ -105,10 +105,9 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	c.warnOfUser(user)
 	add("user", user)
 	add("chdir", directory)
-	add("stdin", count == 1)
-	if info, err := os.Stdin.Stat(); err == nil && info.Mode()&os.ModeCharDevice == 0 && count > 1 {
-		c.warn("outside a job, a step of several tasks gets no standard input")
-	}
+	info, err := os.Stdin.Stat()
+	isRedirected := err == nil && info.Mode()&os.ModeCharDevice == 0
+	add("stdin", !r.has("input") && (count == 1 || isRedirected))
 	add("terminal", r.has("pty"))
 	if spread {
 		add("per-host", 1)
@@ -131,6 +130,9 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 		add("on", feature)
 	}
 	v := c.inherited()
+	if err := c.refuseMPIAlone(v, directory, count); err != nil {
+		return err
+	}
 	c.guardMPI(v, count)
 	v["SLURM_CPUS_ON_NODE"] = strconv.Itoa(cpus)
 	v.set("SLURM_CPUS_PER_TASK", s.cpusPerTask)

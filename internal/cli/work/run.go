@@ -56,7 +56,7 @@ use meros submit.`,
 	f.log.Level = "error"
 	flags.Lookup("log-level").DefValue = "error"
 	flags.DurationVar(&f.failover, "failover-timeout", time.Minute, "how long the command keeps running if meros run dies")
-	flags.BoolVarP(&f.stdin, "stdin", "i", false, "send standard input to the command")
+	flags.BoolVarP(&f.stdin, "stdin", "i", false, "send standard input to the command, or to each copy of --count")
 	flags.BoolVarP(&f.terminal, "terminal", "t", false, "give the command a terminal; meros must run in one")
 	flags.BoolVar(&f.separate, "independent", false, "start each copy of --count when there is room for it, and let the others go on if one fails")
 	cmdutil.AddCommandTimeout(cmd, "", "the command is killed, or leaves the queue")
@@ -136,6 +136,18 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 	job.stdout, job.stdoutIsData = stdout, takesData(cmd.OutOrStdout())
 	job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput { return files(stdout, stderr, incomplete) }
 	switch {
+	case f.count > 1 && f.stdin:
+		t, err := f.interact(cmd, &job.task.Task)
+		if err != nil {
+			return err
+		}
+		job.interactive = true
+		var mu sync.Mutex
+		input := &sharedInput{from: t.in}
+		job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput {
+			lines := [2]*lineWriter{{mu: &mu, out: stdout}, {mu: &mu, out: stderr}}
+			return input.attach(*t, files(lines[0], lines[1], incomplete), lines)
+		}
 	case f.count > 1:
 		var mu sync.Mutex
 		job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput {

@@ -285,8 +285,10 @@ func (f *runFlags) schedule(task offer.Task) (launcher.Task, error) {
 	switch count := strconv.Itoa(f.count); {
 	case f.count < 1 || f.count > maxRunCount:
 		return spec, cmdutil.BadFlag("count", count, fmt.Sprintf("must be from 1 to %d", maxRunCount))
-	case f.count > 1 && (f.stdin || f.terminal):
-		return spec, cmdutil.BadFlag("count", count, "must be 1 with --stdin or --terminal")
+	case f.count > 1 && f.terminal:
+		return spec, cmdutil.BadFlag("count", count, "must be 1 with --terminal")
+	case f.count > 1 && f.stdin && (f.separate || f.mpi):
+		return spec, cmdutil.BadFlag("count", count, "must be 1 with --stdin and either --independent or --mpi")
 	case len(f.constrain) > core.MaxConstraints:
 		return spec, cmdutil.Usagef("--on is given %d times: at most %d are allowed", len(f.constrain), core.MaxConstraints)
 	}

@@ -287,6 +287,10 @@ type memberOutput struct {
 // finish also writes a last line that has no end.
 func (o *memberOutput) finish() {
 	o.follower.finish()
+	o.flush()
+}
+
+func (o *memberOutput) flush() {
 	for _, w := range o.lines {
 		w.mu.Lock()
 		err := w.pass(len(w.rest))

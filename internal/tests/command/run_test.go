@@ -343,7 +343,7 @@ func TestRunRefusesBadSchedulingFlags(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--count 0":                    `--count "0": must be from 1 to 1000`,
 		"--count 1001":                 `--count "1001": must be from 1 to 1000`,
-		"--count 2 -i":                 `--count "2": must be 1 with --stdin`,
+		"--count 2 -i --independent":   `--count "2": must be 1 with --stdin`,
 		"--priority 1000001":           `--priority "1000001": must be from -1000000 to 1000000`,
 		"--max-time -1s":               `"-1s" for "--max-time" flag: must be a time such as 90s`,
 		"--gpus -1":                    `--gpus "-1": must be a whole number`,

@@ -21,7 +21,7 @@ func TestScripts_APrefixMatchesNothing(t *testing.T) {
   {name: backup-purge, command: "true", schedule: "R/2999-01-01T00:00:00Z/P1D"}]`)
 	c.sh(0, "meros apply all.yaml")
 	instance := c.tasks()[0].ID
-	c.sh(0, "meros submit --id train10 --cpus 0.1 --mem 16 -- sleep 900")
+	c.sh(0, "meros submit --id train10 --name train10 --cpus 0.1 --mem 16 -- sleep 900")
 	testenv.Eventually(t, "both run", func() bool { return c.running("webshop")+c.running("train10") == 2 })
 
 	for _, line := range []string{"kill train1", "kill --yes task:train1", "logs train1", "status train1", "exec train1 -- true", "apps scale web 0",
@@ -50,7 +50,7 @@ func TestScripts_APrefixMatchesNothing(t *testing.T) {
 func TestScripts_GetAllOutputOrFail(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	c := &appsCluster{cluster: startCluster(t, 1, 1)}
+	c := startAppsCluster(t)
 	const submit = "meros submit --cpus 0.1 --mem 16 "
 	c.sh(0, submit+"--id large --wait --keep-output 10 -- head -c 12000000 /dev/zero")
 	assert.Contains(t, c.sh(1, "meros logs large >/dev/null"), "some output is missing")
@@ -68,4 +68,16 @@ func TestScripts_GetAllOutputOrFail(t *testing.T) {
 	s := onScreen(t, append([]string{"batch"}, c.args("list", "array")...)...)
 	s.shows("these are the first 50")
 	require.Zero(t, s.job.wait())
+}
+
+func TestScripts_EachTaskOfSrunGetsTheInput(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	c := startAppsCluster(t)
+	c.sh(0, "meros slurm install bin; seq 300000 >rows; mkfifo idle")
+	const srun = "bin/srun -Q -D / -n 2 --mem 32 "
+
+	assert.Equal(t, "300000\n300000\n", c.sh(0, srun+"wc -l <rows"))
+	assert.Equal(t, "300000\n", c.sh(0, "cat rows | "+srun+`sh -c '[ $SLURM_PROCID = 0 ] || wc -l'`), "one task ends without reading")
+	assert.Equal(t, "hi\nhi\n", c.sh(0, srun+"echo hi <>idle"), "an inherited pipe that stays open")
 }
