@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/filepattern"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
 // A row is a job as Slurm lists it. It has the fields of a job.Job that the commands show, because
@@ -279,10 +280,10 @@ func (r *row) file(name string) string {
 	if len(r.Hosts) > 0 {
 		v["SLURMD_NODENAME"] = r.Hosts[0]
 	}
-	if name = v.fileName(cmp.Or(name, v.defaultOutput())); filepath.IsAbs(name) {
+	if name = v.fileName(cmp.Or(name, v.defaultOutput())); filepath.IsAbs(name) || r.directory() == "" {
 		return name
 	}
-	return filepath.Join(r.directory(), name)
+	return cmdutil.PathIn(r.directory(), name)
 }
 
 func (v variables) defaultOutput() string {

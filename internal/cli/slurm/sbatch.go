@@ -130,7 +130,7 @@ func (c *call) readJob() (*batchJob, error) {
 			return nil, fmt.Errorf("unable to open the script: %w", err)
 		}
 		defer file.Close()
-		path, _ := filepath.Abs(c.args[0]) // Getwd below reports the failure
+		path, _ := cmdutil.AbsolutePath(c.args[0]) // Getwd below reports the failure
 		b.name, b.argv, from = filepath.Base(path), append([]string{path}, c.args[1:]...), file
 	}
 	inherited, err := sbatchOptions.fromEnvironment("SBATCH_", sbatchVariables)
@@ -170,7 +170,7 @@ func (c *call) readJob() (*batchJob, error) {
 	if r.err != nil {
 		return nil, errors.New(r.err.Error())
 	}
-	b.directory, err = filepath.Abs(r.last("chdir"))
+	b.directory, err = cmdutil.AbsolutePath(r.last("chdir"))
 	c.warnOfTemporary(b.directory, r.last("output"), r.last("error"))
 	return b, err
 }
@@ -180,7 +180,7 @@ func (c *call) readJob() (*batchJob, error) {
 func (c *call) warnOfTemporary(directory string, files ...string) {
 	for _, path := range append([]string{""}, files...) {
 		if !filepath.IsAbs(path) {
-			path = filepath.Join(directory, path)
+			path = cmdutil.PathIn(directory, path)
 		}
 		for _, private := range []string{"/tmp", "/var/tmp"} {
 			if strings.HasPrefix(path+"/", private+"/") {

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -103,7 +104,7 @@ func absolutePath(name string) (string, error) {
 	if path.IsAbs(name) {
 		return name, nil
 	}
-	name, err := filepath.Abs(name)
+	name, err := cmdutil.AbsolutePath(name)
 	return filepath.ToSlash(name), err
 }
 
@@ -140,6 +141,9 @@ func (f *submitProcessFlags) add(cmd *cobra.Command) {
 		"with all, each of its processes gets it; none by default")
 }
 
+// parentSteps matches a path up to its last "..", unless a pattern comes before that.
+var parentSteps = lazy.Regexp(`^([^%]*/)?\.\./`)
+
 func (f *submitProcessFlags) apply(spec *launcher.Task) (err error) {
 	if f.warn != "" {
 		if spec.Task.Warning, err = parseWarning(f.warn, spec.Task.MaxCompletion); err != nil {
@@ -159,11 +163,12 @@ func (f *submitProcessFlags) apply(spec *launcher.Task) (err error) {
 	}
 	for _, name := range []*string{&p.Stdout, &p.Stderr} {
 		if *name != "" && !path.IsAbs(*name) && p.Directory == "" {
-			here, err := absolutePath(".")
+			parents := parentSteps().FindString(*name)
+			start, err := absolutePath(parents)
 			if err != nil {
 				return err
 			}
-			*name = path.Join(strings.ReplaceAll(here, "%", "%%"), *name)
+			*name = path.Join(strings.ReplaceAll(start, "%", "%%"), (*name)[len(parents):])
 		}
 	}
 	return nil
