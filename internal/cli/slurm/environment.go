@@ -1,7 +1,6 @@
 package slurm
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"maps"
@@ -112,8 +111,8 @@ func (v variables) carry() (restore string) {
 func (v variables) exported(export string) variables {
 	chosen := variables{}
 	chosen.set("HOME", v["HOME"])
-	items := strings.Split(cmp.Or(export, "ALL"), ",")
-	if slices.ContainsFunc(items, func(item string) bool { return strings.EqualFold(item, "ALL") }) {
+	items := exportItems(export)
+	if exportsAll(items) {
 		maps.Copy(chosen, v)
 	}
 	for _, item := range items {
@@ -154,7 +153,7 @@ func (c *call) inherited() variables {
 		v[k.Name] = k.Value
 	}
 	var dropped []string
-	for item := range strings.SplitSeq(export, ",") {
+	for _, item := range exportItems(export) {
 		if name, _, _ := strings.Cut(item, "="); v[name] != exported[name] && exported[name] != "" && !slices.Contains(withheld, name) {
 			dropped = append(dropped, name)
 		}

@@ -158,7 +158,7 @@ func (c *call) checkOptions(table optionTable) error {
 	if names := c.options.list("clusters"); len(names) > 0 && !slices.ContainsFunc(names, here) {
 		return badValue("clusters", c.options.last("clusters"), "must be "+clusterName+" or all; MEROS_CONTEXT chooses another cluster")
 	}
-	return nil
+	return c.checkExport()
 }
 
 // connect calls do with clients for the cluster of the user's environment or context.

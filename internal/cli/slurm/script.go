@@ -77,8 +77,8 @@ const noBreakSpaces = "\u00a0\u2007\u202f"
 func splitDirective(line string) (words []string, err error) {
 	var word strings.Builder
 	var quote rune
-	begun, escaped := false, false
-	for _, r := range line + "\n" {
+	begun, escaped, keepsQuotes := false, false, false
+	for i, r := range line + "\n" {
 		switch {
 		case escaped && r != '\n':
 			word.WriteRune(r)
@@ -87,12 +87,20 @@ func splitDirective(line string) (words []string, err error) {
 			begun, escaped = true, true
 		case quote != 0 && r == quote:
 			quote = 0
+			if keepsQuotes {
+				word.WriteRune(r)
+			}
 		case quote != 0:
 			word.WriteRune(r)
 		case strings.ContainsRune(noBreakSpaces, r):
 			return nil, fmt.Errorf("has a no-break space (%U), as in text copied from a web page; use a plain space, or quotes to keep it", r)
 		case r == '"' || r == '\'':
 			begun, quote = true, r
+			quoted, _, _ := strings.Cut(line[i+1:], string(r))
+			keepsQuotes = strings.Contains(quoted, ",") && startsExportedValue(words, word.String()) // exportItems removes them
+			if keepsQuotes {
+				word.WriteRune(r)
+			}
 		case strings.ContainsRune(" \t\r\n#", r):
 			if begun {
 				words = append(words, word.String())
