@@ -182,17 +182,34 @@ func (r *row) directory() string { return r.inspect().Directory }
 func (r *row) command() string   { return strings.TrimPrefix(r.inspect().Command, agentName+" ") }
 func (r *row) priority() string  { return strconv.Itoa(r.Priority) }
 func (r *row) restarts() string  { return strconv.Itoa(max(r.Attempts-1, 0)) }
-func (r *row) nodes() string     { return r.size(0, strconv.Itoa(max(len(r.Hosts), 1))) }
-func (r *row) tasks() string     { return r.size(1, "1") }
-func (r *row) cpus() string      { return r.size(2, "0") }
-func (r *row) memory() string    { return sizeText(atoi(r.size(3, "0"))) }
+func (r *row) tasks() string     { return r.size(1) }
+func (r *row) cpus() string      { return r.size(2) }
+
+func (r *row) nodes() string {
+	if r.Labels.Size == "" && len(r.Hosts) > 0 {
+		return strconv.Itoa(len(slices.Compact(slices.Sorted(slices.Values(r.Hosts)))))
+	}
+	return r.size(0)
+}
+
+func (r *row) memory() string { return r.ifSized(sizeText(atoi(r.size(3)))) }
+
+// ifSized returns text that is derived from labelSize, or "" for a job without that label.
+func (r *row) ifSized(text string) string {
+	if r.Labels.Size == "" {
+		return ""
+	}
+	return text
+}
+
+func (r *row) cpuTime() time.Duration { return r.elapsed() * time.Duration(atoi(r.cpus())) }
 
 // size returns a part of labelSize, which a job that is not from sbatch lacks.
-func (r *row) size(part int, otherwise string) string {
+func (r *row) size(part int) string {
 	if parts := strings.Fields(r.Labels.Size); part < len(parts) {
 		return parts[part]
 	}
-	return otherwise
+	return ""
 }
 
 func (r *row) tres() string {
@@ -200,7 +217,7 @@ func (r *row) tres() string {
 	if r.Labels.GPUs != "" {
 		gpus = ",gres/gpu=" + r.Labels.GPUs
 	}
-	return fmt.Sprintf("cpu=%s%s,mem=%s,node=%s", r.cpus(), gpus, sizeText(atoi(r.size(3, "0"))*atoi(r.nodes())), r.nodes())
+	return r.ifSized(fmt.Sprintf("cpu=%s%s,mem=%s,node=%s", r.cpus(), gpus, sizeText(atoi(r.size(3))*atoi(r.nodes())), r.nodes()))
 }
 
 // start is zero for a job that waits, also if it has run before.
