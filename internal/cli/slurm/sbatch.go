@@ -146,6 +146,9 @@ func (c *call) readJob() (*batchJob, error) {
 	if err := c.checkOptions(sbatchOptions); err != nil {
 		return nil, err
 	}
+	if m := foreignArray().FindStringSubmatch(b.script); m != nil && !c.options.has("array") && !c.options.has("ignore-pbs") {
+		return nil, fmt.Errorf("the script's line %.80q has no effect on Meros: give --array, or --ignore-pbs to run the script once", m[1])
+	}
 	for _, foreign := range []string{"#PBS", "#BSUB"} { // Slurm translates some of these
 		if strings.Contains(b.script, "\n"+foreign+" ") && !c.options.has("ignore-pbs") {
 			c.warn("the script's %s lines have no effect on Meros; write #SBATCH lines", foreign)

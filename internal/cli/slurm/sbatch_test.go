@@ -64,6 +64,18 @@ func TestSbatch_WarnsOfWhatItLeavesOut(t *testing.T) {
 	assert.NotContains(t, messages, "#PBS")
 }
 
+func TestSbatch_RefusesAnArrayOfAnotherScheduler(t *testing.T) {
+	f := startFake(t)
+	for _, line := range []string{"#PBS -t 1-5", "#PBS -N x -J 1-5", `#BSUB -J "x[1-5]"`} {
+		_, status, messages := runWith(emptyScript+line, "sbatch")
+		assert.NotZero(t, status, line)
+		assert.Contains(t, messages, "give --array", line)
+		f.submit(t, "--ignore-pbs", emptyScript+line)
+		f.submit(t, "", emptyScript+"#SBATCH -a 1-5\n"+line)
+	}
+	f.submit(t, "", emptyScript+"#BSUB -J 1st\ncat <<EOF\n#PBS -t 1-5\nEOF")
+}
+
 func TestSbatch_SignalsOnlyAfterTheJobHasStarted(t *testing.T) {
 	f := startFake(t)
 	for options, want := range map[string]time.Duration{"-t 1": 30 * time.Second, "-t 5": 90 * time.Second, "": 90 * time.Second} {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // parseScript returns a script, and the options of its #SBATCH lines.
@@ -68,6 +69,10 @@ func Directives(script string) map[string]string {
 	}
 	return found
 }
+
+// foreignArray matches a script that asks PBS or LSF for an array before its first command. Its group
+// is that line.
+var foreignArray = lazy.Regexp(`^(?:[ \t]*(?:#.*)?\n)*?(#PBS.*[ \t]-[tJ][ \t]*\d.*|#BSUB.*[ \t]-J[ \t]*\S*\[\d.*)`)
 
 // noBreakSpaces look like the space between two options, but would join them.
 const noBreakSpaces = "\u00a0\u2007\u202f"
