@@ -66,7 +66,7 @@ func newAgent(node int, directory string) *agent {
 func runAgent(args []string) int {
 	signals := make(chan os.Signal, 64)
 	for n := 1; n <= offer.MaxSignal; n++ {
-		if !slices.Contains([]int{13, 17, 23, 27}, n) { // PIPE, CHLD, URG and PROF are about the agent itself
+		if !slices.Contains([]int{13, 17, 18, 23, 27}, n) { // PIPE, CHLD, CONT, URG and PROF are about the agent itself
 			signal.Notify(signals, syscall.Signal(n))
 		}
 	}
