@@ -77,7 +77,7 @@ func (f *quotaFlags) run(cmd *cobra.Command, c *client.Client, args []string) (e
 	if i := slices.IndexFunc(roles, func(r client.Role) bool { return r.Name == role.Name }); i >= 0 {
 		role = roles[i]
 	} else if role.Name == "list" && !sets {
-		cmdutil.PrintNotice(cmd.ErrOrStderr(), "this shows a role named list; meros quota alone shows all roles")
+		return cmdutil.Usagef("there is no role named list; meros quota alone shows all roles")
 	}
 	if !changed("guarantee") {
 		quota.Guarantee = cmdutil.Sorted(role.Guarantee)

@@ -21,3 +21,8 @@ func TestQuota_ParseTimeLimit(t *testing.T) {
 		require.ErrorContains(t, err, "must be a duration", text)
 	}
 }
+
+func TestQuota_ListIsNoRole(t *testing.T) {
+	_, err := runAtEmptyMaster(t, newQuota(), "", "list")
+	require.ErrorContains(t, err, "meros quota alone shows all roles")
+}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/meros-project/meros/internal/api/top"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/master/client"
 )
 
 // Scripts read the use of a tenant's work by the names that it gave, and undo a tenant's removal.
@@ -85,7 +84,5 @@ func (l *tenantLife) removalUndone() {
 	assert.Equal(t, before, admin.must("tenant", "list"))
 
 	admin.fails("name the ROLE", "quota", "--limit", "cpus:1")
-	var role client.Role
-	admin.decode(&role, "quota", "list")
-	assert.Equal(t, "list", role.Name, "any word is a role, as in release 4")
+	admin.fails("there is no role named list", "quota", "list")
 }
