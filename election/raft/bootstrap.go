@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	hraft "github.com/hashicorp/raft"
@@ -42,9 +41,8 @@ const (
 // cluster can form. A majority would not be enough: the majorities of two such lists need not
 // overlap.
 type bootstrapProposal struct {
-	peers  []election.Peer
-	hash   string
-	formed atomic.Bool // this master knows that all have proposed the list
+	peers []election.Peer
+	hash  string
 }
 
 func newBootstrapProposal(peers []election.Peer) *bootstrapProposal {
@@ -100,16 +98,7 @@ func (e *Elector) awaitAgreement(ctx context.Context, hs *handshaker, proposal *
 	e.log.Info("checking that the other masters have the same bootstrap peers", "others", missing)
 	warn := time.Now().Add(proposalWarnAfter)
 	for {
-		answers := make([]hello, len(missing))
-		var wg sync.WaitGroup
-		for i, p := range missing {
-			wg.Go(func() {
-				ctx, cancel := silence.Limit(ctx, proposalProbeTimeout)
-				defer cancel()
-				answers[i], _ = probePeer(ctx, e.env.Dial, p.Address, hs.self)
-			})
-		}
-		wg.Wait()
+		answers := e.probeAll(ctx, missing, hs.self)
 		var still []election.Peer
 		for i, p := range missing {
 			switch other := answers[i]; {
@@ -135,6 +124,21 @@ func (e *Elector) awaitAgreement(ctx context.Context, hs *handshaker, proposal *
 		case <-time.After(proposalRetry):
 		}
 	}
+}
+
+// probeAll returns the hello of each peer, which is zero if the peer does not answer.
+func (e *Elector) probeAll(ctx context.Context, peers []election.Peer, self hello) []hello {
+	answers := make([]hello, len(peers))
+	var wg sync.WaitGroup
+	for i, p := range peers {
+		wg.Go(func() {
+			ctx, cancel := silence.Limit(ctx, proposalProbeTimeout)
+			defer cancel()
+			answers[i], _ = probePeer(ctx, e.env.Dial, p.Address, self)
+		})
+	}
+	wg.Wait()
+	return answers
 }
 
 // writeFirstConfiguration bootstraps an empty log with peers, or with this master alone, and

@@ -19,7 +19,6 @@ func TestConfig_Validate(t *testing.T) {
 		"Config.Cluster is \"a b\"":            {Dir: "d", Cluster: "a b"},
 		"Config.Cluster has 200 bytes":         {Dir: "d", Cluster: strings.Repeat("x", 200)},
 		"Config.NodeID is \"\\n\"":             {Dir: "d", NodeID: "\n"},
-		"exclude each other":                   {Dir: "d", Join: true, Bootstrap: peers(election.Peer{Address: "a:1"})},
 		"Config.Bootstrap[0].Address is \"a\"": {Dir: "d", Bootstrap: peers(election.Peer{Address: "a"})},
 		"Config.Bootstrap[1] is":               {Dir: "d", Bootstrap: peers(election.Peer{Address: "a:1"}, election.Peer{Address: "a:1"})},
 		"has 16 peers, at most 15":             {Dir: "d", Bootstrap: make([]election.Peer, 16)},

@@ -71,6 +71,7 @@ type Elector struct {
 	reloading sync.Mutex // serializes reloadConfig
 	replacing sync.Mutex // held by Replace
 	catchUp   catchUpGoal
+	abstains  atomic.Bool // see empty_start.go
 	gate      proposalGate
 
 	spawnMu     sync.Mutex
@@ -164,6 +165,7 @@ func (e *Elector) fail(err error) {
 // A node holds the resources of one call of Run.
 type node struct {
 	dataDir    *election.Folder
+	isNew      bool // this call has created the directory's identity
 	disk       *watchedStore
 	async      *asyncStore // wraps disk
 	stream     *stream
@@ -236,9 +238,9 @@ func (e *Elector) open(ctx context.Context) (_ *node, err error) {
 	if proposal != nil {
 		peers = proposal.peers
 	}
-	n := &node{notify: make(chan bool, 16), termStored: make(chan struct{}, 1), stop: make(chan struct{})}
+	n := &node{isNew: IsNew(e.cfg.Dir), notify: make(chan bool, 16), termStored: make(chan struct{}, 1), stop: make(chan struct{})}
 	want := election.Identity{Elector: "raft", Cluster: e.cfg.Cluster, Node: nodeID(e.cfg)}
-	if IsNew(e.cfg.Dir) && len(peers) > 0 {
+	if n.isNew && len(peers) > 0 {
 		// The list is checked before anything is written, or the directory would keep a node ID
 		// that is not in it.
 		self := slices.IndexFunc(peers, func(p election.Peer) bool { return p.Address == e.env.Advertise })

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 )
 
 // Each connection opens with the dialler's hello and the acceptor's answer. Each consists of 4
@@ -22,6 +23,7 @@ var (
 	ErrRefused = errors.New("raft: connection refused")
 
 	errOtherCluster = errors.New("not of this cluster")
+	errUndecided    = errors.New("has not reached all of its bootstrap peers yet")
 )
 
 // A hello is what a node says about itself in the handshake. Its fields are a wire format.
@@ -29,10 +31,10 @@ type hello struct {
 	Version       int      `json:"v"`
 	Cluster       string   `json:"cluster"`
 	Node          string   `json:"node"`
-	Run           string   `json:"run"`     // random for each start of the node
-	StartPosition position `json:"opening"` // its term and last index at that start
-	Recover       bool     `json:"recover,omitempty"`
-	Level         uint32   `json:"level,omitempty"` // see Env.Level
+	Run           string   `json:"run"`               // random for each start of the node
+	StartPosition position `json:"opening"`           // its term and last index at that start
+	Recover       bool     `json:"recover,omitempty"` // it may have gone back: it has Config.Recover, or abstains
+	Level         uint32   `json:"level,omitempty"`   // see Env.Level
 
 	// These fields of an answer say why the dialler is refused.
 	Refusal    string `json:"refusal,omitempty"`
@@ -106,9 +108,11 @@ type handshaker struct {
 	members func() map[string]string
 	// expelled holds the nodes that RecoverQuorum removed. They may have been added again since.
 	expelled map[string]bool
-	// proposal is nil without Config.Meet. Every connection is refused until it has formed a
-	// cluster.
+	// proposal is nil without Config.Meet.
 	proposal *bootstrapProposal
+	// undecided is true while a node without a log asks its peers. Every connection is refused
+	// meanwhile, and self's StartPosition and Recover may still change.
+	undecided atomic.Bool
 	// lastEntry returns the term and the index of the log's last entry.
 	lastEntry func() position
 	// identity returns the cluster's identity, or "" if it is not known.
@@ -172,13 +176,13 @@ func (hs *handshaker) accept(conn net.Conn) (hello, error) {
 	if err != nil {
 		return other, err
 	}
-	answer := hs.currentHello()
-	if hs.proposal != nil {
-		answer.Formed = hs.proposal.formed.Load()
-	}
-	if hs.proposal != nil && !answer.Formed {
-		err = fmt.Errorf("%w: node %s has not reached all of its bootstrap peers yet", ErrRefused, hs.self.Node)
+	var answer hello
+	if self := &hs.self; hs.undecided.Load() {
+		answer = hello{Version: self.Version, Cluster: self.Cluster, Node: self.Node, Run: self.Run, Level: self.Level, BootstrapHash: self.BootstrapHash}
+		err = fmt.Errorf("%w: node %s %w", ErrRefused, self.Node, errUndecided)
 	} else {
+		answer = hs.currentHello()
+		answer.Formed = hs.proposal != nil
 		err = hs.checkPeer(other)
 	}
 	if err != nil {

@@ -133,6 +133,9 @@ func writeSoleConfiguration(dir string, disk *watchedStore, found position, r Re
 		alone := hraft.Configuration{Servers: []hraft.Server{{Suffrage: hraft.Voter, ID: hraft.ServerID(r.Self.ID), Address: hraft.ServerAddress(r.Self.Address)}}}
 		err = disk.StoreLog(&hraft.Log{Index: found.Index + 1, Term: term, Type: hraft.LogConfiguration, Data: hraft.EncodeConfiguration(alone)})
 	}
+	if err == nil {
+		err = clearEmptied(dir)
+	}
 	if err != nil {
 		return fmt.Errorf("raft: recover: %w", err)
 	}
@@ -152,8 +155,8 @@ func markDataLoss(dir string) error {
 	return election.WriteFileDurably(filepath.Join(dir, lossFile), nil)
 }
 
-func hasDataLossMark(dir string) (bool, error) {
-	_, err := os.Stat(filepath.Join(dir, lossFile))
+func hasMark(dir, name string) (bool, error) {
+	_, err := os.Stat(filepath.Join(dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

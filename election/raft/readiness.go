@@ -23,7 +23,7 @@ type catchUpGoal struct {
 func (e *Elector) Ready(ctx context.Context) bool {
 	r, err := e.library()
 	leader, known := e.Leader()
-	if err != nil || !known || !e.isVoter() {
+	if err != nil || !known || !e.isVoter() || e.abstains.Load() {
 		return false
 	}
 	goal := &e.catchUp

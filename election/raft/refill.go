@@ -91,7 +91,7 @@ func moveAside(dir string) (string, error) {
 	if err := election.WriteFileDurably(filepath.Join(dir, identityFile), []byte("A refill was interrupted. Repeat it.\n")); err != nil {
 		return "", err
 	}
-	for _, name := range []string{logFile, journalFile, snapshotsDir, guardFile, proposalFile, expelledFile, lossFile} {
+	for _, name := range []string{logFile, journalFile, snapshotsDir, guardFile, proposalFile, expelledFile, lossFile, emptiedFile} {
 		if err := osfile.Rename(filepath.Join(dir, name), filepath.Join(aside, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}

@@ -125,7 +125,7 @@ func (s *stream) acceptHandshake(conn net.Conn) {
 	if err != nil {
 		s.untrack(conn)
 		_ = conn.Close()
-		if s.ctx.Err() == nil && !errors.Is(err, io.EOF) && (s.handshaker.proposal == nil || s.handshaker.proposal.formed.Load()) {
+		if s.ctx.Err() == nil && !errors.Is(err, io.EOF) && !errors.Is(err, errUndecided) {
 			s.log.Warn("raft: connection refused", "from", remoteAddress(conn), "err", err)
 		}
 		return

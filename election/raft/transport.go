@@ -25,6 +25,7 @@ var errStalled = errors.New("raft: heartbeat withheld because this master's disk
 //   - A snapshot that has timed out gets longer; see snapshot_send.go.
 //   - A request that overlaps this node's snapshot is accepted; see snapshot_receive.go.
 //   - A candidate that became a voter while this node was away can get its vote.
+//   - A node that abstains takes no part in elections; see empty_start.go.
 //
 // Embedding keeps the library's optional interfaces, above all WithPreVote.
 type transport struct {
@@ -108,17 +109,23 @@ func (t *transport) enqueue(rpc hraft.RPC) {
 func (t *transport) admitRequest(rpc hraft.RPC) bool {
 	var term uint64
 	var entries []*hraft.Log
+	isElection := true
 	switch r := rpc.Command.(type) {
 	case *hraft.AppendEntriesRequest:
 		term, entries = r.Term, r.Entries
+		isElection = false
 	case *hraft.RequestVoteRequest:
 		term = r.Term
 	case *hraft.RequestPreVoteRequest:
 		term = r.Term
 	case *hraft.InstallSnapshotRequest:
 		term = r.Term
+		isElection = false
 	}
 	err := errors.Join(t.checkTerm(term), verifyEntries(entries...)) // the leader sends refused entries again
+	if isElection && t.votes.isAbstaining() {
+		err = errAbstains
+	}
 	if err == nil {
 		return true
 	}
@@ -254,6 +261,9 @@ func (t *transport) RequestVote(id hraft.ServerID, target hraft.ServerAddress, a
 
 func (t *transport) RequestPreVote(id hraft.ServerID, target hraft.ServerAddress, args *hraft.RequestPreVoteRequest,
 	resp *hraft.RequestPreVoteResponse) error {
+	if t.votes.isAbstaining() {
+		return errAbstains
+	}
 	err := t.NetworkTransport.RequestPreVote(id, peerTarget(id, target), args, resp)
 	// An error is logged by the library, which gets it one round late.
 	if !resp.Granted && resp.Term <= args.Term && t.awaitWeakerCandidate(id, position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {

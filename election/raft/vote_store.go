@@ -13,6 +13,8 @@ const keyVoteCandidate = "LastVoteCand"
 type voteStore struct {
 	hraft.StableStore
 
+	abstains *atomic.Bool // while it is true no vote is stored, not even for this node; may be nil
+
 	// The library stores a vote's term and then its candidate. A crash in between would give the vote
 	// to the previous candidate, whatever its log (hashicorp/raft#661). The other order only changes
 	// the vote of a term that is over.
@@ -38,6 +40,9 @@ func (s *voteStore) SetUint64(key []byte, value uint64) error {
 }
 
 func (s *voteStore) Set(key, value []byte) error {
+	if string(key) == keyVoteCandidate && s.isAbstaining() {
+		return errAbstains
+	}
 	if err := s.StableStore.Set(key, value); err != nil {
 		return err
 	}
@@ -46,6 +51,8 @@ func (s *voteStore) Set(key, value []byte) error {
 	}
 	return nil
 }
+
+func (s *voteStore) isAbstaining() bool { return s != nil && s.abstains != nil && s.abstains.Load() }
 
 // duringTerm runs f unless the library has begun to leave the term, and keeps it in the term meanwhile.
 // A heartbeat that overlapped the change could put the old term back (hashicorp/raft#695).

@@ -112,7 +112,7 @@ func (g *gate) await(ctx context.Context, start *raft.Config) error {
 		if peer, found := g.runningPeer(ctx); found {
 			g.cfg.Logger.Warn("this master has no log, and joins the running masters instead of founding a cluster; "+
 				"if meros members does not list it, run meros members --add "+g.cfg.Address, "peer", peer)
-			start.Join, start.Meet, start.Bootstrap = true, false, nil
+			start.Join, start.Meet, start.Bootstrap = true, false, g.peers()
 			return nil
 		}
 		if unknown != nil {
@@ -182,19 +182,24 @@ func (g *gate) wouldFound(ctx context.Context) (bool, error) {
 	return err == nil && len(members) == 0, nil
 }
 
+// peers returns the founding masters.
+func (g *gate) peers() []election.Peer {
+	peers := g.cfg.Raft.Bootstrap
+	if peers == nil {
+		for _, address := range g.cfg.Masters {
+			peers = append(peers, election.Peer{Address: address})
+		}
+	}
+	return peers
+}
+
 // runningPeer returns another founding master that listens. One that waits at this gate does not.
 func (g *gate) runningPeer(ctx context.Context) (address string, found bool) {
 	c := g.cfg
 	if !c.usesRaft() {
 		return "", false
 	}
-	peers := c.Raft.Bootstrap
-	if peers == nil {
-		for _, address := range c.Masters {
-			peers = append(peers, election.Peer{Address: address})
-		}
-	}
-	for _, peer := range peers {
+	for _, peer := range g.peers() {
 		if peer.Address == c.Address {
 			continue
 		}

@@ -24,6 +24,29 @@ func flipText(t *testing.T, path, text string) {
 	require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(content, []byte(text), flipped), 0o600))
 }
 
+// A master whose directory was emptied starts with its usual flags, and gets the state and its vote back.
+func TestRefillEmptyMaster(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, 0)
+	address := strings.Split(c.seeds, ",")[0]
+	victim := c.masters[address]
+	dir := filepath.Join(c.dir, victim.name)
+	testenv.Eventually(t, "the master has the quota", func() bool {
+		meros(t, c.args("quota", "precious", "--limit", "cpus:7")...)
+		content, _ := os.ReadFile(filepath.Join(dir, "raft.journal"))
+		return bytes.Contains(content, []byte("precious"))
+	})
+	victim.kill()
+	require.NoError(t, os.RemoveAll(dir))
+
+	victim.start()
+	testenv.Eventually(t, "it leads with the state", func() bool {
+		meros(t, c.args("members", "--transfer", address)...)
+		out, _, _ := meros(t, c.args("quota", "precious")...)
+		return c.leader() == address && strings.Contains(out, "7")
+	})
+}
+
 // A master with a damaged journal exits, changes nothing while it cannot be refilled, and gets its
 // state and its vote back with the command that its message names.
 func TestRefillDamagedMaster(t *testing.T) {
