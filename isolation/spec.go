@@ -230,6 +230,9 @@ type Mount struct {
 	// Within is a trusted directory that contains Source. Empty means that the whole of Source is
 	// trusted.
 	Within string
+	// HostRoot, if set, is a directory below Within that contains Source. Links on the way to it must
+	// not lead out of Within, and links after it not out of itself.
+	HostRoot string `json:",omitempty"`
 	// Make creates a missing Source as a directory of the task's user.
 	Make bool
 	// Secret is the content of a file, instead of Source.

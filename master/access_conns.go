@@ -276,6 +276,7 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 	if access.SharesTasks(f.Name) || f.ServesKind() && terms.Allows(access.Review, access.Object{}) {
 		defaults.Access = offer.AccessDefault // its clients have their own
 	}
+	hostRoots := terms.HostRoots()
 	const whole = -1
 	refused := map[[2]int]error{} // by operation, and by task or whole
 	byUser := map[string][]offer.TaskID{}
@@ -286,6 +287,7 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 			continue
 		}
 		logConversion(ctx, f, op)
+		taskdefaults.SetExecutorHostRoots(&op.Executor, hostRoots)
 		for j := range op.Tasks {
 			t := &op.Tasks[j]
 			o := access.Object{User: f.User, Framework: f.ID, Task: t.ID}
@@ -293,6 +295,7 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 				o.User = cmp.Or(t.Command.User, f.User)
 			}
 			defaults.Apply(t, nil)
+			taskdefaults.SetHostRoots(t, hostRoots)
 			err := terms.Admit(ctx, o, t, op.Executor)
 			if err == nil {
 				err = c.epoch.checkServiceName(ctx, terms, c.peer.principal.Name, o, t)

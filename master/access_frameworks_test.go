@@ -58,6 +58,28 @@ func TestTerms_Admission(t *testing.T) {
 	})
 }
 
+func TestTerms_HostRootsAreGiven(t *testing.T) {
+	policy := servicePolicy()
+	policy.Admission = []access.Admission{{Principals: []string{"bob"},
+		HostPaths: []string{"/srv/b/data/*", "/srv/b", "/usr/*:ro", "/usr/zones/*:ro"}}}
+	inBubble(t, func(t *testing.T) {
+		s := newSecured(t, policy, master.Config{})
+		slave, on := s.slave()
+		roots := func(who string) []string {
+			task := taskAs(offer.TaskID(who), "")
+			task.Volumes = []offer.Volume{{ContainerPath: "d", HostPath: "/srv/b/data/link", HostRoot: "/srv/b/data/link"}}
+			task.Command.URIs = []offer.URI{{Value: "file:///usr/%7Aones/utc"}, {Value: "https://example.org/usr/x"}}
+			framework := s.subscribed(who, who)
+			useOffer(framework, on, offer.Launch(task))
+			framework.send(&message.Suppress{})
+			got := next[*message.Launch](slave).Tasks[0]
+			return []string{got.Volumes[0].HostRoot, got.Command.URIs[0].HostRoot, got.Command.URIs[1].HostRoot}
+		}
+		require.Equal(t, []string{"/srv/b", "/usr/zones", ""}, roots("bob"))
+		require.Equal(t, []string{"/srv/b/data/link", "", ""}, roots("alice"))
+	})
+}
+
 // The fixture is a stored policy of feature level 9.
 func TestTerms_StoredDiskIOIsGiven(t *testing.T) {
 	stored, err := os.ReadFile("testdata/policy-disk-io.gz")

@@ -73,7 +73,7 @@ func sizeOfCommand(cmd *Command) int {
 		n += 8 + len(name)
 	}
 	for _, u := range cmd.URIs {
-		n += 48 + len(u.Value) + len(u.OutputFile)
+		n += 48 + len(u.Value) + len(u.OutputFile) + len(u.HostRoot)
 	}
 	return n
 }
@@ -82,7 +82,7 @@ func sizeOfVolumes(volumes []Volume) int {
 	n := 0
 	for i := range volumes {
 		v := &volumes[i]
-		n += 96 + len(v.ContainerPath) + len(v.HostPath) + len(v.SandboxPath) + len(v.Shared) + len(v.Persistent) + len(v.Secret) + len(v.Owner)
+		n += 96 + len(v.ContainerPath) + len(v.HostPath) + len(v.HostRoot) + len(v.SandboxPath) + len(v.Shared) + len(v.Persistent) + len(v.Secret) + len(v.Owner)
 	}
 	return n
 }

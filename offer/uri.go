@@ -23,6 +23,8 @@ type URI struct {
 	Cache bool
 	// OutputFile is the relative path in the sandbox; by default the last element of Value's path.
 	OutputFile string
+	// HostRoot is for a file:// URI what Volume.HostRoot is for a mount.
+	HostRoot string `json:",omitzero"`
 }
 
 // The limits of a Command's URIs.

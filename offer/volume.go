@@ -80,6 +80,9 @@ type Volume struct {
 	// HostPath is the absolute path of a file or directory on the host. The slave's configuration
 	// says which are allowed.
 	HostPath string
+	// HostRoot is HostPath or a directory above it, out of which no symbolic link may lead. It only
+	// narrows what the slave allows. The access policy's host_paths replace it.
+	HostRoot string `json:",omitzero"`
 	// SandboxPath is a path in the container's sandbox; a directory is created if it is missing.
 	SandboxPath string
 	// Shared names a directory that a framework's containers on one slave share, such as the members

@@ -126,6 +126,19 @@ func TestCustomRunner_Volumes(t *testing.T) {
 		m.send(launch(task))
 		require.Equal(t, offer.ReasonForbidden, m.state(id, offer.Failed).Reason)
 	}
+
+	require.NoError(t, os.MkdirAll(allowed+"/a/v1", 0o755))
+	for name, c := range map[string]struct {
+		target string
+		want   offer.State
+	}{"inside": {"v1", offer.Running}, "above": {"..", offer.Failed}} {
+		require.NoError(t, os.Symlink(c.target, allowed+"/a/"+name))
+		task := command(offer.TaskID(name), "x")
+		task.Runner = "mounts"
+		task.Volumes = []offer.Volume{{HostPath: allowed + "/a/" + name, HostRoot: allowed + "/a", ContainerPath: "host"}}
+		m.send(launch(task))
+		m.state(task.ID, c.want)
+	}
 }
 
 func TestCustomRunner_Owner(t *testing.T) {

@@ -90,6 +90,11 @@ func (p *preparer) checkHostPaths(spec *isolation.Spec) error {
 			return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf(
 				"volumes[%d].hostPath %.80q: may not be seen by tasks of this slave (allowed: what is in %q)", i, v.HostPath, allowed))
 		}
+		coversRoot := func(dir string) bool { return isWithin(v.HostRoot, dir) }
+		if v.HostRoot != "" && slices.ContainsFunc(allowed, coversRoot) && !covers(v.HostRoot) {
+			return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf(
+				"volumes[%d].hostPath %.80q: leads out of its allowed directory %.80q", i, v.HostPath, v.HostRoot))
+		}
 	}
 	return nil
 }

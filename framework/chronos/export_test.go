@@ -20,3 +20,6 @@ func AddUnmarkedJob(c *Chronos, j Job) error {
 	c.ask(func(err error) { done <- err }, func(id uint64) core.Event { return core.Put{ID: id, Job: *def} })
 	return <-done
 }
+
+// HostRootsOf returns what a job keeps out of its JSON.
+func HostRootsOf(j Job) []string { return j.hostRoots }

@@ -76,5 +76,6 @@ func sameButForStart(stored, sent Job) bool {
 			j.Schedule = parts[1] + "/" + parts[3]
 		}
 	}
+	sent.hostRoots = stored.hostRoots // they come from the policy, and are no edit
 	return bytes.Equal(encodeSpec(stored), encodeSpec(sent))
 }

@@ -90,6 +90,16 @@ func TestTask_StoredJobWithShellArguments(t *testing.T) {
 	require.Equal(t, object, encodeSpec(earlier), "pausing it changes nothing else")
 }
 
+// The fixture is a job as encodeSpec wrote it when host roots were introduced.
+func TestTask_StoredJobWithHostRoots(t *testing.T) {
+	j, got := storedTask(t, "testdata/stored-host-roots.jsonl")
+	require.True(t, j.NotifyOnSuccess)
+	require.Equal(t, "/srv/a", got.Task.Command.URIs[0].HostRoot)
+
+	var earlier struct{ Name, Command, CPUs, Mem, Disk, Fetch any }
+	require.NoError(t, strict(encodeSpec(j), &earlier), "as a release without the field reads it")
+}
+
 // A retry inherits where its own run has failed, and the next run cannot take that history from it.
 // Without retries, the next run is what tries another slave.
 func TestTask_Lineage(t *testing.T) {

@@ -61,6 +61,7 @@ func TestTenant_FinishedTaskRoleAndCaps(t *testing.T) {
 	expect(204, "", "a-1", `"gpus":1,`+docker("volume", "/srv/a:/data"))
 	job, _ := x.c.Job("a-1")
 	require.Equal(t, []any{"a", 1}, []any{job.Role, job.GPUs})
+	require.Equal(t, []string{"/srv/a"}, chronos.HostRootsOf(job))
 
 	expect(204, "", "a-2", `"cpus":1`)
 	expect(429, "jobs of yours", "a-3", `"cpus":1`)

@@ -55,6 +55,9 @@ func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Author
 	for _, s := range e.Starts {
 		s.SetDefaultRole(cmp.Or(defaults.Role, in.core.Role), in.core.Kind)
 		for _, t := range s.Tasks() {
+			for _, caller := range slices.Backward(terms) {
+				taskdefaults.SetHostRoots(&t.Task, caller.HostRoots())
+			}
 			defaults.Apply(&t.Task, &t.Role)
 			for i := range terms {
 				if err := in.admitTask(contexts[i], terms[i], o, t, s.Retry()); err != nil {

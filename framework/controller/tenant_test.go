@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
@@ -136,4 +137,21 @@ func TestTenants(t *testing.T) {
 	defer watch.Body.Close()
 	first, _ := bufio.NewReader(watch.Body).ReadString('\n')
 	require.JSONEq(t, `{"type": "synced"}`, first)
+}
+
+func TestTenant_HostRoots(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["root"], "grant": "admin"},
+		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": [":default"], "objects": ["script/*"]}],
+		"admission": [{"principals": ["a"], "host_paths": ["/srv/a/*"]}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
+	in.core.Kind = "script"
+	task := &launcher.Task{Task: offer.Task{Command: &offer.Command{}, Volumes: []offer.Volume{{HostPath: "/srv/a/link"}}}}
+	start := core.Start{Key: "k", Template: core.Template{Task: task}}
+
+	verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: []core.Caller{{Name: "a"}}, Starts: []core.Start{start}})
+	require.Empty(t, verdict.Err)
+	require.Equal(t, "/srv/a", verdict.Starts[0].Task.Task.Volumes[0].HostRoot)
 }

@@ -53,6 +53,25 @@ func TestAdmit_GivesDiskIO(t *testing.T) {
 	require.Equal(t, offer.DiskIO{Bandwidth: 50}, task.Task.DiskIO)
 }
 
+func TestAdmit_GivesHostRoots(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
+		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": ["ann"], "jobs": ["a-*"]}],
+		"admission": [{"principals": ["*"], "host_paths": ["/srv/a/*"]}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	l, err := New(Config{})
+	require.NoError(t, err)
+
+	for caller, want := range map[string]string{"a": "/srv/a", "admin": "/"} {
+		ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), access.Principal{Name: caller}, "", "")
+		task := Task{Task: offer.Task{ID: "a-1", Name: "a-x", Command: &offer.Command{Value: "ls"},
+			Volumes: []offer.Volume{{ContainerPath: "d", HostPath: "/srv/a/link", HostRoot: "/"}}}}
+		require.NoError(t, (&api{l: l}).admitAlone(httptest.NewRequestWithContext(ctx, "POST", "/", nil), &task))
+		require.Equal(t, want, task.Task.Volumes[0].HostRoot, caller)
+	}
+}
+
 func TestAdmitRun_ChecksTheStoredTask(t *testing.T) {
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
 		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": ["ann"], "jobs": ["a-*"]}]}`))

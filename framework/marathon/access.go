@@ -115,14 +115,15 @@ func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
 func tenantOf(terms access.Terms) *core.Tenant {
 	k, roles := terms.Cap(), terms.Roles()
 	defaults := taskdefaults.Of(terms)
-	hasDefaults := defaults != taskdefaults.Defaults{}
+	hostRoots := terms.HostRoots()
+	hasDefaults := defaults != taskdefaults.Defaults{} || hostRoots != nil
 	if !terms.Capped() && k.Principals == nil && roles == nil && !hasDefaults {
 		return nil
 	}
 	caps := [...]int{core.LimitDeployments: k.Deployments, core.LimitApps: k.Apps, core.LimitInstances: k.Instances, core.LimitStoreMiB: k.StoreMiB,
 		core.LimitGroups: 0, core.LimitServicePorts: 0}
 	return &core.Tenant{
-		Roles: roles, LowestPort: terms.LowestServicePort(), Access: defaults.Access, DiskIO: defaults.DiskIO,
+		Roles: roles, LowestPort: terms.LowestServicePort(), Access: defaults.Access, DiskIO: defaults.DiskIO, HostRoots: hostRoots,
 		Role: func(id string) string { return terms.Role(access.WriteApp, id) },
 		User: func(id string) string { return terms.User(access.WriteApp, id) },
 		Owns: func(id string) bool { return terms.Allows(access.WriteApp, access.Object{Name: id}) },

@@ -355,6 +355,32 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 	}
 }
 
+func TestHostRoot_HoldsLinks(t *testing.T) {
+	srv := base(t)
+	for _, dir := range []string{"disk/a", "disk/b"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(srv, dir), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(srv, dir, "file"), []byte(dir), 0o644))
+	}
+	for name, target := range map[string]string{"a": "disk/a", "disk/a/in": "file", "disk/a/out": "../b/file", "up": "..",
+		"disk/a/back": "../a/file"} {
+		require.NoError(t, os.Symlink(target, filepath.Join(srv, name)))
+	}
+	f := fetcher(t, Config{Files: []string{srv}, Cache: filepath.Join(base(t), "cache")})
+
+	for _, cache := range []bool{false, true} {
+		fetch := func(root, path string) error {
+			_, err := get(t, f, offer.URI{Value: "file://" + srv + path, HostRoot: root, Cache: cache})
+			return err
+		}
+		require.NoError(t, fetch(srv+"/a", "/a/in"))
+		require.NoError(t, fetch(srv+"/a", "/a/back"))
+		require.NoError(t, fetch(srv+"/a/file", "/a/file"))
+		require.NoError(t, fetch("", "/a/out"), "an unrestricted task, which may fill the cache")
+		require.ErrorContains(t, fetch(srv+"/a", "/a/out"), "path escapes")
+		require.ErrorContains(t, fetch(srv+"/up", "/up/"+filepath.Base(srv)+"/a/file"), "path escapes")
+	}
+}
+
 func TestAllOfATasksURIsShareOneTime(t *testing.T) {
 	testenv.Integration(t)
 	s := serve(t, func(w http.ResponseWriter, r *http.Request) {

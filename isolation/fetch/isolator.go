@@ -98,7 +98,7 @@ func (f *Isolator) items(uris []offer.URI) ([]item, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", show(u.Value), err)
 		}
-		items = append(items, item{URI: u.Value, Name: name, Extract: u.Extract, Executable: u.Executable})
+		items = append(items, item{URI: u.Value, HostRoot: u.HostRoot, Name: name, Extract: u.Extract, Executable: u.Executable})
 	}
 	return items, nil
 }
@@ -236,10 +236,14 @@ func (f *Isolator) cached(ctx context.Context, t *turns, u *isolation.User, uris
 			continue
 		}
 		wg.Go(func() {
+			name := uris[i].Value
+			if root := uris[i].HostRoot; root != "" { // a task without it may have cached what lies outside
+				name += " " + root
+			}
 			var err error
-			entries[i], err = f.cache.get(ctx, keyOf(u, uris[i].Value), func(ctx context.Context, into *os.File, room func(int64) bool) error {
+			entries[i], err = f.cache.get(ctx, keyOf(u, name), func(ctx context.Context, into *os.File, room func(int64) bool) error {
 				j := &job{Config: f.cfg, User: u}
-				j.Items, j.AskRoom = []item{{URI: uris[i].Value, Descriptor: 3}}, true
+				j.Items, j.AskRoom = []item{{URI: uris[i].Value, HostRoot: uris[i].HostRoot, Descriptor: 3}}, true
 				return t.work(ctx, j, []*os.File{into}, room)
 			})
 			if err != nil && !errors.Is(err, errNoRoom) {

@@ -37,6 +37,7 @@ type job struct {
 // An item is one URI.
 type item struct {
 	URI        string
+	HostRoot   string // see offer.URI
 	Name       string // in the sandbox
 	Extract    bool
 	Executable bool

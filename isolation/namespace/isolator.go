@@ -196,6 +196,7 @@ func (i *Isolator) mount(spec *isolation.Spec, n int, others []isolation.Mount) 
 		for _, o := range others { // such as a persistent volume, which hides what the folder itself has
 			if rest, in := strings.CutPrefix(v.SandboxPath+"/", o.Target+"/"); in && o.Source != "" {
 				m.Source, m.Within, m.Make, m.ReadOnly = filepath.Join(o.Source, rest), cmp.Or(o.Within, o.Source), rest != "" && !o.ReadOnly, v.ReadOnly || o.ReadOnly
+				m.HostRoot = o.HostRoot
 			}
 		}
 	default:
@@ -211,6 +212,9 @@ func (i *Isolator) mount(spec *isolation.Spec, n int, others []isolation.Mount) 
 				shown = "what is in " + strings.Join(i.cfg.HostPaths, ", ")
 			}
 			return m, refuse(offer.ReasonForbidden, "%s.hostPath %.80q: may not be seen by tasks of this slave (allowed: %s)", m.Field, v.HostPath, shown)
+		}
+		if v.HostRoot != "" && below(m.Within, v.HostRoot) {
+			m.HostRoot = v.HostRoot
 		}
 		if err := exists(m); err != nil {
 			return m, refuse(offer.ReasonInvalidField, "%s.hostPath %.80q: %v", m.Field, v.HostPath, err)

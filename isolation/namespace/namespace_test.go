@@ -131,6 +131,41 @@ func TestPathsOfTheMachineThatTasksMayNotSeeAreRefused(t *testing.T) {
 	}
 }
 
+func TestHostRoot_HoldsLinks(t *testing.T) {
+	testenv.Root(t)
+	srv := t.TempDir()
+	for _, dir := range []string{"disk/a/v1", "disk/b"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(srv, dir), 0o755))
+	}
+	for name, target := range map[string]string{"a": "disk/a", "disk/a/in": "v1", "disk/a/out": "../b", "up": "..",
+		"disk/a/back": "../a/v1", "disk/a/absolute": srv + "/a/v1"} {
+		require.NoError(t, os.Symlink(target, filepath.Join(srv, name)))
+	}
+
+	// open mounts the host path read-only, and then a path in that volume.
+	open := func(root, path, inside string) error {
+		spec := isolationtest.Spec(t, "c", "true")
+		spec.Volumes = []offer.Volume{{ContainerPath: "seen", HostPath: srv + path, HostRoot: root, ReadOnly: true},
+			{ContainerPath: "/a", SandboxPath: "seen" + inside}}
+		plan := &isolation.Plan{}
+		if err := isolator(t, Config{HostPaths: []string{srv}}).Prepare(t.Context(), spec, plan); err != nil {
+			return err
+		}
+		return exists(plan.Mounts[1])
+	}
+	const leadsOut = "leads out of its allowed directory"
+	require.NoError(t, open(srv+"/a", "/a", "/in"), "through the operator's link")
+	for _, inside := range []string{"/a/in", "/a/back", "/a/absolute"} {
+		require.NoError(t, open(srv+"/a", inside, ""))
+	}
+	require.NoError(t, open("", "/a/out", ""), "an unrestricted task")
+	require.NoError(t, open("/", "/a/out", ""))
+	require.ErrorContains(t, open(srv+"/a", "/a/out", ""), leadsOut)
+	require.ErrorContains(t, open(srv+"/a", "/a", "/out"), leadsOut)
+	require.ErrorContains(t, open(srv+"/up", "/up", ""), leadsOut, "a root does not widen the slave's list")
+	require.ErrorContains(t, open("/", "/up", ""), leadsOut)
+}
+
 func TestVolumesDoNotCoverPersistentOnes(t *testing.T) {
 	testenv.Root(t)
 	spec := isolationtest.Spec(t, "c", "true")

@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/realpath"
 	"github.com/meros-project/meros/isolation"
 )
 
@@ -343,11 +345,11 @@ func openSource(m isolation.Mount, to owner) (int, error) {
 	if m.Within == "" {
 		return unix.Open(m.Source, unix.O_PATH|unix.O_CLOEXEC, 0)
 	}
-	within, err := unix.Open(m.Within, unix.O_PATH|unix.O_CLOEXEC, 0)
+	within, err := openBoundary(m)
 	if err != nil {
 		return -1, err
 	}
-	rest, err := filepath.Rel(m.Within, m.Source)
+	rest, err := filepath.Rel(cmp.Or(m.HostRoot, m.Within), m.Source)
 	if err != nil || rest == "." {
 		return within, err
 	}
@@ -355,8 +357,21 @@ func openSource(m isolation.Mount, to owner) (int, error) {
 	v := view{fd: within, resolve: withLinks, makes: m.Make}
 	if m.Make { // in a sandbox, where others than the slave's owner make links
 		v.resolve = noLinks
+	} else if m.HostRoot != "" {
+		if resolved, inside := realpath.Rel(m.HostRoot, m.Source); inside {
+			rest = resolved
+		}
 	}
 	return v.ensure(rest, true, to)
+}
+
+// openBoundary opens the directory that a mount's source must not lead out of. A task may have chosen
+// its own HostRoot, so that is not trusted.
+func openBoundary(m isolation.Mount) (int, error) {
+	if m.HostRoot == "" {
+		return unix.Open(m.Within, unix.O_PATH|unix.O_CLOEXEC, 0)
+	}
+	return openSource(isolation.Mount{Source: m.HostRoot, Within: m.Within}, owner{})
 }
 
 // sources opens what the volumes show, while the machine's root is still the root.

@@ -181,6 +181,35 @@ func (t Terms) DiskIO(own offer.DiskIO) offer.DiskIO {
 	return offer.DiskIO{Bandwidth: cmp.Or(own.Bandwidth, rule.Bandwidth), IOPS: cmp.Or(own.IOPS, rule.IOPS)}
 }
 
+// HostRoots returns the paths of the caller's Admission.HostPaths. A symbolic link must not lead a
+// host path out of the first of them that contains it. The writable ones come first, outermost first,
+// because the caller could replace one that lies in another with a link. The read-only ones follow,
+// innermost first, because an operator's link may lead to each.
+//
+// It returns none for a service such as Marathon, whose tasks have their own users' roots.
+func (t Terms) HostRoots() []string {
+	if !t.enforced() {
+		return nil
+	}
+	n, ok := t.table.terms.admission.find(&t.principal)
+	if !ok || len(t.table.policy.Admission[n].HostPaths) == 0 || t.publishesForOthers() {
+		return nil
+	}
+
+	var writable, readOnly []string
+	for _, text := range t.table.policy.Admission[n].HostPaths {
+		if dir, _, onlyReads := parseHostPath(text); onlyReads {
+			readOnly = append(readOnly, dir)
+		} else {
+			writable = append(writable, dir)
+		}
+	}
+	slices.Sort(writable)
+	slices.Sort(readOnly)
+	slices.Reverse(readOnly)
+	return append(writable, readOnly...)
+}
+
 // refuses returns why a task may not run, or "".
 func (a *Admission) refuses(t *offer.Task, group *offer.Executor) string {
 	if t.Endless && a.Endless != nil && !*a.Endless {

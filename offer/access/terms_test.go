@@ -82,6 +82,7 @@ func fieldRows() map[string]fieldRow {
 		"has rows of its own":                      {"Task.Command", "Task.Executor", "Task.Volumes", "Volume.ReadOnly", "Executor.Default"},
 		"see TestAdmit_DiskIO":                     {"Task.DiskIO"},
 		"see TestTaskPrincipals":                   {"Task.Principal"},
+		"host_paths replace it":                    {"Volume.HostRoot"},
 		"references are signed":                    {"Task.Files"},
 		"task.run decides":                         {"Command.User"},
 		"must be in the offer":                     {"Task.SlaveID", "Task.Ports"},

@@ -83,3 +83,9 @@ func TestLoad_PriorityAndDiskIOFixture(t *testing.T) {
 		require.Equal(t, offer.DiskIO{Bandwidth: 50, IOPS: 500}, def.DiskIO)
 	}
 }
+
+// The fixture is a version in the format that introduced host roots.
+func TestLoad_HostRootsFixture(t *testing.T) {
+	w := loadFixture(t, "store-host-roots.json")
+	require.Equal(t, []string{"/srv/a"}, w.c.latest("/web").def.HostRoots)
+}

@@ -22,6 +22,8 @@ type Tenant struct {
 	Access offer.ServiceAccess
 	// DiskIO has the disk limits of new and changed apps that set none.
 	DiskIO offer.DiskIO
+	// HostRoots are given to new and changed apps; see access.Terms.HostRoots.
+	HostRoots []string
 	// Owns reports whether an app counts against the tenant's shares.
 	Owns func(id string) bool
 	// Share returns how much of one of the limits the tenant may have, and how much all clients
@@ -204,6 +206,21 @@ func (c *Core) checkDeployments(h *change) *spec.Error {
 	}
 	if len(c.deployments)-len(h.conflicts) >= all {
 		return spec.Errorf(403, "%d deployments are running, which is the limit. Wait for one of them to end.", len(c.deployments))
+	}
+	return nil
+}
+
+// hostRootsFor returns the host roots of a new version. An app that is only scaled or restarted keeps
+// its roots. So does one that an operator edits, because its tenant can still change the links.
+func (t *Tenant) hostRootsFor(def, from *spec.App) []string {
+	changed := from == nil || !def.SameConfig(from)
+	switch {
+	case t != nil && t.HostRoots != nil && changed:
+		if slices.ContainsFunc(def.FinishedTasks(), taskdefaults.UsesHost) {
+			return t.HostRoots
+		}
+	case from != nil:
+		return from.HostRoots
 	}
 	return nil
 }

@@ -61,6 +61,9 @@ type App struct {
 
 	Pod *Pod `json:"-"` // of which this is the part that apps have too; nil for an app
 
+	// HostRoots are the access.Terms.HostRoots of whoever wrote this configuration. Marathon sets them.
+	HostRoots []string `json:"-"`
+
 	endpointPorts []int // of a pod's container: the service port of each endpoint
 }
 

@@ -49,12 +49,20 @@ func (c *codec) command(v *offer.Command) {
 }
 
 func (c *codec) uri(v *offer.URI) {
-	o := c.open(5)
+	const released = 5
+	fields := 6
+	if c.enc && v.HostRoot == "" {
+		fields = released
+	}
+	o := c.open(fields)
 	text(c, &v.Value)
 	c.flag(&v.Extract)
 	c.flag(&v.Executable)
 	c.flag(&v.Cache)
 	text(c, &v.OutputFile)
+	if fields > released {
+		text(c, &v.HostRoot)
+	}
 	c.shut(o)
 }
 
@@ -114,8 +122,8 @@ func (c *codec) taskExecutor(v **offer.Executor) {
 // mount is a volume that is no resource.
 func (c *codec) mount(v *offer.Volume) {
 	const released = 6
-	fields := 9
-	if c.enc && v.Owner == "" && v.Mode == 0 && v.Persistent == "" {
+	fields := 10
+	if c.enc && v.Owner == "" && v.Mode == 0 && v.Persistent == "" && v.HostRoot == "" {
 		fields = released
 	}
 	o := c.open(fields)
@@ -129,6 +137,7 @@ func (c *codec) mount(v *offer.Volume) {
 		text(c, &v.Owner)
 		number(c, &v.Mode)
 		text(c, &v.Persistent)
+		text(c, &v.HostRoot)
 	}
 	c.shut(o)
 }
