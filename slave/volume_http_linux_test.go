@@ -5,6 +5,7 @@ package slave
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"io"
 	"io/fs"
 	"net"
@@ -129,7 +130,8 @@ func TestVolumeArchive(t *testing.T) {
 
 	// The name of an owner counts, unless the caller asks for numbers. Padding is allowed.
 	named := append(tarOf(t, tar.Header{Name: "a", Mode: 0o600, Uname: "root", Uid: owner}), make([]byte, 8192)...)
-	for query, uid := range map[string]int{"": os.Getuid(), "&numeric-owner": owner} {
+	for query, uid := range map[string]int{"": os.Getuid(), "&numeric-owner": owner,
+		fmt.Sprint("&numeric-owner=uids:7,", owner): owner, "&numeric-owner=uids:7": os.Getuid()} {
 		status, text, _ = ask("PUT", query, bytes.NewReader(named))
 		require.Equal(t, 200, status, text)
 		st, err := os.Stat(volume + "/a")

@@ -20,6 +20,8 @@ type call struct {
 	survey  *volumeapi.Survey
 	options Options
 	result  Result
+
+	numericUsers []string // whose files keep their owner's number in a move
 }
 
 // run gives a procedure a fresh view of the cluster.

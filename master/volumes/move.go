@@ -45,11 +45,13 @@ func (c *call) move(ctx context.Context, id string, slave offer.SlaveID) error {
 	if err := c.checkMove(ctx, v, to); err != nil {
 		return err
 	}
-	numericUser, err := c.survey.Marathon.HasNumericUser(ctx, v.Set.App)
-	if err != nil && !errors.Is(err, client.ErrNotFound) { // a pod is no app
+	c.numericUsers, err = c.survey.Marathon.NumericUsers(ctx, marathonapi.AppRef(v.Set.App))
+	if errors.Is(err, client.ErrNotFound) {
+		c.numericUsers, err = c.survey.Marathon.NumericUsers(ctx, marathonapi.Ref{ID: v.Set.App, Kind: marathonapi.KindPod})
+	}
+	if err != nil && !errors.Is(err, client.ErrNotFound) { // the hold explains a missing app
 		return fmt.Errorf("ask Marathon for the user of %s: %w", v.Set.App, err)
 	}
-	c.options.NumericOwner = c.options.NumericOwner || numericUser
 	if err := c.confirm(ctx, v, 0); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ type Options struct {
 	// for room, for an app whose own constraints keep the new volumes from being placed.
 	Stop bool
 	// NumericOwner makes Restore, Recover and Move keep the numbers of the files' owners and ignore
-	// their names. Move does so by itself for an app with a numeric user and no image.
+	// their names. Move does so by itself for the files of a numeric user.
 	NumericOwner bool
 	// EndWait makes Delete destroy nothing, and only end an object's wait for the volume's data.
 	EndWait bool

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 
 	"github.com/meros-project/meros/internal/api/volumeapi"
@@ -15,8 +16,11 @@ import (
 // the caller's code. interrupt ends a read that is blocked when the slave has answered.
 func (h *hold) upload(ctx context.Context, to client.Slave, id string, archive io.Reader, interrupt func()) error {
 	query := url.Values{"role": {h.v.Role}, "id": {id}}
-	if h.options.NumericOwner {
+	switch {
+	case h.options.NumericOwner:
 		query.Set("numeric-owner", "true")
+	case len(h.numericUsers) > 0: // a slave that does not know this form keeps all numbers
+		query.Set("numeric-owner", "uids:"+strings.Join(h.numericUsers, ","))
 	}
 
 	body, send := io.Pipe()

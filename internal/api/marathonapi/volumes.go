@@ -91,14 +91,38 @@ func DescribeVolumes(sets []Volumes, app string, nameSlave func(offer.SlaveID) s
 	return described
 }
 
-// HasNumericUser reports whether an app runs under the same user ID on every slave. That is not so
-// with an image, whose root is each slave's default task user.
-func (c Client) HasNumericUser(ctx context.Context, id string) (bool, error) {
-	type app struct {
-		User      string
-		Container struct{ Docker *struct{} }
+// NumericUsers returns the user IDs that an app or the containers of a pod name by number.
+func (c Client) NumericUsers(ctx context.Context, r Ref) (uids []string, err error) {
+	type definition struct {
+		User       string
+		Containers []struct{ User string }
+		Container  struct {
+			Docker struct{ Parameters []struct{ Key, Value string } }
+		}
 	}
-	answer, err := get[struct{ App app }](ctx, c, AppRef(id).path())
-	_, notNumeric := strconv.ParseUint(answer.App.User, 10, 32)
-	return notNumeric == nil && answer.App.Container.Docker == nil, err
+	var def definition
+	var answer any = &def
+	if r.Kind == KindApp {
+		answer = &struct{ App *definition }{&def}
+	}
+	if err := c(ctx, http.MethodGet, r.path(), nil, answer); err != nil {
+		return nil, err
+	}
+
+	add := func(user string) {
+		name, _, _ := strings.Cut(user, ":")
+		if uid, err := strconv.ParseUint(name, 10, 32); err == nil {
+			uids = append(uids, strconv.FormatUint(uid, 10))
+		}
+	}
+	add(def.User)
+	for _, k := range def.Containers {
+		add(k.User)
+	}
+	for _, p := range def.Container.Docker.Parameters {
+		if p.Key == "user" {
+			add(p.Value)
+		}
+	}
+	return uids, nil
 }
