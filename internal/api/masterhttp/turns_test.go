@@ -33,3 +33,21 @@ func TestForward_HoldsNoTurn(t *testing.T) {
 		}
 	}
 }
+
+func TestProblems_AskTheLeaderWithoutATurn(t *testing.T) {
+	held := 0
+	s := source(nil)
+	s.Turn = func(*http.Request) (func(), bool) {
+		held++
+		return func() { held-- }, true
+	}
+	asked := false
+	s.Problems = masterhttp.ProblemSource{FromLeader: func(*http.Request) (masterhttp.ProblemList, bool) {
+		asked = true
+		assert.Zero(t, held)
+		return masterhttp.ProblemList{Leader: "m1:5050"}, true
+	}}
+
+	get(t, masterhttp.New(s), "GET", "/problems", "")
+	assert.True(t, asked)
+}
