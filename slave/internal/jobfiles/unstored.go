@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"io/fs"
 	"iter"
 	"os"
@@ -25,8 +26,8 @@ type rankWatch struct {
 	Outputs []string
 	// Provided has the matches that were there before the rank started: inputs and URIs.
 	Provided map[string]fileStamp
-	// ScriptSize is that of the job's script, which every rank writes; zero means that it has none.
-	ScriptSize int64
+	// Script is the job's script, which every rank writes, or empty.
+	Script string
 
 	killed atomic.Bool
 }
@@ -56,7 +57,7 @@ func variableOf(spec *isolation.Spec, name string) string {
 }
 
 func (p rankWatcher) Provide(ctx context.Context, spec *isolation.Spec, _ *isolation.Plan) error {
-	w := &rankWatch{Sandbox: spec.Sandbox, Provided: map[string]fileStamp{}, ScriptSize: int64(len(variableOf(spec, jobvars.Script)))}
+	w := &rankWatch{Sandbox: spec.Sandbox, Provided: map[string]fileStamp{}, Script: variableOf(spec, jobvars.Script)}
 	if json.Unmarshal([]byte(variableOf(spec, jobvars.Unstored)), &w.Outputs) != nil || len(w.Outputs) > offer.MaxOutputs {
 		return fmt.Errorf("the variable %s is malformed (allowed: a JSON array of at most %d paths)", jobvars.Unstored, offer.MaxOutputs)
 	}
@@ -127,11 +128,25 @@ func (w *rankWatch) matches(ctx context.Context) iter.Seq2[string, fileStamp] {
 	}
 }
 
+func (w *rankWatch) isScript(name string, stamp fileStamp) bool {
+	if w.Script == "" || stamp.Size != int64(len(w.Script)) || filepath.Base(name) != name {
+		return false
+	}
+
+	file, err := os.OpenInRoot(w.Sandbox, name)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, stamp.Size))
+	return err == nil && string(text) == w.Script
+}
+
 // judge adds to a rank's end that the rank has written a file which is not stored.
 func (w *rankWatch) judge(ctx context.Context, ev *slavecore.Exited) {
 	for name, stamp := range w.matches(ctx) {
-		isScript := w.ScriptSize > 0 && stamp.Size == w.ScriptSize && filepath.Base(name) == name
-		if provided, found := w.Provided[name]; isScript || found && provided == stamp {
+		provided, found := w.Provided[name]
+		if found && provided == stamp || w.isScript(name, stamp) {
 			continue
 		}
 

@@ -36,6 +36,10 @@ func TestRanks_FailOnlyForWhatTheyHaveWritten(t *testing.T) {
 	require.NoError(t, os.Mkdir(sandbox+"/results", 0o755))
 	require.Equal(t, slavecore.Exited{Container: "c", Known: true}, endOf(restarted, "c"))
 
+	write("sum", "1234") // as long as the script
+	require.Contains(t, endOf(restarted, "c").Message, `"sum"`)
+	require.NoError(t, os.Remove(sandbox+"/sum"))
+
 	write("results/part-1", "")
 	ev := endOf(restarted, "c")
 	require.Equal(t, offer.ReasonCommandExecutorFailed, ev.Reason)
@@ -55,6 +59,6 @@ func TestRanks_StoredFormat(t *testing.T) {
 	r := newInputRig(t)
 	require.NoError(t, os.CopyFS(r.s.ranksDir(), os.DirFS("testdata/ranks")))
 	r.s.loadRanks()
-	require.Equal(t, &rankWatch{Sandbox: "/", Outputs: []string{"part-*"}, Provided: map[string]fileStamp{"part-in": {3, 1600000000000000000}}, ScriptSize: 9},
+	require.Equal(t, &rankWatch{Sandbox: "/", Outputs: []string{"part-*"}, Provided: map[string]fileStamp{"part-in": {3, 1600000000000000000}}, Script: "echo rank"},
 		r.s.rankOf("c"))
 }
