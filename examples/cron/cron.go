@@ -37,7 +37,7 @@ const maxRuns = 5 // of one object at a time
 
 var kind = controller.Kind[Spec, Status]{Name: "cron", Validate: validate, Reconcile: reconcile}
 
-func validate(_, s *Spec) error {
+func validate(old, s *Spec) error {
 	s.CatchUp = cmp.Or(s.CatchUp, 10*time.Minute)
 	switch {
 	case s.Command == "":
@@ -46,9 +46,18 @@ func validate(_, s *Spec) error {
 		return fmt.Errorf("catch_up: is %v (allowed: 1s or more)", s.CatchUp)
 	case s.Every != 0 && (s.Every < time.Second || s.Schedule != ""):
 		return fmt.Errorf("every: is %v (allowed: 1s or more, without a schedule)", s.Every)
+	case s.Every > 0:
+		return nil
 	}
-	_, err := s.schedule()
-	return err
+
+	crontab, err := controller.ParseCrontab(s.Schedule, s.Zone)
+	if err == nil && (old == nil || old.Schedule != s.Schedule) {
+		err = crontab.Validate()
+	}
+	if err != nil {
+		return fmt.Errorf("schedule: %w", err)
+	}
+	return nil
 }
 
 // schedule returns a function that gives the first due time after a moment, or zero.

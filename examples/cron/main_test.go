@@ -85,6 +85,12 @@ func TestSimulated_BoundsItsCatchUp(t *testing.T) {
 	})
 }
 
+func TestValidate_RefusesOnlyANewMalformedSchedule(t *testing.T) {
+	spec := &Spec{Command: "true", Schedule: "*-5 * * * *"}
+	require.ErrorContains(t, validate(nil, spec), "has no first value")
+	require.NoError(t, validate(spec, spec))
+}
+
 func TestPass_WaitsForTheLocalTime(t *testing.T) {
 	now := time.Date(2030, 7, 1, 0, 40, 0, 0, time.UTC)
 	o := &controller.Object[Spec, Status]{Updated: now, Spec: Spec{Schedule: "0 3 * * *", Zone: "Europe/Berlin"}}

@@ -55,6 +55,10 @@ func ParseCrontab(text, zone string) (Crontab, error) {
 	return Crontab{parsed}, nil
 }
 
+// Validate refuses the mistakes that ParseCrontab passes over, such as *-5 or an empty item of a list.
+// Call it in Kind.Validate for a schedule that has changed, so that stored objects keep running.
+func (c Crontab) Validate() error { return c.parsed.Validate() }
+
 // Next returns the schedule's first time after a moment, in UTC, or zero if there is none.
 func (c Crontab) Next(after time.Time) time.Time {
 	if c == (Crontab{}) {
