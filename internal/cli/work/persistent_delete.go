@@ -24,12 +24,13 @@ func deleteVolume(inv *volumeList, v *volumeapi.Volume, named string, args []str
 		what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.Set.Paths)
 	}
 	c := inv.newCall(v, volumes.Options{EndWait: v.AwaitedByObject()}, "")
+	abbreviated := args[0] != named && "/"+args[0] != named
 	c.onStep(func(step volumes.Step) error {
 		switch {
 		case !c.options.EndWait:
 			what += "; " + c.wayBack(step)
 			return c.confirm(args[0], named, "This destroys "+what)
-		case cmdutil.IsDryRun(inv.cmd):
+		case cmdutil.IsDryRun(inv.cmd), abbreviated:
 			return c.confirm(args[0], named, fmt.Sprintf("This ends the wait for the data of %v", v))
 		}
 		return nil

@@ -101,6 +101,7 @@ func TestTenant_GetsADeletedObjectsDataBack(t *testing.T) {
 
 	wipe()
 	tenant.must("apply", "--await-data", file)
+	tenant.fails("only abbreviates", "volumes", "delete", "store~shop-db")
 	tenant.must("volumes", "delete", db)
 	await(tenant, "serving []", "logs", db)
 
