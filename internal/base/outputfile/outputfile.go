@@ -49,7 +49,7 @@ func Open(name, mode string) (*os.File, error) {
 		err = copyAside(name, sandbox+"/", perm)
 	}
 	if err != nil {
-		return nil, &fs.PathError{Op: "replace", Path: name, Err: fmt.Errorf("keep the earlier attempt's output: %w", err)}
+		return nil, &fs.PathError{Op: "replace", Path: name, Err: fmt.Errorf("keep the earlier attempt's output: %w; to add to it, pass --append or --open-mode=append", err)}
 	}
 	return os.OpenFile(name, flags|os.O_TRUNC, 0o666)
 }
