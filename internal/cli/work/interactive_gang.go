@@ -43,6 +43,12 @@ func (s *sharedInput) newCopy() *inputCopy {
 	return &inputCopy{r, s}
 }
 
+func (s *sharedInput) isConsumed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.consumed
+}
+
 // distribute may read for ever: the program ends.
 func (s *sharedInput) distribute() {
 	buffer := make([]byte, 32<<10)

@@ -143,10 +143,10 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 		}
 		job.interactive = true
 		var mu sync.Mutex
-		input := &sharedInput{from: t.in}
+		job.shared = &sharedInput{from: t.in}
 		job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput {
 			lines := [2]*lineWriter{{mu: &mu, out: stdout}, {mu: &mu, out: stderr}}
-			return input.attach(*t, files(lines[0], lines[1], incomplete), lines)
+			return job.shared.attach(*t, files(lines[0], lines[1], incomplete), lines)
 		}
 	case f.count > 1:
 		var mu sync.Mutex

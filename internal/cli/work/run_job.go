@@ -34,6 +34,7 @@ type runJob struct {
 	hasSlaves   func(context.Context) bool
 	masters     *client.Client
 	interactive bool
+	shared      *sharedInput // the input of an interactive gang, or nil
 	notices     io.Writer
 	newOutput   func(stdout io.Writer, incomplete *atomic.Bool) taskOutput
 	unwritten   <-chan error // has why the output cannot be written
@@ -298,10 +299,14 @@ func (j *runJob) displacement(st *offer.Status) string {
 	return cmdutil.OneLine(errors.New(st.Message))
 }
 
-// interrupted reports whether an attempt never started or was displaced, so that another is due. An
-// interactive command that has started is not repeated, since it has consumed its input.
+// interrupted reports whether an attempt never started or was displaced, so that another is due. A
+// command that has started is not repeated if it may have consumed input.
 func (j *runJob) interrupted(st *offer.Status) bool {
-	return st != nil && !j.killed && !j.members[j.ranks[st.TaskID]].late && (st.State == offer.Dropped || displaced(st) && !j.interactive)
+	if st == nil || j.killed || j.members[j.ranks[st.TaskID]].late {
+		return false
+	}
+	inputIsWhole := !j.interactive || j.shared != nil && !j.shared.isConsumed()
+	return st.State == offer.Dropped || displaced(st) && inputIsWhole
 }
 
 // repeats reports whether another attempt follows. If so, no more of this one's output is written.

@@ -35,6 +35,7 @@ func TestRun_StartsOverAfterADrainUnlessItsOutputIsData(t *testing.T) {
 		{name: "gang", flags: "--count 2", first: "test $MEROS_RANK = 0 || echo started", status: 1, want: "started\n"},
 		{name: "copies", flags: "--count 2 --independent", first: "test $MEROS_RANK = 0 || echo started", status: 1, want: "started\nended\n"},
 		{name: "append", first: "echo started", mode: os.O_WRONLY | os.O_APPEND, want: "started\nstarted\nended\n"},
+		{name: "idle input", flags: "--count 2 -i", first: "test $MEROS_RANK = 0 || echo started >&2", want: "ended\nended\n"},
 		{name: "silent", first: "echo started >&2", want: "ended\n"},
 	}
 	output := func(i int) string {
