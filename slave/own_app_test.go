@@ -32,7 +32,7 @@ func TestSessions_OwnApp(t *testing.T) {
 	m.state(id, offer.Running)
 	enters := func(who, framework, container string, task offer.TaskID) bool {
 		ctx := (&access.Checker{Authorizer: policy}).Context(t.Context(), access.Principal{Name: who}, "", "")
-		return s.isOwnApp(ctx, container, access.Object{FrameworkName: framework, Task: task})
+		return access.ExecsOwnApp(ctx, s.appIn(container, access.Object{FrameworkName: framework, Task: task}))
 	}
 	container := s.live.all("")[0].Container
 	require.True(t, enters("owner", "marathon", container, id))

@@ -2,11 +2,14 @@ package slave
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,6 +20,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // A client is one of a session on a test's server.
@@ -128,6 +132,51 @@ func TestSessionsOverHTTP(t *testing.T) {
 			return s.sessions.all == 0
 		})
 	}
+	m.send(&message.Kill{Framework: "f-1", Task: "t-1"})
+	m.state("t-1", offer.Killing)
+	m.state("t-1", offer.Killed)
+}
+
+// A session outlasts an outage of the masters, but not the rule that allowed it.
+func TestSession_EndsWithItsRule(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Sessions: true})
+	<-s.Ready()
+	m.send(launch(command("t-1", "exec sleep 1000")))
+	m.state("t-1", offer.Running)
+
+	var verdict atomic.Pointer[error]
+	var asked atomic.Int32
+	verdict.Store(new(error))
+	checker := &access.Checker{
+		Authenticator: access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) { return access.Principal{Name: "alice"}, nil }),
+		Authorizer: access.AuthorizerFunc(func(context.Context, access.Principal, access.Action, access.Object) error {
+			asked.Add(1)
+			return *verdict.Load()
+		})}
+	server := httptest.NewServer(checker.Handler(s.Handler()))
+	t.Cleanup(server.Close)
+	c, kind, body := ask(t, server, execIn("t-1", "cat"))
+	require.Equal(t, stream.Started, kind, body)
+
+	verdict.Store(&access.ErrUnavailable)
+	asked.Store(0)
+	testenv.Eventually(t, "the slave has asked in vain for two rounds", func() bool { return asked.Load() >= 3 })
+	require.NoError(t, c.conn.Send(stream.Stdin, []byte("typed")))
+	for kind != stream.Stdout {
+		var err error
+		kind, _, err = c.conn.Receive()
+		require.NoError(t, err)
+	}
+
+	verdict.Store(new(errors.New("the rule is gone")))
+	_, kind, body = c.rest()
+	require.Equal(t, stream.Refused, kind, body)
+	require.Contains(t, body, "the rule is gone")
+
 	m.send(&message.Kill{Framework: "f-1", Task: "t-1"})
 	m.state("t-1", offer.Killing)
 	m.state("t-1", offer.Killed)
