@@ -52,6 +52,7 @@ func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Author
 		httpaccess.Defaults(terms[i], access.WriteObject, o.Name).Fill(&defaults.Role, &defaults.User, &defaults.DiskIO, &defaults.Access)
 		verdict.Share = cmp.Or(verdict.Share, in.shareOf(terms[i]))
 	}
+	tenant := slices.IndexFunc(terms, access.Terms.Capped) // the owner, or else the editor
 	for _, s := range e.Starts {
 		s.SetDefaultRole(cmp.Or(defaults.Role, in.core.Role), in.core.Kind)
 		for _, t := range s.Tasks() {
@@ -59,6 +60,9 @@ func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Author
 				taskdefaults.SetHostRoots(&t.Task, caller.HostRoots())
 			}
 			defaults.Apply(&t.Task, &t.Role)
+			if tenant >= 0 {
+				httpaccess.ConfineShared(&t.Task, terms[tenant].Role(access.WriteObject, o.Name), e.Callers[tenant].Name)
+			}
 			for i := range terms {
 				if err := in.admitTask(contexts[i], terms[i], o, t, s.Retry()); err != nil {
 					verdict.Err = fmt.Sprintf("Start %q: %v", s.Key, err)

@@ -51,6 +51,32 @@ func TestTenant_DiskIODefault(t *testing.T) {
 	require.Equal(t, 500, verdict.Starts[0].Task.Task.DiskIO.IOPS)
 }
 
+func TestTenant_SharedVolumes(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["root"], "grant": "admin"},
+		{"principals": ["alice", "amy"], "grant": "tenant", "roles": ["a"], "users": ["*"], "objects": ["*"]},
+		{"principals": ["bob"], "grant": "tenant", "roles": ["b"], "users": ["*"], "objects": ["*"]}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
+	volumes := []offer.Volume{{Shared: "cache", ContainerPath: "c"}}
+	authorized := func(callers ...core.Caller) string {
+		task := &launcher.Task{Task: offer.Task{Command: &offer.Command{Value: "true"}, Volumes: volumes}}
+		start := core.Start{Key: "k", Revision: "r", Template: core.Template{Task: task}}
+		verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: callers, Starts: []core.Start{start}})
+		require.Empty(t, verdict.Err)
+		require.Equal(t, "r", verdict.Starts[0].Revision)
+		return verdict.Starts[0].Task.Task.Volumes[0].Shared
+	}
+
+	own := authorized(core.Caller{Name: "alice"})
+	require.NotEqual(t, own, authorized(core.Caller{Name: "bob"}))
+	require.Equal(t, own, authorized(core.Caller{Name: "amy"}), "members share")
+	require.Equal(t, own, authorized(core.Caller{Name: "alice"}, core.Caller{Name: "root"}), "an operator's edit keeps the volume")
+	require.Equal(t, own, authorized(core.Caller{Name: "root"}, core.Caller{Name: "alice"}), "a tenant's edit does not reach the operator's")
+	require.Equal(t, "cache", authorized(core.Caller{Name: "root"}))
+}
+
 func TestTenants(t *testing.T) {
 	audit := new(auditLog)
 	l := startLive(t, inputKind(), clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Auditor = audit }})

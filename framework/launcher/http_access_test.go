@@ -3,6 +3,7 @@ package launcher
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,6 +32,34 @@ func TestAdmit_FunctionsOfAGroupStoreFilesAsTheTenant(t *testing.T) {
 	member := Task{Task: offer.Task{ID: "a-1", Name: "a-work", Function: "a-work"}}
 	require.NoError(t, (&api{l: l}).admitMember(httptest.NewRequestWithContext(ctx, "POST", "/", nil), &member, &Group{}))
 	require.Equal(t, &offer.Files{Tenant: "a"}, member.Task.Files)
+}
+
+func TestAdmit_SharedVolumesAreTheTenantsOwn(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["root"], "grant": "admin"},
+		{"principals": ["alice", "amy"], "grant": "tenant", "roles": ["a"], "users": ["*"], "jobs": ["*"]},
+		{"principals": ["bob"], "grant": "tenant", "roles": ["b"], "users": ["*"], "jobs": ["*"]},
+		{"principals": ["carol", "dave"], "grant": "tenant", "roles": ["*"], "users": ["*"], "jobs": ["*"]}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	l, err := New(Config{})
+	require.NoError(t, err)
+	admitted := func(who, name string) string {
+		ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), access.Principal{Name: who}, "", "")
+		task := Task{Task: offer.Task{ID: "x", Command: &offer.Command{Value: "true"}, Volumes: []offer.Volume{{Shared: name, ContainerPath: "c"}}}}
+		require.NoError(t, (&api{l: l}).admitAlone(httptest.NewRequestWithContext(ctx, "POST", "/", nil), &task))
+		return task.Task.Volumes[0].Shared
+	}
+
+	own := admitted("alice", "cache")
+	require.NotEqual(t, own, admitted("bob", "cache"))
+	require.NotEqual(t, own, admitted("bob", own))
+	require.NotEqual(t, own, admitted("alice", "other"))
+	require.Equal(t, own, admitted("amy", "cache"), "members share")
+	require.Equal(t, own, admitted("alice", own), "a job that is read and submitted again keeps its volume")
+	require.NotEqual(t, admitted("carol", "cache"), admitted("dave", "cache"), "the default role is no tenant")
+	require.Equal(t, "cache", admitted("root", "cache"))
+	require.NoError(t, offer.ValidateID("shared", admitted("alice", strings.Repeat("x", offer.MaxID))))
 }
 
 // admitting returns an API, and a request of a caller whose admission rule has these fields.

@@ -2,6 +2,10 @@ package httpaccess
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
 
 	"github.com/meros-project/meros/internal/core/taskdefaults"
 	"github.com/meros-project/meros/offer"
@@ -16,6 +20,42 @@ func Defaults(terms access.Terms, write access.Action, name string) taskdefaults
 	d.User = terms.User(write, name)
 	d.Access = offer.AccessDefault
 	return d
+}
+
+// ConfineShared gives a tenant's task the tenant's own Shared volumes; a slave keeps them apart only by
+// framework. A tenant is known by the role that the policy gives the job or object, so its members
+// share. A caller without such a role is a tenant of its own. A second call changes nothing.
+func ConfineShared(t *offer.Task, role, caller string) {
+	tenant := "role " + role
+	if role == "" {
+		tenant = "principal " + caller
+	}
+	prefix := digest(tenant) + "-"
+
+	t.Volumes = withSharedPrefix(t.Volumes, prefix)
+	if t.Executor != nil && len(t.Executor.Volumes) > 0 {
+		t.Executor = new(*t.Executor)
+		t.Executor.Volumes = withSharedPrefix(t.Executor.Volumes, prefix)
+	}
+}
+
+func withSharedPrefix(volumes []offer.Volume, prefix string) []offer.Volume {
+	volumes = slices.Clone(volumes)
+	for i, v := range volumes {
+		switch {
+		case v.Shared == "" || strings.HasPrefix(v.Shared, prefix):
+		case len(prefix)+len(v.Shared) > offer.MaxID:
+			volumes[i].Shared = prefix + digest(v.Shared)
+		default:
+			volumes[i].Shared = prefix + v.Shared
+		}
+	}
+	return volumes
+}
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:12])
 }
 
 // CheckTask decides whether the caller may have a finished task run. Definitions have several ways
