@@ -26,12 +26,41 @@ func TestFromCertificate_GrantsOnlyWhatTheCertificateNames(t *testing.T) {
 
 	want := access.Principal{Name: "alice", Groups: []string{"slave", "team"}, Credential: "certificate ff", Expires: leaf.NotAfter}
 	require.Equal(t, want, access.FromCertificate(verified, "meros"))
-	require.Equal(t, []string{access.GroupCertified}, access.FromCertificate(verified, "").Groups)
+	require.Equal(t, []string{"slave", "certified"}, access.FromCertificate(verified, "").Groups)
 	leaf.Subject.CommonName = ""
 	require.Equal(t, "slave.meros", access.FromCertificate(verified, "meros").Name)
 
 	for _, unverified := range []*tls.ConnectionState{nil, {PeerCertificates: []*x509.Certificate{leaf}}, {VerifiedChains: [][]*x509.Certificate{{}}}} {
 		require.Zero(t, access.FromCertificate(unverified, "meros"))
+	}
+}
+
+// Without a TLS domain, the names that deploy/certs writes still count. A host's name is no role.
+func TestFromCertificate_RolesWithoutADomain(t *testing.T) {
+	policy, err := access.Compile(&access.Policy{Rules: []access.Rule{{Principals: []string{"group:certified"}, Grant: "admin"}}})
+	require.NoError(t, err)
+	acting := httptest.NewRequest(http.MethodGet, "/", nil)
+	access.ActFor(acting, access.Principal{Name: "alice"})
+
+	for name, want := range map[string]struct{ registers, subscribes, administers, actsForOthers bool }{
+		"slave.meros":       {registers: true},
+		"framework.meros":   {subscribes: true},
+		"viewer.meros":      {},
+		"operator.meros":    {registers: true, subscribes: true, administers: true},
+		"master.meros":      {true, true, true, true},
+		"slave.example.org": {true, true, true, true},
+		"node1.meros":       {true, true, true, true},
+	} {
+		leaf := &x509.Certificate{DNSNames: []string{name}}
+		p := access.FromCertificate(&tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{leaf}}}, "")
+		allows := func(a access.Action) bool { return access.Default().Decide(p, a, access.Object{Role: "web"}).Allowed }
+
+		require.Equal(t, want.registers, allows(access.RegisterSlave), name)
+		require.Equal(t, want.subscribes, allows(access.Subscribe), name)
+		require.Equal(t, want.administers, allows(access.SetPolicy), name)
+		_, believed, _ := access.ActingFor(acting, p, "")
+		require.Equal(t, want.actsForOthers, believed, name)
+		require.True(t, policy.Decide(p, access.SetPolicy, access.Object{}).Allowed, "a rule for group:certified matches %s", name)
 	}
 }
 

@@ -87,6 +87,9 @@ func (t *Table) Decide(p Principal, a Action, o Object) Decision {
 	}
 	rule := find(t.subjects[subjectName{false, p.Name}], &p, action, &o)
 	for _, g := range p.Groups {
+		if t.builtIn && g == GroupCertified && !p.HasEveryRole() {
+			continue // without a policy, a certificate that names roles has only those
+		}
 		rule = first(rule, find(t.subjects[subjectName{true, g}], &p, action, &o))
 	}
 	rule = first(rule, find(t.subjects[subjectName{true, "*"}], &p, action, &o))

@@ -35,7 +35,7 @@ func (f *TLSFlags) Add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.CA, "tls-ca", "", "PEM `file` with the certificate authorities to trust; plain text by default")
 	cmd.Flags().StringVar(&f.Cert, "tls-cert", "", "PEM `file` with this node's certificate; required with --tls-ca")
 	cmd.Flags().StringVar(&f.Key, "tls-key", "", "PEM `file` with the key of --tls-cert; required with --tls-ca")
-	cmd.Flags().StringVar(&f.Domain, "tls-domain", "", "`domain` in which certificates name their role, as a DNS name such as master.DOMAIN, slave.DOMAIN,\nframework.DOMAIN or operator.DOMAIN; by default every certificate has every role")
+	cmd.Flags().StringVar(&f.Domain, "tls-domain", "", "`domain` in which certificates name their role, as a DNS name such as master.DOMAIN, slave.DOMAIN,\nframework.DOMAIN or operator.DOMAIN; by default a certificate has the roles that it names in the domain meros, or else all")
 	cmd.Flags().BoolVar(&f.Insecure, "insecure", false, "allow plain text beyond loopback: anyone who can reach the port can run commands; off by default")
 }
 

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -32,11 +33,24 @@ func entitles(cert *x509.Certificate, domain string, duties ...Duty) bool {
 	return slices.ContainsFunc(duties, func(d Duty) bool { return slices.Contains(cert.DNSNames, string(d)+"."+domain) })
 }
 
+// mayBeMaster reports whether a certificate can be a master's. Without a domain it can, unless it names
+// only other roles in ca.Domain.
+func mayBeMaster(cert *x509.Certificate, domain string) bool {
+	namesOthers := entitles(cert, ca.Domain, SlaveDuty, FrameworkDuty, OperatorDuty, "admin", "viewer")
+	return domain == "" && !namesOthers || entitles(cert, cmp.Or(domain, ca.Domain), MasterDuty)
+}
+
 // CheckDuty reports what keeps a node with this configuration from doing one of the duties in the domain: it would be turned away everywhere.
 func CheckDuty(cfg *tls.Config, domain string, duties ...Duty) error {
 	switch {
 	case domain == "":
-		return nil
+		if duties[0] != MasterDuty || cfg == nil || cfg.ClientCAs == nil {
+			return nil
+		}
+		if leaf, _ := Leaf(cfg); leaf == nil || mayBeMaster(leaf, "") {
+			return nil
+		}
+		domain = ca.Domain // in which it names other roles
 	case cfg == nil || cfg.RootCAs == nil || cfg.ClientCAs == nil && duties[0] != FrameworkDuty:
 		return errors.New("needs TLS with the cluster's own certificate authority")
 	}

@@ -328,7 +328,7 @@ func (m *Mux) shake(n *newcomer) (_ Protocol, _ net.Conn, err error) {
 		return 0, nil, fmt.Errorf("%s over %s (allowed: TLS 1.3)", p, tls.VersionName(state.Version))
 	case m.tls.ClientCAs != nil && len(state.VerifiedChains) == 0:
 		return 0, nil, fmt.Errorf("%s without a certificate", p)
-	case p == Raft && !Entitled(&state, m.cfg.Domain, MasterDuty):
+	case p == Raft && Known(&state) && !mayBeMaster(state.VerifiedChains[0][0], m.cfg.Domain):
 		return 0, nil, fmt.Errorf("%s with the certificate of %q, which is not a master's", p, state.VerifiedChains[0][0].Subject.CommonName)
 	default:
 		return p, t, nil

@@ -410,3 +410,23 @@ func TestInADomainOnlyMastersAreMasters(t *testing.T) {
 	require.ErrorContains(t, CheckDuty(nil, "east", MasterDuty), "needs TLS")
 	require.ErrorContains(t, CheckDuty(ca.config(t, "slave.east"), "east", MasterDuty), "must have the DNS name master.east, and has: localhost, slave.east")
 }
+
+func TestMux_RolesWithoutADomain(t *testing.T) {
+	ca := newAuthority(t)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	m, stop := serveMux(t, ln, MuxConfig{TLS: ca.config(t, "master.meros")})
+	defer stop()
+	go greetings(m.Listener(Raft), Raft)
+
+	for name, isMaster := range map[string]bool{"master.meros": true, "slave.example.org": true, "node1.meros": true,
+		"slave.meros": false, "viewer.meros": false} {
+		cfg, answer := ca.config(t, name), ""
+		if c, err := (Dialer{TLS: cfg}).Dial(t.Context(), ln.Addr().String(), Raft); err == nil {
+			answer, _ = ask(c, "hi\n")
+		}
+		require.Equal(t, isMaster, answer == "raft: hi\n", name)
+		require.Equal(t, isMaster, CheckDuty(cfg, "", MasterDuty) == nil, name)
+	}
+	require.NoError(t, CheckDuty(ca.config(t, "master.meros"), "", SlaveDuty), "a slave may share its master's certificate")
+}

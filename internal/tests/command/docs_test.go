@@ -256,13 +256,17 @@ func (h *hosts) prepare() {
 	free := reservePorts(h.t, 4)
 	h.addresses = strings.NewReplacer("10.0.0.1:5050", free[0], "10.0.0.2:5050", free[1], "10.0.0.3:5050", free[2], "10.0.0.4:5051", free[3])
 	a := newAuthority(h.t)
-	cert, key := a.leaf("node")
+	files := []string{"ca.pem", a.ca()}
+	for holder, role := range map[string]string{"master": "master", "slave": "slave", "alice": "operator"} {
+		cert, key := a.leaf(role + ".meros")
+		files = append(files, holder+".pem", cert, holder+".key", key)
+	}
 	image := h.t.TempDir()
 	if mayHaveImages() {
 		image = isolationtest.Image{Programs: []string{"echo"}, Config: map[string]any{"Cmd": []string{"/bin/echo", "from", "the", "image"}}}.Write(h.t)
 	}
 	h.images = strings.NewReplacer("--image-registry registry.example.org", "--image-folder "+image, "registry.example.org/team/app:v1", "layout:"+image)
-	h.tls = strings.NewReplacer("ca.pem", a.ca(), "node.pem", cert, "node.key", key)
+	h.tls = strings.NewReplacer(files...)
 }
 
 // arguments splits a line as a shell does.
