@@ -6,6 +6,7 @@ package review
 import (
 	"os/user"
 	"strconv"
+	"strings"
 
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/offer/access"
@@ -46,7 +47,7 @@ type Answer struct {
 func Local(c httpguard.Caller) access.Principal {
 	p := access.Principal{Groups: []string{access.GroupLocal}}
 	if c.UID >= 0 {
-		p.Credential = "uid " + strconv.Itoa(c.UID)
+		p.Credential = uidPrefix + strconv.Itoa(c.UID)
 	}
 	if !c.Task {
 		return p
@@ -59,4 +60,13 @@ func Local(c httpguard.Caller) access.Principal {
 		}
 	}
 	return p
+}
+
+const uidPrefix = "uid "
+
+// LocalUser returns the user of a caller from Local that is on this host and is no task.
+func LocalUser(p access.Principal) (uid int, ok bool) {
+	number, ok := strings.CutPrefix(p.Credential, uidPrefix)
+	uid, err := strconv.Atoi(number)
+	return uid, ok && err == nil && p.In(access.GroupLocal)
 }

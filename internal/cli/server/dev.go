@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -48,6 +49,7 @@ func newDev() *cobra.Command {
 		Long: `Run a whole cluster in this terminal: a master with its web console, a slave, Marathon and Chronos.
 It listens on loopback only, except for --insecure-console. Marathon or Chronos is left out if its
 default port is taken.
+On Linux it answers only you, root, the user who ran sudo for it, and its own tasks.
 Pools may use the provider local, which starts further slaves on this machine.
 
 With --demo, the cluster gets four more slaves, quotas, sample services and jobs, and three tenants
@@ -91,6 +93,15 @@ func checkLoopback(flag, address string) error {
 	return nil
 }
 
+// devUsers returns the IDs of the user who runs meros dev, and of the user who ran sudo for it.
+func devUsers() []int {
+	users := []int{os.Geteuid()}
+	if uid, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil {
+		users = append(users, uid)
+	}
+	return users
+}
+
 // config returns the node's configuration, except for what depends on its directory.
 func (f *devFlags) config() (cfg embedded.Config, err error) {
 	if err := checkLoopback("listen", f.listen); err != nil {
@@ -107,6 +118,7 @@ func (f *devFlags) config() (cfg embedded.Config, err error) {
 	}
 	cfg = embedded.Config{Listen: f.listen, Slave: slave.Config{Listen: f.slaveListen, Leave: f.workDir == "", Sessions: true, Version: cmdutil.Version()}}
 	cfg.Master.Version, cfg.Master.Batch = cmdutil.Version(), batch.New()
+	cfg.Master.LocalUsers = devUsers()
 	if cfg.Logger, err = f.log.Logger(); err != nil {
 		return cfg, err
 	}
