@@ -24,7 +24,12 @@ type volumeLoss struct {
 // returns the changes to store.
 func (c *Core) loseVolumes(i *instance, h *idleVolume, host string) []Change {
 	a := i.app
-	if waitsOnLoss(i.def()) || waitsOnLoss(a.latest().def) {
+	deciding := i.def()
+	if a.latest().resident() {
+		deciding = a.latest().def
+	}
+
+	if waitsOnLoss(deciding) {
 		h.Gone = true
 		for n := range i.def().Persistent() {
 			h.Empty = append(h.Empty, n)
@@ -41,9 +46,7 @@ func (c *Core) loseVolumes(i *instance, h *idleVolume, host string) []Change {
 }
 
 func waitsOnLoss(def *spec.App) bool {
-	return def != nil && def.Resident() && slices.ContainsFunc(def.VolumeOwner().Container.Volumes, func(v spec.Volume) bool {
-		return v.Persistent != nil && v.Persistent.OnLoss == "wait"
-	})
+	return slices.ContainsFunc(def.OnLoss(), func(setting string) bool { return setting != "restart" })
 }
 
 func (c *Core) loadLoss(e Entry) error {

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"time"
@@ -127,4 +128,47 @@ func TestProblems_OnlyAWindowExcusesADrainedDatabase(t *testing.T) {
 		require.Equal(t, []string{"service-unavailable"}, w.problemCodes(), name)
 		require.Equal(t, tc.want, w.c.problems[0].Severity, name)
 	}
+}
+
+func TestOnLoss_TheLatestVersionDecides(t *testing.T) {
+	const body = `{"container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10%s}}]}}`
+	for name, tc := range map[string]struct{ first, latest, problem string }{
+		"Omitted":   {"", "", "volume-awaits-operator"},
+		"ToOmitted": {"restart", "", "volume-awaits-operator"},
+		"ToWait":    {"restart", `,"onLoss":"wait"`, "volume-awaits-operator"},
+		"ToRestart": {"wait", `,"onLoss":"restart"`, "volume-lost"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, do := newDatabaseOnLoss(t, tc.first)
+			do("place", "")
+			do("run", "db1")
+			w.pass(time.Minute)
+
+			require.Contains(t, do("patch", fmt.Sprintf(body, `,"onLoss":"never"`), "/db"), "must be restart or wait")
+			require.NotContains(t, do("patch", fmt.Sprintf(body, tc.latest), "/db"), "kill")
+			require.Empty(t, w.c.Deployments())
+			require.NotContains(t, do("next-leader", "")+do("run", "db1"), "kill")
+			stored := w.store[versionKey("/db", w.c.latest("/db").at)]
+			require.Equal(t, tc.latest != "", bytes.Contains(stored, []byte("onLoss")))
+
+			do("gone", "", "db1")
+			w.pass(time.Minute)
+			require.Contains(t, w.problemCodes(), tc.problem)
+			require.Equal(t, tc.problem == "volume-lost", len(w.waits) > 0)
+		})
+	}
+}
+
+func TestOnLoss_ChangesInAPodWithoutARestart(t *testing.T) {
+	const body = `{"id":"/p","role":"db","volumes":[{"name":"v","persistent":{"size":10,"onLoss":%q}}],
+		"containers":[{"name":"db","exec":{"command":{"shell":"serve"}},"volumeMounts":[{"name":"v","mountPath":"data"}]}]}`
+	w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
+	w.begin()
+	require.Contains(t, w.request(Request{Do: CreatePod, Body: fmt.Appendf(nil, body, "wait")}), "launch")
+	first := w.c.latest("/p")
+
+	w.request(Request{Do: PutPod, ID: "/p", Force: true, Body: fmt.Appendf(nil, body, "restart")})
+	require.Equal(t, first.configVersion, w.c.latest("/p").configVersion)
+	require.Equal(t, "restart", w.c.latest("/p").def.Pod.Volumes[0].Persistent.OnLoss)
+	require.Equal(t, "wait", first.def.Pod.Volumes[0].Persistent.OnLoss)
 }

@@ -117,8 +117,40 @@ type Persistent struct {
 	Size int    `json:"size"` // MiB
 	Type string `json:"type"`
 	// OnLoss says what the instance does when an operator marks the volume's slave gone: "wait" for
-	// the volume to be restored or deleted, or "restart" on empty volumes, which is the default.
+	// the volume to be restored or deleted, which is the default, or "restart" on empty volumes.
 	OnLoss string `json:"onLoss,omitempty"`
+}
+
+// withoutOnLoss returns a copy for comparing configurations, or nil for nil.
+func (p *Persistent) withoutOnLoss() *Persistent {
+	if p == nil {
+		return nil
+	}
+	out := *p
+	out.OnLoss = ""
+	return &out
+}
+
+// OnLoss returns that setting of each persistent volume, as it is written. [App.SameConfig] ignores
+// it, because no instance needs to restart for it.
+func (a *App) OnLoss() (settings []string) {
+	var volumes []*Persistent
+	if a.Pod != nil {
+		for _, v := range a.Pod.Volumes {
+			volumes = append(volumes, v.Persistent)
+		}
+	} else if a.Container != nil {
+		for _, v := range a.Container.Volumes {
+			volumes = append(volumes, v.Persistent)
+		}
+	}
+
+	for _, p := range volumes {
+		if p != nil {
+			settings = append(settings, p.OnLoss)
+		}
+	}
+	return settings
 }
 
 // Resident reports whether the app has persistent volumes.
@@ -216,6 +248,13 @@ func (a *App) SameConfig(b *App) bool {
 func (a *App) config() []byte {
 	c := *a
 	c.Instances, c.Version, c.VersionInfo = 0, 0, VersionInfo{}
+	if a.Resident() {
+		c.Container = new(*a.Container)
+		c.Container.Volumes = slices.Clone(a.Container.Volumes)
+		for i, v := range c.Container.Volumes {
+			c.Container.Volumes[i].Persistent = v.Persistent.withoutOnLoss()
+		}
+	}
 	b, err := json.Marshal(&c)
 	if err != nil {
 		panic(err) // all of it was read from JSON

@@ -37,7 +37,8 @@ func (r *Reader) App(base *App, group string, body []byte) (Change, *Error) {
 	if err := c.malformed(); err != nil {
 		return Change{}, err
 	}
-	if base.Version != 0 && a.SameConfig(base) { // it was accepted, perhaps under other rules
+	onlyScaled := base.Version != 0 && a.SameConfig(base) && slices.Equal(a.OnLoss(), base.OnLoss())
+	if onlyScaled { // it was accepted, perhaps under other rules
 		return Change{App: a}, a.ValidateScale()
 	}
 	return Change{App: a}, a.Validate()

@@ -543,6 +543,10 @@ func (a *App) Versioned(at Time, info VersionInfo) *App {
 func (p *Pod) config() []byte {
 	c := *p
 	c.Scaling.Instances, c.Version = 0, 0
+	c.Volumes = slices.Clone(p.Volumes)
+	for i, v := range c.Volumes {
+		c.Volumes[i].Persistent = v.Persistent.withoutOnLoss()
+	}
 	b, err := json.Marshal(&c)
 	if err != nil {
 		panic(err) // all of it was read from JSON

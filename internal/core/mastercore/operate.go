@@ -104,6 +104,11 @@ func (c *Core) operateSlave(m *message.Operate, to answerTo) {
 	}
 	switch m.Verb {
 	case message.VerbDrain:
+		if m.Drain.MarkGone && s.connected() && s.mayHaveVolumes() {
+			c.answer(to, offer.Refuse(offer.ReasonConditionFailed, fmt.Sprintf("slave %s: has persistent volumes, which would be lost; "+
+				"first move them with meros volumes move VOLUME SLAVE, or give them up: run meros drain %[1]s, and then meros gone %[1]s", m.Slave)))
+			return
+		}
 		c.drainSlave(n, s, to, m.Drain)
 	case message.VerbDeactivate:
 		c.activateSlave(n, s, to, false)

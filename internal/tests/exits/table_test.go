@@ -162,7 +162,7 @@ const silence = "DROPPED IN SILENCE"
 
 // excuses has the problems that must explain a wait. No other kind of work may wait for good.
 var excuses = map[string]*regexp.Regexp{
-	"volume": regexp.MustCompile(`/volume has 0 of 1 .*meros (gone|reactivate) s-1`),
+	"volume": regexp.MustCompile(`/volume has 0 of 1 .*meros (gone|reactivate) s-1|volume-awaits-operator, critical.*\n.*meros volumes restore`),
 	"run":    regexp.MustCompile(`tasks-unreachable, warning.*\n.*meros gone s-1`),
 }
 
@@ -177,8 +177,6 @@ func (c *cluster) cell(k kind, p progress, status string) string {
 	case err != nil:
 		c.t.Log(k.name, "has failed:", err)
 		return "**fails**"
-	case leftItsData && strings.Contains(status, "volume-lost"):
-		return "**starts empty**"
 	case leftItsData:
 	case ok && len(hosts) == k.tasks:
 		return "goes on"
