@@ -9,8 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 func (s *sim) applyAwaitingData(name string, spec script) {
@@ -84,4 +88,102 @@ func TestAwaitData_AWaitingObjectCanBeDeleted(t *testing.T) {
 
 	s.apply("a", script{Keys: keys(1), Volume: true})
 	s.await("a", tally{Ready: 1})
+}
+
+// loseDatabase runs the object "a" with a volume, and marks its slave gone.
+func loseDatabase(t *testing.T, spec script) *sim {
+	s := simulate(t, 1, scriptKind())
+	s.apply("a", spec)
+	slave := s.await("a", tally{Ready: 1})[0].At.Slave
+	require.NoError(t, s.world.Operate(message.Operate{Verb: message.VerbMarkGone, Slave: slave}))
+	return s
+}
+
+// requireNoRestart counts the process that has ended with its slave too.
+func (s *sim) requireNoRestart() {
+	s.t.Helper()
+	s.Run(time.Minute)
+	require.Len(s.t, s.f.Processes(), 1)
+}
+
+func TestOnLoss_ATaskAwaitsItsData(t *testing.T) {
+	database := script{Keys: keys(1), Volume: true}
+	for name, meanwhile := range map[string]func(*sim){
+		"Steady":   func(*sim) {},
+		"Takeover": (*sim).restart,
+		"Replaced": func(s *sim) {
+			s.Run(time.Minute)
+			s.apply("a", script{Volume: true})
+			s.Run(10 * time.Second)
+			s.apply("a", database)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := loseDatabase(t, database)
+			meanwhile(s)
+			s.requireNoRestart()
+			empty := s.emptyVolumes("a")
+			require.Len(t, empty, 1)
+			problems := s.world.Leading().Problems()
+			require.Len(t, problems, 1)
+			require.Contains(t, problems[0].Advice, "meros volumes restore "+empty[0])
+
+			s.fill("a", empty[0])
+			s.await("a", tally{Ready: 1})
+			require.Equal(t, empty[0], s.f.Processes()[1].Task.Resources.Volumes()[0].Volume.ID)
+		})
+	}
+}
+
+// The task is stopped while no slave can take the volumes that are to await the data.
+func TestOnLoss_AStopDoesNotEndTheWait(t *testing.T) {
+	var slave offer.SlaveID
+	kind := scriptKind()
+	kind.Reconcile = func(o *scripted, p *Pass) error {
+		task := o.Spec.task()
+		task.Slave = offer.SlaveID(o.Spec.Service)
+		task.Task.Discovery = nil
+		p.Replace("0", "on "+o.Spec.Service, task)
+		slave = p.Slaves()[0].ID
+		return nil
+	}
+	s := simulate(t, 1, kind)
+	s.Until(time.Minute, func() bool { return s.world.SlaveID(1) != "" })
+	s.apply("a", script{Volume: true, Service: string(s.world.SlaveID(1))})
+	s.Until(time.Minute, func() bool { return len(s.f.Processes()) == 1 })
+	s.Run(10 * time.Second)
+	require.NoError(t, s.world.Operate(message.Operate{Verb: message.VerbMarkGone, Slave: s.world.SlaveID(1)}))
+	s.Run(time.Minute)
+
+	s.apply("a", script{Volume: true, Service: string(slave)})
+	s.requireNoRestart()
+	require.Len(t, s.emptyVolumes("a"), 1)
+	s.fill("a", s.emptyVolumes("a")[0])
+	s.Until(time.Minute, func() bool { return len(s.f.Processes()) == 2 })
+}
+
+func TestOnLoss_WipeEndsTheWait(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Minute} {
+		s := loseDatabase(t, script{Keys: keys(1), Volume: true})
+		s.Run(delay)
+		s.apply("a", script{Wipe: keys(1)})
+		s.await("a", tally{})
+		s.apply("a", script{Keys: keys(1), Volume: true})
+		s.await("a", tally{Ready: 1})
+	}
+}
+
+func TestOnLoss_AStoreThatCopiesItselfRestarts(t *testing.T) {
+	s := loseDatabase(t, script{Keys: keys(1), Volume: true, Copies: true})
+	s.Run(time.Minute)
+	require.Len(t, s.f.Processes(), 2)
+	require.Empty(t, s.emptyVolumes("a"))
+}
+
+func TestOnLoss_TheFieldChangesNoRevision(t *testing.T) {
+	earlier := struct {
+		Path string
+		Size resource.Scalar
+	}{"data", 10}
+	require.Equal(t, Revision(earlier), Revision(launcher.Volume{Path: "data", Size: 10}))
 }

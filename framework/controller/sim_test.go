@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
+	simulator "github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -29,6 +30,7 @@ type script struct {
 	Command string        `json:"command,omitempty"` // empty: a service
 	Lease   time.Duration `json:"lease,omitempty"`
 	Volume  bool          `json:"volume,omitempty"`
+	Copies  bool          `json:"copies,omitempty"` // it needs no backup of its volume
 	Gang    int           `json:"gang,omitempty"`
 	Protect int           `json:"protect,omitempty"`
 	Wipe    []string      `json:"wipe,omitempty"`
@@ -51,7 +53,7 @@ func (s script) task() launcher.Task {
 	}
 	t.Task.Endless = s.Command == "" || s.Command == "crash"
 	if s.Volume {
-		t.Volumes = []launcher.Volume{{Path: "data", Size: resource.Units(10)}}
+		t.Volumes = []launcher.Volume{{Path: "data", Size: resource.Units(10), RestartOnLoss: s.Copies}}
 	}
 	if s.Secret != "" {
 		t.Task.Secrets = []offer.SecretRef{{Name: s.Secret, Variable: "SECRET"}}
@@ -116,6 +118,7 @@ type sim struct {
 	f     *frameworktest.Framework
 	in    seam.Instance
 	store *faultyStore
+	world *simulator.World
 
 	maxObjects int // from the next restart; defaults to 20
 }
@@ -144,7 +147,8 @@ func writes(text string) func([]store.Change) bool {
 }
 
 func simulate(t *testing.T, seed uint64, kind Kind[script, tally]) *sim {
-	s := &sim{t: t, kind: kind, Cluster: frameworktest.New(t, frameworktest.Config{Seed: seed, Keep: 3,
+	seen := &inspected{TB: t}
+	s := &sim{t: t, kind: kind, Cluster: frameworktest.New(seen, frameworktest.Config{Seed: seed, Keep: 3,
 		Runs: func(_ *rand.Rand, task *offer.Task) (time.Duration, offer.Exit) {
 			switch task.Command.Value {
 			case "true":
@@ -154,6 +158,7 @@ func simulate(t *testing.T, seed uint64, kind Kind[script, tally]) *sim {
 			}
 			return 1000 * time.Hour, offer.Exit{}
 		}})}
+	s.world = seen.world
 	s.restart()
 	return s
 }

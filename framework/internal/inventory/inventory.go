@@ -83,13 +83,15 @@ type List struct {
 	Sets        []*Set
 	TakenDown   []offer.SlaveID
 	Unscheduled []offer.SlaveID
+	Gone        []offer.SlaveID
 	byTask      map[string][]*Set
 	complete    map[offer.SlaveID]bool
 }
 
 // Index groups volumes by task and slave.
 func Index(from offer.VolumeList) *List {
-	l := &List{TakenDown: from.TakenDown, Unscheduled: from.Unscheduled, byTask: map[string][]*Set{}, complete: map[offer.SlaveID]bool{}}
+	l := &List{TakenDown: from.TakenDown, Unscheduled: from.Unscheduled, Gone: from.Gone,
+		byTask: map[string][]*Set{}, complete: map[offer.SlaveID]bool{}}
 	for _, slave := range from.Complete {
 		l.complete[slave] = true
 	}

@@ -39,6 +39,9 @@ type Saved struct {
 	At []Placed
 	// Statuses has the last status of each member of that attempt, with TASK_STAGING before the first.
 	Statuses []offer.Status
+	// KeepHome has a Task go on waiting for its volumes when their slave is marked gone, until the
+	// program kills it. Otherwise its next attempt gets empty ones.
+	KeepHome bool
 }
 
 // Continued says that the program persists all outcomes, and has them carry Progress. RolledBack says
@@ -99,6 +102,7 @@ func (c *Core) restoreSaved(s Saved) {
 	if p.Home != "" {
 		u.first.volumesExist = !p.HomeUnconfirmed
 	}
+	u.first.keepsHome = s.KeepHome
 	c.restoreCarried(u, p)
 	if p.Replaced != nil {
 		c.restoreReplaced(&u.first, *p.Replaced)

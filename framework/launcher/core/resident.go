@@ -24,6 +24,9 @@ type Volume struct {
 	Path string
 	// Size is in thousandths of a MiB: resource.Units(1024) is 1 GiB.
 	Size resource.Scalar
+	// RestartOnLoss has a controller's task restart on empty volumes once their slave is marked gone, if
+	// all of them set it. Otherwise the task waits for its data. A launcher's own jobs never wait.
+	RestartOnLoss bool `json:",omitzero"`
 }
 
 // A Making is an operation that goes before the tasks of an Accept.
@@ -324,6 +327,7 @@ func (c *Core) handleOperation(st *offer.OperationStatus) {
 func (m *member) trackVolumes(st *offer.Status, continued bool) {
 	switch {
 	case !m.task.resident():
+	case st.State == offer.GoneByOperator && m.keepsHome && m.volumesExist:
 	case st.State == offer.GoneByOperator, !m.volumesExist && (st.State == offer.Dropped || launchExpired(st)):
 		m.task.Home, m.volumesExist = "", false
 	case continued && st.UUID.IsZero() && st.State != offer.Running: // see volumesMissing

@@ -94,6 +94,7 @@ type member struct {
 	ended            bool              // the attempt has ended
 	ending           bool              // it was killed because another member failed
 	volumesExist     bool              // its volumes certainly exist on task.Home
+	keepsHome        bool              // see Saved.KeepHome
 	lookingUp        bool              // the master has yet to say whether they exist
 	tidied           []offer.SlaveID   // that were asked to destroy empty volumes with its ID
 	wipe             bool              // its volumes are destroyed when it has ended

@@ -10,8 +10,9 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// An object that is created with AwaitData starts no task on empty volumes. The launcher only creates
-// them, and the task stays parked until a client reports each of them as filled.
+// An object that is created with AwaitData starts no task on empty volumes, nor does a key whose
+// volumes were on a slave that is gone. The launcher only creates the volumes, and the task stays
+// parked until a client reports each of them as filled.
 
 // creationTime allows for the launcher, which asks for the volumes only once its outcomes are stored.
 const creationTime = 20 * time.Second
@@ -23,9 +24,6 @@ func (o *object) hasItsData() bool { return len(o.volumes()) > 0 && len(o.emptyV
 
 // emptyVolumes returns the IDs of the volumes that wait for their data, or will once they exist.
 func (o *object) emptyVolumes() (ids []string) {
-	if !o.AwaitsData {
-		return nil
-	}
 	for _, t := range o.tasks.Values() {
 		for _, n := range t.Empty {
 			ids = append(ids, launcher.VolumeID(t.ID, n))
@@ -98,7 +96,8 @@ func (t *task) awaitedProblem() offer.Problem {
 		Advice:  recoverAdvice(launcher.VolumeID(t.ID, t.Empty[0]))}
 	if t.Progress.Home == "" {
 		p.Message += ", which are not created yet"
-		p.Advice = "See what they wait for with meros queue."
+		p.Advice = "See what they wait for with meros queue. Then bring the data back with meros volumes restore VOLUME FILE, " +
+			"or start empty with meros volumes delete VOLUME"
 	}
 	return p
 }

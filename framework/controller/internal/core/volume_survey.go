@@ -178,8 +178,11 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 	if t.awaitsData() {
 		leftToLauncher = !t.parked || c.now.Before(t.createdBy)
 	}
-	// Someone has destroyed its volumes or given up their slave, so the key starts anew.
+	// Someone has destroyed its volumes or given up their slave, so the key gets new ones.
 	if !leftToLauncher && list.Lacks(string(t.ID), t.Progress.Home) {
+		if slices.Contains(list.Gone, t.Progress.Home) && t.template.waitsOnLoss() {
+			t.Empty = t.template.volumeNumbers()
+		}
 		c.giveUpVolumes(t)
 		t.ID = c.newTaskID(o, t.key)
 		t.Progress = launcher.Progress{}
