@@ -94,6 +94,21 @@ func TestRollback_KeepsANewDatabaseWhoseDependencyGoes(t *testing.T) {
 	require.Len(t, w.waits, 1)
 }
 
+func TestCancel_KeepsANewAppWithVolumes(t *testing.T) {
+	w, do := newDatabase(t)
+	do("delete", "", "/db", "force")
+	do("put-all", `[{"id":"web","cmd":"serve"},{"id":"store","cmd":"serve","role":"db","healthChecks":[{"protocol":"MESOS_TCP"}],
+		"container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10}}]}}]`)
+	do("place", "")
+	do("run", "store1")
+
+	answer := do("cancel", "")
+	require.NotNil(t, w.c.latest("/store").def)
+	require.Nil(t, w.c.latest("/web").def)
+	require.Contains(t, fmt.Sprint(w.warnings), "/store stays")
+	require.NotContains(t, answer, "kill store1")
+}
+
 func TestDryRun_KillsAndCancelsNothing(t *testing.T) {
 	w, do := newDatabase(t)
 	do("place", "")
