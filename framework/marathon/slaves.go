@@ -51,3 +51,46 @@ func (r *reign) handleSlaves(slaves []offer.ListedSlave, err error) {
 		return nil
 	})
 }
+
+const (
+	filterCheckLimit = 2 * time.Second  // for the master's answer
+	filterFindingAge = 10 * time.Second // after which the master is asked again
+)
+
+// A filterFinding says whether any slave can run private apps.
+type filterFinding struct {
+	possible bool
+	at       time.Time
+}
+
+// slavesCanFilter reports whether any slave can run a private app. Each such slave has service
+// discovery on, so that decides if the master cannot be asked.
+func (r *reign) slavesCanFilter(ctx context.Context) bool {
+	if !r.session.ServesNames() {
+		return false
+	}
+	if last := r.filtering.Load(); last != nil && time.Since(last.at) < filterFindingAge {
+		return last.possible
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), filterCheckLimit)
+	defer cancel()
+	master, _ := r.session.Master()
+	var answer struct{ Slaves []slaveAbilities }
+	err := r.m.relay.Get(ctx, master.Address, "/slaves", &answer)
+
+	possible := err != nil || slices.ContainsFunc(answer.Slaves, slaveAbilities.mayFilter)
+	r.filtering.Store(&filterFinding{possible, time.Now()})
+	return possible
+}
+
+// slaveAbilities is a part of the master's answer to GET /slaves.
+type slaveAbilities struct {
+	State string
+	Lacks []string
+}
+
+// mayFilter is true of a slave that has yet to report to a new leader.
+func (s slaveAbilities) mayFilter() bool {
+	return s.State != "gone" && s.State != "unreachable" && !slices.Contains(s.Lacks, "discovery")
+}

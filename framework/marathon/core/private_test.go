@@ -88,6 +88,76 @@ func TestPrivate_TenantsDefault(t *testing.T) {
 	require.Equal(t, "tenant 10000 0", fmt.Sprint(d.Access, " ", d.Ports[1].VirtualPort, d.Ports[1].ServicePort))
 }
 
+func TestPrivate_ATenantsNewAppSaysWhoCanConnect(t *testing.T) {
+	const refusal, port = "service_access: anyone", `"portDefinitions":[{"name":"http"}]`
+	w := privateWorld(t)
+	tenant := tenantWith(1024, 100)
+	require.Contains(t, w.putApp(tenant, "/t/old", port), "launch ")
+
+	tenant.NeedsAccess = true
+	require.Contains(t, w.putApp(tenant, "/t/new", port), refusal)
+	const pod = `{"id":"/t/p","containers":[{"name":"web","exec":{"command":{"shell":"serve"}},"endpoints":[{"name":"http","hostPort":0}]}]}`
+	require.Contains(t, w.request(Request{Do: CreatePod, Tenant: tenant, Body: []byte(pod)}), refusal)
+	require.Contains(t, w.putApp(tenant, "/t/old", port+`,"mem":64`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/worker", `"instances":1`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/open", port+`,"access":"anyone"`), "launch ")
+	require.Contains(t, w.putApp(nil, "/operators", port), "launch ")
+
+	tenant.Access = offer.AccessAnyone
+	require.Contains(t, w.putApp(tenant, "/t/new", port), "launch ")
+}
+
+func TestPrivate_ARollbackOpensNothing(t *testing.T) {
+	const refusal = "would open /db"
+	// The app has run without access, and the deployment that makes it private has begun.
+	closing := func(t *testing.T) (w *world, back []byte) {
+		w = privateWorld(t)
+		w.putApp(nil, "/db", `"instances":1`)
+		runWaiting(w)
+		w.pass(time.Hour)
+		back = fmt.Appendf(nil, `{"version":%q}`, w.c.latest("/db").at)
+		w.putApp(nil, "/db", `"access":"cluster"`)
+		return w, back
+	}
+	cancel := func(w *world) { w.request(Request{Do: Cancel, ID: w.c.Deployments()[0].ID}) }
+
+	t.Run("Finished", func(t *testing.T) {
+		w, back := closing(t)
+		runWaiting(w)
+		w.pass(time.Hour)
+		w.status(w.id("db1"), offer.Killed)
+		require.Empty(t, w.c.Deployments())
+		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Body: back}), refusal)
+		require.Contains(t, w.request(Request{Do: PutGroup, ID: "/", Body: back}), refusal)
+
+		w.putApp(nil, "/db", `"mem":64`)
+		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}), refusal)
+		cancel(w)
+		require.Equal(t, offer.AccessCluster, w.c.latest("/db").def.Access)
+	})
+	t.Run("FinishedWhileStopped", func(t *testing.T) {
+		w, back := closing(t)
+		w.putApp(nil, "/db", `"instances":0`)
+		w.putApp(nil, "/db", `"instances":1`)
+		w.putApp(nil, "/db", `"mem":64`)
+		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}), refusal)
+	})
+	for name, backOut := range map[string]func(w *world, back []byte){
+		"Cancel":   func(w *world, _ []byte) { cancel(w) },
+		"Rollback": func(w *world, back []byte) { w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}) },
+		"SecondTry": func(w *world, _ []byte) {
+			w.putApp(nil, "/db", `"mem":64`)
+			cancel(w)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, back := closing(t)
+			backOut(w, back)
+			require.Equal(t, offer.AccessDefault, w.c.latest("/db").def.Access)
+		})
+	}
+}
+
 func TestPrivate_TheSlaveChecksReadiness(t *testing.T) {
 	w := privateWorld(t)
 	w.putApp(nil, "/web", `"access":"cluster","readinessChecks":[{"portName":"default","path":"/ready","httpStatusCodesForReady":[204]}]`)

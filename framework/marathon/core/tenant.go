@@ -20,6 +20,8 @@ type Tenant struct {
 	LowestPort int
 	// Access is given to new and changed apps with ports that set none.
 	Access offer.ServiceAccess
+	// NeedsAccess refuses a new app that serves clients, unless it or Access says who can connect.
+	NeedsAccess bool
 	// DiskIO has the disk limits of new and changed apps that set none.
 	DiskIO offer.DiskIO
 	// HostRoots are given to new and changed apps; see access.Terms.HostRoots.
@@ -93,6 +95,12 @@ func (t *Tenant) withDefaults(def, from *spec.App) *spec.App {
 		def = def.WithDefaultDiskIO(diskIO)
 	}
 	return def
+}
+
+// mustChooseAccess reports whether a new app, with its defaults, would be open although nobody said so.
+func (t *Tenant) mustChooseAccess(def *spec.App) bool {
+	serves := def.ServesClients() || def.Pod != nil && def.HasPorts() // a pod has no default port
+	return t != nil && t.NeedsAccess && def.Access == offer.AccessDefault && serves
 }
 
 // allowsRole reports whether an app may name a role. The client's right to it is claimed

@@ -106,7 +106,7 @@ var clusters = []cluster{
 			plainSlave + "--resources cpus:64;mem:16384;disk:16384 --attributes price:9;rack:a",
 			plainSlave + "--resources cpus:32;mem:8192;disk:8192 --attributes price:1;rack:b",
 		},
-		setUp: `meros acl show --json | jq '.admission += [{"principals": ["team"], "runners": ["second"]}]' | meros acl set -`,
+		setUp: `meros acl show --json | jq '(.admission[] | select(.principals == ["team"])).runners = ["second"]' | meros acl set -`,
 		ways:  "run submit gang chronos app pod controller function",
 		options: "env user role constraint cheapest preference runner logs uri in out store-logs secret-env persistent-volume " +
 			"image no-network host-volume health",

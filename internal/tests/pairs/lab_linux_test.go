@@ -202,6 +202,7 @@ func (l *lab) startSecure(t *testing.T) {
 	tenant, err := l.AddTenant(t.Context(), "team", "daemon")
 	require.NoError(t, err)
 	l.user = tenant
+	l.operate(t, `meros acl show --json | jq '.admission += [{"principals": ["team"], "service_access": "anyone"}]' | meros acl set -`)
 	l.operate(t, "meros tenant allow once && meros tenant allow daemon --principal once")
 	l.operate(t, "meros quota team --limit 'cpus:64;mem:16384;disk:16384;gpus:32'")
 }

@@ -132,6 +132,7 @@ func (c *Cluster) databaseApp() definition {
 func (c *Cluster) webApp() definition {
 	return definition{
 		"id": "/shop/web", "cmd": "exec " + shellword.Join(c.path(clientName), serveWeb), "cpus": 0.1, "mem": 128, "instances": 2,
+		"access":          "anyone",
 		"constraints":     [][]string{{"dial", "CLUSTER", "in"}, {"hostname", "GROUP_BY"}},
 		"portDefinitions": []definition{{"name": "http", "port": 10080}},
 		"healthChecks":    []definition{{"protocol": "MESOS_HTTP", "path": "/", "delaySeconds": 0, "intervalSeconds": 3}},
