@@ -254,6 +254,23 @@ func TestStatus_ShowsAnExecutorsStderrOnlyToItsReaders(t *testing.T) {
 	})
 }
 
+func TestProblems_ShowAnExecutorsStderrOnlyToItsReaders(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSecured(t, tenantsPolicy(), master.Config{})
+		framework, id := s.tenant(s.slave())
+		framework.send(&message.Problems{Problems: []offer.Problem{{Code: "launches-failing", Kind: "framework", Subject: string(id),
+			Message: "its executor ended; stderr: hunter2"}}})
+		time.Sleep(time.Second) // views are this fresh
+
+		for who, mayRead := range map[string]bool{"viewer": false, "alice": true, "operator": true} {
+			_, text := s.ask(who, "GET /problems", "")
+			assert.Contains(t, text, "its executor ended", who)
+			assert.Equal(t, mayRead, strings.Contains(text, "hunter2"), who)
+		}
+	})
+}
+
 // The fixture was written by the commit that introduced it, from servicePolicy.
 func TestTerms_StoredPolicyOpens(t *testing.T) {
 	stored, err := os.ReadFile("testdata/policy-terms.gz")
