@@ -17,6 +17,12 @@ func MasterOwner(dir string) (uid int, known bool) { return ownerOfFirst(dir, "g
 
 // CheckMaster refuses root if the master in dir is another user's. Dir may be empty or missing.
 func CheckMaster(dir string) error {
+	_, hasRaftLog := ownerOfFirst(dir, "raft.db")
+	_, hasRun := ownerOfFirst(dir, "guard")
+	if hasRaftLog && !hasRun {
+		return nil // a restore gives its files to the directory's owner, who need not be the master's user
+	}
+
 	uid, _ := MasterOwner(dir)
 	return check("master", dir, uid)
 }
@@ -49,6 +55,27 @@ func check(node, dir string, owner int) error {
 	if node == "slave" {
 		own = filepath.Join(dir, "meta")
 	}
+	if createsFilesAs(own, owner) {
+		return nil
+	}
 	return fmt.Errorf("the %s in %s belongs to user %d, whom a start as root would lock out; start it as that user or, "+
 		"to run it as root from now on, run: %s", node, dir, owner, shellword.Join("chown", "-RH", "root", own))
+}
+
+// createsFilesAs reports whether the files that this process creates in dir get that owner. Root's
+// do on NFS with root_squash, or on a mount with uid=.
+func createsFilesAs(dir string, owner int) bool {
+	f, err := os.CreateTemp(dir, ".owner-")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+
+	info, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	inode, known := osfile.InodeOf(info)
+	return known && inode.UID == owner
 }

@@ -31,7 +31,9 @@ func ownedByAnother(t *testing.T, dir string) (check func()) {
 			require.NoError(t, err)
 			st := info.Sys().(*syscall.Stat_t)
 			require.Equal(t, []uint32{nobody, nobody}, []uint32{st.Uid, st.Gid}, path)
-			require.NoError(t, os.Lchown(path, 0, 0)) // the test starts the master as root
+			if filepath.Base(path) == "guard" { // a master has run here, and the test starts it as root
+				require.NoError(t, os.Lchown(path, 0, 0))
+			}
 			files++
 		})
 		require.Greater(t, files, 3)
