@@ -86,14 +86,14 @@ func (c *cluster) liveTenant(name string) {
 	c.refusedForSchedule("tenant remove --ignore-absent-slaves "+name, name)
 	c.retry("tenant remove --ignore-absent-slaves " + name)
 	c.refusedForSchedule("tenant add --same-team "+name, name)
-	c.freeTenantName(name)
+	c.freeTenantNames()
 }
 
-// freeTenantName deletes the rule that remembers a removed tenant, which only an operator may do.
-func (c *cluster) freeTenantName(name string) {
+// freeTenantNames deletes the rule that remembers removed tenants, which only an operator may do.
+func (c *cluster) freeTenantNames() {
 	var p access.Policy
 	require.NoError(c.t, json.Unmarshal([]byte(c.run("acl show --json")), &p))
-	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return r.Name == "removed tenant "+name })
+	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return r.Name == "removed tenants" })
 	text, err := json.Marshal(p)
 	require.NoError(c.t, err)
 	c.feed(string(text), "acl set -")

@@ -207,12 +207,17 @@ func (l *tenantLife) interruptedRemoval() {
 
 	interrupt()
 	admin.must("tenant", "remove", "team-c")
-	assert.NotContains(t, l.policyWithoutMark("team-c")+admin.must("token", "list"), "team-c")
+	assert.NotContains(t, l.policyWithoutMark()+admin.must("token", "list"), "team-c")
 	assert.Regexp(t, `team-c .*revoked`, admin.must("ca", "list"))
 }
 
-func (l *tenantLife) policyWithoutMark(removed string) string {
-	return strings.Replace(l.admin.must("acl", "show"), "removed tenant "+removed, "", 1)
+func (l *tenantLife) policyWithoutMark() string {
+	var p access.Policy
+	require.NoError(l.t, json.Unmarshal([]byte(l.admin.must("acl", "show", "--json")), &p))
+	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return r.Name == "removed tenants" })
+	text, err := json.Marshal(p)
+	require.NoError(l.t, err)
+	return string(text)
 }
 
 func (l *tenantLife) removal() {
@@ -240,7 +245,7 @@ func (l *tenantLife) removal() {
 	assert.Contains(t, l.succeeds(admin, "tenant", "remove", "team-a", "--dry-run"), "nothing was changed")
 	require.Equal(t, policy, admin.must("acl", "show"))
 	assert.Contains(t, l.succeeds(admin, "tenant", "remove", "team-a", "--json"), entry)
-	assert.NotContains(t, l.policyWithoutMark("team-a")+admin.must("tenant", "list"), "team-a")
+	assert.NotContains(t, l.policyWithoutMark()+admin.must("tenant", "list"), "team-a")
 	testenv.Eventually(t, "its role leaves the list", func() bool { return !strings.Contains(admin.must("roles"), "team-a") })
 	assert.Regexp(t, `team-a +none +none`, admin.must("quota", "team-a"))
 	assert.Regexp(t, `team-a .*revoked`, admin.must("ca", "list"))

@@ -38,8 +38,12 @@ func TestACL_ExamplePolicyOnDev(t *testing.T) {
 
 	u.must("tenant", "remove", "team-b") // without a CA
 	assert.NotContains(t, u.must("acl", "show"), "cache/team-b-*")
+	u.must("tenant", "remove", "team-c")
+	assert.Equal(t, 1, strings.Count(u.must("acl", "show"), "removed tenant"), "one rule has all the names")
 	u.fails("--same-team", "tenant", "add", "team-b", "--user", "other")
 	u.must("tenant", "add", "team-b", "--user", "other", "--same-team")
+	u.fails("--same-team", "tenant", "add", "team-c")
+	u.must("tenant", "add", "team-c", "--same-team")
 	assert.NotContains(t, u.must("acl", "show"), "removed tenant")
 	u.must("secret", "set", "x", "--file", file)
 	u.must("run", "--cpus", "0.1", "--secret", "x,env=X", "--", "sh", "-c", `test -n "$X"`)
