@@ -86,15 +86,17 @@ func TestHTTP_SharedFunction(t *testing.T) {
 		b GET /v1/periodic => 200 !work
 		b PUT /v1/periodic/work {"cron":"@daily","job":{"function":"work"}} => 403
 		b DELETE /v1/periodic/work => 403
-		a DELETE /v1/periodic/work => 200`)
+		a DELETE /v1/periodic/work => 200
+		admin PUT /v1/periodic/s {"cron":"@yearly","task":{"Task":{"Function":"work","Resources":[{"name":"cpus","type":"SCALAR","scalar":{"value":1}}],"Secrets":[{"Name":"db","Variable":"DB"}]}}} => 200
+		admin GET /v1/periodic => 200 "secrets":["db"]`)
 	converse(`
 		admin POST /v1/jobs {"jobs":[{"id":"x",LATER},{"id":"y",LATER,"timeout":"-1s"}]} => 400 jobs[1]: timeout -1s: must not
 		admin POST /v1/jobs {"jobs":[{"id":"x",LATER,"retries":-5}]} => 400 jobs[0]: retries -5: must
 		admin POST /v1/jobs {"jobs":[{"id":"x",LATER,"limit":{"key":"k","running":-1}}]} => 400 jobs[0]: limit.running -1: must
-		admin POST /v1/jobs {"jobs":[{"id":"x","start":"tomorrow"}]} => 400 start \"tomorrow\": must be a time
-		admin POST /v1/jobs {"jobs":[{"id":"x","start":5}]} => 400 start: must be a time
-		admin POST /v1/jobs {"jobs":[{"id":"x","timeout":5}]} => 400 timeout: must be a string with a unit
-		admin POST /v1/jobs {"jobs":[{"id":"x","retries":"5"}]} => 400 retries: must be a whole number
+		admin POST /v1/jobs {"jobs":[{"id":"x","start":"tomorrow"}]} => 400 start \"tomorrow\": is not valid (allowed: a time
+		admin POST /v1/jobs {"jobs":[{"id":"x","start":5}]} => 400 start 5: is not valid (allowed: a time
+		admin POST /v1/jobs {"jobs":[{"id":"x","timeout":5}]} => 400 timeout 5: is not a string
+		admin POST /v1/jobs {"jobs":[{"id":"x","retries":"5"}]} => 400 retries \"5\": is not valid (allowed: a whole number
 		admin POST /v1/jobs {"jobs":[{"id":"..",LATER}]} => 400 names a directory
 		admin POST /v1/jobs {"jobs":[{"id":"x",LATER,"role":"a b"}]} => 400 must be a valid name of a role
 		admin PUT /v1/periodic/p {"cron":"@daily","job":{"function":"work","retries":-5}} => 400 job: retries -5: must`)

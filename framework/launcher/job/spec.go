@@ -104,6 +104,8 @@ type PeriodicSpec struct {
 	Next    time.Time  `json:"next,omitzero"`
 	// Role is set in an answer, to the role in which the jobs run.
 	Role string `json:"role,omitempty"`
+	// Secrets is set in an answer, to the names of the stored secrets that the jobs need.
+	Secrets []string `json:"secrets,omitempty"`
 	// Status is set in an answer.
 	Status PeriodicStatus `json:"status,omitzero"`
 }

@@ -15,8 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/cli/cmdutil"
-	"github.com/meros-project/meros/master/client"
 )
 
 func TestCommands_LeadToAProgramsLauncher(t *testing.T) {
@@ -32,7 +30,6 @@ func TestCommands_LeadToAProgramsLauncher(t *testing.T) {
 		"/filestore/" + ref:                 result,
 		"/service/words/ping":               `{}`,
 		"/service/words/v1/jobs/large":      string(large),
-		"/service/words/v1/counts":          `{"counts":[{"name":"order","secrets":["db"]}]}`,
 		"/service/words/v1/jobs/stuck":      `{"id":"stuck","state":"suspended","reason":"wait"}`,
 		"/service/words/v1/jobs/stuck/skip": `{}`,
 		"/service/words/v1/jobs/n20":        `{"id":"n20","state":"waiting","why":"it lacks cpus:1"}`,
@@ -69,14 +66,6 @@ func TestCommands_LeadToAProgramsLauncher(t *testing.T) {
 	t.Run("Stranded", func(t *testing.T) {
 		require.Contains(t, run(newBatch(), "show", "stuck", "--launcher", "words"), "run: meros batch skip stuck --launcher words\n")
 		require.Contains(t, run(newBatch(), "skip", "stuck", "--launcher", "words"), "job stuck is queued again")
-	})
-	t.Run("SecretUsers", func(t *testing.T) {
-		list := cmdutil.ClientCommand("secret", "", func(cmd *cobra.Command, c *client.Client, _ []string) error {
-			users, unanswered := SecretUsers(cmd, c)
-			fmt.Fprint(cmd.OutOrStdout(), users)
-			return unanswered
-		})
-		require.Contains(t, run(list), "map[db:[order]]Error: ask meros-batch: ", "it is listed, but does not answer")
 	})
 	t.Run("StoredResult", func(t *testing.T) {
 		require.Contains(t, run(newBatch(), "show", "large", "--launcher", "words"), "meros fetch large --launcher words")

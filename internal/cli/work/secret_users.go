@@ -2,10 +2,12 @@ package work
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +21,7 @@ import (
 
 const secretUsersTimeout = 5 * time.Second
 
-// SecretUsers returns, by secret, the apps, pods, jobs and functions that name it and that the caller may view.
+// SecretUsers returns, by secret, the apps, pods, jobs and schedules that name it and that the caller may view.
 // The error names the first framework that did not answer; the others' users are returned with it.
 func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]string, unanswered error) {
 	s, users := sideSession(cmd, master), map[string][]string{}
@@ -46,7 +48,7 @@ func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]stri
 			}
 		}
 	}
-	return users, cmp.Or(unanswered, addFunctions(cmd, s, users))
+	return users, cmp.Or(unanswered, addLaunchers(cmd, s, users))
 }
 
 // asUnanswered returns nil if the framework does not exist, or shows the caller nothing.
@@ -59,23 +61,51 @@ func asUnanswered(framework string, err error) error {
 	return fmt.Errorf("ask %s: %w", framework, err)
 }
 
-// addFunctions adds the functions whose open calls name a secret, in any launcher.
-func addFunctions(cmd *cobra.Command, s *restSession, users map[string][]string) (unanswered error) {
+// addLaunchers adds the open jobs and the schedules that name a secret, in any launcher.
+func addLaunchers(cmd *cobra.Command, s *restSession, users map[string][]string) (unanswered error) {
 	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
 	defer cancel()
-	names, _ := jobclient.Launchers(ctx, s.master) // the caller may lack the right to list frameworks
+	names, away, err := jobclient.RegisteredLaunchers(ctx, s.master)
+	unanswered = asUnanswered("the masters", err)
+	if len(away) > 0 {
+		unanswered = fmt.Errorf("ask %s: it is not connected to the leading master", away[0])
+	}
+
 	for _, name := range names {
-		var counts []jobapi.Count
 		jobs, err := findLauncher(ctx, s, name)
 		if err == nil {
-			counts, err = jobs.Count(ctx, jobapi.Filter{})
+			err = addJobs(ctx, jobs, users)
 		}
 		unanswered = cmp.Or(unanswered, asUnanswered(name, err))
-		for _, c := range counts {
-			for _, secret := range c.Secrets {
-				users[secret] = append(users[secret], c.Name)
-			}
+	}
+	if slices.Contains(names, jobclient.BuiltIn) {
+		return unanswered
+	}
+
+	// A tenant uses the batch queue without seeing its framework.
+	api, err := s.connect(ctx, jobclient.BuiltIn, "launcher", "")
+	if err == nil {
+		err = addJobs(ctx, jobclient.New(api.do), users)
+	}
+	return cmp.Or(unanswered, asUnanswered(jobclient.BuiltIn, err))
+}
+
+func addJobs(ctx context.Context, jobs *jobclient.Client, users map[string][]string) error {
+	counts, err := jobs.Count(ctx, jobapi.Filter{})
+	if err != nil {
+		return err
+	}
+	for _, c := range counts {
+		for _, secret := range c.Secrets {
+			users[secret] = append(users[secret], cmp.Or(c.Name, "a job without a name"))
 		}
 	}
-	return unanswered
+
+	schedules, err := jobs.Periodics(ctx)
+	for _, p := range schedules {
+		for _, secret := range p.Secrets {
+			users[secret] = append(users[secret], "schedule "+p.Name)
+		}
+	}
+	return err
 }

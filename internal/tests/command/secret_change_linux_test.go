@@ -57,6 +57,9 @@ func TestSecrets_AChangeRestartsTheApp(t *testing.T) {
 	require.Contains(t, tenant.must("secret", "list"), "team-a/key")
 	tenant.must("secret", "delete", "team-a/key", "--force")
 	tenant.must("apps", "delete", "/team-a/web", "--yes")
+	tenant.must("submit", "--id", "held", "--name", "load", "--hold", "--cpus", "0.1", "--secret", "team-a/db,env=P", "--", "true")
+	tenant.fails("is used by team-a-load", "secret", "delete", "team-a/db")
+	tenant.must("batch", "cancel", "held")
 	notices := tenant.notices("secret", "delete", "team-a/db")
 	require.Contains(t, notices, "to undo this, run meros secret set team-a/db")
 }

@@ -90,6 +90,7 @@ func (t *template) loadSummary() {
 func (t *template) summarize(s Spec) {
 	first := s.member(0)
 	t.summarized, t.role, t.timeout, t.process = true, first.Role, first.Task.MaxCompletion, first.Process
+	t.secrets = s.StoredSecrets()
 }
 
 // process returns that of the job's first task, or the zero value.
