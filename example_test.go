@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -103,7 +104,7 @@ func ExampleNode_Register() {
 func ExampleNode_Handler() {
 	node, err := meros.New(meros.Config{NoSlave: true})
 	check(err)
-	requireStaff := func(next http.Handler) http.Handler {
+	signIn := func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("X-Staff") == "" { // stands for the program's own check
 				http.Error(w, "sign in first", http.StatusUnauthorized)
@@ -113,7 +114,7 @@ func ExampleNode_Handler() {
 		})
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/cluster/", requireStaff(node.Handler()))
+	mux.Handle("/cluster/", signIn(web.TrustCallers(node.Handler())))
 
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error, 1)

@@ -86,7 +86,7 @@ func (s *server) serve(ctx context.Context, env service.Env) (err error) {
 	}()
 	defer in.checks.Wait()
 	if env.Handle != nil {
-		env.Handle(newHandler(s.client, in, s.cfg.Access))
+		env.Handle(newHandler(s.client, in, s.cfg.Access, &f))
 	}
 	return framework.RestartOnPanic(ctx, f.Logger, func(ctx context.Context) error {
 		return store.Serve(ctx, env.Store, f, in, in.endSession)

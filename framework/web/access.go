@@ -3,15 +3,28 @@ package web
 import (
 	"context"
 	"net"
+	"net/http"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
+
+// TrustCallers wraps the handler of a node, a master or a framework for a program that authenticates
+// its users itself. Put the program's check in front of it:
+//
+//	mux.Handle("/cluster/", signIn(web.TrustCallers(node.Handler())))
+//
+// Every request that gets there may do everything, from any address. That ends once a policy, an
+// Authenticator or an Authorizer decides, or the framework has a checker that asks for certificates.
+func TrustCallers(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler.ServeHTTP(w, httpguard.Vouch(r)) })
+}
 
 // ClusterAccess returns a checker that applies the cluster's certificates, tokens and policy to the
 // HTTP interface of a framework, as marathon.Config.Access or around any handler. It asks the masters
@@ -38,6 +51,7 @@ func ClusterAccess(cfg framework.Config) *access.Checker {
 			return dialer.Dial(ctx, address, transport.HTTP)
 		},
 		Certificates: cfg.TLS != nil && cfg.TLS.ClientCAs != nil, Domain: cfg.TLSDomain, Self: principalOf(&cfg),
+		OnlyLoopback: cfg.TLS == nil && !cfg.Insecure,
 	})
 	return &access.Checker{Component: cfg.Name, Authenticator: client, Authorizer: client}
 }

@@ -7,16 +7,19 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer/access"
 )
 
 // Wrap authenticates requests with checker. Without one, a caller that an outer access.Checker has
-// authenticated stays who it is, and everybody else may do everything, except that tasks only read.
+// authenticated stays who it is. Those whom httpguard.Trust covers or the cluster has certified may do
+// everything, except that tasks only read, and all others are anonymous and may do nothing.
+//
 // /ping is always open. A node lets viewers reach /metrics and /metrics/prometheus of the result.
-func Wrap(guard httpguard.Config, checker *access.Checker, next http.Handler) http.Handler {
-	checked := localChecker().Handler(next)
+func Wrap(guard httpguard.Config, checker *access.Checker, cluster func() *framework.Config, next http.Handler) http.Handler {
+	checked := localChecker(cluster).Handler(next)
 	if checker != nil {
 		checked = checker.Handler(httpguard.CapConnections(httpguard.Reauthenticate(checker.Authenticator, httpguard.KeepSlavesOut(next))))
 	}
@@ -30,10 +33,18 @@ func Wrap(guard httpguard.Config, checker *access.Checker, next http.Handler) ht
 	return &hosted.OwnAPI{Handler: guarded}
 }
 
-func localChecker() *access.Checker {
+func localChecker(cluster func() *framework.Config) *access.Checker {
 	callers := new(httpguard.Callers)
 	return &access.Checker{
 		Authenticator: access.AuthenticatorFunc(func(r *http.Request) (access.Principal, error) {
+			var trust httpguard.Trust
+			if cfg := cluster(); cfg != nil { // a launcher has none before it runs
+				trust = httpguard.Trust{TLS: cfg.TLS, Insecure: cfg.Insecure}
+			}
+			if !trust.Covers(r) && !trust.HasClusterCertificate(r) {
+				return access.Principal{}, nil
+			}
+
 			certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
 			if !Reads(r) && !certified && callers.Of(r).Task {
 				return access.Principal{Groups: []string{access.GroupTask}}, nil
@@ -41,6 +52,9 @@ func localChecker() *access.Checker {
 			return access.Principal{Groups: []string{access.GroupLocal}}, nil
 		}),
 		Authorizer: access.AuthorizerFunc(func(_ context.Context, p access.Principal, _ access.Action, _ access.Object) error {
+			if p.Anonymous() {
+				return errors.New(httpguard.TrustAdvice)
+			}
 			if p.In(access.GroupTask) {
 				return errors.New("tasks on this host may only read")
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -62,7 +63,7 @@ func serveCron(ctx context.Context, c *chronos.Chronos, listen string) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: c.Handler()}
+	server := &http.Server{Handler: web.TrustCallers(c.Handler())}
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
