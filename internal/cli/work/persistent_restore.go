@@ -39,7 +39,7 @@ that succeeds they are in the trash, for meros volumes recover.`
 func bindTargetFlags(cmd *cobra.Command, o *volumes.Options) {
 	cmd.Flags().BoolVar(&o.AllowReclaimable, "reclaimable", false, "accept an ephemeral slave, or one that its provider may take back, with the data")
 	cmd.Flags().BoolVar(&o.AllowAttributeLoss, "allow-attribute-loss", false, "accept a slave that drops ACLs and extended attributes, as those outside Linux do")
-	cmd.Flags().BoolVar(&o.NumericOwner, "numeric-owner", false, "keep the numbers of owners and ignore their names; a move does so by itself for a numeric user without an image")
+	cmd.Flags().BoolVar(&o.NumericOwner, "numeric-owner", false, "keep the numbers of owners and ignore their names; a move does so by itself for the files of a numeric user")
 }
 
 // resolveTarget turns the name in --to into an ID, unless the call will refuse that flag anyway.
