@@ -32,9 +32,9 @@ func reactivate(cmd *cobra.Command, c *client.Client, id offer.SlaveID) error {
 		return err
 	}
 
-	after, _ := c.FindSlave(cmd.Context(), string(id)) // only for the notice
+	after, _ := c.FindSlave(cmd.Context(), string(id)) // the slave is reactivated even if this fails
 	if machineIsDown := after.TakenDown && !after.Drained; machineIsDown {
-		cmdutil.PrintNotice(cmd.ErrOrStderr(), "slave %s gets no work yet, because its machine is down for maintenance; "+
+		return fmt.Errorf("slave %s gets no work yet, because its machine is down for maintenance; "+
 			"bring it up with POST /machine/up (see docs/operations.md)", id)
 	}
 	return nil

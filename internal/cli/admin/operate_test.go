@@ -38,7 +38,7 @@ func TestRemoval_ANameMayBeginItsOwnID(t *testing.T) {
 
 func TestReactivate_SaysThatAMachineStaysDown(t *testing.T) {
 	t.Parallel()
-	for fields, warns := range map[string]bool{
+	for fields, fails := range map[string]bool{
 		`"deactivated":true,"taken_down":true`:                true,
 		`"deactivated":false`:                                 false,
 		`"deactivated":true,"taken_down":true,"drained":true`: false, // a view from before the call
@@ -47,11 +47,15 @@ func TestReactivate_SaysThatAMachineStaysDown(t *testing.T) {
 			fmt.Fprintf(w, `{"slaves":[{"id":"s-1","hostname":"h1","state":"connected",%s}]}`, fields)
 		}))
 		t.Cleanup(master.Close)
-		var notices strings.Builder
 		cmd := newReactivate()
 		cmd.SetArgs([]string{"h1", "--master", master.URL})
-		cmd.SetErr(&notices)
-		require.NoError(t, cmd.ExecuteContext(t.Context()))
-		require.Equal(t, warns, strings.Contains(notices.String(), "/machine/up"), fields)
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+
+		err := cmd.ExecuteContext(t.Context())
+		if fails {
+			require.ErrorContains(t, err, "/machine/up", fields)
+		} else {
+			require.NoError(t, err, fields)
+		}
 	}
 }
