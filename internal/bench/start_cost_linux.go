@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -51,9 +52,19 @@ func (o *startCostOptions) run(ctx context.Context, r *report) error {
 	}
 	defer remove()
 
+	// Tasks see this directory, because it lies beside the one with the slave's work directory.
+	shared, err := harness.Open()
+	if err != nil {
+		return err
+	}
+	defer shared.Remove()
+	if err := os.Chmod(shared.Dir, 0o777|os.ModeSticky); err != nil {
+		return err
+	}
+
 	return withDev(ctx, o.program, floorParallel, func(meros devCommand) error {
 		plain := o.array(meros)
-		_, cpu, ratio, err := alternate(o.rounds, o.array(meros, "--chdir", "/dev/shm", "--stdout", "out"), plain)
+		_, cpu, ratio, err := alternate(o.rounds, o.array(meros, "--chdir", shared.Dir, "--stdout", "out"), plain)
 		if err != nil {
 			return err
 		}

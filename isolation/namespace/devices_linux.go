@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/base/outputfile"
 )
 
 // devices are what every program finds in /dev.
@@ -27,7 +29,8 @@ func (r *room) devices() error {
 			return err
 		}
 	}
-	err := r.putNew("tmpfs", "/dev/shm", harmless, option{"mode", "1777"}, option{"size", strconv.FormatInt(r.plan.Namespaces.ShmBytes, 10)})
+	err := r.putNew("tmpfs", "/dev/shm", harmless, option{"source", outputfile.PrivateShm}, option{"mode", "1777"},
+		option{"size", strconv.FormatInt(r.plan.Namespaces.ShmBytes, 10)})
 	if r.plan.Rootfs != "" {
 		return err
 	}

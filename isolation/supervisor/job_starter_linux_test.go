@@ -243,6 +243,37 @@ func TestJobSetup_RefusesAFileInAPrivateDirectory(t *testing.T) {
 	require.FileExists(t, shown+"/x")
 }
 
+func TestJobSetup_RefusesAFileInAPrivateShm(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	hosts, err := os.MkdirTemp("/dev/shm", "mr")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(hosts)) })
+	require.NoError(t, os.Chmod(hosts, 0o777))
+
+	confined := newApart(t, namespace.Config{})
+	confined.r.Start(confined.job("private", "/dev/shm", "x", "", "true"), false)
+	confined.started("private")
+	require.Equal(t, jobvars.ExitOutput, confined.exited("private").Exit.Code)
+	require.Contains(t, confined.output("private", "stderr"), "/dev/shm/x would be lost")
+
+	plain := newBench(t)
+	plain.run(plain.job("host", "", hosts+"/host", "", "true"))
+	require.FileExists(t, hosts+"/host")
+
+	image := rooted(t, makeRoot(t, "sh", "true"))
+	for path, status := range map[string]int{"/dev/shm/own/x": 0, "/dev/shm/x": jobvars.ExitOutput} {
+		id := fmt.Sprint(status)
+		s := image.rootedSpec(id, "")
+		s.Command = image.job(id, "", path, "", "true").Command
+		s.Command.Arguments[2] = jobvars.Replace // which needs the starter
+		s.Volumes = []offer.Volume{{ContainerPath: "/dev/shm/own", SandboxPath: "own"}}
+		image.r.Start(s, false)
+		image.started(id)
+		require.Equal(t, status, image.exited(id).Exit.Code, "%s: %s", path, image.output(id, "stderr"))
+	}
+}
+
 func TestJobSetup_RefusesAFileInTheImage(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)

@@ -126,7 +126,7 @@ func TestStartCost_SystemCalls(t *testing.T) {
 		return !strings.Contains(string(status), "TracerPid:\t0\n")
 	})
 	for n := range costRounds {
-		b.run(b.job(fmt.Sprint(n), "/", "/dev/shm/out", "/dev/shm/err", "/bin/true"))
+		b.run(b.job(fmt.Sprint(n), "/", "/var/lib/out", "/var/lib/err", "/bin/true"))
 	}
 	require.NoError(t, strace.Process.Signal(os.Interrupt))
 	_ = strace.Wait() // it dies of the signal

@@ -56,8 +56,10 @@ func TestOutputFile_InAPrivateDirectoryFailsTheJob(t *testing.T) {
 	u.must("slurm", "install", shared+"/bin")
 	ran := filepath.Join(shared, "ran")
 
-	assert.Contains(t, u.sh(false, "meros submit --wait --stdout /var/tmp/x -- touch "+ran), "private /tmp or /var/tmp")
-	id := strings.Fields(u.sh(false, "cd "+shared+"; bin/sbatch --parsable -W --mem 64 -o /var/tmp/x --wrap 'touch ran' 2>/dev/null"))[0]
-	assert.Contains(t, u.must("logs", id, "--stderr"), "/var/tmp/x would be lost")
+	for _, path := range []string{"/var/tmp/x", "/dev/shm/x"} {
+		assert.Contains(t, u.sh(false, "meros submit --wait --stdout "+path+" -- touch "+ran), "private /tmp, /var/tmp or /dev/shm")
+		id := strings.Fields(u.sh(false, "cd "+shared+"; bin/sbatch --parsable -W --mem 64 -o "+path+" --wrap 'touch ran' 2>/dev/null"))[0]
+		assert.Contains(t, u.must("logs", id, "--stderr"), path+" would be lost")
+	}
 	assert.NoFileExists(t, ran)
 }

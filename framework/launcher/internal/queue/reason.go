@@ -71,7 +71,7 @@ func (j *record) advice(r job.Reason) string {
 			return ""
 		}
 		return fmt.Sprintf(": the job's user could not open an output file on %s; its directory must exist there, be writable, "+
-			"and not be the task's private /tmp or /var/tmp", j.run.decisive().Hostname)
+			"and not be the task's private /tmp, /var/tmp or /dev/shm", j.run.decisive().Hostname)
 	}
 	return ""
 }
