@@ -1,22 +1,20 @@
 package slurm
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/lazy"
+	"github.com/meros-project/meros/internal/base/shellword"
 )
 
-var (
-	// quotedItem matches an item of --export whose value has a comma, and quotes around it.
-	quotedItem = lazy.Regexp(`^([^=,]+=)(?:'([^']*,[^']*)'|"([^"]*,[^"]*)")(?:,|$)`)
-	// usualName matches the name of a variable by convention.
-	usualName = lazy.Regexp(`^[A-Z_][A-Z0-9_]*$`)
-)
+// quotedItem matches an item of --export with quotes around its whole value.
+var quotedItem = lazy.Regexp(`^([^=,]+=)(?:'([^']*)'|"([^"]*)")(?:,|$)`)
 
-// exportItems splits the value of --export at its commas. Quotes are removed only where they protect one.
+// exportItems splits the value of --export at its commas, and removes the quotes around a value.
 func exportItems(export string) (items []string) {
 	for export != "" {
 		var item string
@@ -34,29 +32,52 @@ func exportsAll(items []string) bool {
 	return len(items) == 0 || slices.ContainsFunc(items, func(item string) bool { return strings.EqualFold(item, "ALL") })
 }
 
-// checkExport reports the items of --export that export nothing. It refuses one that is probably the
-// rest of the value before it, as when the shell has removed the quotes.
+// checkExport reports the items of --export that export nothing. It refuses one that follows an
+// assignment, since it may be the rest of that value, whose quotes the shell has removed.
 func (c *call) checkExport() error {
-	items := exportItems(c.options.last("export"))
-	assigned := ""
-	for _, item := range items {
-		if name, _, assigns := strings.Cut(item, "="); assigns {
-			assigned = name
-			continue
-		}
+	var meant []string // the items, with each such rest joined to its assignment
+	assignment, stray := -1, ""
+	for _, item := range exportItems(c.options.last("export")) {
+		meant = append(meant, item)
 		_, isSet := os.LookupEnv(item)
-		if isSet || slices.Contains([]string{"", "ALL", "NONE", "NIL"}, strings.ToUpper(item)) {
-			continue
+		switch {
+		case strings.Contains(item, "="):
+			assignment = len(meant) - 1
+		case isSet || slices.Contains([]string{"", "ALL", "NONE", "NIL"}, strings.ToUpper(item)):
+		case assignment < 0:
+			c.warn("--export: %s is not set, so the job does not get it", item)
+		default:
+			stray = cmp.Or(stray, item)
+			meant = append(meant[:assignment], strings.Join(meant[assignment:], ","))
 		}
-
-		mayBeName := usualName().MatchString(item) && !exportsAll(items) // ALL leaves no reason to name one
-		if assigned != "" && !mayBeName {
-			return &optionError{fmt.Errorf(`--export: %.80q is no variable that is set; a value with commas needs quotes that the shell keeps, `+
-				`as in --export="ALL,%s='a,b'"`, item, assigned)}
-		}
-		c.warn("--export: %s is not set, so the job does not get it", item)
 	}
-	return nil
+
+	if stray == "" {
+		return nil
+	}
+	return &optionError{fmt.Errorf("--export: %.80q is no variable that is set; a value with commas needs quotes that the shell keeps, "+
+		"as in --export=%s; if it is a variable's name, remove it or put it first", stray, quoteExport(meant))}
+}
+
+// quoteExport returns a word of the shell from which exportItems gets these items.
+func quoteExport(items []string) string {
+	var quoted []string
+	for _, item := range items {
+		if name, value, _ := strings.Cut(item, "="); strings.Contains(value, ",") {
+			quote := "'"
+			if strings.Contains(value, quote) {
+				quote = `"`
+			}
+			item = name + "=" + quote + value + quote
+		}
+		quoted = append(quoted, item)
+	}
+
+	export := strings.Join(quoted, ",")
+	if strings.ContainsAny(export, "\"$`\\!") {
+		return shellword.Quote(export)
+	}
+	return `"` + export + `"`
 }
 
 // warnOfReplacedExports names the assignments of --export that the tasks of a step do not get.

@@ -102,7 +102,8 @@ func splitDirective(line string) (words []string, err error) {
 		case r == '"' || r == '\'':
 			begun, quote = true, r
 			quoted, _, _ := strings.Cut(line[i+1:], string(r))
-			keepsQuotes = strings.Contains(quoted, ",") && startsExportedValue(words, word.String()) // exportItems removes them
+			needsQuotes := strings.Contains(quoted, ",") || strings.IndexAny(quoted, `'"`) == 0
+			keepsQuotes = needsQuotes && startsExportedValue(words, word.String()) // exportItems removes them
 			if keepsQuotes {
 				word.WriteRune(r)
 			}
