@@ -21,7 +21,7 @@ func (a *Applier) noteWarning(d *definition, warning string) {
 		field, text, _ := strings.Cut(warning, ": ")
 		a.Warn(d.problem(field, "warning: %s", text))
 	case d.mayIgnore(field, hint):
-		a.Warn(d.problem(field, "warning: ignored: it %s", unknown))
+		a.Warn(d.problem(field, "warning: ignored: it %s%s", unknown, hint))
 	case hint != "":
 		a.problems = append(a.problems, d.problem(field, "%s%s", unknown, hint))
 	default:

@@ -94,3 +94,9 @@ func TestPlan_JudgesWarnings(t *testing.T) {
 	require.Regexp(t, `^-:2: job j: shedule: is not a field of a job.*\n-:6: job j: fetch\[1\].url: [^\n]*$`, err.Error())
 	require.Len(t, warnings, 2)
 }
+
+func TestPlan_KeepsTheHintForAnAnchor(t *testing.T) {
+	warnings, err := planFile(t, "id: a\ncmd: x\nenvironment: &e {A: b}", readsApps)
+	require.NoError(t, err)
+	require.Equal(t, []string{"-:3: app /a: environment: warning: ignored: it is not a known field; did you mean env?"}, warnings)
+}
