@@ -127,17 +127,27 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 			return f.explain(cmd.Context(), jobs, cmp.Or(err, errors.New("the launcher has answered without the job's ID")))
 		}
 		if !cmdutil.WantsJSON(cmd) {
-			cmdutil.PrintLine(cmd.OutOrStdout(), "%s", ids[0])
+			if err := cmdutil.PrintLines(cmd.OutOrStdout(), ids[0]); err != nil {
+				return unprinted(ids[0], err)
+			}
 		}
 		f.run.warnOfNoRoom(cmd, s.master, jobs, ids[0], &spec)
 		if !f.wait {
-			return cmdutil.PrintIfJSON(cmd, map[string]string{"id": ids[0]})
+			return unprinted(ids[0], cmdutil.PrintIfJSON(cmd, map[string]string{"id": ids[0]}))
 		}
 		return cmdutil.Wait(cmd, func() error {
 			j, outcome := (&resolver{restSession: s, cmd: cmd}).awaitBatchJob(jobs, ids[0])
-			return cmp.Or(outcome, cmdutil.PrintIfJSON(cmd, j))
+			return cmp.Or(outcome, unprinted(ids[0], cmdutil.PrintIfJSON(cmd, j)))
 		})
 	})
+}
+
+// unprinted adds a job's ID to the error, if any, of printing it.
+func unprinted(id string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("the job is submitted as %s, but its ID could not be printed: %w", id, err)
 }
 
 // gangWithRank returns the gang that has a task of this ID, or "". The launcher frees the ID when the

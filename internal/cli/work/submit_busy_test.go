@@ -55,3 +55,19 @@ func TestSubmit_TriesAgainWhenTheServerIsBusy(t *testing.T) {
 	assert.EqualValues(t, 2, attempts.Load())
 	assert.EqualValues(t, 1, accepted.Load())
 }
+
+func TestSubmit_NamesAnIDThatItCannotPrint(t *testing.T) {
+	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "none"))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"ids": ["j7"]}`) }))
+	defer server.Close()
+	_, closed := io.Pipe()
+	require.NoError(t, closed.Close())
+
+	for _, json := range []string{"--json=false", "--json"} {
+		cmd := newSubmit()
+		cmd.SetArgs([]string{"--master", server.URL, json, "--", "true"})
+		cmd.SetOut(closed)
+		cmd.SetErr(io.Discard)
+		assert.ErrorContains(t, cmd.ExecuteContext(t.Context()), "submitted as j7", json)
+	}
+}
