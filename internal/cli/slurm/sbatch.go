@@ -146,8 +146,8 @@ func (c *call) readJob() (*batchJob, error) {
 	if err := c.checkOptions(sbatchOptions); err != nil {
 		return nil, err
 	}
-	if m := foreignArray().FindStringSubmatch(b.script); m != nil && !c.options.has("array") && !c.options.has("ignore-pbs") {
-		return nil, fmt.Errorf("the script's line %.80q has no effect on Meros: give --array, or --ignore-pbs to run the script once", m[1])
+	if line := ForeignArray(b.script); line != "" && !c.options.has("array") && !c.options.has("ignore-pbs") {
+		return nil, fmt.Errorf("the script's line %.80q has no effect on Meros: give --array, or --ignore-pbs to run the script once", line)
 	}
 	for _, foreign := range []string{"#PBS", "#BSUB"} { // Slurm translates some of these
 		if strings.Contains(b.script, "\n"+foreign+" ") && !c.options.has("ignore-pbs") {

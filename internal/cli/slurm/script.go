@@ -74,6 +74,14 @@ func Directives(script string) map[string]string {
 // is that line.
 var foreignArray = lazy.Regexp(`^(?:[ \t]*(?:#.*)?\n)*?(#PBS.*[ \t]-[tJ][ \t]*\d.*|#BSUB.*[ \t]-J[ \t]*\S*\[\d.*)`)
 
+// ForeignArray returns the #PBS or #BSUB line in which a script asks for an array, or "".
+func ForeignArray(script string) string {
+	if m := foreignArray().FindStringSubmatch(script); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
 // noBreakSpaces look like the space between two options, but would join them.
 const noBreakSpaces = "\u00a0\u2007\u202f"
 

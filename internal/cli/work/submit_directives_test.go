@@ -38,3 +38,20 @@ func TestSubmit_RefusesDirectivesThatNoFlagReplaces(t *testing.T) {
 		assert.ErrorContains(t, cmd.ExecuteContext(t.Context()), want, "%+v", c)
 	}
 }
+
+func TestSubmit_RefusesAnArrayOfAnotherScheduler(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ line, flags, want string }{
+		{"#PBS -J 1-3", "", "give --array"},
+		{`#BSUB -J "x[1-3]"`, "", "give --array"},
+		{"#PBS -J 1-3", "--array 1-3", "--master"},
+		{"#PBS -N x", "", "--master"},
+	} {
+		cmd := newSubmit()
+		cmd.SetIn(strings.NewReader("#!/bin/sh\n" + c.line + "\ntrue\n"))
+		cmd.SetOut(io.Discard)
+		cmd.SetErr(io.Discard)
+		cmd.SetArgs(append(strings.Fields(c.flags), "--master", "not an address", "-"))
+		assert.ErrorContains(t, cmd.ExecuteContext(t.Context()), c.want, "%+v", c)
+	}
+}

@@ -45,7 +45,7 @@ func readBatchScript(cmd *cobra.Command, path string) (*batchScript, error) {
 	if err != nil {
 		return nil, cmdutil.Usagef("script %q: %v", path, err)
 	}
-	return s, checkDirectives(cmd, path, slurm.Directives(s.text))
+	return s, checkDirectives(cmd, path, s.text)
 }
 
 // decisiveDirectives are the options of sbatch that say how often a script runs, or after which jobs.
@@ -61,8 +61,9 @@ var decisiveDirectives = []struct {
 	{"nodes", true, []string{"count"}},
 }
 
-// checkDirectives refuses a script that would give another result without its #SBATCH lines.
-func checkDirectives(cmd *cobra.Command, path string, directives map[string]string) error {
+// checkDirectives refuses a script that would give another result without its #SBATCH, #PBS or #BSUB lines.
+func checkDirectives(cmd *cobra.Command, path, script string) error {
+	directives := slurm.Directives(script)
 	for _, d := range decisiveDirectives {
 		value := directives[d.option]
 		least, _, _ := strings.Cut(value, "-")
@@ -71,6 +72,10 @@ func checkDirectives(cmd *cobra.Command, path string, directives map[string]stri
 			return cmdutil.Usagef("script %q: its line #SBATCH --%s=%.80s would have no effect; use sbatch, or give --%s before the script",
 				path, d.option, value, d.flags[0])
 		}
+	}
+
+	if line := slurm.ForeignArray(script); line != "" && !cmd.Flags().Changed("array") {
+		return cmdutil.Usagef("script %q: its line %.80q would have no effect; give --array before the script, or remove the line", path, line)
 	}
 
 	if len(directives) > 0 {
