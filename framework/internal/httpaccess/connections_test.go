@@ -26,7 +26,7 @@ func TestWrap_CapsEachTenantsConnections(t *testing.T) {
 	require.NoError(t, err)
 	ended := make(chan error)
 	go func() {
-		handler := Wrap(httpguard.Config{}, checker, http.NotFoundHandler())
+		handler := Wrap(httpguard.Config{}, checker, nil, http.NotFoundHandler())
 		ended <- transport.ServeHTTP(t.Context(), ln, handler, nil, transport.NewLimit(2, 2), slog.New(slog.DiscardHandler))
 	}()
 	t.Cleanup(func() { require.NoError(t, <-ended) })

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"cmp"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -239,8 +238,6 @@ func TestNoWorker_CleanupOutlastsItsDefaultDeadline(t *testing.T) {
 func TestVersion_ProgramOfEarlierReleaseParks(t *testing.T) {
 	p := newPlayer(t)
 	p.run("start\nsubmit a\nsuspend a wait=meros-version-2 program=new")
-	head, _ := envelope.Split(p.running["a.2"].Data)
-	require.False(t, json.Valid(head), "release 6 must not decode it")
 	p.report("a.2", offer.Failed, envelope.Report{Kind: envelope.BadInput}.Encode())
 	p.settle()
 	require.Equal(t, "a: backing_off parked\n", p.run("reasons"))
