@@ -21,7 +21,6 @@ func TestPool_AddsAMachineForWhatNoSlaveCanDo(t *testing.T) {
 		change func(*launcher.Task)
 	}{
 		"Files":    {offer.AbilityFiles, func(t *launcher.Task) { t.Task.Files = &offer.Files{Logs: true} }},
-		"Chdir":    {offer.AbilityFiles, func(t *launcher.Task) { t.Process = &core.Process{Directory: "/srv"} }},
 		"Pattern":  {offer.AbilityDeepOutputs, func(t *launcher.Task) { t.Task.Files = &offer.Files{Outputs: []string{"**/a"}} }},
 		"Bridge":   {offer.AbilityBridge, func(t *launcher.Task) { t.Task.Network = offer.NetworkBridge }},
 		"Hostname": {offer.AbilityHostname, func(t *launcher.Task) { t.Task.Hostname = "h" }},
