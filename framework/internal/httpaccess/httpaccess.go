@@ -21,7 +21,7 @@ import (
 func Wrap(guard httpguard.Config, checker *access.Checker, cluster func() *framework.Config, next http.Handler) http.Handler {
 	checked := localChecker(cluster).Handler(next)
 	if checker != nil {
-		checked = checker.Handler(httpguard.CapConnections(httpguard.Reauthenticate(checker.Authenticator, httpguard.KeepSlavesOut(next))))
+		checked = checker.Handler(httpguard.CapConnections(httpguard.Reauthenticate(checker.Authenticator, httpguard.KeepSlavesOut(checker.Authorizer, next))))
 	}
 	guarded := httpguard.Wrap(guard, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, known := access.PrincipalFrom(r.Context()); known && checker == nil || r.URL.Path == "/ping" {

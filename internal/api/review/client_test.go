@@ -13,8 +13,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -121,4 +123,46 @@ func TestSetEnforced_DecidesDuringAnOutage(t *testing.T) {
 	c.SetEnforced(true)
 	_, err = c.Authenticate(request)
 	require.ErrorIs(t, err, access.ErrUnavailable)
+}
+
+// Without a TLS domain, a slave's certificate is also in the group certified.
+func TestKeepSlavesOut_Certified(t *testing.T) {
+	t.Parallel()
+	readers := func(principals ...string) *access.Table {
+		table, err := access.Compile(&access.Policy{Rules: []access.Rule{{Principals: principals, Grant: "viewer"}}})
+		require.NoError(t, err)
+		return table
+	}
+	slave := []string{access.GroupSlave, access.GroupCertified}
+
+	for name, tc := range map[string]struct {
+		table  *access.Table
+		groups []string
+		want   int
+	}{
+		"no policy":         {access.Default(), slave, http.StatusForbidden},
+		"everybody reads":   {readers("*"), slave, http.StatusForbidden},
+		"slaves read":       {readers("group:slave"), slave, http.StatusForbidden},
+		"certificates read": {readers("group:certified"), slave, http.StatusOK},
+		"with a domain":     {readers("group:certified"), slave[:1], http.StatusForbidden},
+		"no role":           {access.Default(), slave[1:], http.StatusOK},
+		"a second role":     {access.Default(), append([]string{access.GroupFramework}, slave...), http.StatusOK},
+	} {
+		x := newCluster(true)
+		x.masters["a:1"] = func(w http.ResponseWriter, r *http.Request) {
+			var q review.Question
+			_ = json.NewDecoder(r.Body).Decode(&q)
+			_ = json.NewEncoder(w).Encode(review.Answer{Principal: q.Principal, Policy: tc.table.For(q.Principal)})
+		}
+		client := review.New(review.Config{Certificates: true, Masters: func(context.Context) []string { return []string{"a:1"} }, Dial: x.dial})
+		caller := access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) {
+			return access.Principal{Name: "node", Groups: tc.groups}, nil
+		})
+
+		for _, authorizer := range []access.Authorizer{client, tc.table} {
+			checker := &access.Checker{Authenticator: caller, Authorizer: authorizer}
+			x.server = checker.Handler(httpguard.KeepSlavesOut(authorizer, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
+			assert.Equal(t, tc.want, x.status(here, ""), "%s, decided by %T", name, authorizer)
+		}
+	}
 }
