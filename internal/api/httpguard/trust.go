@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -17,6 +18,9 @@ const TrustAdvice = "if the program that serves this handler authenticates its u
 
 // recordedAddress is the RemoteAddr of httptest.NewRequest. No real client has it (RFC 5737).
 const recordedAddress = "192.0.2.1:1234"
+
+// localNetworks cannot be reached from another host: Unix sockets, net.Pipe and memtransport.
+var localNetworks = []string{"unix", "unixpacket", "pipe", "mem"}
 
 // Trust says which callers of a handler that a program serves itself need no credentials while no
 // policy is enforced. Its fields are the cluster's settings.
@@ -37,7 +41,7 @@ func IsVouchedFor(r *http.Request) bool { return r.Context().Value(vouchedKey{})
 
 // Covers reports whether the sender of a request is trusted without credentials.
 func (t Trust) Covers(r *http.Request) bool {
-	if t.Insecure || IsVouchedFor(r) || r.RemoteAddr == "" {
+	if t.Insecure || IsVouchedFor(r) {
 		return true
 	}
 
@@ -45,11 +49,11 @@ func (t Trust) Covers(r *http.Request) bool {
 	fromLoopback := client.Addr().IsLoopback()
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	if local == nil { // a call within the process, or an adapter for another kind of server
-		return fromLoopback || r.RemoteAddr == recordedAddress
+		return fromLoopback || r.RemoteAddr == "" || r.RemoteAddr == recordedAddress
 	}
 	server, err := netip.ParseAddrPort(local.String())
-	if err != nil { // a Unix socket
-		return true
+	if err != nil {
+		return slices.Contains(localNetworks, local.Network())
 	}
 
 	// Middleware may have taken RemoteAddr from a header, so the server's address counts too.
