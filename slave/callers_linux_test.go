@@ -93,6 +93,22 @@ func TestATaskCannotReachOtherTasksThroughTheSlave(t *testing.T) {
 	s.stop()
 }
 
+func TestLocalUsers_ApplyWithoutALeader(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	const owner, other = 54331, 54332
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	base := "http://" + ln.Addr().String()
+	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: memtransport.New(), Listener: ln,
+		Sessions: true, LocalUsers: []int{owner}})
+
+	require.NotContains(t, askAs(t, 0, base), "401")
+	require.NotContains(t, askAs(t, owner, base), "401")
+	require.Equal(t, "200\n401\n401\n401\n401\n", askAs(t, other, base))
+	s.stop()
+}
+
 // A distant connection has addresses, and nothing else.
 type distant struct {
 	net.Conn

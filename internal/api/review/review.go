@@ -4,7 +4,9 @@
 package review
 
 import (
+	"fmt"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -64,9 +66,14 @@ func Local(c httpguard.Caller) access.Principal {
 
 const uidPrefix = "uid "
 
-// LocalUser returns the user of a caller from Local that is on this host and is no task.
-func LocalUser(p access.Principal) (uid int, ok bool) {
+// CheckLocalUser refuses a caller from Local that is on this host, is no task, and is neither root
+// nor one of the allowed users. An empty list allows all.
+func CheckLocalUser(p access.Principal, allowed []int) error {
 	number, ok := strings.CutPrefix(p.Credential, uidPrefix)
 	uid, err := strconv.Atoi(number)
-	return uid, ok && err == nil && p.In(access.GroupLocal)
+	isLocal := ok && err == nil && p.In(access.GroupLocal)
+	if len(allowed) == 0 || !isLocal || uid == 0 || slices.Contains(allowed, uid) {
+		return nil
+	}
+	return fmt.Errorf("user %d may not use this cluster (allowed: root and the user IDs %v)", uid, allowed)
 }

@@ -118,7 +118,7 @@ func (f *devFlags) config() (cfg embedded.Config, err error) {
 	}
 	cfg = embedded.Config{Listen: f.listen, Slave: slave.Config{Listen: f.slaveListen, Leave: f.workDir == "", Sessions: true, Version: cmdutil.Version()}}
 	cfg.Master.Version, cfg.Master.Batch = cmdutil.Version(), batch.New()
-	cfg.Master.LocalUsers = devUsers()
+	cfg.Master.LocalUsers, cfg.Slave.LocalUsers = devUsers(), devUsers()
 	if cfg.Logger, err = f.log.Logger(); err != nil {
 		return cfg, err
 	}

@@ -17,9 +17,9 @@ func TestDev_RefusesOtherUsers(t *testing.T) {
 	testenv.Programs(t, "setpriv", "curl")
 	t.Parallel()
 	const sudoer, stranger = "42421", "42422"
-	dir, at := folder(t), reservePorts(t, 4)
+	dir, at := folder(t), reservePorts(t, 5)
 	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir, "SUDO_UID=" + sudoer}, dir, "dev", "dev",
-		"--listen", at[0], "--slave-listen", at[1], "--marathon", at[2], "--chronos", at[3])
+		"--listen", at[0], "--slave-listen", at[1], "--marathon", at[2], "--chronos", at[3], "--insecure-console", at[4])
 	testenv.Eventually(t, "it is ready", func() bool { return strings.Contains(dev.said(), "try: ") })
 	as := func(uid string, command ...string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), "setpriv", slices.Concat([]string{"--reuid=" + uid, "--regid=" + uid, "--clear-groups"}, command)...)
@@ -29,7 +29,7 @@ func TestDev_RefusesOtherUsers(t *testing.T) {
 	}
 
 	const refusal = "user " + stranger + " may not use this cluster"
-	for _, url := range []string{at[0] + "/tasks", at[1] + "/metrics", at[2] + "/v2/apps", at[3] + "/v1/scheduler/jobs"} {
+	for _, url := range []string{at[0] + "/tasks", at[1] + "/metrics", at[2] + "/v2/apps", at[3] + "/v1/scheduler/jobs", at[4] + "/tasks"} {
 		awaitPage(t, "http://"+url)
 		out, err := as(sudoer, "curl", "-sSf", "http://"+url)
 		require.NoError(t, err, "%s: %s", url, out)
