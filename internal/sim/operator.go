@@ -283,7 +283,7 @@ func (o *operator) vouch() {
 			w.note("op", "marks %s gone", s.ID)
 			w.counts.MarkedGone++
 			calls = append(calls, message.Operate{Verb: message.VerbMarkGone, Slave: s.ID})
-		case !s.Active && s.State != mastercore.SlaveGone && held(s.ID) && (s.Drain == nil || !s.Drain.MarkGone):
+		case !s.Active && s.State != mastercore.SlaveGone && held(s.ID) && (s.Drain == nil || !s.Drain.MarkGone || s.Drained):
 			calls = append(calls, message.Operate{Verb: message.VerbReactivate, Slave: s.ID})
 		}
 	}

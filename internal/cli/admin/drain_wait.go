@@ -23,6 +23,7 @@ type drainWatch struct {
 	slave     offer.SlaveID
 	deadline  time.Duration
 	requested time.Time
+	removes   bool // the drain is to mark the slave gone
 
 	began    time.Time    // by the master's clock
 	lastHeld client.Slave // the last view with holds
@@ -66,6 +67,15 @@ func (w *drainWatch) checkDeadline(cmd *cobra.Command, c *client.Client) error {
 	return fmt.Errorf("slave %s is drained, but %s; before you drain another slave, check with meros status", w.slave, strings.Join(shown, "; "))
 }
 
+// checkRemoved fails if the masters have kept a drained slave that was to be marked gone.
+func (w *drainWatch) checkRemoved(s client.Slave) error {
+	if !w.removes || s.State == "gone" {
+		return nil
+	}
+	return fmt.Errorf("slave %s is drained, but was not removed, because it has persistent volumes; "+
+		"move those that you need with meros volumes move VOLUME SLAVE, and then run meros gone %[1]s", w.slave)
+}
+
 // wait prints the progress of the drain until the slave is empty.
 func (w *drainWatch) wait(cmd *cobra.Command, c *client.Client) error {
 	ctx, id := cmd.Context(), w.slave
@@ -81,7 +91,7 @@ func (w *drainWatch) wait(cmd *cobra.Command, c *client.Client) error {
 		case s.Drained || s.State == "gone":
 			p.Say(string(id), "drain", "drained")
 			w.observe(client.Slave{})
-			return w.checkDeadline(cmd, c)
+			return errors.Join(w.checkDeadline(cmd, c), w.checkRemoved(s))
 		case !s.Draining:
 			return fmt.Errorf("slave %s was reactivated before it was empty", id)
 		default:

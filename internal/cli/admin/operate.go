@@ -77,13 +77,13 @@ func slaveToDrain(cmd *cobra.Command, c *client.Client, name string, gone bool) 
 		return "", err
 	}
 
-	// The masters refuse this too, but only after the user has agreed to lose the data.
+	// The masters refuse this too, but only after the user has confirmed.
 	s, _ := c.FindSlave(cmd.Context(), string(id))
 	if s.State == "connected" && work.NameVolumes(cmd, c, id, false) > 0 {
 		return "", fmt.Errorf("slave %s has persistent volumes, which --gone would lose; first move them with meros volumes move VOLUME SLAVE, "+
 			"or give them up: run meros drain %[1]s, and then meros gone %[1]s", id)
 	}
-	return id, confirmGone(cmd, c, id)
+	return id, cmdutil.Confirm(cmd, fmt.Sprintf("slave %s can never come back", id))
 }
 
 func newDrain() *cobra.Command {
@@ -111,7 +111,7 @@ func newDrain() *cobra.Command {
 			return err
 		}
 		before, _ := c.FindSlave(cmd.Context(), string(id)) // only for the notice
-		watch := drainWatch{slave: id, deadline: deadline, requested: time.Now()}
+		watch := drainWatch{slave: id, deadline: deadline, requested: time.Now(), removes: gone}
 		if err := c.Drain(cmd.Context(), id, how); err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ all the same. This does not apply to apps with persistent volumes, or with --dea
 	cmd.Flags().DurationVar(&grace, "grace", 0, "the longest that a task may take to shut down; by default its own grace period")
 	cmd.Flags().DurationVar(&deadline, "deadline", offer.DefaultDrainDeadline, "how long to honour disruption budgets and --finish before killing the remaining tasks; 0 ignores them")
 	cmd.Flags().BoolVar(&finish, "finish", false, "let tasks run to their end if their time limit and grace are over before --deadline")
-	cmd.Flags().BoolVar(&gone, "gone", false, "once the slave is empty, remove it permanently, as meros gone does; refused while it is connected and has volumes")
+	cmd.Flags().BoolVar(&gone, "gone", false, "once the slave is empty, remove it permanently, as meros gone does, unless it has volumes; refused if it is connected and has some")
 	cmdutil.AddYes(cmd)
 	return cmd
 }

@@ -59,3 +59,22 @@ func TestReactivate_SaysThatAMachineStaysDown(t *testing.T) {
 		}
 	}
 }
+
+func TestDrain_SaysThatASlaveWasNotRemoved(t *testing.T) {
+	t.Parallel()
+	drain := func(state string, args ...string) error {
+		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"slaves":[{"id":"s-1","hostname":"h1","state":%q,"drained":true}]}`, state)
+		}))
+		defer master.Close()
+		cmd := newDrain()
+		cmd.SetArgs(append(args, "h1", "--wait", "--yes", "--master", master.URL))
+		cmd.SetOut(io.Discard)
+		cmd.SetErr(io.Discard)
+		return cmd.ExecuteContext(t.Context())
+	}
+
+	require.Regexp(t, "not removed.*meros volumes move .*meros gone s-1", drain("connected", "--gone"))
+	require.NoError(t, drain("gone", "--gone"))
+	require.NoError(t, drain("connected"))
+}

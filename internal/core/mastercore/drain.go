@@ -1,6 +1,8 @@
 package mastercore
 
 import (
+	"time"
+
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -142,13 +144,26 @@ func (c *Core) checkDrained(n uint32, s *slave) {
 	if c.restored.active() {
 		return
 	}
-	if s.drain.MarkGone {
+	if s.drainEndsGone() {
 		s.busy = true
 		c.propose(&drainedGone{n}, &registry.SlaveDrained{ID: s.info.ID}, &registry.MarkGone{ID: s.info.ID, At: c.now})
 		return
 	}
 	s.busy = true
 	c.propose(&slaveChange{n, answerTo{}, &drainedEffect{}}, &registry.SlaveDrained{ID: s.info.ID})
+}
+
+// drainEndsGone reports whether the slave is to be marked gone once it is empty. A drain never gives
+// up volumes, although it may have been accepted while the slave was away.
+func (s *slave) drainEndsGone() bool {
+	return s.drain != nil && s.drain.MarkGone && !s.mayHaveVolumes()
+}
+
+func notRemovedProblem(s *slave, since time.Time) offer.Problem {
+	id := string(s.info.ID)
+	return offer.Problem{Code: "slave-not-removed", Severity: offer.SeverityWarning, Kind: "slave", Subject: id, Since: since,
+		Message: "is drained, but was not marked gone, because it had persistent volumes",
+		Advice:  "Move those that you need with meros volumes move VOLUME SLAVE. Then run: meros gone " + id}
 }
 
 type drainedEffect struct{}

@@ -50,6 +50,11 @@ func (s *slave) wantedDrain() *offer.Drain {
 	if s.drain == nil && s.down() {
 		return &offer.Drain{MaxGrace: -1}
 	}
+	if s.drain != nil && s.drain.MarkGone && !s.drainEndsGone() {
+		plain := *s.drain
+		plain.MarkGone = false // or the slave reports its tasks as gone, and frameworks give their volumes up
+		return &plain
+	}
 	return s.drain
 }
 

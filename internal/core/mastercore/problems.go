@@ -114,6 +114,9 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 			v.backlogProblem(s, add)
 		}
 		if s.state == slaveRegistered {
+			if s.drained && s.drain != nil && s.drain.MarkGone {
+				add(notRemovedProblem(s, v.timeOf(max(s.suspendedAt, 1))))
+			}
 			anyFit = anyFit || !s.silent && !s.unfit()
 			for _, p := range s.problems {
 				add(p)
