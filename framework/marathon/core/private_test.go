@@ -100,6 +100,9 @@ func TestPrivate_ATenantsNewAppSaysWhoCanConnect(t *testing.T) {
 	require.Contains(t, w.request(Request{Do: CreatePod, Tenant: tenant, Body: []byte(pod)}), refusal)
 	require.Contains(t, w.putApp(tenant, "/t/old", port+`,"mem":64`), "launch ")
 	require.Contains(t, w.putApp(tenant, "/t/worker", `"instances":1`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/worker", port), refusal, "it begins to serve")
+	require.Contains(t, w.putApp(tenant, "/t/worker", `"mem":64`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/worker", port+`,"access":"anyone"`), "launch ")
 	require.Contains(t, w.putApp(tenant, "/t/open", port+`,"access":"anyone"`), "launch ")
 	require.Contains(t, w.putApp(nil, "/operators", port), "launch ")
 

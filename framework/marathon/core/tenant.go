@@ -20,7 +20,7 @@ type Tenant struct {
 	LowestPort int
 	// Access is given to new and changed apps with ports that set none.
 	Access offer.ServiceAccess
-	// NeedsAccess refuses a new app that serves clients, unless it or Access says who can connect.
+	// NeedsAccess refuses an app that begins to serve clients, unless it or Access says who can connect.
 	NeedsAccess bool
 	// DiskIO has the disk limits of new and changed apps that set none.
 	DiskIO offer.DiskIO
@@ -97,10 +97,13 @@ func (t *Tenant) withDefaults(def, from *spec.App) *spec.App {
 	return def
 }
 
-// mustChooseAccess reports whether a new app, with its defaults, would be open although nobody said so.
-func (t *Tenant) mustChooseAccess(def *spec.App) bool {
-	serves := def.ServesClients() || def.Pod != nil && def.HasPorts() // a pod has no default port
-	return t != nil && t.NeedsAccess && def.Access == offer.AccessDefault && serves
+// mustChooseAccess reports whether an app, with its defaults, would begin to serve everybody although
+// nobody said so. From is nil for a new app.
+func (t *Tenant) mustChooseAccess(def, from *spec.App) bool {
+	serves := func(a *spec.App) bool {
+		return a != nil && (a.ServesClients() || a.Pod != nil && a.HasPorts()) // a pod has no default port
+	}
+	return t != nil && t.NeedsAccess && def.Access == offer.AccessDefault && serves(def) && !serves(from)
 }
 
 // allowsRole reports whether an app may name a role. The client's right to it is claimed
