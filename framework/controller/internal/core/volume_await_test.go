@@ -24,3 +24,15 @@ func TestLoad_OpensFixtureThatAwaitsData(t *testing.T) {
 	waiting, _ := o.tasks.Get("0")
 	require.Equal(t, string(w.entries[1].Value), string(entry("", &waiting.taskRecord).Value))
 }
+
+// The fixture must never change. Its task has HostRoot in a mount and a URI, and RestartOnLoss.
+func TestLoad_OpensFixtureWithHostRootAndRestartOnLoss(t *testing.T) {
+	w := openFile(t, "testdata/store-host-root.txt", "", 2, nil)
+	launches := effectsOf[Launch](w)
+	require.Len(t, launches, 1)
+
+	saved := launches[0].Saved
+	require.Equal(t, "/srv/a", saved.Task.Task.Volumes[0].HostRoot)
+	require.Equal(t, "/srv/a", saved.Task.Task.Command.URIs[0].HostRoot)
+	require.False(t, saved.KeepHome)
+}
