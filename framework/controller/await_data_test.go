@@ -180,6 +180,51 @@ func TestOnLoss_AStoreThatCopiesItselfRestarts(t *testing.T) {
 	require.Empty(t, s.emptyVolumes("a"))
 }
 
+func TestOnLoss_TheFieldReachesARunningTask(t *testing.T) {
+	replacing := scriptKind()
+	replacing.Reconcile = func(o *scripted, p *Pass) error {
+		p.Replace("0", "r", o.Spec.task())
+		return nil
+	}
+	passive := scriptKind()
+	passive.Reconcile = func(*scripted, *Pass) error { return nil }
+
+	for name, c := range map[string]struct {
+		kind             Kind[script, tally]
+		copies, takeover bool
+	}{
+		"Start":   {scriptKind(), true, false},
+		"Replace": {replacing, true, false},
+		"Stored":  {scriptKind(), true, true},
+		"Unset":   {scriptKind(), false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := simulate(t, 1, c.kind)
+			s.apply("a", script{Keys: keys(1), Volume: true, Copies: !c.copies})
+			s.Until(time.Minute, func() bool { return len(s.f.Processes()) == 1 })
+			s.Run(10 * time.Second)
+			s.apply("a", script{Keys: keys(1), Volume: true, Copies: c.copies})
+			s.requireNoRestart()
+			if c.takeover {
+				s.kind = passive
+				s.restart()
+				s.requireNoRestart()
+			}
+
+			slave := s.world.SlaveID(s.f.Processes()[0].Slave)
+			require.NoError(t, s.world.Operate(message.Operate{Verb: message.VerbMarkGone, Slave: slave}))
+			s.Run(time.Minute)
+			if c.copies {
+				require.Len(t, s.f.Processes(), 2)
+				require.Empty(t, s.emptyVolumes("a"))
+			} else {
+				require.Len(t, s.f.Processes(), 1)
+				require.Len(t, s.emptyVolumes("a"), 1)
+			}
+		})
+	}
+}
+
 func TestOnLoss_TheFieldChangesNoRevision(t *testing.T) {
 	earlier := struct {
 		Path string

@@ -99,6 +99,14 @@ func (l *Launcher) Regroup(set string, groups map[string]int) error {
 	return l.ask(core.Regrouped{Set: set, Groups: maps.Clone(groups)})
 }
 
+// KeepHome changes the Saved.KeepHome with which a task was restored. Config.Store does not allow it.
+func (l *Launcher) KeepHome(task offer.TaskID, keep bool) error {
+	if l.durable != nil {
+		return invalid("KeepHome is not allowed with Config.Store, whose tasks have no persistent volumes")
+	}
+	return l.ask(core.HomeKept{Task: task, Keep: keep})
+}
+
 // Wipe destroys a task's persistent volumes and releases its reservations, once the task has ended
 // and its slave offers them. A Wiped outcome follows, unless there were none; a scheduler that wraps
 // a Launcher must forward OperationStatus for that. Until then the ID cannot be submitted with

@@ -26,6 +26,7 @@ type Volume struct {
 	Size resource.Scalar
 	// RestartOnLoss has a controller's task restart on empty volumes once their slave is marked gone, if
 	// all of them set it. Otherwise the task waits for its data. A launcher's own jobs never wait.
+	// A controller's running task gets a change of this field without a new revision.
 	RestartOnLoss bool `json:",omitzero"`
 }
 
@@ -334,6 +335,15 @@ func (m *member) trackVolumes(st *offer.Status, continued bool) {
 	case st.State != offer.Unreachable && st.State != offer.Unknown:
 		m.volumesExist = true
 	}
+}
+
+func (c *Core) keepHome(ev HomeKept) {
+	m := c.tasks[ev.Task]
+	if m == nil {
+		c.refuse(offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("launcher: id %s: is not that of a task", quoteShort(string(ev.Task)))))
+		return
+	}
+	m.keepsHome = ev.Keep
 }
 
 // handleAbandoned schedules the destruction of a task's volumes: now, or when the task has ended.

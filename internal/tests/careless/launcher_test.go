@@ -70,6 +70,7 @@ func playLauncher(h *host) {
 	h.call(l.Considered, "huge")
 	h.call(l.Avoided)
 	h.call(l.Discount, offer.TaskID("long-1"), []launcher.Operator{launcher.GroupBy})
+	h.call(l.KeepHome, offer.TaskID("long-1"), true)
 	h.call(l.Regroup, "web", map[string]int{"zone": 2})
 	h.call(l.Kill, "long-1", &offer.KillPolicy{Grace: time.Second})
 	h.call(l.GiveUp, "long-adopted", &offer.KillPolicy{Grace: time.Second})

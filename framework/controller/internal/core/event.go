@@ -121,6 +121,8 @@ type (
 		WithinBudget bool
 		KeepRoom     bool // a later pass may start a replacement
 	}
+	// KeepHome changes Saved.KeepHome for a task of the launcher.
+	KeepHome launcher.HomeKept
 	// KillUnknown ends a task that has no record.
 	KillUnknown struct {
 		Task  offer.TaskID

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -30,6 +31,32 @@ func (o *object) emptyVolumes() (ids []string) {
 		}
 	}
 	return ids
+}
+
+// updateOnLoss gives tasks the RestartOnLoss that a pass has named, and restarts none. A new leader
+// repeats the pass if the templates were not stored.
+func (c *Core) updateOnLoss(o *object, r *Result) {
+	if len(r.WaitsOnLoss) == 0 {
+		return
+	}
+	for _, t := range o.tasks.Values() {
+		waits, named := r.WaitsOnLoss[t.key]
+		if !named || t.VolumeRole == "" || t.Stopping || waits == t.template.WaitsOnLoss() {
+			continue
+		}
+
+		next := &Template{Task: new(*t.template.Task)} // other keys may share the template
+		next.Task.Volumes = slices.Clone(next.Task.Volumes)
+		for n := range next.Task.Volumes {
+			next.Task.Volumes[n].RestartOnLoss = !waits
+		}
+		text, _ := c.encoder.Append(nil, next) // it was encoded before, but for this field
+		t.template, t.size = next, len(text)
+		c.save(o, o.key(templatePrefix, t), json.RawMessage(text))
+		if !t.parked && !t.Ended && !t.awaitsData() {
+			c.effect(KeepHome{t.ID, waits})
+		}
+	}
 }
 
 // launchOrCreate hands a task to the launcher, which only creates its volumes if they await data.

@@ -180,7 +180,7 @@ func (c *Core) findVolumes(o *object, t *task, list *inventory.List) {
 	}
 	// Someone has destroyed its volumes or given up their slave, so the key gets new ones.
 	if !leftToLauncher && list.Lacks(string(t.ID), t.Progress.Home) {
-		if slices.Contains(list.Gone, t.Progress.Home) && t.template.waitsOnLoss() {
+		if slices.Contains(list.Gone, t.Progress.Home) && t.template.WaitsOnLoss() {
 			t.Empty = t.template.volumeNumbers()
 		}
 		c.giveUpVolumes(t)
