@@ -152,17 +152,17 @@ func TestManyAnswersThatNobodyReads(t *testing.T) {
 		close(now)
 		var slow sync.WaitGroup
 		for i := range 4 {
-			slow.Go(func() { ask(fmt.Sprintf("10.0.0.1:%d", 1000+i), nil, later) })
+			slow.Go(func() { ask(fmt.Sprintf("127.0.0.1:%d", 1000+i), nil, later) })
 		}
 		synctest.Wait()
-		refused := ask("10.0.0.1:2000", nil, now)
+		refused := ask("127.0.0.1:2000", nil, now)
 		require.Equal(t, http.StatusServiceUnavailable, refused.Code)
 		require.Equal(t, "1", refused.Header().Get("Retry-After"))
-		require.Equal(t, http.StatusOK, ask("10.0.0.2:2000", nil, now).Code)
+		require.Equal(t, http.StatusOK, ask("127.0.0.2:2000", nil, now).Code)
 		operator := &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{}}}
-		require.Equal(t, http.StatusOK, ask("10.0.0.1:2001", operator, now).Code)
+		require.Equal(t, http.StatusOK, ask("127.0.0.1:2001", operator, now).Code)
 		close(later)
 		slow.Wait()
-		require.Equal(t, http.StatusOK, ask("10.0.0.1:2000", nil, now).Code)
+		require.Equal(t, http.StatusOK, ask("127.0.0.1:2000", nil, now).Code)
 	})
 }

@@ -56,7 +56,7 @@ func ExampleSecret() {
 	fmt.Println(v)
 	fmt.Printf("%+v %#v %s %q %x\n", v.Secret, v.Secret, v.Secret, v.Secret, v.Secret)
 	// Output:
-	// {/etc/app/key false     (7 bytes)  ----------}
+	// {/etc/app/key false      (7 bytes)  ----------}
 	// (7 bytes) (7 bytes) (7 bytes) (7 bytes) (7 bytes)
 }
 

@@ -236,7 +236,7 @@ func TestRestore_MakesRoomAndRecreatesTheDirectory(t *testing.T) {
 
 func TestOwnersByName_PrefersTheName(t *testing.T) {
 	t.Parallel()
-	owner := ownersByName()
+	owner := ownersByName(nil)
 	for name, want := range map[string][2]int{"root": {0, 0}, "": {7, 8}, "no such account": {7, 8}} {
 		uid, gid := owner(&tar.Header{Uname: name, Gname: name, Uid: 7, Gid: 8})
 		require.Equal(t, want, [2]int{uid, gid}, name)
