@@ -3,7 +3,8 @@ package raft
 // A master that starts without a log may be new, or may have lost its directory. In the second case
 // it has forgotten entries that it acknowledged, and its vote could elect a leader that lacks them.
 // So if a peer has entries, the master abstains: it neither votes nor stands until it has the log of
-// a leader that the others have elected.
+// a leader that the others have elected. A master with Config.Join may know no peer to ask, so it
+// abstains in any case. Add gives it a vote only when that has ended.
 
 import (
 	"context"
@@ -22,6 +23,8 @@ import (
 const (
 	// emptiedFile exists in a data directory while its master abstains.
 	emptiedFile = "emptied"
+	// joinReason is that file's content if the master abstains only because of Config.Join.
+	joinReason = "join\n"
 
 	refillPoll         = 10 * time.Millisecond
 	refillRetry        = 250 * time.Millisecond // while no leader answers
@@ -32,6 +35,29 @@ var errAbstains = errors.New("raft: this master started without a log, and does 
 
 func markEmptied(dir string) error {
 	return election.WriteFileDurably(filepath.Join(dir, emptiedFile), nil)
+}
+
+// startsAbstaining reports whether the master abstains without asking its peers. It runs before the
+// network starts, so that a leader that adds the master at once is not refused.
+func (e *Elector) startsAbstaining(n *node, atStart position, proposal *bootstrapProposal) (bool, error) {
+	path := filepath.Join(n.dataDir.Dir, emptiedFile)
+	reason, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, fmt.Errorf("raft: %w", err)
+	}
+	isMarked := err == nil
+	hasNoLog := atStart == position{}
+	waitsToBeAdded := e.cfg.Join && proposal == nil
+
+	switch {
+	case !hasNoLog || isMarked && string(reason) != joinReason:
+		return isMarked, nil
+	case waitsToBeAdded && e.env.Dial != nil && e.mayHaveVoted(n):
+		return true, election.WriteFileDurably(path, []byte(joinReason))
+	case isMarked && !waitsToBeAdded: // Join was taken back before any leader reached this master
+		return false, clearEmptied(n.dataDir.Dir)
+	}
+	return isMarked, nil
 }
 
 func clearEmptied(dir string) error {
@@ -125,6 +151,16 @@ func (e *Elector) leadersLogEnd(ctx context.Context) position {
 		return position{}
 	}
 	return answer.At
+}
+
+// wouldVote asks a master whether it has stopped abstaining. A voter that abstains may be needed to
+// elect the leader that it waits for, as the second master of a cluster is.
+func (e *Elector) wouldVote(ctx context.Context, p election.Peer) bool {
+	if e.env.Dial == nil {
+		return true
+	}
+	answer, err := probePeer(ctx, e.env.Dial, p.Address, e.ownHello)
+	return err == nil && answer.Node == p.ID && !answer.Abstains
 }
 
 func (e *Elector) resumeVoting(n *node) {

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,7 @@ func TestEmptyStart_KeepsCommittedEntry(t *testing.T) {
 		"Bootstrap": func(*Config) {},
 		"Meet":      func(c *Config) { c.Meet = true },
 		"Join":      func(c *Config) { c.Join = true },
+		"NoPeers":   joins,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -48,7 +50,8 @@ func TestEmptyStart_KeepsCommittedEntry(t *testing.T) {
 				require.NoError(t, err)
 				require.NoError(t, guard.save(func(string) bool { return false }))
 				behind = w.start(behind.addr, behind.dir, behind.disk, usual)
-				empty := w.start(lost.addr, t.TempDir(), newMemDisk(), usual, edit)
+				sameID := func(c *Config) { c.NodeID = lost.nodeID }
+				empty := w.start(lost.addr, t.TempDir(), newMemDisk(), usual, sameID, edit)
 				requireNoLeader(t, behind, empty)
 
 				// It remembers, although no peer answers at its next start.
@@ -123,5 +126,56 @@ func TestEmptyStart_LateThird(t *testing.T) {
 		w.nodes = w.others(leader)
 		w.leader(w.nodes...)
 		w.close()
+	})
+}
+
+// A cluster of one needs its second voter for every election, so that master must not get a vote while
+// it abstains: it could never catch up if the leader stopped.
+func TestEmptyStart_LeaderStopsDuringAdd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, 1)
+		first, _ := w.leader(w.nodes...)
+		restart := func() {
+			first.stop()
+			first = w.start(first.addr, first.dir, first.disk)
+		}
+		add := func(m *master) error {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			return first.Add(ctx, m.self())
+		}
+
+		// It gets the log, but cannot ask where that ends.
+		link := [2]string{"m1:1", first.addr}
+		w.net.rejected.Store(link, true)
+		second := w.start("m1:1", t.TempDir(), newMemDisk(), joins)
+		require.ErrorContains(t, add(second), "has no vote yet")
+		restart()
+		w.leader(first)
+
+		w.net.rejected.Delete(link)
+		require.NoError(t, add(second))
+		second.stop()
+		restart()
+		second = w.start(second.addr, second.dir, second.disk, joins)
+		w.nodes = []*master{first, second}
+		w.leader(w.nodes...)
+		w.close()
+	})
+}
+
+// Join was a mistake, and is taken back before any leader has reached the master.
+func TestEmptyStart_FoundsAfterJoin(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &testCluster{t: t, net: newMemNet()}
+		m := w.start("m0:1", t.TempDir(), newMemDisk(), joins)
+		requireNoLeader(t, m)
+		m.stop()
+
+		m = w.start(m.addr, m.dir, m.disk)
+		w.leader(m)
+		m.stop()
 	})
 }

@@ -54,6 +54,8 @@ type hello struct {
 	Vacancy string `json:"vacancy,omitempty"`
 	// Stalled is true if the node's disk has stalled in the last minute.
 	Stalled bool `json:"stalled,omitempty"`
+	// Abstains is true while the node refuses to vote; see empty_start.go.
+	Abstains bool `json:"abstains,omitempty"`
 }
 
 func writeHello(w io.Writer, h hello) error {
@@ -119,12 +121,15 @@ type handshaker struct {
 	identity func() string
 	// status returns hello.Vacancy and hello.Stalled. It may be nil.
 	status func() (string, bool)
+	// votes knows whether this node abstains. It may be nil.
+	votes *voteStore
 }
 
 // currentHello returns this node's hello, with the present end of its log.
 func (hs *handshaker) currentHello() hello {
 	h := hs.self
 	h.At, h.Identity = hs.lastEntry(), hs.identity()
+	h.Abstains = hs.votes.isAbstaining()
 	if hs.status != nil {
 		h.Vacancy, h.Stalled = hs.status()
 	}

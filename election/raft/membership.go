@@ -125,7 +125,7 @@ func (e *Elector) Add(ctx context.Context, p election.Peer) error {
 	goal, holds := r.CommitIndex(), uint64(0)
 	err = e.awaitResponses(ctx, r, func() bool {
 		holds, _ = e.guard.lastResponse(p.ID)
-		return holds >= goal
+		return holds >= goal && e.wouldVote(ctx, p)
 	})
 	if err == nil {
 		others := slices.DeleteFunc(slices.Clone(e.servers()), func(s hraft.Server) bool { return s.ID == id })

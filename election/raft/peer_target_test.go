@@ -90,7 +90,8 @@ func TestPeerTarget_NoRequestReachesAnotherID(t *testing.T) {
 		sender := &transport{NetworkTransport: peer.NetworkTransport, library: new(atomic.Pointer[hraft.Raft]),
 			maxJump: 10, handshaker: peer.stream.handshaker}
 		preVote := &hraft.RequestPreVoteRequest{RPCHeader: peer.header, Term: 1}
-		require.NoError(t, sender.RequestPreVote(newID, address, preVote, &hraft.RequestPreVoteResponse{}))
+		answer := sender.RequestPreVote(newID, address, preVote, &hraft.RequestPreVoteResponse{})
+		require.EqualError(t, answer, errAbstains.Error(), "the request has arrived, and its connection is pooled")
 
 		vote := &hraft.RequestVoteRequest{RPCHeader: peer.header, Term: 1}
 		entries := &hraft.AppendEntriesRequest{RPCHeader: peer.header, Term: 1}
