@@ -14,6 +14,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/apply"
 	"github.com/meros-project/meros/master/client"
@@ -48,7 +49,32 @@ func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]stri
 			}
 		}
 	}
-	return users, cmp.Or(unanswered, addLaunchers(cmd, s, users))
+	return users, cmp.Or(unanswered, addOldVersions(cmd, s, users), addLaunchers(cmd, s, users))
+}
+
+// addOldVersions adds the apps and pods that still have instances of an earlier version which names
+// a secret, as during an upgrade that is stuck.
+func addOldVersions(cmd *cobra.Command, s *restSession, users map[string][]string) (unanswered error) {
+	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
+	defer cancel()
+	api, err := s.connect(ctx, marathonName, marathonName, "")
+	if err != nil {
+		return asUnanswered(marathonName, err)
+	}
+
+	marathon := marathonapi.Client(api.do)
+	versions, err := marathon.OutdatedVersions(ctx)
+	unanswered = asUnanswered(marathonName, err)
+	for _, v := range versions {
+		def, err := marathon.Definition(ctx, v.Ref, v.Version)
+		unanswered = cmp.Or(unanswered, asUnanswered(marathonName, err))
+		for _, name := range apply.StoredSecrets(def) {
+			if !slices.Contains(users[name], v.ID) {
+				users[name] = append(users[name], v.ID)
+			}
+		}
+	}
+	return unanswered
 }
 
 // asUnanswered returns nil if the framework does not exist, or shows the caller nothing.

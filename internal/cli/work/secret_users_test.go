@@ -42,8 +42,13 @@ func TestSecretUsers_AsksEveryLauncher(t *testing.T) {
 				service + "/v1/counts":   `{"counts":[{"name":"order","secrets":["db"]}]}`,
 				service + "/v1/periodic": `{"periodic":[{"name":"nightly","secrets":["db"]}]}`,
 			}
-			for path, answer := range map[string]string{"marathon/ping": `{}`, "marathon/v2/apps": `{}`, "marathon/v2/pods": `[]`,
-				"chronos/ping": `{}`, "chronos/v1/scheduler/jobs": `[]`} {
+			for path, answer := range map[string]string{"marathon/ping": `{}`, "marathon/v2/pods": `[]`,
+				"marathon/v2/apps": `{"apps":[{"id":"/web","secrets":{"a":{"source":"store:kept"}},
+					"tasks":[{"version":"1","outdated":true},{"version":"2"}]}]}`,
+				"marathon/v2/apps/web/versions/1":  `{"secrets":{"a":{"source":"store:kept"},"b":{"source":"store:old"}}}`,
+				"marathon/v2/pods/::status":        `[{"id":"/pod","instances":[{"specReference":"/v2/pods/pod::versions/1","outdated":true}]}]`,
+				"marathon/v2/pods/pod::versions/1": `{"secrets":{"b":{"source":"store:old"}}}`,
+				"chronos/ping":                     `{}`, "chronos/v1/scheduler/jobs": `[]`} {
 				answers["/service/"+path] = answer
 			}
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -74,6 +79,8 @@ func TestSecretUsers_AsksEveryLauncher(t *testing.T) {
 				return
 			}
 			require.NoError(t, unanswered)
+			require.Equal(t, []string{"/web", "/pod"}, users["old"], "outdated instances use it")
+			require.Equal(t, []string{"/web"}, users["kept"])
 			if c.serving != "" {
 				require.Equal(t, []string{"order", "schedule nightly"}, users["db"])
 			}
