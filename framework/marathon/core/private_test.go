@@ -88,6 +88,25 @@ func TestPrivate_TenantsDefault(t *testing.T) {
 	require.Equal(t, "tenant 10000 0", fmt.Sprint(d.Access, " ", d.Ports[1].VirtualPort, d.Ports[1].ServicePort))
 }
 
+func TestPrivate_ACommandThatUsesTheDefaultPortServes(t *testing.T) {
+	const refusal = "is not set, but /t/new serves clients"
+	w := privateWorld(t)
+	tenant := tenantWith(1024, 100)
+	put := func(id, fields string) string {
+		return w.request(Request{Do: Put, ID: id, Force: true, Replace: true, CheckServices: true, Tenant: tenant, Body: []byte("{" + fields + "}")})
+	}
+	require.Contains(t, put("/t/old", `"cmd":"serve $PORT0"`), "launch ")
+
+	tenant.NeedsAccess = true
+	for _, fields := range []string{`"cmd":"serve $PORT"`, `"cmd":"serve $HOST:$PORT0 -v"`, `"cmd":"serve ${PORT0:-80}"`, `"args":["sh","-c","serve ${PORT}"]`} {
+		require.Contains(t, put("/t/new", fields), refusal, fields)
+	}
+	require.Contains(t, put("/t/old", `"cmd":"serve -v $PORT0"`), "launch ")
+	require.Contains(t, put("/t/client", `"cmd":"PORT=1 fetch $PORTAL $DB_PORT $"`), "launch ")
+	require.Contains(t, put("/t/portless", `"cmd":"fetch $PORT","portDefinitions":[]`), "launch ")
+	require.Contains(t, put("/t/new", `"cmd":"serve $PORT0","access":"anyone"`), "launch ")
+}
+
 func TestPrivate_ATenantsNewAppSaysWhoCanConnect(t *testing.T) {
 	const refusal, port = "service_access: anyone", `"portDefinitions":[{"name":"http"}]`
 	w := privateWorld(t)

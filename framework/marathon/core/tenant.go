@@ -2,6 +2,7 @@ package core
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
@@ -101,9 +102,30 @@ func (t *Tenant) withDefaults(def, from *spec.App) *spec.App {
 // nobody said so. From is nil for a new app.
 func (t *Tenant) mustChooseAccess(def, from *spec.App) bool {
 	serves := func(a *spec.App) bool {
-		return a != nil && (a.ServesClients() || a.Pod != nil && a.HasPorts()) // a pod has no default port
+		return a.ServesClients() || a.Pod != nil && a.HasPorts() // a pod has no default port
 	}
-	return t != nil && t.NeedsAccess && def.Access == offer.AccessDefault && serves(def) && !serves(from)
+	switch {
+	case t == nil || !t.NeedsAccess || def.Access != offer.AccessDefault:
+		return false
+	case from == nil:
+		return serves(def) || commandUsesPort(def)
+	}
+	return serves(def) && !serves(from) && !commandUsesPort(from)
+}
+
+// commandUsesPort reports whether an app has a port, and its cmd or args name a variable that holds
+// the default one.
+func commandUsesPort(a *spec.App) bool {
+	const nameCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+	command := a.Cmd + " " + strings.Join(a.Args, " ")
+	for _, text := range strings.Split(command, "$")[1:] {
+		text = strings.TrimPrefix(text, "{")
+		switch strings.TrimSuffix(text, strings.TrimLeft(text, nameCharacters)) {
+		case "PORT", "PORT0", "PORTS", "PORT_DEFAULT":
+			return a.HasPorts()
+		}
+	}
+	return false
 }
 
 // allowsRole reports whether an app may name a role. The client's right to it is claimed
