@@ -166,3 +166,13 @@ func TestKeepSlavesOut_Certified(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckLocalUser_AdmitsOtherUsersTasksOnlyForRoot(t *testing.T) {
+	const owner, other = 54331, 54332
+	task := review.Local(httpguard.Caller{Task: true, UID: other})
+
+	require.ErrorContains(t, review.CheckLocalUser(task, []int{owner}), "user 54332 may not use this cluster")
+	require.NoError(t, review.CheckLocalUser(task, []int{owner, other}))
+	require.NoError(t, review.CheckLocalUser(task, []int{0, owner}))
+	require.NoError(t, review.CheckLocalUser(task, nil))
+}

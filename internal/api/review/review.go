@@ -66,13 +66,15 @@ func Local(c httpguard.Caller) access.Principal {
 
 const uidPrefix = "uid "
 
-// CheckLocalUser refuses a caller from Local that is on this host, is no task, and is neither root
-// nor one of the allowed users. An empty list allows all.
+// CheckLocalUser refuses a caller from Local that is on this host, and is neither root nor one of the
+// allowed users. An empty list allows all. Tasks pass if the list names root: only root's slaves run
+// tasks as other users, so otherwise the caller belongs to another cluster.
 func CheckLocalUser(p access.Principal, allowed []int) error {
 	number, ok := strings.CutPrefix(p.Credential, uidPrefix)
 	uid, err := strconv.Atoi(number)
-	isLocal := ok && err == nil && p.In(access.GroupLocal)
-	if len(allowed) == 0 || !isLocal || uid == 0 || slices.Contains(allowed, uid) {
+	isForeignTask := p.In(access.GroupTask) && !slices.Contains(allowed, 0)
+	isChecked := ok && err == nil && (p.In(access.GroupLocal) || isForeignTask)
+	if len(allowed) == 0 || !isChecked || uid == 0 || slices.Contains(allowed, uid) {
 		return nil
 	}
 	return fmt.Errorf("user %d may not use this cluster (allowed: root and the user IDs %v)", uid, allowed)

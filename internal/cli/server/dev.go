@@ -96,7 +96,7 @@ func checkLoopback(flag, address string) error {
 // devUsers returns the IDs of the user who runs meros dev, and of the user who ran sudo for it.
 func devUsers() []int {
 	users := []int{os.Geteuid()}
-	if uid, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil {
+	if uid, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil && uid != 0 { // root in the list would admit all tasks
 		users = append(users, uid)
 	}
 	return users
