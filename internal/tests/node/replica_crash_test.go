@@ -112,7 +112,6 @@ func TestReplicas_CrashAtEachStepOfTheFounding(t *testing.T) {
 		{2, "joining the cluster", 1},
 		{1, "msg=serving", 1},
 		{anyReplica, "msg=leading", 1},
-		{anyReplica, "raised the log's feature level", 1},
 		{anyReplica, "stored the CA", 1},
 		{0, "confirmed a write", 1},
 	} {

@@ -223,7 +223,7 @@ func (p *postgres) awaitNotes(app string, n int) (lines []string) {
 
 // server returns the start time of the server that commits rows now.
 func (p *postgres) server() string {
-	rows := p.awaitNotes("a_writer", 2)
+	rows := p.awaitNotes("a/writer", 2)
 	_, started, _ := strings.Cut(rows[len(rows)-1], "@")
 	return started
 }
@@ -243,7 +243,7 @@ func (p *postgres) address(ctx context.Context) string {
 // confirmed, except the lost server's, and must be open to its own tenant alone.
 func (p *postgres) check(after string) {
 	t := p.t
-	confirmed := p.awaitNotes("a_writer", 20)
+	confirmed := p.awaitNotes("a/writer", 20)
 	kept := slices.DeleteFunc(slices.Clone(confirmed), func(row string) bool { return strings.HasSuffix(row, "@"+p.lost) })
 	stored := strings.Fields(p.a.runTask("a", "s4", p.bin+"/psql -h db.a.meros -U app -d postgres -Atc 'select entry from written'"))
 	missing := slices.DeleteFunc(slices.Clone(kept), func(row string) bool { return slices.Contains(stored, row) })
@@ -262,7 +262,7 @@ func (p *postgres) check(after string) {
 	}
 	var tries []string
 	p.await("the stranger has tried "+address, func() bool {
-		tries = p.awaitNotes("b_stranger", 1)
+		tries = p.awaitNotes("b/stranger", 1)
 		return slices.ContainsFunc(tries, func(try string) bool { return strings.HasSuffix(try, "@"+address) })
 	})
 	require.NotContains(t, strings.Join(tries, " "), "open@", "after %s", after)

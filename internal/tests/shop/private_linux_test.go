@@ -137,7 +137,7 @@ func (c cluster) testPrivate() {
 			require.Equal(t, want[role[:1]], answers(c.runTask(role, slave, script)), "a task of %s on %s", role, slave)
 		}
 	}
-	for _, app := range []string{"a_near", "b_far", "b_host"} {
+	for _, app := range []string{"a/near", "b/far", "b/host"} {
 		require.Equal(t, want[app[:1]], answers(c.must("", "exec", app, "--", "sh", "-c", script)), "a command in %s", app)
 	}
 

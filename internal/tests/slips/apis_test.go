@@ -82,7 +82,7 @@ var apis = []*api{
 
 // These define an app or a pod with an instance on each slave.
 const (
-	webApp = `"cmd":"serve","cpus":0.1,"instances":2,"constraints":[["hostname","GROUP_BY","2"]],"minUptimeSeconds":0`
+	webApp = `"cmd":"serve","cpus":0.1,"instances":2,"constraints":[["hostname","GROUP_BY","2"]]`
 	dbApp  = webApp + `,"role":"db","container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":8}}]}`
 	dbPod  = `"role":"db","scaling":{"instances":2},"scheduling":{"placement":{"constraints":[{"fieldName":"hostname","operator":"UNIQUE"}]}},` +
 		`"volumes":[{"name":"data","persistent":{"size":8}}],"containers":[{"name":"main","exec":{"command":{"shell":"serve"}},` +
