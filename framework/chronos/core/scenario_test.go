@@ -373,6 +373,9 @@ func (p *player) run(d *datadriven.TestData) {
 				if r.Elements > 0 {
 					text += fmt.Sprintf(", %d elements", r.Elements)
 				}
+				if d.HasArg("times") {
+					text += fmt.Sprintf("from %v to %v", time.UnixMilli(r.Start).Sub(epoch), time.UnixMilli(r.End).Sub(epoch))
+				}
 				fmt.Fprintln(&p.out, strings.TrimSpace(text))
 			}
 		}
