@@ -34,6 +34,8 @@ type Call struct {
 	RoundInput string `json:"round_input,omitempty"`
 	// Retries is the call's Retry.Failures.
 	Retries int `json:"retries,omitempty"`
+	// UniqueIDs is that of the call's envelope.Attempt.
+	UniqueIDs bool `json:"unique_ids,omitempty"`
 	// Wait is the wait that has no answer yet, and Signals are those that no wait has taken.
 	Wait    *envelope.Wait    `json:"wait,omitempty"`
 	Answers []envelope.Answer `json:"answers,omitempty"`

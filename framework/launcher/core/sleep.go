@@ -55,6 +55,7 @@ func (c *Core) decideSleep(u *unit, r *envelope.Report) (again bool, until time.
 		why = fmt.Sprintf("it sleeps too often (allowed: at most %d times); return task.RetryAfter to poll without end", envelope.MaxWaits)
 	default:
 		u.carried.Answers = append(u.carried.Answers, envelope.Answer{ID: r.Wait.ID})
+		u.carried.UniqueIDs = r.UniqueIDs
 		u.asleep = true
 		return true, c.now.Add(r.Wait.For), "it sleeps"
 	}

@@ -91,3 +91,11 @@ func TestSleep_OtherWaitsFailWithTheCause(t *testing.T) {
 		require.Contains(t, envelope.ParseReport(outcome.Status.Data).Text, cause)
 	}
 }
+
+func TestSleep_KeepsTheMarkOfUniqueIDs(t *testing.T) {
+	first := newSleeper(t, Progress{})
+	require.NotNil(t, first.launchAfter(0))
+	report := envelope.Report{Kind: envelope.Suspended, Wait: &envelope.Wait{ID: "nap", For: time.Minute}, UniqueIDs: true}
+	outcome := first.end(offer.Killed, report.Encode())
+	require.True(t, newSleeper(t, *outcome.Progress).launchAfter(time.Hour).UniqueIDs)
+}

@@ -67,6 +67,9 @@ type Report struct {
 	// Workflow makes a Suspended attempt one that marks its job as a call of a task.Workflow. In a
 	// Running report, it asks the slave to deliver the checkpoint even if the process succeeds at once.
 	Workflow bool `json:"workflow,omitempty"`
+	// UniqueIDs makes a Suspended attempt mark its job as one that may not reuse the ID of a step or a
+	// wait. An earlier release has written to a history without the mark, which may rely on such reuse.
+	UniqueIDs bool `json:"unique_ids,omitempty"`
 	// Program is the digest of the function's program. It comes with each suspension and Fault,
 	// with the failure of a job that has a version, and the progress of one that was parked.
 	Program string `json:"program,omitempty"`
