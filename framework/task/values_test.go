@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/offer"
 )
 
 type payment struct {
@@ -39,4 +41,22 @@ func TestOptions_ReachTheTask(t *testing.T) {
 	made, err := obey.With(task.Options{Grace: time.Second, Lease: time.Minute}).Task("a", order{})
 	require.NoError(t, err)
 	require.Equal(t, []time.Duration{time.Second, time.Minute}, []time.Duration{made.Task.Kill.Grace, made.Task.Lease})
+}
+
+func TestWith_KeepsRetrySecretsAndLease(t *testing.T) {
+	t.Parallel()
+	once, secrets := &launcher.Retry{Losses: launcher.Never}, []offer.SecretRef{{Name: "key", Variable: "KEY"}}
+	careful := obey.With(task.Options{Retry: once, Secrets: secrets, Lease: time.Minute, Priority: 3})
+	after := func(second task.Options) []any {
+		made, err := careful.With(second).Task("a", order{})
+		require.NoError(t, err)
+		return []any{made.Retry, len(made.Task.Secrets), made.Task.Lease, made.Priority}
+	}
+	require.Equal(t, []any{once, 1, time.Minute, 0}, after(task.Options{Timeout: time.Hour}))
+	require.Equal(t, []any{once, 1, time.Duration(0), 0}, after(task.Options{Warm: true}))
+	require.Equal(t, []any{&launcher.Retry{}, 0, time.Hour, 0},
+		after(task.Options{Retry: &launcher.Retry{}, Secrets: []offer.SecretRef{}, Lease: time.Hour}))
+
+	_, err := careful.With(task.Options{Warm: true, Local: true}).Task("a", order{})
+	require.ErrorContains(t, err, "Losses is Never")
 }
