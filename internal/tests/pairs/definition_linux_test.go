@@ -131,7 +131,7 @@ func (w *work) task() launcher.Task {
 		}
 		merge(fields, object{"Task": inner})
 		merge(fields, w.parse(o.launch))
-		if o.step != "" {
+		if o.step != "" && !slices.Contains(call.Steps, o.step) { // a call may not reuse an ID
 			call.Steps = append(call.Steps, o.step)
 		}
 	}
