@@ -22,6 +22,8 @@ type File struct {
 }
 
 // ErrDamaged is wrapped by the error of Open for a file that does not hold what was last committed.
+// Wrap it in the error that ends a scheduler which cannot decode an entry: a node with a master then
+// stays up and unready, and reports the problem "framework-failed".
 var ErrDamaged = integrity.ErrDamaged
 
 const (

@@ -1,5 +1,11 @@
 package hosted
 
+import (
+	"errors"
+
+	"github.com/meros-project/meros/internal/storage/integrity"
+)
+
 // A Cause says why a framework has ended.
 type Cause int
 
@@ -22,11 +28,17 @@ func (m *marked) Unwrap() error { return m.error }
 // Mark returns an error that reads like err, and has the cause.
 func Mark(cause Cause, err error) error { return &marked{err, cause} }
 
-// CauseOf returns the mark of err. Joined errors are the program's if any one of them is.
+// CauseOf returns the mark of err. Joined errors are the program's if any one of them is. An
+// error that wraps store.ErrDamaged needs no mark, and may wrap a decoder's error too.
 func CauseOf(err error) Cause {
+	if m, ok := err.(*marked); ok {
+		return m.cause
+	}
+	if errors.Is(err, integrity.ErrDamaged) {
+		return Unreadable
+	}
+
 	switch err := err.(type) {
-	case *marked:
-		return err.cause
 	case interface{ Unwrap() error }:
 		return CauseOf(err.Unwrap())
 	case interface{ Unwrap() []error }:
