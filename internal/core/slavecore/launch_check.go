@@ -115,7 +115,8 @@ func (c *Core) checkTask(f *framework, t *offer.Task, ex *offer.Executor, member
 	if ex != nil {
 		if e := f.executors.get(ex.ID); e != nil {
 			if !sameExecutor(&e.info, ex) {
-				return offer.Error, offer.ReasonTaskInvalid, fmt.Sprintf("executor %q is already running with a different definition", ex.ID)
+				return offer.Error, offer.ReasonTaskInvalid, fmt.Sprintf("executor %q is already running with a different definition; "+
+					"give the changed executor a new ID, or shut the running one down first", ex.ID)
 			}
 			if e.phase == execStopping {
 				return offer.Dropped, offer.ReasonExecutorTerminated, fmt.Sprintf("executor %q is about to end", ex.ID)
