@@ -45,7 +45,7 @@ func NewDriver(ctx context.Context, cfg Config, scheduler Scheduler) (*Driver, e
 		s.log = slog.New(slog.DiscardHandler)
 	}
 	s.id.Store(cfg.ID)
-	nocopy.Bind(&s.nocopySlot, nocopy.Calls{Accept: s.accept, CommitStore: s.commitStore})
+	nocopy.Bind(&s.nocopySlot, nocopy.Calls{Accept: s.accept, CommitStore: s.commitStore, MarkAnnounced: s.markAnnounced})
 	s.calls = newHandlers(s)
 	s.calls.driven = ctx
 	return &Driver{s: s, h: s.calls, ctx: ctx}, nil

@@ -13,6 +13,9 @@ import (
 type problems struct {
 	mu       sync.Mutex
 	bySource map[string][]offer.Problem
+
+	announced    bool            // the scheduler has said what it will do after the present hold
+	announcement []offer.Problem // of AnnounceResume
 }
 
 // SetProblems replaces the problems that operators see for this framework in `meros status` and in
@@ -31,9 +34,14 @@ func (s *Session) SetProblems(source string, list []offer.Problem) error {
 		p.bySource = map[string][]offer.Problem{}
 	}
 	p.bySource[source] = list
-	var all []offer.Problem
+	return p.send(s)
+}
+
+// send needs the lock. The announcement comes first, so that no other problem crowds it out.
+func (p *problems) send(s *Session) error {
+	all := slices.Clone(p.announcement)
 	for _, name := range slices.Sorted(maps.Keys(p.bySource)) {
 		all = append(all, p.bySource[name]...)
 	}
-	return s.call(&message.Problems{Problems: all[:min(len(all), offer.MaxProblems)]})
+	return s.call(&message.Problems{Problems: all[:min(len(all), offer.MaxProblems)], Announced: p.announced})
 }

@@ -38,6 +38,10 @@ func (p *scheduler) Subscribed(_ context.Context, s *framework.Session) error {
 		p.polling = true
 		s.After(0, p.poll)
 	}
+	if err := s.AnnounceResume([]string{"any missing workers"}, nil); err != nil {
+		return err
+	}
+
 	// A slave that has yet to reach this leader may run a worker, so launch nothing until all have reported.
 	p.known = false
 	return s.AfterReconcile(func(_ context.Context, s *framework.Session, _ bool) error {

@@ -1,14 +1,18 @@
 package frameworktest
 
 import (
+	"context"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
@@ -66,6 +70,7 @@ func TestLauncher_OnHold(t *testing.T) {
 	require.Equal(t, map[offer.TaskID]int{"long": 1, "short": 1}, starts)
 	require.Equal(t, []string{"task short has probably ended since the backup, and may run again",
 		"framework f-1 has at least 1 waiting job that may have run since the backup; meros tasks --since TIME lists the tasks that have ended"}, announced())
+	require.False(t, c.world.(*sim.World).Hold().Frameworks[0].Unreported)
 	waiting, _ := l.Explain("short")
 	require.Contains(t, waiting.Why, "has probably ended since the backup")
 	waiting, _ = l.Explain("new")
@@ -90,4 +95,70 @@ func TestLauncher_OnHold(t *testing.T) {
 	require.Equal(t, map[offer.TaskID]int{"long": 1, "short": 1, "new": 1}, starts)
 	require.Equal(t, 1, c.Running())
 	require.Empty(t, c.world.(*sim.World).Leading().Problems())
+}
+
+func TestAnnounceResume(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Masters: 3, Slaves: 1, Faults: Calm})
+	world := c.world.(*sim.World)
+	var session *framework.Session
+	scheduler := framework.Funcs{OnSubscribed: func(_ context.Context, s *framework.Session) error {
+		session = s
+		return nil
+	}}
+	c.Start(framework.Config{Name: "bills", FailoverTimeout: time.Hour}, scheduler)
+	announce := func(starts, ends []string) {
+		require.NoError(t, session.AnnounceResume(starts, ends))
+		c.Run(time.Second)
+	}
+	c.Run(10 * time.Second)
+	announce([]string{"too early"}, nil)
+	require.Empty(t, world.Leading().Problems())
+
+	world.RestoreOnHold(world.SaveSnapshot())
+	c.Run(time.Minute)
+	require.True(t, world.Hold().Frameworks[0].Connected)
+	require.True(t, world.Hold().Frameworks[0].Unreported)
+	announce(nil, nil)
+	require.False(t, world.Hold().Frameworks[0].Unreported)
+
+	require.NoError(t, session.SetProblems("a", slices.Repeat([]offer.Problem{{Code: "own"}}, offer.MaxProblems)))
+	announce(slices.Repeat([]string{"a bill"}, 25), []string{"a draft"})
+	c.KillLeader(time.Second)
+	c.Run(time.Minute)
+	held := world.Hold().Frameworks[0]
+	require.False(t, held.Unreported)
+	require.Equal(t, []string{"framework f-1 will start a bill", "framework f-1 will start 5 more"}, held.Starts[19:])
+	require.Equal(t, []string{"framework f-1 will end a draft"}, held.Ends)
+
+	require.NoError(t, session.SetProblems("a", nil))
+	world.Resume()
+	c.Run(time.Minute)
+	require.Empty(t, world.Leading().Problems())
+}
+
+// Each has nothing to start or end, which counts as an announcement.
+func TestBundledFrameworks_AnnounceWhenIdle(t *testing.T) {
+	t.Parallel()
+	for name, create := range map[string]func() (framework.Scheduler, error){
+		"launcher":         func() (framework.Scheduler, error) { return launcher.New(launcher.Config{}) },
+		"durable launcher": func() (framework.Scheduler, error) { return launcher.New(launcher.Config{Store: store.InCluster()}) },
+		"chronos":          func() (framework.Scheduler, error) { return chronos.New(chronos.Config{Store: store.InCluster()}) },
+		"marathon":         func() (framework.Scheduler, error) { return marathon.New(marathon.Config{Store: store.InCluster()}) },
+	} {
+		c := New(t, Config{Masters: 1, Slaves: 1, Faults: Calm})
+		world := c.world.(*sim.World)
+		before, err := create()
+		require.NoError(t, err)
+		f := c.Start(framework.Config{Name: "idle", StandBy: true, Capabilities: offer.PartitionAware}, before)
+		c.Run(10 * time.Second)
+
+		f.Kill()
+		world.RestoreOnHold(world.SaveSnapshot())
+		after, err := create()
+		require.NoError(t, err)
+		f.Restart(after)
+		c.Run(time.Minute)
+		require.False(t, world.Hold().Frameworks[0].Unreported, name)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/offer"
@@ -116,6 +117,7 @@ func (h *holdSurvey) reportOutlook(o queue.Outlook) {
 		list = append(list, recovery.StartsOnResume("framework", string(h.session.ID()), text))
 	}
 	h.report(list)
+	nocopy.Of(h.session).MarkAnnounced()
 }
 
 func (h *holdSurvey) report(list []offer.Problem) {

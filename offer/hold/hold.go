@@ -6,7 +6,7 @@
 //
 //	report, err := c.Hold(ctx)
 //	if err == nil && report.OnHold && report.MissingCount == 0 {
-//		err = c.Resume(ctx, hold.Resumption{}) // refused if it might end work
+//		err = c.Resume(ctx, hold.Resumption{}) // refused if it might end work, or its effect is unknown
 //	}
 package hold
 
@@ -36,7 +36,8 @@ type Report struct {
 	Missing      []Slave `json:"missing_slaves,omitempty"`
 	MissingCount int     `json:"missing_count"`
 	// Settling says that Endings and the frameworks' Ends may still grow. It lasts for 15 s after the
-	// restore, and while a held framework has tasks, for 10 s after it or a slave has returned.
+	// restore, and for 10 s after the return of a slave or a held framework, if that framework has
+	// tasks or has yet to announce its work.
 	Settling bool `json:"settling,omitempty"`
 	// Frameworks are those that are not resumed yet.
 	Frameworks []Framework `json:"frameworks,omitempty"`
@@ -58,12 +59,13 @@ type Framework struct {
 	ID        offer.FrameworkID `json:"id"`
 	Name      string            `json:"name"`
 	Connected bool              `json:"connected"`
-	// Unreported says that it has tasks and is not connected, so nobody knows which of them it will end.
+	// Unreported says that it is not connected or has announced nothing, so nobody knows what it will
+	// start and end.
 	Unreported bool `json:"unreported,omitempty"`
 	// Demands counts its demands that wait at the master.
 	Demands int `json:"demands,omitempty"`
 	// Starts and Ends are what it announces for the resume, as sentences. The launcher, Marathon,
-	// Chronos and controllers announce their work; other frameworks may not.
+	// Chronos and controllers announce their work; other schedulers call Session.AnnounceResume.
 	Starts []string `json:"starts,omitempty"`
 	Ends   []string `json:"ends,omitempty"`
 }

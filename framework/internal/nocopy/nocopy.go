@@ -9,10 +9,12 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// Calls are a framework.Session's calls that carry the inputs of tasks.
+// Calls are a framework.Session's calls that only our own frameworks make.
 type Calls struct {
 	Accept      func([]offer.OfferID, []offer.Operation, offer.Filter) error
 	CommitStore func(changes []keyvalue.Change, admits bool, done func(keyvalue.Outcome))
+	// MarkAnnounced says that the framework's problems tell what it will do after a hold.
+	MarkAnnounced func()
 }
 
 // A Slot is embedded in a Session, which thereby exports nothing more.

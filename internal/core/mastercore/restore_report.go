@@ -3,6 +3,7 @@ package mastercore
 import (
 	"time"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	holdapi "github.com/meros-project/meros/offer/hold"
 )
@@ -89,10 +90,10 @@ func (c *Core) resumeEndsWork(only uint32) (ends bool) {
 const reportTime = 10 * time.Second
 
 // ResumeUnknown is the refusal of an unconfirmed resume whose effect is not known.
-const ResumeUnknown = "resuming may end work, because not all slaves and frameworks have reported; review meros status, and wait or confirm the resume"
+const ResumeUnknown = "resuming may start or end work, because not all slaves and frameworks have reported; review meros status, and wait or confirm the resume"
 
-// resumeIsUnknown reports whether resuming a framework, or with zero the cluster, may end work that
-// nobody has announced.
+// resumeIsUnknown reports whether resuming a framework, or with zero the cluster, may start or end
+// work that nobody has announced.
 func (c *Core) resumeIsUnknown(only uint32) bool {
 	unknown := c.holdIsSettling()
 	for _, s := range c.slaves.all() {
@@ -102,10 +103,22 @@ func (c *Core) resumeIsUnknown(only uint32) bool {
 	return unknown
 }
 
-func (f *framework) unreported() bool { return f.conn == 0 && f.tasks.head != 0 }
+// unreported reports whether it is unknown what a held framework will start and end.
+func (f *framework) unreported() bool {
+	announced := f.hasAnnounced || f.oldBundled
+	return f.conn == 0 || !announced
+}
+
+// isOldBundled recognizes the bundled frameworks of release 13, which announce their work without
+// Problems.Announced. Unlike other schedulers, they ask for GPUs by default. Release 13 reads nothing
+// here, but this goes with it.
+func isOldBundled(m *message.Subscribe) bool {
+	bundled := m.Framework.Capabilities.Has(offer.GPUResources) || m.Framework.ServesKind()
+	return m.Release == 0 && bundled
+}
 
 // holdIsSettling reports whether reports may be on their way: from slaves that the registry lacks, or
-// from frameworks whose tasks have only just become known.
+// from frameworks that have only just returned, or whose tasks have only just become known.
 func (c *Core) holdIsSettling() bool {
 	recent := func(r registrations) bool {
 		return r.first != 0 && c.tick < max(r.first, r.last)+moment(reportTime)
@@ -116,7 +129,9 @@ func (c *Core) holdIsSettling() bool {
 	}
 	settling := c.slaveIDs.waiting
 	c.eachHeld(0, func(_ uint32, f *framework) {
-		if f.tasks.head != 0 && (slaveReturned || recent(f.registered)) {
+		learnsTasks := f.tasks.head != 0 && (slaveReturned || recent(f.registered))
+		mayBeLoading := f.unreported() && recent(f.registered)
+		if learnsTasks || mayBeLoading {
 			settling = true
 		}
 	})

@@ -7,7 +7,11 @@ import (
 )
 
 // Problems replaces the problems that a framework reports.
-type Problems struct{ Problems []offer.Problem }
+type Problems struct {
+	Problems []offer.Problem
+	// Announced says that Problems has all that the framework will start and end after a hold.
+	Announced bool
+}
 
 // Draining goes only to a framework that subscribed with Drains.
 type Draining struct{ Notice offer.DrainNotice }

@@ -6,7 +6,10 @@ import (
 )
 
 func problemMessages(t *[256]kind[message.Message]) {
-	t[message.KindProblems] = msg(fields(1, func(c *codec, v *message.Problems) { list(c, &v.Problems, (*codec).problem) }))
+	t[message.KindProblems] = msg(fields(2, func(c *codec, v *message.Problems) {
+		list(c, &v.Problems, (*codec).problem)
+		c.flag(&v.Announced)
+	}))
 	t[message.KindDraining] = msg(fields(3, func(c *codec, v *message.Draining) {
 		text(c, &v.Notice.Slave)
 		signed(c, &v.Notice.Remaining)

@@ -136,6 +136,7 @@ func playScheduler(h *host) {
 	h.call(s.UpdateFramework, h.frameworkConfig())
 	h.call(s.Suppress, []string{"a"})
 	h.call(s.Revive, []string{"a"})
+	h.call(s.AnnounceResume, []string{"a"}, []string{"b"})
 
 	_ = m.Drain(h.ctx, machine.ID(), offer.Drain{})
 	h.await("framework.DrainReceiver.Draining")
