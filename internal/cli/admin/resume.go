@@ -19,8 +19,8 @@ func newResume() *cobra.Command {
 	cmd := cmdutil.ClientCommand("resume [FRAMEWORK]", "End the hold of a restored cluster", resume)
 	cmd.Long = `End the hold of a cluster that was restored from a backup or a snapshot, or copied. The command shows the
 missing slaves and the work that would start or end, and asks for confirmation. Without a terminal, it
-needs --yes if work would end, or if a missing slave or framework leaves that unknown. Without --yes, it
-first waits up to 30s for returning slaves and frameworks to report.
+needs --yes if work would end, if a slave or framework is missing, or if a framework has not announced
+its work. Without --yes, it first waits up to 30s for returning slaves and frameworks to report.
 
 With FRAMEWORK, an id or a name, only that framework is resumed. Drains, preemption, pools and the
 collection of files wait for the whole cluster.`
@@ -58,7 +58,7 @@ func resume(cmd *cobra.Command, c *client.Client, args []string) error {
 	}
 	err = c.Resume(ctx, r)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Reason == offer.ReasonConditionFailed {
-		return fmt.Errorf("%s stays on hold, because resuming may end work; to confirm that, run: %s", what, again)
+		return fmt.Errorf("%s stays on hold, because resuming may end work, or start work that is not listed; to confirm that, run: %s", what, again)
 	}
 	if err != nil {
 		return err

@@ -16,7 +16,8 @@ import (
 func TestResume_NeedsConfirmationToEndWork(t *testing.T) {
 	t.Parallel()
 	const report = `{"on_hold":true,"missing_count":1,"missing_slaves":[{"id":"s-2","hostname":"b","had_volumes":true}],
-		"frameworks":[{"id":"f-1","name":"web","connected":true,"starts":["service /a starts instances: 2"]},{"id":"f-2","name":"batch"}],
+		"frameworks":[{"id":"f-1","name":"web","connected":true,"starts":["service /a starts instances: 2"]},{"id":"f-2","name":"batch"},
+			{"id":"f-4","name":"bills","connected":true,"unreported":true}],
 		"ending_count":1,"endings":[{"framework":"f-2","task":"t\u001b1","slave":"s-1","cause":"its framework asked for it"}]}`
 	var asked atomic.Int32
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -55,7 +56,8 @@ func TestResume_NeedsConfirmationToEndWork(t *testing.T) {
 	require.Contains(t, out, "framework f-2 (batch), so its work is not known")
 	require.Contains(t, out, "web: service /a starts instances: 2")
 	require.Contains(t, out, "of f-2 on s-1: its framework asked for it")
-	require.Regexp(t, "Would end: +unknown work, because missing slaves", out)
+	require.Regexp(t, "Would start: +bills: unknown, because it has announced nothing", out)
+	require.Regexp(t, "Would end: +bills: unknown, .*\n +unknown work, because missing slaves", out)
 	require.NotContains(t, out, "\x1b")
 
 	out, err = run("--yes")

@@ -34,7 +34,7 @@ func HoldRows(r hold.Report, only offer.FrameworkID) [][]string {
 		}
 		missing = append(missing, text)
 	}
-	if why := whyEndsAreUnknown(r, only); why != "" {
+	if why := whyEndsAreUnknown(r); why != "" {
 		ends = append(ends, "unknown work, because "+why)
 	}
 	unlistedEnds := r.EndingCount - len(r.Endings)
@@ -54,6 +54,11 @@ func HoldRows(r hold.Report, only offer.FrameworkID) [][]string {
 		name := cmp.Or(f.Name, string(f.ID)) + ": "
 		if !f.Connected {
 			missing = append(missing, fmt.Sprintf("framework %s (%s), so its work is not known", f.ID, f.Name))
+		}
+		if f.Unreported { // first, so that a long list does not hide it
+			unknown := name + "unknown, because it " + whyUnreported(f)
+			starts = slices.Insert(starts, 0, unknown)
+			ends = slices.Insert(ends, 0, unknown)
 		}
 		if f.Demands > 0 && len(f.Starts) == 0 {
 			starts = append(starts, fmt.Sprintf("%swaiting work (%d in meros queue)", name, f.Demands))
@@ -75,17 +80,21 @@ func HoldRows(r hold.Report, only offer.FrameworkID) [][]string {
 }
 
 // whyEndsAreUnknown says why a resume may end work that the report does not list, or returns "".
-func whyEndsAreUnknown(r hold.Report, only offer.FrameworkID) string {
-	unreported := func(f hold.Framework) bool { return f.Unreported && (only == "" || f.ID == only) }
+func whyEndsAreUnknown(r hold.Report) string {
 	switch {
 	case r.MissingCount > 0:
 		return "missing slaves have not reported their tasks"
-	case slices.ContainsFunc(r.Frameworks, unreported):
-		return "a missing framework has tasks"
 	case r.Settling:
 		return "slaves and frameworks need a few more seconds to report"
 	}
 	return ""
+}
+
+func whyUnreported(f hold.Framework) string {
+	if f.Connected {
+		return "has announced nothing"
+	}
+	return "is not connected"
 }
 
 func appendHoldPart(rows [][]string, heading string, lines []string, unlisted int) [][]string {
