@@ -2,10 +2,12 @@ package work
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -132,9 +134,44 @@ func amountsText(a client.Amounts) string {
 	return cmdutil.OrDash(strings.Join(parts, ";"))
 }
 
+// readRoles is Client.Roles, and also returns what counts against each role's quota.
+func readRoles(ctx context.Context, c *client.Client) ([]client.Role, map[string]map[string]resource.Scalar, error) {
+	var answer struct {
+		Roles []struct {
+			client.Role
+			Quota struct{ Consumed map[string]resource.Scalar }
+		}
+	}
+	err := c.Do(ctx, http.MethodGet, "/roles", nil, &answer)
+
+	roles := []client.Role{}
+	consumed := map[string]map[string]resource.Scalar{}
+	for _, r := range answer.Roles {
+		roles = append(roles, r.Role)
+		consumed[r.Name] = r.Quota.Consumed
+	}
+	return roles, consumed, err
+}
+
+// limitText writes a role's limit, and the amounts that are above it.
+func limitText(limit, consumed map[string]resource.Scalar) string {
+	above := map[string]resource.Scalar{}
+	for name, most := range limit {
+		if consumed[name] > most {
+			above[name] = consumed[name]
+		}
+	}
+
+	text := cmdutil.OrDash(cmdutil.Sorted(limit).String())
+	if len(above) > 0 {
+		text += " (exceeded: " + cmdutil.Sorted(above).String() + ")"
+	}
+	return text
+}
+
 func newRoles() *cobra.Command {
 	cmd := cmdutil.ClientCommand("roles", "List roles, with their weights, quotas and use", func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		roles, err := c.Roles(cmd.Context())
+		roles, consumed, err := readRoles(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
@@ -145,7 +182,7 @@ func newRoles() *cobra.Command {
 		}
 		return cmdutil.PrintList(cmd, roles, heading, func(r client.Role) []string {
 			row := []string{r.Name, r.Weight.String(), strconv.Itoa(len(r.Frameworks)), amountsText(cmdutil.UsedBelow(roles, r.Name)),
-				cmdutil.OrDash(cmdutil.Sorted(r.Guarantee).String()), cmdutil.OrDash(cmdutil.Sorted(r.Limit).String()), r.Preempt.String()}
+				cmdutil.OrDash(cmdutil.Sorted(r.Guarantee).String()), limitText(r.Limit, consumed[r.Name]), r.Preempt.String()}
 			if anyReserved {
 				row = append(row, amountsText(r.Reserved))
 			}

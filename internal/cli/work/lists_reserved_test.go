@@ -27,3 +27,18 @@ func TestLists_ShowReservations(t *testing.T) {
 	require.NotContains(t, list(newSlaves(), `{"slaves":[{"id":"s-1"}]}`), "RESERVED")
 	require.NotContains(t, list(newRoles(), `{"roles":[{"name":"db"}]}`), "RESERVED")
 }
+
+func TestRoles_MarkAnExceededLimit(t *testing.T) {
+	t.Parallel()
+	const answer = `{"roles":[{"name":"a","limit":{"cpus":4,"seats":1},"quota":{"consumed":{"cpus":4,"seats":2}}},
+		{"name":"b","limit":{"cpus":4},"quota":{"consumed":{"cpus":4}}}]}`
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, answer) }))
+	defer server.Close()
+	var out strings.Builder
+	cmd := newRoles()
+	cmd.SetArgs([]string{"--master", server.URL})
+	cmd.SetOut(&out)
+
+	require.NoError(t, cmd.ExecuteContext(t.Context()))
+	require.Regexp(t, `\na .* cpus:4;seats:1 \(exceeded: seats:2\) +none\nb .* cpus:4 +none\n`, out.String())
+}

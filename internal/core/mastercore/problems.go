@@ -71,6 +71,7 @@ func (v *viewData) Problems() (out []Problem) {
 	all.planProblems(add)
 	all.guaranteeProblems(add)
 	all.guaranteeSumProblem(add)
+	all.limitProblems(add)
 	all.expiryProblems(add)
 	all.frameworkProblems(addFrom)
 	all.workProblems(addFrom)
