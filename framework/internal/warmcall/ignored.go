@@ -2,8 +2,8 @@ package warmcall
 
 import "github.com/meros-project/meros/offer"
 
-// IgnoredFields returns the fields of a warm call that have no effect in a worker. Released programs
-// may set them, so they are not refused.
+// IgnoredFields returns the fields of a warm call that have no effect in a worker. A launcher refuses
+// them in a submission, but a stored call or its Config.Prepare may still have them.
 func IgnoredFields(t *offer.Task) (fields []string) {
 	if !Is(t) {
 		return nil
