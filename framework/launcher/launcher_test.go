@@ -230,6 +230,27 @@ func TestPrepareCompletesATaskForItsPlace(t *testing.T) {
 	require.Equal(t, []string{"PORT0=31000", "PORT1=31001", "PORT=31000", "PORTS=31000,31001"}, seen)
 }
 
+func TestPrepare_MayNotChangeIDOrResources(t *testing.T) {
+	c := frameworktest.New(t, frameworktest.Config{})
+	d := newDiary()
+	cfg := launcher.Config{Prepare: func(task *offer.Task, _ launcher.Placed) error {
+		switch task.ID {
+		case "renamed":
+			task.ID = "other"
+		case "enlarged":
+			task.Resources = resource.Must("cpus:1;mem:200")
+		case "rebuilt":
+			task.ID, task.Resources = "", nil
+		}
+		return nil
+	}}
+	const small = "cpus:1;mem:100"
+	l := start(t, cfg, d, command("renamed", small), command("enlarged", small), command("rebuilt", small))
+	c.Start(framework.Config{Name: "launcher"}, l)
+	c.Until(time.Minute, func() bool { return len(d.ended) == 3 })
+	require.Equal(t, map[offer.TaskID]offer.State{"renamed": offer.Error, "enlarged": offer.Error, "rebuilt": offer.Finished}, d.ended)
+}
+
 func TestBadInputIsRefusedWithTheFieldTheValueAndWhatIsAllowed(t *testing.T) {
 	for want, change := range map[string]func(*launcher.Task){
 		"Task.Task.ID":            func(x *launcher.Task) { x.Task.ID = "a/b" },
