@@ -47,8 +47,8 @@ type Options struct {
 	Entry func(name string) (keep bool, err error)
 	// Reserve, if not nil, is called before n bytes of a file are written. Its error ends the unpacking.
 	Reserve func(n int64) error
-	// Sum, if not nil, is written every byte of a tar archive before compression, to its end and not only to that of its last entry. An error
-	// of it is ignored.
+	// Sum, if not nil, is written every byte of a tar archive before compression, to its end and not only
+	// to that of its last entry. Its error ends the unpacking.
 	Sum io.Writer
 }
 
