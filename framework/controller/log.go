@@ -176,6 +176,9 @@ func (r *logReader) copyAttempt(ctx context.Context, attempt int, stored offer.F
 	}
 	opts := r.opts
 	opts.Follow, opts.Ended = over != nil, over
+	if opts.Warn == nil {
+		opts.Warn = func(error) {} // a service's output is always rotated, which is no error
+	}
 	return r.copyLog(ctx, ref, &attemptWriter{reader: r, attempt: attempt}, opts)
 }
 

@@ -50,7 +50,7 @@ type Config struct {
 	AwaitRestart bool
 	// AwaitRecovery, if set, makes reads wait while slaves and frameworks return to a new leader, for
 	// up to 10 s after its election. Each such read calls it repeatedly, with the reason and the time
-	// waited. Default: nil, so that a task may be missing from an answer just after an election.
+	// waited. Default: nil, so that only Tasks and FindTask wait.
 	AwaitRecovery func(reason string, waited time.Duration)
 }
 

@@ -17,10 +17,14 @@ type recovering string
 
 func (r recovering) Error() string { return string(r) }
 
+// awaitsRecovery is the key of a context whose reads wait even without Config.AwaitRecovery.
+type awaitsRecovery struct{}
+
 // send returns a successful response, whose body the caller closes. It follows redirects to the
 // leader, and waits as Config.AwaitRecovery asks.
 func (c *Client) send(ctx context.Context, first endpoint, method, path string, body []byte) (*http.Response, error) {
-	wait := c.cfg.AwaitRecovery != nil && method == http.MethodGet && !c.direct
+	asked := c.cfg.AwaitRecovery != nil || ctx.Value(awaitsRecovery{}) != nil
+	wait := asked && method == http.MethodGet && !c.direct
 	begun := time.Now()
 	// The leader ends the wait. This bound is for masters that keep electing.
 	for wait && time.Since(begun) < 2*recovery.Window {
@@ -30,7 +34,9 @@ func (c *Client) send(ctx context.Context, first endpoint, method, path string, 
 			return resp, err
 		}
 		silence.Progress(ctx)
-		c.cfg.AwaitRecovery(string(reason), time.Since(begun))
+		if c.cfg.AwaitRecovery != nil {
+			c.cfg.AwaitRecovery(string(reason), time.Since(begun))
+		}
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():

@@ -36,7 +36,7 @@ func (c *Client) keptOutput(ctx context.Context, task Task, w io.Writer, opts Ou
 		}
 	}
 	if kept.Cut && start == 0 {
-		opts.Warn(fmt.Errorf("task %q: %w, and only a part of its output was kept: %d bytes", task.ID, errSlaveRemoved, len(kept.Data)))
+		opts.Warn(lossError(fmt.Sprintf("task %q: %v, and only a part of its output was kept: %d bytes", task.ID, errSlaveRemoved, len(kept.Data))))
 	}
 	_, err := w.Write(kept.Data[start:])
 	return err

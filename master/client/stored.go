@@ -55,7 +55,7 @@ func (c *Client) Log(ctx context.Context, ref offer.LogRef, w io.Writer, opts Ou
 
 // findAttempt is FindTask for a whole ID.
 func (c *Client) findAttempt(ctx context.Context, ref offer.LogRef) (Task, error) {
-	tasks, err := c.Tasks(ctx, TaskFilter{Framework: ref.Framework, ID: ref.Task, Ended: true})
+	tasks, err := c.knownTasks(ctx, TaskFilter{Framework: ref.Framework, ID: ref.Task, Ended: true})
 	switch {
 	case err != nil:
 		return Task{}, err
@@ -91,6 +91,9 @@ func (c *Client) fileStore() *files.Client {
 }
 
 func (c *Client) storedLog(ctx context.Context, ref offer.FileRef, w io.Writer, opts OutputOptions) error {
+	if opts.Warn == nil {
+		return withoutWarn(opts, func(opts OutputOptions) error { return c.storedLog(ctx, ref, w, opts) })
+	}
 	stream := "stdout"
 	if opts.Stderr {
 		stream = "stderr"
@@ -103,9 +106,8 @@ func (c *Client) storedLog(ctx context.Context, ref offer.FileRef, w io.Writer, 
 	_, hasGap := tree.Find(stream + jobvars.GapSuffix)
 	_, lost := tree.Find(stream + jobvars.LostSuffix)
 	switch {
-	case opts.Warn == nil:
 	case hasGap: // it may be in the tail
-		opts.Warn(gapError{})
+		opts.Warn(errGap)
 	case lost && opts.Tail == 0:
 		opts.Warn(ErrOutputLost)
 	}

@@ -43,5 +43,15 @@ func TestLog_OpensFixtureWithGaps(t *testing.T) {
 		require.Len(t, warnings, 1, want)
 		require.ErrorIs(t, warnings[0], client.ErrOutputLost)
 		require.EqualError(t, warnings[0], jobvars.GapNotice)
+
+		out.Reset()
+		opts.Warn = nil
+		err := c.Log(t.Context(), offer.LogRef{Stored: offer.FileRef(stored)}, &out, opts)
+		require.Equal(t, want, out.String())
+		if opts.Tail == 0 {
+			require.ErrorIs(t, err, client.ErrOutputLost)
+		} else {
+			require.NoError(t, err)
+		}
 	}
 }

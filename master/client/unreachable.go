@@ -66,7 +66,7 @@ func (c *Client) awaitUnreachable(ctx context.Context, task Task, out *notingWri
 
 // isUnreachable goes by the slave if the leader does not know the task, as after an election.
 func (c *Client) isUnreachable(ctx context.Context, task Task) (bool, error) {
-	tasks, err := c.Tasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID, Ended: true})
+	tasks, err := c.knownTasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID, Ended: true})
 	if err != nil {
 		return false, err
 	}

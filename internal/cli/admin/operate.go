@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -156,7 +157,8 @@ func newWeight() *cobra.Command {
 		if err != nil || n == 0 {
 			return cmdutil.Usagef("weight: %q: must be a number above zero of at most three decimals, as in 1.5", args[1])
 		}
-		return c.SetWeight(cmd.Context(), args[0], n)
+		// SetWeight would take a very small weight for a Go program's forgotten unit.
+		return c.Do(cmd.Context(), http.MethodPost, "/operate", map[string]any{"verb": "weight", "role": args[0], "weight": n}, nil)
 	})
 	cmd.Long = "Set a role's share relative to other roles. A role with weight 2 gets twice as much as one with the default weight of 1."
 	return cmd

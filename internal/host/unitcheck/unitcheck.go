@@ -1,8 +1,9 @@
-// Package unitcheck warns of values whose unit was forgotten, such as a Timeout of 30, which Go reads as
-// 30 ns. It refuses nothing. Without a logger, its warnings go to slog.Default.
+// Package unitcheck finds values whose unit was forgotten, such as a Timeout of 30, which Go reads as
+// 30 ns. Without a logger, its warnings go to slog.Default.
 package unitcheck
 
 import (
+	"fmt"
 	"log/slog"
 	"reflect"
 	"time"
@@ -29,6 +30,16 @@ func Amount(log *slog.Logger, field string, amount, least resource.Scalar) bool 
 	startwatch.OrDefault(log).Warn("an amount seems to lack its unit; a resource.Scalar counts thousandths, so use resource.Units",
 		"field", field, "value", amount.String())
 	return true
+}
+
+// Weight refuses a bare number that a Go program has passed as a weight.
+func Weight(weight resource.Scalar) error {
+	least := resource.Units(1) / 50
+	if weight <= 0 || weight >= least {
+		return nil
+	}
+	return fmt.Errorf("weight %v: a resource.Scalar counts thousandths, so write resource.Units(%d) for %[2]d (allowed: at least %v)",
+		weight, int64(weight), least)
 }
 
 // Durations checks the exported fields of a struct and of the structs in it. It follows no pointers.

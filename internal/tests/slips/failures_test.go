@@ -191,8 +191,9 @@ func TestOperatorCalls_Literals(t *testing.T) {
 		require.NoError(t, m.SetWeight(p.ctx(), "web", resource.Units(2)))
 		assert.NotContains(t, p.log.String(), "lack its unit")
 
-		require.NoError(t, p.replicas[0].masters.SetWeight(p.ctx(), "web", 2))
+		assert.ErrorContains(t, m.SetWeight(p.ctx(), "web", 2), "resource.Units(2)")
+		assert.ErrorContains(t, p.replicas[0].masters.SetWeight(p.ctx(), "web", 2), "resource.Units(2)")
 		require.NoError(t, m.Drain(p.ctx(), "s-1", offer.Drain{MaxGrace: 30}))
-		assert.Regexp(t, "(?s)field=weight value=0.002.*field=Drain.MaxGrace value=30ns", p.log.String())
+		assert.Regexp(t, "field=Drain.MaxGrace value=30ns", p.log.String())
 	})
 }

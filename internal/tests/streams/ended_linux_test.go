@@ -47,7 +47,7 @@ func TestRun_TaskEndsDuringABreakAfterARotation(t *testing.T) {
 	printed, err := os.ReadFile(data.path)
 	require.NoError(t, err)
 	var kept bytes.Buffer
-	require.NoError(t, x.client.Output(t.Context(), tasks[0], &kept, client.OutputOptions{}))
+	require.ErrorIs(t, x.client.Output(t.Context(), tasks[0], &kept, client.OutputOptions{}), client.ErrOutputLost)
 	require.Greater(t, kept.Len(), shown)
 	require.True(t, bytes.HasSuffix(printed, kept.Bytes()), "the files still have what is skipped")
 	require.True(t, x.read("output") == string(printed[:shown])+kept.String()[shown:], "the output has one gap, at the place that is named")
