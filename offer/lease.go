@@ -30,7 +30,8 @@ func LeaseMargin(lease time.Duration) time.Duration { return lease/10 + time.Sec
 //     keeps running while the host is suspended.
 //   - A slave that restarts in time renews, and its tasks keep running. A task is not started unless
 //     its first renewal arrives on the connection that brought its launch.
-//   - The task ends as TASK_GONE with ReasonLeaseExpired, or as TASK_DROPPED if it never started.
+//   - The task ends as TASK_GONE with ReasonLeaseExpired, or as TASK_DROPPED if it provably never
+//     started.
 //
 // The master does not wait for the slave's report. After the lease and LeaseMargin without a
 // renewal, it confirms that it still leads and sends TASK_GONE with ReasonLeaseExpired, so the

@@ -2,19 +2,20 @@ package slave
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/base/taskdir"
+	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 )
 
 const supervisorCheckEvery = 2 * time.Second
-
-// neverStarted is the runner's message for a container that no supervisor has taken, as after a
-// restart during its download.
-const neverStarted = "the slave stopped before it had started the task"
 
 // watchSupervisors resumes paused supervisors until ctx ends.
 func (s *Slave) watchSupervisors(ctx context.Context) {
@@ -37,9 +38,9 @@ func (r *runners) supervises(container string) bool {
 }
 
 // reportLostResult reports a container that has ended without an exit status.
-func (s *Slave) reportLostResult(container, why string) {
-	if why == neverStarted {
-		s.cfg.Logger.Info(why, "container", container)
+func (s *Slave) reportLostResult(container, why string, unstarted bool) {
+	if unstarted {
+		s.cfg.Logger.Info(taskdir.ErrUnclaimed.Error(), "container", container)
 		return
 	}
 
@@ -47,4 +48,21 @@ func (s *Slave) reportLostResult(container, why string) {
 	s.report.PassingProblem(offer.Problem{Code: "slave-supervisor-lost", Message: "lost tasks because their supervisor was killed or told to stop",
 		Advice: "The slave's log names the containers. Check the kernel's log for an out-of-memory kill. " +
 			"In a container, set --tasks-end-with-node (Config.TasksEndWithNode)."})
+}
+
+// neverStarted reports whether there is proof that a supervised container without a result never ran.
+// A missing runtime directory is none by itself: it may have been in memory that was lost. But no
+// process starts without a sandbox, which is on disk.
+func (s *Slave) neverStarted(ev *isolation.Event) bool {
+	if errors.Is(ev.Err, taskdir.ErrUnclaimed) {
+		return true
+	}
+	dirs := s.live.dirsOf(ev.Container)
+	if !errors.Is(ev.Err, fs.ErrNotExist) || len(dirs) == 0 {
+		return false
+	}
+
+	sandbox := dirs[len(dirs)-1]
+	_, err := os.Lstat(sandbox)
+	return errors.Is(err, fs.ErrNotExist)
 }

@@ -170,6 +170,9 @@ func (h *history) updated(s *slave, rec *slavecore.Updated) {
 	if rec.Status.Reason == offer.ReasonContainerLaunchFailed && r.alone && !r.unstarted { // T9: who could start does not fail for another
 		h.w.violate("T9", "%s on %s is %s because it could not be started, and nothing has kept it from that", r.key, s.id, next)
 	}
+	if next == offer.Dropped && rec.Status.Reason == offer.ReasonLeaseExpired && r.starts > 0 { // T9: only what was never started is dropped
+		h.w.violate("T9", "%s on %s is dropped for its lease, and it was started", r.key, s.id)
+	}
 	if next.Terminal() && r.running { // T11: what has ended does not run
 		h.w.violate("T11", "%s is %s and a process of it runs on %s", r.key, next, s.id)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/taskdir"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -82,6 +83,7 @@ func TestAdopt_SaysThatAContainerWasNeverStarted(t *testing.T) {
 	ev := b.exited("a")
 	require.False(t, ev.Known)
 	require.Equal(t, "the slave stopped before it had started the task", ev.Message)
+	require.ErrorIs(t, ev.Err, taskdir.ErrUnclaimed)
 }
 
 func TestAContainerThatNeedsWhatNoIsolatorGivesIsRefused(t *testing.T) {

@@ -1,11 +1,15 @@
 // Package taskdir deals with the directories that tasks of other users must pass through, to reach
-// their sandboxes and the slave's socket.
+// their sandboxes and the slave's socket, and with what a task's runtime directory proves.
 package taskdir
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 )
+
+// ErrUnclaimed means that a container's runtime directory exists, and that no supervisor has claimed it.
+var ErrUnclaimed = errors.New("the slave stopped before it had started the task")
 
 // AdmitTasks gives an empty directory of root, as from os.MkdirTemp, the mode of one that a node
 // creates. With files in it, the mode may be all that protects them; the slave then reports a problem.

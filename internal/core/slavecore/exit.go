@@ -93,8 +93,11 @@ func (c *Core) exited(ev Exited) {
 	if ev.Reason == offer.ReasonDiskFailed && t.kill != nil { // the kill explains its end
 		ev.Reason, ev.Message = offer.ReasonNone, ""
 	}
+	neverBegan := ev.Unstarted && t.lease != nil && t.state == offer.Staging
 	var st *report
 	switch {
+	case neverBegan && t.kill == nil:
+		st = c.report(t, offer.Dropped, offer.ReasonLeaseExpired, "the slave restarted before it had started the task")
 	case ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone && !t.stoppedBySignal(&ev):
 		st = c.report(t, offer.Finished, offer.ReasonNone, ev.Message)
 	case ev.Reason == offer.ReasonLeaseExpired, c.lostToSlave(ev.Reason):

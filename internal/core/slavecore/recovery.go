@@ -367,7 +367,7 @@ func (c *Core) recoverTask(t *task) {
 		t.phase = phaseSent // perhaps; the executor says when it subscribes
 		c.armTimeLimit(t)
 		c.armExecutorDeadline(t)
-	case t.state == offer.Staging && t.kill == nil && !c.oldLaunchExpired(t):
+	case c.mayStartAfterRestart(t):
 		c.startContainer(t, true)
 	default: // it was started, or must not be started any more
 		t.phase, t.submitted = phaseStarting, true
@@ -378,4 +378,10 @@ func (c *Core) recoverTask(t *task) {
 		}
 		c.emit(Adopt{Container: t.container, Framework: t.fw.id, Task: t.info.ID, Files: t.info.Files, User: user})
 	}
+}
+
+// mayStartAfterRestart reports whether a launch that a restart interrupted is still good. One with a
+// lease never is: its framework may have been notified that it will not start.
+func (c *Core) mayStartAfterRestart(t *task) bool {
+	return t.state == offer.Staging && t.kill == nil && t.lease == nil && !c.oldLaunchExpired(t)
 }
