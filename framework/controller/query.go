@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -70,11 +71,30 @@ type TaskSummary struct {
 	Why string
 }
 
-func (c *client) tasks(ctx context.Context, name string) (tasks []TaskSummary, err error) {
-	reply, err := c.call(ctx, core.Request{Verb: core.Get, Name: name})
-	for _, t := range reply.Object.Tasks {
-		t.Ports = slices.Clone(t.Ports)
-		tasks = append(tasks, TaskSummary(t))
+func (c *client) tasks(ctx context.Context, name string) (tasks []TaskSummary, _ error) {
+	for from := new(int64); from != nil; {
+		reply, err := c.call(ctx, core.Request{Verb: core.Get, Name: name, TasksFrom: from})
+		if err != nil {
+			return nil, err
+		}
+		page := reply.Object.Tasks
+		if len(page) < reply.Object.TaskCount { // the leader knows no pages, or its answer was too large to relay
+			return nil, offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf(
+				"controller: object %q: the leading instance has listed only %d of %d tasks", name, len(page), reply.Object.TaskCount))
+		}
+
+		// A key that was started again since an earlier page comes again.
+		keys := map[string]bool{}
+		for _, t := range page {
+			keys[t.Key] = true
+		}
+		tasks = slices.DeleteFunc(tasks, func(t TaskSummary) bool { return keys[t.Key] })
+
+		for _, t := range page {
+			t.Ports = slices.Clone(t.Ports)
+			tasks = append(tasks, TaskSummary(t))
+		}
+		from = reply.NextTasks
 	}
-	return tasks, err
+	return tasks, nil
 }
