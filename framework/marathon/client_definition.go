@@ -3,14 +3,13 @@ package marathon
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // A jsonObject is an app's definition, or a part of one, as a Client sends it.
@@ -49,6 +48,11 @@ func encodeApp(app *spec.App) (jsonObject, error) {
 	completeLiterals(fields, "container", "type")
 	completeLiterals(fields, "container/portMappings", "protocol")
 	completeLiterals(fields, "container/volumes/persistent", "type")
+	resolveZeros(fields["upgradeStrategy"], "minimumHealthCapacity", "maximumOverCapacity")
+	checks, _ := fields["healthChecks"].([]any)
+	for _, check := range checks {
+		resolveZeros(check, "gracePeriodSeconds", "maxConsecutiveFailures", "delaySeconds")
+	}
 	return fields, nil
 }
 
@@ -82,6 +86,16 @@ func completeLiterals(value any, path string, required ...string) {
 	}
 }
 
+// resolveZeros replaces Zero with 0 in the named fields of an object.
+func resolveZeros(value any, names ...string) {
+	object, _ := value.(jsonObject)
+	for _, name := range names {
+		if object[name] == json.Number(strconv.Itoa(Zero)) {
+			object[name] = json.Number("0")
+		}
+	}
+}
+
 // withoutDefaults leaves them to Marathon, where they depend on the app's volumes and network.
 func withoutDefaults(app *spec.App) (jsonObject, error) {
 	fields, err := encodeApp(app)
@@ -91,28 +105,4 @@ func withoutDefaults(app *spec.App) (jsonObject, error) {
 	defaults, err := encodeApp(spec.NewApp(""))
 	maps.DeleteFunc(fields, func(name string, value any) bool { return reflect.DeepEqual(value, defaults[name]) })
 	return fields, err
-}
-
-// literalWarnings names valid values that a Go program has probably set by accident.
-func literalWarnings(app *spec.App) (warnings []string) {
-	if app.CPUs > 0 && app.CPUs < resource.Units(1)/100 {
-		warnings = append(warnings, fmt.Sprintf("/cpus: is only %v; in Go, %d cpus are resource.Units(%[2]d)", app.CPUs, int64(app.CPUs)))
-	}
-
-	for i, check := range app.HealthChecks {
-		check.Protocol = strings.ToUpper(check.Protocol)
-		getsDefaults := check.Protocol == "" || check.IntervalSeconds == 0 || check.TimeoutSeconds == 0
-		canKill := check.MaxConsecutiveFailures > 0 || check.BySlave() || app.Access.Private()
-		if check.GracePeriodSeconds == 0 && canKill && !getsDefaults {
-			warnings = append(warnings, fmt.Sprintf("/healthChecks/%d/gracePeriodSeconds: is 0, so an instance may be killed "+
-				"while it starts; set GracePeriodSeconds to more than the time that a start takes", i))
-		}
-	}
-
-	upgrade := app.UpgradeStrategy
-	if upgrade.MinimumHealthCapacity == 0 && upgrade.MaximumOverCapacity == 0 && app.Instances > 1 {
-		warnings = append(warnings, fmt.Sprintf("/upgradeStrategy: both capacities are 0, so an upgrade stops all %d instances "+
-			"at once; set MinimumHealthCapacity to the fraction that must keep running", app.Instances))
-	}
-	return warnings
 }

@@ -39,7 +39,7 @@ func ExampleClient() {
 	app := spec.NewApp("/shop/worker")
 	app.Cmd = "sleep 3600"
 	app.CPUs = resource.Units(1) / 10
-	app.Mem = resource.Units(64) // MiB; a bare 64 would be 0.064 MiB
+	app.Mem = resource.Units(64) // MiB
 	change, err := apps.Put(ctx, app, false)
 	check(err)
 	check(apps.Wait(ctx, change))

@@ -194,17 +194,7 @@ func (a *amount) UnmarshalJSON(raw []byte) error {
 }
 
 func (o *object) amount(name string, to *resource.Scalar) {
-	given := read(o, name, (*amount)(to), "0 or a number from 0.001 to "+resource.MaxScalar.String())
-	if given && (name == "mem" || name == "disk") && lacksUnit(*to) {
-		o.reader.warn(o.path+"/"+name, fmt.Sprintf("is only %v MiB; in Go, %d MiB are resource.Units(%[2]d)", *to, int64(*to)))
-	}
-}
-
-// lacksUnit recognizes a number of MiB that was taken for thousandths, such as 0.256 or 16.384.
-func lacksUnit(mib resource.Scalar) bool {
-	fractional := mib%resource.Units(1) != 0
-	powerOfTwo := mib&(mib-1) == 0
-	return fractional && (mib < resource.Units(8) || powerOfTwo)
+	read(o, name, (*amount)(to), "0 or a number from 0.001 to "+resource.MaxScalar.String())
 }
 
 func plain(list []lenient.Text) []string {

@@ -85,9 +85,7 @@ func TestMarathonClient_Definitions(t *testing.T) {
 
 		tiny := newApp("tiny", 0)
 		tiny.CPUs, tiny.Mem, tiny.Disk = 2, 256, 16384
-		result, err := c.Put(p.ctx(), tiny, false)
-		require.NoError(t, err)
-		assert.Regexp(t, `Units\(256\).*Units\(16384\).*Units\(2\)`, fmt.Sprint(result.Warnings))
+		assert.Regexp(t, `Units\(2\).*Units\(256\).*Units\(16384\)`, fmt.Sprint(errorOf(c.Put(p.ctx(), tiny, false))))
 		assert.ErrorContains(t, errorOf(c.Put(p.ctx(), &spec.App{ID: "db", Cmd: "serve"}, false)), "spec.NewApp")
 	})
 }

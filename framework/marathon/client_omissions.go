@@ -1,0 +1,85 @@
+package marathon
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// Zero is a deliberate 0 in an app that is given to a [Client], which cannot tell a plain 0 from an
+// omitted field. It is for the capacities of a [spec.UpgradeStrategy], and for GracePeriodSeconds,
+// MaxConsecutiveFailures and DelaySeconds of a [spec.HealthCheck].
+const Zero = -1
+
+// An omission is a valid but harmful value that results if a Go program leaves out a field or a unit.
+type omission struct{ path, why string }
+
+func findOmissions(app *spec.App) (found []omission) {
+	amount := func(path string, value resource.Scalar, lacksUnit bool) {
+		if lacksUnit {
+			found = append(found, omission{path,
+				fmt.Sprintf("is %v, because a resource.Scalar counts thousandths; write resource.Units(%d) for %[2]d", value, int64(value))})
+		}
+	}
+	amount("/cpus", app.CPUs, app.CPUs > 0 && app.CPUs < resource.Units(1)/100)
+	amount("/mem", app.Mem, isBareMiB(app.Mem))
+	amount("/disk", app.Disk, isBareMiB(app.Disk))
+
+	zero := func(path, harm string, inJSON int) {
+		found = append(found, omission{path,
+			fmt.Sprintf("is 0, so %s; set it (the default in JSON is %d), or write marathon.Zero if you mean 0", harm, inJSON)})
+	}
+	// Marathon demands the zeros of a single instance, and no extra instances beside a volume.
+	label, labelled := app.Labels["MARATHON_SINGLE_INSTANCE_APP"]
+	single := labelled && !strings.EqualFold(label, "false")
+	if app.UpgradeStrategy.MinimumHealthCapacity == 0 && !single {
+		zero("/upgradeStrategy/minimumHealthCapacity", "an upgrade may stop all instances", 1)
+	}
+	if app.UpgradeStrategy.MaximumOverCapacity == 0 && !single && !app.Resident() {
+		zero("/upgradeStrategy/maximumOverCapacity", "an upgrade may stop instances before it starts new ones", 1)
+	}
+
+	for i, check := range app.HealthChecks {
+		getsDefaults := check.Protocol == "" || check.IntervalSeconds == 0 || check.TimeoutSeconds == 0
+		if getsDefaults {
+			continue
+		}
+		path := fmt.Sprint("/healthChecks/", i)
+		if check.GracePeriodSeconds == 0 {
+			zero(path+"/gracePeriodSeconds", "an instance may be killed while it starts", 300)
+		}
+		if check.MaxConsecutiveFailures == 0 {
+			zero(path+"/maxConsecutiveFailures", "a slave's check kills at its first failure, and any other never", 3)
+		}
+	}
+	return found
+}
+
+// isBareMiB recognizes a number of MiB that was taken for thousandths, such as 0.256 or 16.384.
+func isBareMiB(mib resource.Scalar) bool {
+	fractional := mib%resource.Units(1) > 0
+	wholeGiB := mib%1024 == 0
+	return fractional && (mib < resource.Units(8) || wholeGiB)
+}
+
+// refuseOmissions fails for an app's omissions, except those that it had when it was read.
+func refuseOmissions(app *spec.App, stored []omission) error {
+	var problems []spec.Problem
+	for _, o := range findOmissions(app) {
+		// Not by path, because an edit may move a health check.
+		if i := slices.IndexFunc(stored, func(s omission) bool { return s.why == o.why }); i >= 0 {
+			stored = slices.Delete(stored, i, i+1)
+			continue
+		}
+		problems = append(problems, spec.Problem{Path: o.path, Errors: []string{o.why}})
+	}
+
+	if len(problems) == 0 {
+		return nil
+	}
+	return &Error{Status: http.StatusUnprocessableEntity, Message: "Object is not valid", Details: problems}
+}
