@@ -8,11 +8,14 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/metering"
@@ -233,6 +236,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 	}
 	if s.listener != nil {
 		closers = append(closers, func() { _ = s.listener.Close() })
+		s.saveFreePort()
 	}
 	network := goexit.GuardDials(s.cfg.Network, s.wg.Exited)
 	dialer := transport.Dialer{Network: network, TLS: s.cfg.TLS, Domain: s.cfg.TLSDomain, Insecure: s.cfg.Insecure}
@@ -279,6 +283,17 @@ func (s *Slave) listen(ctx context.Context) (net.Listener, error) {
 		}
 	}
 	return ln, nil
+}
+
+// saveFreePort lets a Node take the same port at its next start.
+func (s *Slave) saveFreePort() {
+	addr, isTCP := s.listener.Addr().(*net.TCPAddr)
+	if !isTCP || !strings.HasSuffix(s.cfg.Listen, ":0") {
+		return
+	}
+	if err := nodedir.SaveSlavePort(s.workDir.Path, strconv.Itoa(addr.Port)); err != nil {
+		s.cfg.Logger.Warn("failed to save the slave's port; executors that use HTTP may not find it after a restart", "err", err)
+	}
 }
 
 func (s *Slave) listenOn(ctx context.Context, address string) (net.Listener, error) {

@@ -1,5 +1,5 @@
 // Package nodedir keeps root from starting a node in another user's work directory. The files that
-// root would write there would lock that user out.
+// root would write there would lock that user out. It also remembers the port of a node's slave.
 package nodedir
 
 import (

@@ -33,6 +33,7 @@ import (
 //	meta/reservations                             a backup of the slave's ID, reservations and volumes
 //	meta/*.gone                                   those three, of a gone slave whose host was readmitted
 //	meta/instance                                 the name of its cgroups during this boot
+//	meta/port                                     the free port that it took last
 //	meta/volumes/ROLE/VOLUME                      an empty file for each volume that may hold data
 //	meta/history/...                              records of ended tasks
 //	slaves/SLAVE/frameworks/F/tasks/T             sandboxes of tasks,
