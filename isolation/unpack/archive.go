@@ -37,6 +37,7 @@ func TarGzip(ctx context.Context, root *os.Root, r io.Reader, o Options) error {
 }
 
 func untar(t *tree, r io.Reader) error {
+	defer t.close()
 	r = &drain{r: r, m: t.meter}
 	if t.o.Sum != nil {
 		r = io.TeeReader(r, t.o.Sum)
@@ -134,6 +135,7 @@ func Zip(ctx context.Context, root *os.Root, r io.ReaderAt, size int64, o Option
 	}
 	list.left = -1
 	t := newTree(m, root)
+	defer t.close()
 	zoneOffset := guessZoneOffset(z.File, time.Now())
 	for _, f := range z.File {
 		if err := t.zipEntry(f, zoneOffset); err != nil {
@@ -194,6 +196,7 @@ func (t *tree) zipEntry(f *zip.File, zoneOffset time.Duration) error {
 func File(ctx context.Context, root *os.Root, name string, mode fs.FileMode, content io.Reader, o Options) error {
 	m := &meter{ctx: ctx, o: o.withDefaults()}
 	t := newTree(m, root)
+	defer t.close()
 	name, _, err := t.begin(name)
 	if err != nil {
 		return err
@@ -238,6 +241,7 @@ func gunzip(ctx context.Context, root *os.Root, name string, f *os.File, o Optio
 		return fmt.Errorf("gzip: %w", err)
 	}
 	t := newTree(m, root)
+	defer t.close()
 	name, _, err = t.begin(strings.TrimSuffix(name, ".gz"))
 	if err != nil {
 		return err

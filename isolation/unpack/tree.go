@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/internal/storage/volumetar"
@@ -26,12 +27,13 @@ const (
 type tree struct {
 	*meter
 	root *os.Root
-	real map[string]bool // folders that are known to be none but folders
-	dirs []dirMode       // set when all is written: a folder may be closed to its own owner
+	open []openDir // by depth
+	dirs []dirMode // set when all is written: a folder may be closed to its own owner
 	buf  []byte
 
-	holes volumetar.HoleFinder
-	began time.Time // replaces implausible times, so that no such file seems newer than another
+	asRoot bool
+	holes  volumetar.HoleFinder
+	began  time.Time // replaces implausible times, so that no such file seems newer than another
 
 	omitted map[string]bool // devices and fifos that were left out of a Rootfs
 	kept    int             // see maxKept
@@ -63,7 +65,7 @@ type attributes struct {
 }
 
 func newTree(m *meter, root *os.Root) *tree {
-	return &tree{meter: m, root: root, real: map[string]bool{".": true}, buf: make([]byte, 64<<10), omitted: map[string]bool{}, began: time.Now()}
+	return &tree{meter: m, root: root, asRoot: os.Geteuid() == 0, buf: make([]byte, 64<<10), omitted: map[string]bool{}, began: time.Now()}
 }
 
 // clean checks a name and returns it in its simplest form; "." is the folder itself.
@@ -112,53 +114,35 @@ func (t *tree) begin(raw string) (name string, skip bool, err error) {
 	return name, false, nil
 }
 
-// parents makes the folders above name, each of them a folder and no link.
-func (t *tree) parents(name string) error { return t.folder(path.Dir(name), true) }
-
-func (t *tree) folder(dir string, create bool) error {
-	if t.real[dir] {
-		return nil
-	}
-	if err := t.folder(path.Dir(dir), create); err != nil {
-		return err
-	}
-	st, err := t.root.Lstat(dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && create:
-		if err := t.meter.folder(); err != nil {
-			return err
-		}
-		if err := t.root.Mkdir(dir, 0o755); err != nil {
-			return plain(err)
-		}
-	case err != nil:
-		return plain(err)
-	case !st.IsDir():
-		return fmt.Errorf("lies below %s, which is not a directory but %s", shown(dir), kind(st.Mode()))
-	}
-	t.real[strings.Clone(dir)] = true
-	return t.keep(dir)
-}
-
-// clear makes way for an entry that is not a folder.
-func (t *tree) clear(name string) error {
+// place makes an entry that is not a folder, and returns where it is, as parent does. Create must fail
+// with fs.ErrExist if the name is taken, so that nothing is written through a link.
+func (t *tree) place(name string, create func(dir *os.Root, base string) error) (dir *os.Root, base string, err error) {
 	if name == "." {
-		return errors.New("would replace the target directory")
+		return nil, "", errors.New("would replace the target directory")
 	}
 	delete(t.omitted, name)
-	if err := t.parents(name); err != nil {
+	if dir, base, err = t.parent(name); err != nil {
+		return nil, "", err
+	}
+
+	err = create(dir, base)
+	if errors.Is(err, fs.ErrExist) {
+		if err = removeFile(dir, base); err == nil {
+			err = create(dir, base)
+		}
+	}
+	return dir, base, plain(err)
+}
+
+func removeFile(dir *os.Root, base string) error {
+	st, err := dir.Lstat(base)
+	if err != nil {
 		return err
 	}
-	st, err := t.root.Lstat(name)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return plain(err)
-	case st.IsDir():
+	if st.IsDir() {
 		return errors.New("would replace a directory")
 	}
-	return plain(t.root.Remove(name))
+	return dir.Remove(base)
 }
 
 // bits are the permissions that an entry gets.
@@ -169,7 +153,7 @@ func (t *tree) bits(mode fs.FileMode) fs.FileMode {
 		if t.o.Setuid {
 			keep |= fs.ModeSetuid | fs.ModeSetgid
 		}
-		if mode &= keep; os.Geteuid() != 0 {
+		if mode &= keep; !t.asRoot {
 			mode |= 0o400 // who owns it all must be able to read it, to copy and to count
 		}
 		return mode
@@ -178,15 +162,15 @@ func (t *tree) bits(mode fs.FileMode) fs.FileMode {
 }
 
 func (t *tree) dir(name string, a attributes) error {
-	if name != "." {
-		if err := t.folder(name, true); err != nil {
-			return err
-		}
-	} else if !t.o.Rootfs {
+	if name == "." && !t.o.Rootfs {
 		return nil
 	}
+	dir, err := t.enter(name, true)
+	if err != nil {
+		return err
+	}
 	mode := t.bits(a.mode)
-	if !t.o.Rootfs || os.Geteuid() != 0 {
+	if !t.o.Rootfs || !t.asRoot {
 		mode |= 0o700 // its owner can enter it, and delete it
 	}
 	if t.o.Volume {
@@ -197,19 +181,22 @@ func (t *tree) dir(name string, a attributes) error {
 		return err
 	}
 	t.dirs = append(t.dirs, dirMode{name, mode, a.changed, a.extended})
-	return t.own(name, a)
+	return t.own(dir, ".", a)
 }
 
 func (t *tree) file(name string, a attributes, content io.Reader) error {
-	if err := t.clear(name); err != nil {
+	var f *os.File
+	dir, base, err := t.place(name, func(dir *os.Root, base string) (err error) {
+		// O_NONBLOCK does nothing to a regular file, but saves package os four calls to set and clear it.
+		f, err = dir.OpenFile(base, os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_NONBLOCK, 0o600)
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	f, err := t.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return plain(err)
-	}
+
 	if err = t.fill(f, a, content); err == nil {
-		err = t.own(name, a)
+		err = t.own(dir, base, a)
 	}
 	if err == nil {
 		err = a.extended.Set(f)
@@ -218,21 +205,21 @@ func (t *tree) file(name string, a attributes, content io.Reader) error {
 		err = f.Chmod(t.bits(a.mode))
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = t.setTime(name, a.changed)
+		err = t.setTime(dir, base, a.changed)
 	}
 	if err != nil {
-		_ = t.root.Remove(name)
+		_ = dir.Remove(base)
 	}
 	return plain(err)
 }
 
 // setTime gives a file or a directory its time from the archive, if that has one.
-func (t *tree) setTime(name string, changed time.Time) error {
+func (t *tree) setTime(dir *os.Root, base string, changed time.Time) error {
 	if changed.IsZero() {
 		return nil
 	}
 	if t.o.Rootfs {
-		return t.root.Chtimes(name, changed, changed)
+		return dir.Chtimes(base, changed, changed)
 	}
 
 	// Python's zipfile refuses local times before 1980, and make never catches up with the future.
@@ -240,7 +227,7 @@ func (t *tree) setTime(name string, changed time.Time) error {
 	if tooOld || changed.After(t.began) {
 		changed = t.began
 	}
-	_ = t.root.Chtimes(name, time.Time{}, changed) // a file system that refuses must not fail the task
+	_ = dir.Chtimes(base, time.Time{}, changed) // a file system that refuses must not fail the task
 	return nil
 }
 
@@ -258,13 +245,11 @@ func (t *tree) symlink(name, target string, a attributes) error {
 	if !mayLeadOut && !staysInside(name, target) {
 		return fmt.Errorf("is a link that leads out, to %s", shown(target))
 	}
-	if err := t.clear(name); err != nil {
+	dir, base, err := t.place(name, func(dir *os.Root, base string) error { return dir.Symlink(target, base) })
+	if err != nil {
 		return err
 	}
-	if err := t.root.Symlink(target, name); err != nil {
-		return plain(err)
-	}
-	return t.own(name, a)
+	return t.own(dir, base, a)
 }
 
 // staysInside reports whether a link leads to the inside however it is followed. Because every folder above an entry is a real one, what
@@ -297,10 +282,11 @@ func (t *tree) hardlink(name, target string) error {
 	if t.omitted[target] {
 		return nil
 	}
-	if err := t.folder(path.Dir(target), false); err != nil {
+	dir, err := t.enter(path.Dir(target), false)
+	if err != nil {
 		return fmt.Errorf("is a link to %s, which %w", shown(target), err)
 	}
-	st, err := t.root.Lstat(target)
+	st, err := dir.Lstat(path.Base(target))
 	if err != nil {
 		return fmt.Errorf("is a link to %s: %w", shown(target), plain(err))
 	}
@@ -311,10 +297,8 @@ func (t *tree) hardlink(name, target string) error {
 	if name == target {
 		return nil
 	}
-	if err := t.clear(name); err != nil {
-		return err
-	}
-	return plain(t.root.Link(target, name))
+	_, _, err = t.place(name, func(*os.Root, string) error { return t.root.Link(target, name) })
+	return err
 }
 
 // special is an entry that is neither file, folder nor link.
@@ -326,23 +310,26 @@ func (t *tree) special(name string, mode fs.FileMode) error {
 	return fmt.Errorf("is %s (allowed: files, directories and links)", kind(mode))
 }
 
-func (t *tree) own(name string, a attributes) error {
-	if !t.o.Rootfs || os.Geteuid() != 0 {
+func (t *tree) own(dir *os.Root, base string, a attributes) error {
+	if !t.o.Rootfs || !t.asRoot {
 		return nil
 	}
-	return plain(t.root.Lchown(name, a.uid, a.gid))
+	return plain(dir.Lchown(base, a.uid, a.gid))
 }
 
 // finish sets what could not be set while things were still being written.
 func (t *tree) finish() error {
 	slices.SortStableFunc(t.dirs, func(a, b dirMode) int { return strings.Count(b.name, "/") - strings.Count(a.name, "/") })
 	for _, d := range t.dirs {
-		err := t.setDirAttributes(d)
+		above, base, err := t.parent(d.name)
 		if err == nil {
-			err = t.root.Chmod(d.name, d.mode)
+			err = t.setDirAttributes(d)
+		}
+		if err == nil {
+			err = above.Chmod(base, d.mode)
 		}
 		if isLayer := t.o.Rootfs && !t.o.Volume; err == nil && !isLayer {
-			err = t.setTime(d.name, d.changed)
+			err = t.setTime(above, base, d.changed)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", shown(d.name), plain(err))

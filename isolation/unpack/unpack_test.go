@@ -502,3 +502,38 @@ func TestZip_LocalTimesAreNotInTheFuture(t *testing.T) {
 		}
 	}
 }
+
+// The unpacker keeps the directories above the latest entry open.
+func TestUnpack_EntriesInAnyOrder(t *testing.T) {
+	names := []string{"a/x/1", "b/x/1", "a/x/y/z/1", "a/1", "1", "a/x/2", "ab/x/1", "a/x/y/1", "b/x/y/1"}
+	var entries []tar.Header
+	for _, name := range names {
+		entries = append(entries, file(name, name))
+	}
+	entries = append(entries, hard("b/x/same", "a/x/y/z/1"), link("a/x/y/up", "../2"))
+	p := newPlace(t)
+
+	require.NoError(t, p.archive("a.tar", tarOf(entries...), unpack.Options{}))
+	for _, name := range names {
+		require.Equal(t, name, p.content(name))
+	}
+	require.Equal(t, "a/x/y/z/1", p.content("b/x/same"))
+	require.Equal(t, "a/x/2", p.content("a/x/y/up"))
+
+	belowLink := tarOf(file("a/x/3", ""), link("b/x/y/z", "../../../a/x"), file("a/x/y/z/2", ""), file("b/x/y/z/4", ""))
+	require.ErrorContains(t, p.archive("b.tar", belowLink, unpack.Options{}), `lies below "b/x/y/z", which is not a directory but a link`)
+	p.unharmed(false)
+}
+
+func TestUnpack_ReplacesALinkInsteadOfWritingThroughIt(t *testing.T) {
+	p := newPlace(t)
+	archive := tarOf(file("d/kept", "kept"), link("d/file", "../../secret"), link("d/dangling", "../../new"), link("d/hard", "../../secret"),
+		link("d/link", "../../secret"), hard("d/second", "d/kept"),
+		file("d/file", "new"), file("d/dangling", "new"), hard("d/hard", "d/kept"), link("d/link", "kept"), file("d/second", "new"))
+
+	require.NoError(t, p.archive("a.tar", archive, unpack.Options{Rootfs: true}))
+	for name, want := range map[string]string{"kept": "kept", "file": "new", "dangling": "new", "hard": "kept", "link": "kept", "second": "new"} {
+		require.Equal(t, want, p.content("d/"+name), name)
+	}
+	p.unharmed(false)
+}
