@@ -5,6 +5,7 @@ package slips
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http/httptest"
 	"regexp"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
@@ -84,6 +86,24 @@ func TestFailure_UnreadableStore(t *testing.T) {
 			assert.Equal(t, []int{503, 503, 503}, p.statuses("/service/"+name+"/ping"), "no retry undoes the teardown")
 		})
 	}
+}
+
+func TestFailure_OwnSchedulerCannotDecodeItsStore(t *testing.T) {
+	withProduct(t, func(t *testing.T, p *product) {
+		damaged := framework.Funcs{OnSubscribed: func(context.Context, *framework.Session) error {
+			return fmt.Errorf("entry bill/7 is %w: %w", store.ErrDamaged, io.ErrUnexpectedEOF)
+		}}
+		bills := service.Scheduler(func(service.Env) (framework.Scheduler, error) { return damaged, nil })
+		p.register = func(node *meros.Node) { require.NoError(t, node.Register("bills", bills)) }
+		p.restart()
+
+		for range 20 {
+			require.Equal(t, []int{503, 503, 503}, p.statuses("/ready"))
+			time.Sleep(3 * time.Second)
+		}
+		assert.Equal(t, []int{200, 200, 200}, p.statuses("/health"))
+		assert.Regexp(t, "bill/7.*framework-failed", p.problems())
+	})
 }
 
 // The store gets the keys that earlier releases wrote for such IDs.
