@@ -391,7 +391,7 @@ func (f *fleet) change(cmd string) {
 			// A rollback skips versions that were never fully available, perhaps to one with fewer instances.
 			// Skipping one that the fleet has seen whole excuses no kill.
 			a := f.c.appOf(id)
-			if to := a.rollbackTarget(from); what > 0 && to != nil && f.whole[id] <= to.at && to.at < from {
+			if to, _ := a.rollbackTarget(from, a.asOf(from).rejected); what > 0 && to != nil && f.whole[id] <= to.at && to.at < from {
 				f.needed[id] = min(f.needed[id], f.least(to.def.Instances))
 			}
 		}

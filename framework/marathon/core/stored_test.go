@@ -89,3 +89,11 @@ func TestLoad_HostRootsFixture(t *testing.T) {
 	w := loadFixture(t, "store-host-roots.json")
 	require.Equal(t, []string{"/srv/a"}, w.c.latest("/web").def.HostRoots)
 }
+
+// The fixture is a store as this package first wrote it for a rejection: "good" and then "bad" were
+// fully available, and a rollback to "good" has begun.
+func TestLoad_RejectionFixture(t *testing.T) {
+	w := loadFixture(t, "store-rejection.json")
+	require.Len(t, w.c.AvailableVersions("/web"), 2)
+	require.Equal(t, []string{"2 good"}, w.goodVersions())
+}

@@ -66,13 +66,15 @@ func (c *Core) expireVersions(f *draft) {
 // to changes, up to the limit of one commit.
 func (c *Core) dropVersions(a *app, n int, changes []Change) []Change {
 	old := a.versions[:min(n, keyvalue.MaxChanges-len(changes))]
-	fallback := a.lastAvailable(a.latest().at)
-	if d := a.deployment; d != nil && fallback == a.latest() { // the deployment may still be cancelled
-		fallback = a.lastAvailable(d.From[a.id])
-	}
 	needed := slices.Clone(a.succession.earned)
-	if fallback != nil {
-		needed = append(needed, fallback, a.proofOf(fallback.configVersion))
+	for _, rejected := range []rejections{nil, a.latest().rejected} { // a rejected version is still proof
+		fallback := a.lastGood(a.latest().at, rejected)
+		if d := a.deployment; d != nil && fallback == a.latest() { // the deployment may still be cancelled
+			fallback = a.lastGood(d.From[a.id], rejected)
+		}
+		if fallback != nil {
+			needed = append(needed, fallback, a.proofOf(fallback.configVersion))
+		}
 	}
 
 	a.versions = slices.DeleteFunc(slices.Clone(a.versions), func(v *version) bool {

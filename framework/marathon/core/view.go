@@ -208,7 +208,7 @@ func NewApp(def *spec.App) App {
 
 func (c *Core) appView(a *app, def *spec.App, tasks bool) App {
 	v := NewApp(def)
-	v.LastTaskFailure, v.TasksAvailable, v.VersionAvailable = a.failure, a.count(available, 0), a.latest().available
+	v.LastTaskFailure, v.TasksAvailable, v.VersionAvailable = a.failure, a.count(available, 0), c.versionAvailable(a)
 	if tasks {
 		v.Tasks = []Task{}
 	}

@@ -44,7 +44,7 @@ func TestHistory_LastGoodDuringAScaling(t *testing.T) {
 		app := &Status{Ref: AppRef("/web"), Waiting: []string{"just submitted"}}
 		h, err := marathon.History(t.Context(), app)
 		require.NoError(t, err)
-		h.Versions, h.Available = []Time{"3", "2", "1"}, []Time{"2", "1"}
+		h.Versions, h.good = []Time{"3", "2", "1"}, []Time{"2", "1"}
 
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,85 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// An app is held back while its release waits for a dependency, and after that deployment was replaced
+// or cancelled. The release may need the dependency's new version, so a scaling must not deploy it.
+
+// holdBack finds the held-back apps that a draft only scales. It refuses a scaling up that would start
+// instances of the release.
+func (c *Core) holdBack(h *change) *spec.Error {
+	f := h.draft
+	for _, id := range f.ids() {
+		from, to := c.latest(id), f.apps[id]
+		sameConfig := from.def != nil && to.def != nil && to.configVersion == from.configVersion
+		if !sameConfig || to.def.Instances == from.def.Instances || to.def.Instances == 0 {
+			continue
+		}
+		a := c.appOf(id)
+		if !c.staysHeldBack(a, f) {
+			continue
+		}
+
+		waits := a.want != from
+		switch n := to.def.Instances; {
+		case waits && n > a.target() && len(f.apps) == 1 && len(f.groups) == 0:
+			f.amends = a
+			h.reader.Warnings = append(h.reader.Warnings, fmt.Sprintf("%s gets %d instances only with its release, which waits for a dependency", id, n))
+		case n > from.def.Instances:
+			return spec.Invalid("/instances", "is %d, must be at most %d: %s has old instances, and more would run a release that is held back for a dependency. %s",
+				n, from.def.Instances, id, outdatedAdvice(a))
+		default:
+			f.heldBack[id] = true
+			h.reader.Warnings = append(h.reader.Warnings, id+" keeps its old instances, because its release is held back for a dependency. "+outdatedAdvice(a))
+		}
+	}
+	return nil
+}
+
+// staysHeldBack reports whether an app is held back, and a draft has no new configuration of a
+// dependency, which the release would follow. The cause of a wait is not stored. So any dependency
+// counts that has changed together with the release, or since.
+func (c *Core) staysHeldBack(a *app, f *draft) bool {
+	release := a.latest().configVersion
+	outdated := a.want.configVersion != release || a.count(stale, terminating|inactive) > 0
+	if !outdated || a.mode == restarting {
+		return false
+	}
+
+	needed := map[string]bool{}
+	c.graph(nil).markNeeded(a.id, needed)
+	delete(needed, a.id)
+
+	held := false
+	for id := range needed { // map order does not affect the result
+		if v := f.apps[id]; v != nil && v.configVersion == f.version {
+			return false
+		}
+		held = held || c.latest(id).at >= release
+	}
+	return held
+}
+
+// versionAvailable tells clients that the deployment of an app's latest version has succeeded. The
+// scaling of a held-back app does so with old instances, which prove nothing about the release.
+func (c *Core) versionAvailable(a *app) bool {
+	v := a.latest()
+	if v.available || v.def == nil || a.deployment != nil {
+		return v.available
+	}
+	scaled := v.def.VersionInfo.LastScalingAt > v.def.VersionInfo.LastConfigChangeAt
+	return scaled && a.count(available, 0) >= a.target() && c.staysHeldBack(a, &draft{})
+}
+
+// applyAmendment follows the commit of a draft that amends a waiting app. Its step may have begun
+// meanwhile, with the version before.
+func (c *Core) applyAmendment(a *app) {
+	reached := a.want == a.versions[len(a.versions)-2]
+	if reached {
+		c.setTarget(a, a.latest(), a.mode)
+	}
+}
