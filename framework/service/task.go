@@ -72,7 +72,7 @@ func serveThroughLeader(ctx context.Context, cfg framework.Config, api http.Hand
 			dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 				return dialer.Dial(ctx, leader.Address, transport.HTTP)
 			}
-			err = tunnel.ServeAPI(ctx, dial, cfg.WebURL, api)
+			err = tunnel.ServeAPI(ctx, dial, cfg.WebURL, api, cfg.Logger)
 		}
 		if !backoff.Wait(ctx) {
 			return

@@ -2,6 +2,7 @@ package tunnel
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -36,7 +37,7 @@ func TestCall_PassesDoubtOn(t *testing.T) {
 	instance := Instance{Principal: "alice", WebURL: NewWebURL()}
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
-	serving.Go(func() { assert.NoError(t, ServeAPI(t.Context(), dial, instance.WebURL, api)) })
+	serving.Go(func() { assert.NoError(t, ServeAPI(t.Context(), dial, instance.WebURL, api, slog.New(slog.DiscardHandler))) })
 	testenv.Eventually(t, "the tunnel is open", func() bool {
 		_, open := frameworks.conns.Load(instance)
 		return open

@@ -18,6 +18,7 @@ import (
 	registered "github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/proto/transport"
 )
 
 // A devService is Marathon or Chronos in meros dev.
@@ -75,7 +76,7 @@ func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, discovery
 		}
 		address := ln.Addr().String()
 		server := &http.Server{Handler: httpguard.Wrap(httpguard.Config{}, below("/service/"+s.name, n.Handler())),
-			ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
+			ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: transport.ErrorLog(log)}
 		go func() { _ = server.Serve(ln) }()
 		started = append(started, devService{name: s.name, status: "http://" + address, server: server})
 		err = n.Register(s.name, func(ctx context.Context, env registered.Env) error {

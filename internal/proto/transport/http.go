@@ -28,7 +28,7 @@ func ServeHTTP(ctx context.Context, ln net.Listener, handler http.Handler, conn 
 	log *slog.Logger) error {
 	srv := &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: replyTimeout,
 		IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams},
-		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ErrorLog:    ErrorLog(log),
 		BaseContext: func(net.Listener) context.Context { return ctx }, ConnContext: conn}
 	if strangers != nil {
 		limited := &limitedListener{Listener: ln, limit: strangers, log: log, leave: map[net.Conn]func(){}}

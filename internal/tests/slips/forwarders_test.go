@@ -137,7 +137,7 @@ func (w *world) throughTunnel(run service.Func) service.Func {
 		env.Framework.WebURL = address
 		env.Handle = func(api http.Handler) {
 			mount(api)
-			serving.Go(func() { _ = tunnel.ServeAPI(ctx, dial, address, api) }) // without it, the requests fail
+			serving.Go(func() { _ = tunnel.ServeAPI(ctx, dial, address, api, slog.New(slog.DiscardHandler)) }) // without it, the requests fail
 		}
 		return run(ctx, env)
 	}
