@@ -14,6 +14,7 @@ type View struct {
 	Next   int64 // target; zero: none
 	Left   int64 // targets, with the next one; Forever
 	Queued int   // runs that wait for their turn or for a place
+	Manual int   // those of Queued that a request has started; they also start while the job is disabled
 	Active []Run // runs that were launched and have not ended
 }
 
@@ -35,6 +36,9 @@ func (c *Core) view(j *job) View {
 			v.Active = append(v.Active, r.Run)
 		case r.Cause != ByClock || r.Due <= c.ms:
 			v.Queued++
+			if r.Cause == ByHand && !r.attempted() {
+				v.Manual++
+			}
 		}
 	}
 	return v
