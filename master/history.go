@@ -124,7 +124,8 @@ func rememberedTasks(ctx context.Context, v *mastercore.View, q *history.Query) 
 		return q.Framework == "" || f.ID == q.Framework
 	}, func(t *mastercore.TaskBrief) bool {
 		if t.State.Terminal() {
-			r := history.Record{Key: history.Key{Ended: t.Time, Slave: t.Slave, Framework: t.Framework, ID: t.ID}, State: t.State, Name: t.Name, Role: t.Role}
+			r := history.Record{Key: history.Key{Ended: t.Time, Slave: t.Slave, Framework: t.Framework, ID: t.ID}, State: t.State, Name: t.Name, Role: t.Role,
+				FrameworkName: frameworks[t.Framework].Name}
 			if q.Matches(&r) && access.Can(ctx, access.ViewFramework, access.OfTask(*frameworks[t.Framework], t.ID)) {
 				hits = append(hits, hit{r.Key, t.Ref})
 			}

@@ -85,6 +85,7 @@ func (l *Link) Deliver(m *message.HistoryAnswer) {
 // A source is a slave in the course of one query.
 type source struct {
 	Peer
+	filter []byte // the query as it gets it
 	before *Key   // its oldest record so far
 	more   bool   // it has records after that one
 	failed string // see Missing.Why
@@ -105,12 +106,18 @@ func Ask(ctx context.Context, q *Query, peers []Peer, known []Record) (Result, e
 	defer cancel()
 	sources := make([]*source, len(peers))
 	for i, p := range peers {
-		sources[i] = &source{Peer: p, before: q.Before}
+		sources[i] = &source{Peer: p, filter: filter, before: q.Before}
+		// A slave's records lack its host name, so it does not get the words that are in that.
+		own := *q
+		own.Words = slices.DeleteFunc(slices.Clone(q.Words), func(word string) bool { return q.inHostname(p.Slave, word) })
+		if len(own.Words) < len(q.Words) {
+			sources[i].filter, _ = json.Marshal(own) // it worked for q
+		}
 	}
 	wanted := q.Limit + 1 // one more tells whether there is another page
 	var found []Record
 	for pending, each := sources, 2*wanted/max(len(peers), 1)+1; len(pending) > 0; each = min(4*each, MaxLimit) {
-		round(asking, pending, filter, min(each, wanted), func(s *source, m *message.HistoryAnswer) {
+		round(asking, pending, min(each, wanted), func(s *source, m *message.HistoryAnswer) {
 			for _, r := range s.take(m) {
 				if (q.Matches(&r) || q.Live && r.ID == q.ID) && access.Can(ctx, access.ViewFramework, r.Object()) {
 					found = append(found, r)
@@ -144,7 +151,7 @@ func Ask(ctx context.Context, q *Query, peers []Peer, known []Record) (Result, e
 
 // round asks each source for limit records and passes on the answers. It uses at most half of the
 // time that is left, so that one silent slave does not cost the others their further rounds.
-func round(ctx context.Context, sources []*source, filter []byte, limit int, take func(*source, *message.HistoryAnswer)) {
+func round(ctx context.Context, sources []*source, limit int, take func(*source, *message.HistoryAnswer)) {
 	for _, s := range sources {
 		s.failed = "did not answer in time"
 	}
@@ -160,7 +167,7 @@ func round(ctx context.Context, sources []*source, filter []byte, limit int, tak
 	}
 	replies := make(chan reply, len(sources))
 	for _, s := range sources {
-		m := &message.HistoryQuery{Filter: filter, Limit: uint32(limit)}
+		m := &message.HistoryQuery{Filter: s.filter, Limit: uint32(limit)}
 		if s.before != nil {
 			m.Before = s.before.Cursor()
 		}

@@ -26,7 +26,8 @@ type Query struct {
 	Name string `json:"name,omitzero"`
 	// Role includes the roles below it.
 	Role string `json:"role,omitzero"`
-	// Words, in lower case, must each occur in the name, the ID, the role or the slave's ID.
+	// Words, in lower case, must each occur in the name, the ID, the role, the framework's name, or
+	// the slave's ID or host name.
 	Words []string `json:"words,omitzero"`
 	// Since and Until bound the time of the end. Until is exclusive.
 	Since time.Time `json:"since,omitzero"`
@@ -41,6 +42,9 @@ type Query struct {
 	Viewer *Viewer `json:"viewer,omitzero"`
 	// Output asks for a task's output instead of records. Only Archive.Keep sets it.
 	Output *OutputPart `json:"output,omitzero"`
+
+	// Hostname names a slave for Words; nil means that no host name matches.
+	Hostname func(offer.SlaveID) string `json:"-"`
 
 	Before *Key `json:"-"` // only records after this one, in the order of an answer
 	Limit  int  `json:"-"` // from 1 to MaxLimit
@@ -84,11 +88,15 @@ func (q *Query) Matches(r *Record) bool {
 	case q.Name != "" && !strings.EqualFold(r.Name, q.Name) && !strings.EqualFold(string(r.ID), q.Name) && !strings.HasPrefix(string(r.ID), q.Name):
 		return false
 	}
-	return !slices.ContainsFunc(q.Words, func(word string) bool { return !r.contains(word) })
+	return !slices.ContainsFunc(q.Words, func(word string) bool { return !r.contains(word) && !q.inHostname(r.Slave, word) })
+}
+
+func (q *Query) inHostname(slave offer.SlaveID, word string) bool {
+	return q.Hostname != nil && strings.Contains(strings.ToLower(q.Hostname(slave)), word)
 }
 
 func (r *Record) contains(word string) bool {
-	for _, text := range [...]string{r.Name, string(r.ID), r.Role, string(r.Slave)} {
+	for _, text := range [...]string{r.Name, string(r.ID), r.Role, r.FrameworkName, string(r.Slave)} {
 		if strings.Contains(strings.ToLower(text), word) {
 			return true
 		}
