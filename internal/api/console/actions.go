@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -98,5 +99,10 @@ func reactivateSlave(q *request) (string, error) {
 	if err := q.check(access.ManageSlaves, access.Object{Slave: id}); err != nil {
 		return "", err
 	}
-	return "The slave takes tasks again.", q.s.src.Reactivate(q.Context(), id)
+
+	done := "The slave takes tasks again."
+	if s := q.slaveBrief(id); s != nil && s.State != mastercore.SlaveConnected {
+		done = "The slave is reactivated, but " + string(s.State) + ". It takes tasks once it is back."
+	}
+	return done, q.s.src.Reactivate(q.Context(), id)
 }

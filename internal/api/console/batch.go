@@ -29,6 +29,7 @@ type selection struct {
 	Nested              bool // members and children have rows of their own
 	Cut                 bool // the search matches more than maxNames names
 
+	words  search      // of Search, without its labels
 	params url.Values  // that select it again
 	filter job.Filter  // without states
 	counts []job.Count // of the visible names that the search matches, whatever Name is
@@ -64,36 +65,27 @@ func (q *request) selection() (*selection, error) {
 	return s, cmp.Or(errState, errSince, errNested)
 }
 
-// count finds the names that the search matches. A word such as customer=42 selects by label.
+// count finds the names that the search matches.
 func (s *selection) count(a jobsAPI) error {
 	s.params.Set("framework", string(a.ID))
-	var words search
-	fields := strings.Fields(s.Search)
-	for _, word := range fields[:min(len(fields), maxSearchWords)] {
-		key, value, isLabel := strings.Cut(word, "=")
-		if !isLabel || key == "" {
-			words = append(words, strings.ToLower(word))
-			continue
-		}
-		if s.filter.Labels == nil {
-			s.filter.Labels = map[string]string{}
-		}
-		s.filter.Labels[key] = value
+	if err := s.readSearch(a); err != nil {
+		return err
 	}
+
 	counts, err := a.client.Count(a.q.Context(), s.filter)
 	if err != nil {
 		return err
 	}
-	s.counts = slices.DeleteFunc(counts, func(c job.Count) bool { return !words.matches(c.Name) || !a.q.seesJob(c.Name) })
+	s.counts = slices.DeleteFunc(counts, func(c job.Count) bool { return !s.words.matches(c.Name) || !a.q.seesJob(c.Name) })
 	if len(s.counts) == 0 && s.Search != "" && s.filter.TopLevel { // some functions are only called as children
 		s.filter.TopLevel, s.Nested = false, true
 		return s.count(a)
 	}
-	if len(words) > 0 {
+	if len(s.words) > 0 {
 		s.Cut = len(s.counts) > maxNames
 		s.counts = s.counts[:min(len(s.counts), maxNames)]
 	}
-	if len(words) > 0 || s.Name != "" {
+	if len(s.words) > 0 || s.Name != "" {
 		for _, c := range s.selected() {
 			s.filter.Names = append(s.filter.Names, c.Name)
 		}
@@ -319,11 +311,8 @@ func (p *batchPage) addPeriodics() error {
 			p.MorePeriodics++
 			continue
 		}
-		row := periodicRow{spec, link("batch", "framework", p.ID, "q", "periodic="+spec.Name), scheduleWords(spec.Cron, spec.Zone),
+		row := periodicRow{spec, link("batch", "framework", p.ID, "q", labelSearch("periodic", spec.Name)), scheduleWords(spec.Cron, spec.Zone),
 			p.scheduleButtons(&spec)}
-		if strings.ContainsAny(spec.Name, " \t") { // a search would split the label
-			row.Link = link("batch", "framework", p.ID, "name", spec.JobName)
-		}
 		if spec.Cron == "" {
 			row.Words = capital(every(periodOf(time.Duration(spec.Every))))
 		}

@@ -50,7 +50,18 @@ func cancelJob(q *request) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return "Job " + clip(80, j.ID) + " is being cancelled.", a.client.Cancel(q.Context(), j.ID)
+	if err := a.client.Cancel(q.Context(), j.ID); err != nil {
+		return "", err
+	}
+
+	// Cancel does nothing to a job that has ended, which it may have done just now.
+	if after, err := a.client.Get(q.Context(), j.ID); err == nil {
+		j = after
+	}
+	if j.State == job.Succeeded || j.State == job.Failed {
+		return "", failf(http.StatusConflict, "Job %s has already %s, so it was not cancelled.", clip(80, j.ID), j.State)
+	}
+	return "Job " + clip(80, j.ID) + " is being cancelled.", nil
 }
 
 func retryJobs(q *request) (string, error) {
@@ -119,7 +130,7 @@ func (q *request) changeableNames(s *selection) (names []string, err error) {
 
 // buttons returns the bulk actions that would change some of the selected jobs.
 func (s *selection) buttons(q *request) (all []button) {
-	const scope = " This covers every job that matches the filter when you confirm, on all pages."
+	scope := "\n\n" + s.inWords()
 	own := s.tally(q.changesJob)
 	if s.State != "" {
 		own = tally{s.State: own[s.State]}
@@ -129,7 +140,7 @@ func (s *selection) buttons(q *request) (all []button) {
 	if s.Nested {
 		nested = "true"
 	}
-	retry := button{Action: s.link("retryall", "nested", nested), Verb: "Retry", Text: "They run again with their full count of retries." + scope}
+	retry := button{Action: s.link("retryall", "nested", nested), Verb: "Retry", Text: "They run again with their full count of retries."}
 	if !s.filter.TopLevel {
 		retry.Text += " The steps of workflows are skipped: retry their workflows."
 	}
@@ -140,9 +151,10 @@ func (s *selection) buttons(q *request) (all []button) {
 		retry.Label, retry.Title = "Retry "+count(n)+" cancelled", "Retry "+plural(n, "cancelled job")+"?"
 	case n > 0 && (s.State == job.Scheduled || s.State == job.BackingOff):
 		retry.Label, retry.Title = "Run "+count(n)+" now", "Run "+plural(n, "job")+" now?"
-		retry.Verb, retry.Text = "Run now", "They stop waiting for their time."+scope
+		retry.Verb, retry.Text = "Run now", "They stop waiting for their time."
 	}
 	if retry.Label != "" {
+		retry.Text += scope
 		all = append(all, retry)
 	}
 	// To cancel all members of an array would only make room for its next ones.

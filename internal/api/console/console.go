@@ -145,6 +145,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveSSO(w, r)
 		return
 	}
+	if name == "signout" && r.Method == http.MethodPost { // the browser signs out even if no master leads
+		s.setSession(w, "", time.Time{})
+	}
 	s.authenticate(w, r, func(w http.ResponseWriter, r *http.Request) {
 		if !s.src.Forward(w, r) {
 			s.setHeaders(w, r)

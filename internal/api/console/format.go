@@ -24,6 +24,7 @@ func templateFuncs() template.FuncMap {
 		"clock": func(t time.Time) template.HTML { return timeElement(t, ` class="clock"`) },
 		"badge": func(tone, text string) template.HTML { return badge{tone, text}.HTML() },
 		"icon":  icon, "causeFirst": wording.CauseFirst, "predicate": wording.Predicate,
+		"labelSearch": labelSearch, "oneLine": oneLine, "contrast": contrast, "missingZone": missingZone,
 	}
 }
 
@@ -77,22 +78,28 @@ func stateBadge(state offer.State, unhealthy bool) badge {
 	return b
 }
 
-func slaveBadge(s *mastercore.SlaveBrief) badge {
-	switch {
-	case s.State == mastercore.SlaveGone:
-		return badge{idle, "Gone"}
-	case s.State == mastercore.SlaveUnreachable || s.State == mastercore.SlaveDisconnected:
-		return badge{bad, capital(string(s.State))}
-	case s.State == mastercore.SlaveRecovering:
-		return badge{warn, "Recovering"}
-	case s.Drained:
-		return badge{idle, "Drained"}
-	case s.Draining:
-		return badge{warn, "Draining"}
-	case !s.Active:
-		return badge{idle, "Deactivated"}
+// slaveBadges returns a slave's states: trouble with its connection first, then what an operator has set.
+func slaveBadges(s *mastercore.SlaveBrief) (all []badge) {
+	switch s.State {
+	case mastercore.SlaveGone:
+		return []badge{{idle, "Gone"}}
+	case mastercore.SlaveUnreachable, mastercore.SlaveDisconnected:
+		all = append(all, badge{bad, capital(string(s.State))})
+	case mastercore.SlaveRecovering:
+		all = append(all, badge{warn, "Recovering"})
 	}
-	return badge{good, "Active"}
+
+	switch {
+	case s.Drained:
+		all = append(all, badge{idle, "Drained"})
+	case s.Draining:
+		all = append(all, badge{warn, "Draining"})
+	case !s.Active:
+		all = append(all, badge{idle, "Deactivated"})
+	case len(all) == 0:
+		all = append(all, badge{good, "Active"})
+	}
+	return all
 }
 
 // printable replaces control characters, invalid UTF-8 and the marks that reorder text. With those,
@@ -120,6 +127,23 @@ func clip(n int, value any) string {
 		}
 	}
 	return text
+}
+
+// oneLine marks the ends of a script's lines, which a table's cell would show as spaces.
+func oneLine(text string) string { return strings.ReplaceAll(strings.TrimSpace(text), "\n", " ↵ ") }
+
+// contrast clips two values to n characters each, so that both show where they begin to differ.
+func contrast(n int, before, after string) [2]string {
+	a, b := []rune(before), []rune(after)
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+
+	if skip := same - n/3; skip > 0 && max(len(a), len(b)) > n {
+		before, after = "…"+string(a[skip:]), "…"+string(b[skip:])
+	}
+	return [2]string{clip(n, before), clip(n, after)}
 }
 
 func capital(text string) string {

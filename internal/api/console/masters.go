@@ -89,7 +89,13 @@ func (s *Server) allowPeer(w http.ResponseWriter, r *http.Request) bool {
 	r.Header.Del("Origin")
 	r.Header.Del("Sec-Fetch-Site")
 	h.Set("Access-Control-Allow-Credentials", "true")
+	h.Set("Access-Control-Expose-Headers", noteHeader)
 	h.Add("Vary", "Origin")
+	// The page sends its session as a token, because the cookie is bound to its own master's host.
+	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
+		r.Header.Del("Cookie")
+		r.AddCookie(&http.Cookie{Name: sessionCookie, Value: token})
+	}
 	if r.Method != http.MethodOptions {
 		return false
 	}

@@ -36,6 +36,7 @@ type frame struct {
 	Data                    any
 
 	status   int
+	err      error // that the template "problem" shows
 	template string
 }
 
@@ -73,7 +74,7 @@ func (s *Server) problem(r *http.Request, err error) *frame {
 	}
 	titles := map[int]string{http.StatusUnauthorized: "Sign in", http.StatusForbidden: "Not allowed", http.StatusNotFound: "Not found",
 		http.StatusBadRequest: "Bad address", http.StatusServiceUnavailable: "Not available"}
-	return &frame{status: why.Status, template: "problem", Data: why, Title: cmp.Or(titles[why.Status], "Something failed"),
+	return &frame{status: why.Status, err: err, template: "problem", Data: why, Title: cmp.Or(titles[why.Status], "Something failed"),
 		Static: why.Status == http.StatusUnauthorized || why.Status == http.StatusForbidden}
 }
 

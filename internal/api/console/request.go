@@ -131,33 +131,6 @@ func (q *request) number(name string, otherwise, least, most int64) (int64, erro
 	return n, nil
 }
 
-// A search is the parameter q: words that must all occur, in any letter case.
-type search []string
-
-const maxSearchWords = 8
-
-func (q *request) search() search {
-	words := strings.Fields(strings.ToLower(q.param("q")))
-	return words[:min(len(words), maxSearchWords)]
-}
-
-// matches also finds an app, such as /shop/api, in the IDs of its tasks, which begin with shop_api.
-func (s search) matches(texts ...string) bool {
-	for _, word := range s {
-		inTaskID := word
-		if len(word) > 1 && strings.Contains(word, "/") {
-			inTaskID = strings.ReplaceAll(strings.TrimPrefix(word, "/"), "/", "_")
-		}
-		if !slices.ContainsFunc(texts, func(text string) bool {
-			text = strings.ToLower(text)
-			return strings.Contains(text, word) || inTaskID != word && strings.HasPrefix(text, inTaskID)
-		}) {
-			return false
-		}
-	}
-	return true
-}
-
 const (
 	pageSize = 50
 	maxPage  = 1_000_000

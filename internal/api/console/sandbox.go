@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"mime"
 	"net/http"
 	"path"
 	"slices"
@@ -19,7 +18,6 @@ import (
 	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/core/mastercore"
-	taskhistory "github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -100,25 +98,13 @@ func (s sandbox) list(dir string) ([]fileRow, error) {
 	return append(dirs, plain...), nil
 }
 
-// kept returns a stream of a task whose slave was removed, if the masters have it.
-func (s sandbox) kept(file string) (data []byte, ok bool) {
-	if s.err == nil || file != "stdout" && file != "stderr" {
-		return nil, false
-	}
-	data, _, err := s.q.s.src.KeptOutput(s.q.Context(), taskhistory.Key{Slave: s.task.Slave, Framework: s.task.Framework, ID: s.task.ID}, file)
-	return data, err == nil
-}
-
-// open requests a file, or the part that an HTTP range names.
-func (s sandbox) open(file, byteRange string) (*http.Response, error) {
-	if data, ok := s.kept(file); ok { // read has served ranges
-		return &http.Response{ContentLength: int64(len(data)), Body: io.NopCloser(bytes.NewReader(data))}, nil
-	}
+// open requests the address of a file, or the part that an HTTP range names.
+func (s sandbox) open(address, file, byteRange string) (*http.Response, error) {
 	header := http.Header{}
 	if byteRange != "" {
 		header.Set("Range", byteRange)
 	}
-	answer, err := s.do(http.MethodGet, s.address("/files/download", file), header, nil)
+	answer, err := s.do(http.MethodGet, address, header, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +123,7 @@ func (s sandbox) open(file, byteRange string) (*http.Response, error) {
 // read returns up to length bytes from an offset, or the last ones if offset is negative, with the
 // file's size.
 func (s sandbox) read(file string, offset, length int64) (data []byte, size int64, err error) {
-	if data, ok := s.kept(file); ok {
+	if data, _, ok := s.kept(file); ok {
 		if size = int64(len(data)); offset < 0 {
 			offset = max(size-length, 0)
 		}
@@ -147,7 +133,7 @@ func (s sandbox) read(file string, offset, length int64) (data []byte, size int6
 	if offset < 0 {
 		byteRange = fmt.Sprintf("bytes=-%d", length)
 	}
-	answer, err := s.open(file, byteRange)
+	answer, err := s.open(s.address("/files/download", file), file, byteRange)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -275,6 +261,7 @@ func (s *Server) serveLog(w http.ResponseWriter, r *http.Request) {
 		q.Request = r.WithContext(ctx)
 		c, err := step(q.sandboxOf(t))
 		if err != nil {
+			q.followSlave(t)
 			return chunk{Note: failureOf(err).Message, Failed: true}
 		}
 		return c
@@ -304,37 +291,12 @@ func (s *Server) serveLog(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveDownload passes a file on as an attachment. No header of the slave's that a browser could
-// take for a type is passed on.
-func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {
-	leave, ok := enter(w, r, &s.streams)
-	if !ok {
-		return
+// followSlave looks up the state and the address of a task's slave again, since it may have come back.
+func (q *request) followSlave(t *mastercore.Task) {
+	if snap := q.s.snapshot(q.Context()); snap != nil {
+		q.snap = snap
 	}
-	defer leave()
-	if query := r.URL.Query(); query.Has("ref") {
-		s.serveStored(w, r, query.Get("ref"), query.Get("file"))
-		return
-	}
-	q, t, file, err := s.beginRead(r)
-	if err != nil {
-		replyError(w, err)
-		return
-	}
-	answer, err := q.sandboxOf(t).open(file, "")
-	if err != nil {
-		replyError(w, err)
-		return
-	}
-	defer answer.Body.Close()
-	h := w.Header()
-	h.Set("Content-Type", "application/octet-stream")
-	h.Set("Content-Disposition", cmp.Or(mime.FormatMediaType("attachment", map[string]string{"filename": printable(path.Base(file))}), "attachment"))
-	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
-	if answer.ContentLength >= 0 {
-		h.Set("Content-Length", strconv.FormatInt(answer.ContentLength, 10))
-	}
-	if r.Method == http.MethodGet {
-		_, _ = io.Copy(w, answer.Body) // the browser notices a download that is too short
+	if s, known := q.snap.view.Slave(t.Slave); known {
+		t.Address = s.Address
 	}
 }

@@ -20,6 +20,18 @@ func scheduleWords(schedule, zone string) string {
 	return capital(crontabWords(schedule, cmp.Or(zone, "UTC")))
 }
 
+// missingZone returns a schedule's time zone, unless scheduleWords names it. An interval without a zone
+// has none: its start has an offset.
+func missingZone(schedule, zone string) string {
+	if !repeatingInterval().MatchString(schedule) {
+		zone = cmp.Or(zone, "UTC")
+	}
+	if strings.Contains(scheduleWords(schedule, zone), zone) {
+		return ""
+	}
+	return zone
+}
+
 var (
 	repeatingInterval = lazy.Regexp(`^R(\d{0,9})/([^/]*)/([^/]+)$`)
 	isoPeriod         = lazy.Regexp(`^P(?:(\d{1,9})Y)?(?:(\d{1,9})M)?(?:(\d{1,9})W)?(?:(\d{1,9})D)?(?:T(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,9})S)?)?$`)

@@ -241,7 +241,7 @@ func appOfPod(p marathonapi.Pod) app {
 		}
 		for _, c := range i.Containers {
 			a.Tasks = append(a.Tasks, marathonapi.Task{ID: c.ContainerID, State: c.Status, Host: i.AgentHostname,
-				StartedAt: i.StatusSince, Version: stamp(path.Base(i.SpecReference)), OutdatedSecrets: i.OutdatedSecrets})
+				StartedAt: i.StatusSince, Version: stamp(path.Base(i.SpecReference)), Outdated: i.Outdated, OutdatedSecrets: i.OutdatedSecrets})
 		}
 	}
 

@@ -63,7 +63,7 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, next http.
 
 func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	s.setHeaders(w, r)
-	if r.Method == http.MethodPost || wantsStream(r) {
+	if r.Method == http.MethodPost || wantsStream(r) || r.Header.Get("Accept") == "application/json" {
 		replyError(w, err)
 		return
 	}
@@ -150,15 +150,19 @@ func (s *Server) serveSignIn(w http.ResponseWriter, r *http.Request) {
 	redirect(w, "./")
 }
 
+// serveSignOut revokes the session. ServeHTTP has deleted its cookie.
 func (s *Server) serveSignOut(w http.ResponseWriter, r *http.Request) {
 	if token := sessionOf(r); token != "" {
 		ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 		defer cancel()
+		if s.snapshot(ctx) == nil { // only the leader knows all sessions
+			replyError(w, errNoLeader())
+			return
+		}
 		if err := s.src.EndSignIn(ctx, token); err != nil {
 			replyError(w, err)
 			return
 		}
 	}
-	s.setSession(w, "", time.Time{})
 	reply(w, http.StatusOK, map[string]string{"message": "Signed out."})
 }

@@ -43,12 +43,12 @@ type cell struct {
 
 type slaveRow struct {
 	*mastercore.SlaveBrief
-	Badge     badge
+	Badges    []badge
 	CPUs, Mem gauge
 }
 
 func rowOfSlave(s *mastercore.SlaveBrief) slaveRow {
-	return slaveRow{s, slaveBadge(s), gaugeOf(resource.CPUs, s.Used.CPUs, s.Total.CPUs), gaugeOf(resource.Mem, s.Used.Mem, s.Total.Mem)}
+	return slaveRow{s, slaveBadges(s), gaugeOf(resource.CPUs, s.Used.CPUs, s.Total.CPUs), gaugeOf(resource.Mem, s.Used.Mem, s.Total.Mem)}
 }
 
 // slaveBrief finds a slave by bisection: IDs count up in the order of admission.
@@ -72,8 +72,9 @@ func buildSlaves(q *request) (any, error) {
 	all := q.snap.usage.Slaves
 	p, words := &slavesPage{Search: q.param("q"), State: state, By: by, Fleet: len(all), Admin: q.can(access.ManageMasters, access.Object{})}, q.search()
 	found := make([]*mastercore.SlaveBrief, 0, len(all))
+	isWanted := func(b badge) bool { return strings.EqualFold(b.Text, state) }
 	for i := range all {
-		if s := &all[i]; (state == "" || strings.EqualFold(slaveBadge(s).Text, state)) && words.matches(s.Hostname, string(s.ID)) {
+		if s := &all[i]; (state == "" || slices.ContainsFunc(slaveBadges(s), isWanted)) && words.matches(s.Hostname, string(s.ID)) {
 			found = append(found, s)
 		}
 	}
@@ -110,7 +111,7 @@ func cellOf(group []*mastercore.SlaveBrief, kind string) cell {
 			}
 		}
 		sum += use
-		if b := slaveBadge(s); slices.Index(order, b.Tone) > slices.Index(order, worst.Tone) {
+		if b := slaveBadges(s)[0]; slices.Index(order, b.Tone) > slices.Index(order, worst.Tone) {
 			worst = b
 		}
 	}

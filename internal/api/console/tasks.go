@@ -102,7 +102,7 @@ func buildTasks(q *request) (any, error) {
 	if p.Since != "" && !slices.Contains(p.Ages, p.Since) {
 		p.Ages = append(p.Ages, p.Since)
 	}
-	query := taskhistory.Query{Framework: p.FrameworkID, Role: p.Role, Words: words, Failed: state == "failed",
+	query := taskhistory.Query{Framework: p.FrameworkID, Role: p.Role, Words: words, Hostname: q.hostname, Failed: state == "failed",
 		State: map[string]offer.State{"finished": offer.Finished, "killed": offer.Killed}[state]}
 	var errSince, errUntil error
 	query.Since, errSince = q.moment("since")
@@ -112,9 +112,10 @@ func buildTasks(q *request) (any, error) {
 		return nil, err
 	}
 	// Active tasks come from the leader, and ended ones from the slaves.
+	isFound := q.taskSearch(words)
 	active := q.topTasks(p.FrameworkID, page*pageSize, func(t *mastercore.TaskBrief) bool {
 		return !t.State.Terminal() && inState(t, state) && p.Since+p.Until == "" &&
-			(p.Role == "" || t.Role == p.Role || resource.IsDescendant(t.Role, p.Role)) && words.matches(t.Name, string(t.ID), t.Role, string(t.Slave))
+			(p.Role == "" || t.Role == p.Role || resource.IsDescendant(t.Role, p.Role)) && isFound(t)
 	})
 	var ended taskhistory.Result
 	if state == "" || query.Failed || query.State.Terminal() {
@@ -147,6 +148,20 @@ func buildTasks(q *request) (any, error) {
 		}
 	}
 	return p, nil
+}
+
+// taskSearch returns a function that reports whether a task's row has all the words.
+func (q *request) taskSearch(words search) func(*mastercore.TaskBrief) bool {
+	frameworks := map[offer.FrameworkID]string{}
+	return func(t *mastercore.TaskBrief) bool {
+		if len(words) == 0 {
+			return true
+		}
+		if _, known := frameworks[t.Framework]; !known {
+			frameworks[t.Framework] = q.frameworkName(t.Framework)
+		}
+		return words.matches(t.Name, string(t.ID), t.Role, string(t.Slave), frameworks[t.Framework], q.hostname(t.Slave))
+	}
 }
 
 // moment returns a parameter that is a time in UTC or an age. It is zero if the parameter is absent.

@@ -31,7 +31,7 @@ func startBrowser(t *testing.T) *rod.Browser {
 	profile, err := os.MkdirTemp("", "meros-browser-")
 	require.NoError(t, err)
 	l := launcher.New().Bin(program).Leakless(false).HeadlessNew(true).NoSandbox(os.Geteuid() == 0).UserDataDir(profile).
-		Set("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+		Set("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost")
 	for _, name := range []string{"disable-gpu", "disable-quic", "no-first-run", "no-proxy-server", "disable-background-networking",
 		"disable-component-update", "disable-sync", "hide-scrollbars"} {
 		l.Set(flags.Flag(name))
@@ -182,15 +182,22 @@ func (p *tab) confirm(button, result string) {
 	p.submit(result)
 }
 
-// submit confirms the open dialog. Its message is checked through an observer, since it fades.
+// submit confirms the open dialog, and waits for its message.
 func (p *tab) submit(result string) {
+	p.t.Helper()
+	p.clickAndHear("dialog[open] button.primary", result)
+}
+
+// clickAndHear clicks an element, and waits for a message that contains result. An observer reads
+// it, since it fades.
+func (p *tab) clickAndHear(selector, result string) {
 	p.t.Helper()
 	p.eval(`() => {
 		const toast = document.getElementById("toast");
 		window.toasts = "";
 		new MutationObserver(() => window.toasts += toast.textContent).observe(toast, {childList: true});
 	}`)
-	p.click("dialog[open] button.primary", "")
+	p.click(selector, "")
 	testenv.Eventually(p.t, "the message "+result, func() bool { return strings.Contains(p.eval(`() => window.toasts`), result) })
 }
 

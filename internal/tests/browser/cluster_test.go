@@ -62,7 +62,7 @@ type world struct {
 	records []access.Record
 }
 
-func startWorld(t *testing.T) *world {
+func startWorld(t *testing.T, options ...func(*meros.Config)) *world {
 	w := &world{}
 	w.Cluster = clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 4, Resources: resource.Must("cpus:8;mem:16384;disk:8192;mem(web):1024"),
 		Configure: func(_ int, cfg *meros.Config) {
@@ -72,6 +72,9 @@ func startWorld(t *testing.T) *world {
 				defer w.mu.Unlock()
 				w.records = append(w.records, r)
 			})
+			for _, option := range options {
+				option(cfg)
+			}
 		},
 		Setup: func(i int, n *meros.Node) {
 			if i == 0 {
@@ -147,6 +150,18 @@ func shell(id, resources, command string, limit time.Duration) launcher.Task {
 		MaxCompletion: limit, Command: &offer.Command{Value: command, Shell: true}}}
 }
 
+// sharedDir returns a directory that tasks can read, even if they run as another user.
+func sharedDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "meros-shared-")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	require.NoError(t, os.Chmod(dir, 0o755))
+	return dir
+}
+
+// untilExists returns a command that waits for a file.
+func untilExists(path string) string { return "until [ -e " + path + " ]; do sleep 0.1; done" }
+
 func quantities(text string) resource.Quantities { return resource.Must(text).Quantities() }
 
 func (w *world) awaitRunning(t *testing.T, n int) {
@@ -204,11 +219,7 @@ func (w *world) fill(t *testing.T) (more string) {
 	w.submit(t, "POST", "/chronos/v1/scheduler/dependency", `{"name": "archive", "command": "true", "parents": ["report", "verify"]}`)
 	w.submit(t, "POST", "/chronos/v1/scheduler/iso8601", `{"name": "reindex", "command": "true", "cpus": 64, "schedule": "R2//PT2S", "epsilon": "PT1S"}`)
 
-	dir, err := os.MkdirTemp("", "meros-log-")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	require.NoError(t, os.Chmod(dir, 0o755)) // tasks may run as another user
-	more = dir + "/more"
+	more = sharedDir(t) + "/more"
 	require.NoError(t, os.WriteFile(more, []byte("listening on port 8080\n"), 0o644))
 	web := w.launcher(t, "storefront", "web")
 	require.NoError(t, web.Submit(shell("ticker", "cpus:1;mem:256", "echo warming up >&2; exec tail -f "+more, 0),

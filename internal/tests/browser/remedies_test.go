@@ -225,13 +225,13 @@ func TestRemedies(t *testing.T) {
 	step("PauseAndResume", func(t *testing.T, p *tab) {
 		p.open(url("jobs"))
 		p.confirm("Pause", "export is paused")
-		p.see("#job-list", "Disabled")
+		p.see("#job-list", "Paused")
 		p.picture("jobs-paused")
 		p.click("main td a", "export")
 		p.see("h1", "export")
 		p.confirm("Resume", "export is resumed")
 		p.see("main", "Next run", "Pause")
-		p.miss("h1", "Disabled")
+		p.miss("h1", "Paused")
 		require.True(t, w.audited(access.WriteJob, access.Allowed))
 	})
 

@@ -1,5 +1,5 @@
 // Asks for confirmation of an action and sends it.
-import { byID, toast } from "./dom.js";
+import { byID, isolateNames, toast } from "./dom.js";
 import { request } from "./net.js";
 
 /**
@@ -63,6 +63,7 @@ export function confirmAction(button, onDone) {
     else if (answer.action) ask(answer);
     else error.textContent = answer.message;
     submit.disabled = !action;
+    isolateNames(dialog);
   };
 
   byID("confirm-title").textContent = title;
@@ -79,6 +80,7 @@ export function confirmAction(button, onDone) {
     const path = input.disabled ? action : `${action}&instances=${encodeURIComponent(input.value)}`;
     send(path, "POST", "The master did not answer, so the outcome is unknown. Check before you try again.");
   };
+  isolateNames(dialog);
   dialog.showModal();
   if (preview) send(preview, "GET", "The master did not answer. Nothing was changed.");
 }

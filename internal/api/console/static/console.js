@@ -1,13 +1,16 @@
 // Keeps the page live, and moves between pages without loading the document again.
 import { confirmAction } from "./actions.js";
-import { byID, morph, parse, showTimes, toast } from "./dom.js";
+import { byID, isolateNames, morph, parse, showTimes, toast } from "./dom.js";
+import { download } from "./download.js";
 import { onKey, showHelp, toggleTheme } from "./keys.js";
 import { loadEarlier, syncLog } from "./log.js";
-import { follow, get, request, resolve } from "./net.js";
+import { endSession, follow, get, resolve } from "./net.js";
 
 const root = new URL(".", location.href).href;
 /** Ends the stream or the load that is in flight. */
 let stop = new AbortController();
+/** The timer that applies what the reader has typed into a filter, or 0. */
+let typing = 0;
 
 /** @param {string} href an address within the console */
 const pathOf = (href) => `./${href.slice(root.length).split("#")[0]}`;
@@ -23,11 +26,29 @@ function showState(live, banner = "") {
   byID("offline").textContent = banner;
 }
 
+/** Returns the filter's controls that show something else than the list is filtered by. */
+function staleControls() {
+  const controls = /** @type {NodeListOf<HTMLInputElement | HTMLSelectElement>} */ (document.querySelectorAll(".filters [name]"));
+  return [...controls].filter((control) => control.value.trim() !== filterOf(control));
+}
+
+/**
+ * Returns the value that the master has given a control. The reader's changes do not affect it.
+ * @param {HTMLInputElement | HTMLSelectElement} control
+ */
+function filterOf(control) {
+  if (control instanceof HTMLInputElement) return control.defaultValue.trim();
+  return [...control.options].find((option) => option.defaultSelected)?.value ?? "";
+}
+
 /** @param {string} html */
 function show(html) {
   const app = parse(html).getElementById("app");
   if (!app) throw new Error("the answer is not a page of the console");
   morph(byID("app"), app);
+  if (!typing) {
+    for (const control of staleControls()) control.value = filterOf(control);
+  }
   document.title = byID("app").dataset.title ?? "";
   syncLog();
 }
@@ -60,6 +81,8 @@ function listen() {
  * @param {"push" | "replace"} mode
  */
 async function go(href, mode) {
+  clearTimeout(typing);
+  typing = 0;
   stop.abort();
   const { signal } = (stop = new AbortController());
   try {
@@ -72,6 +95,7 @@ async function go(href, mode) {
       scrollTo(0, 0);
       byID("main").focus({ preventScroll: true });
     }
+    if (location.hash) document.getElementById(location.hash.slice(1))?.scrollIntoView();
   } catch {
     if (signal.aborted) return;
     toast("No master answers.");
@@ -80,12 +104,11 @@ async function go(href, mode) {
 }
 
 async function signOut() {
-  try {
-    await request("signout", { method: "POST" });
-    location.reload();
-  } catch {
-    toast("No master answers, so you are still signed in.");
-  }
+  const { revoked, forgotten, why } = await endSession();
+  if (revoked) return location.replace(resolve(pathOf(location.href)));
+  if (!forgotten) return toast(`You are still signed in. ${why}`);
+  await go(location.href, "replace");
+  toast(`This browser is signed out, but its session could not be revoked. ${why}`);
 }
 
 /** @type {Record<string, (() => void) | undefined>} */
@@ -100,8 +123,9 @@ const buttons = {
 document.addEventListener("click", (event) => {
   const target = event.target instanceof Element ? event.target.closest("a, button") : null;
   if (target instanceof HTMLButtonElement) {
-    if (target.dataset.action || target.dataset.preview) confirmAction(target, listen);
-    else buttons[target.id]?.();
+    if (!target.dataset.action && !target.dataset.preview) buttons[target.id]?.();
+    else if (staleControls().length > 0) toast("The list does not show your search yet. Try again.");
+    else confirmAction(target, listen);
     return;
   }
   const link = target?.getAttribute("href");
@@ -109,14 +133,13 @@ document.addEventListener("click", (event) => {
   const href = new URL(link, location.href).href;
   if (!href.startsWith(root)) return;
   if (target.hasAttribute("download")) {
-    target.setAttribute("href", resolve(pathOf(href)));
+    event.preventDefault();
+    download(pathOf(href));
   } else if (!event.ctrlKey && !event.metaKey && !event.shiftKey && !event.altKey) {
     event.preventDefault();
     go(href, "push");
   }
 });
-
-let typing = 0;
 
 /** @param {Event} event */
 function filter(event) {
@@ -129,7 +152,11 @@ function filter(event) {
   }
   clearTimeout(typing);
   const page = location.pathname;
-  typing = setTimeout(() => page === location.pathname && go(url.href, "replace"), event.type === "input" ? 250 : 0);
+  const apply = () => {
+    typing = 0;
+    if (page === location.pathname) go(url.href, "replace");
+  };
+  typing = setTimeout(apply, event.type === "input" ? 250 : 0);
 }
 
 document.addEventListener("input", filter);
@@ -139,4 +166,5 @@ document.addEventListener("visibilitychange", listen);
 addEventListener("popstate", () => go(location.href, "replace"));
 setInterval(() => showTimes(document), 1000);
 showTimes(document);
+isolateNames(byID("app"));
 listen();

@@ -19,7 +19,28 @@ export function byID(id) {
 export function parse(html) {
   const page = new DOMParser().parseFromString(html, "text/html");
   showTimes(page);
+  isolateNames(page.body);
   return page;
+}
+
+const letter = String.raw`[\p{sc=Hebrew}\p{sc=Arabic}\p{sc=Syriac}\p{sc=Thaana}\p{sc=Nko}\p{sc=Adlam}]`;
+/** Matches words that are written from right to left. */
+const rightToLeft = new RegExp(String.raw`(${letter}(?:${letter}|\p{M}|[ _\u0640\u200c-]+(?=${letter}))*)`, "u");
+
+/**
+ * Puts right-to-left words into elements of their own. Otherwise they swap places with the numbers
+ * and signs beside them.
+ * @param {Element} root
+ */
+export function isolateNames(root) {
+  if (!rightToLeft.test(root.textContent ?? "")) return;
+  for (const element of [root, ...root.querySelectorAll(":not(bdi, option, svg *)")]) {
+    for (const node of [...element.childNodes]) {
+      if (!(node instanceof Text) || !rightToLeft.test(node.data)) continue;
+      const parts = node.data.split(rightToLeft);
+      node.replaceWith(...parts.map((text, i) => (i % 2 ? Object.assign(document.createElement("bdi"), { textContent: text }) : text)));
+    }
+  }
 }
 
 /** @param {Node} node */
@@ -104,7 +125,7 @@ function relative(milliseconds) {
 export function showTimes(page) {
   for (const element of page.querySelectorAll("time")) {
     const at = new Date(element.dateTime);
-    element.title ||= at.toLocaleString();
+    element.title ||= at.toLocaleString(undefined, { timeZoneName: "short" });
     const text = element.classList.contains("clock") ? element.title : relative(at.getTime() - Date.now());
     if (element.textContent !== text) element.textContent = text;
   }
@@ -118,6 +139,7 @@ let toastTimer = 0;
  */
 export function toast(text) {
   byID("toast").textContent = text;
+  isolateNames(byID("toast"));
   clearTimeout(toastTimer);
   toastTimer = setTimeout(() => (byID("toast").textContent = ""), 5000);
 }

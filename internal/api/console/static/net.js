@@ -10,7 +10,10 @@ const bases = [home, ...peers.map((p) => new URL("/ui/", p))];
 let current = 0;
 
 /** Milliseconds without an answer or a heartbeat after which a master counts as dead. */
-const silence = 12000;
+export const silence = 12000;
+
+/** Reports whether the master in use is the one that served the page, and so gets its cookie. */
+export const atHome = () => current === 0;
 
 /**
  * Returns the address of a path of the console on the master that is in use.
@@ -22,10 +25,10 @@ export const resolve = (path) => new URL(path, bases[current]).href;
  * Sends a request. If the master does not answer, the next request goes to another one.
  * @param {string} path relative to the console's root
  * @param {RequestInit} [options]
+ * @param {number} [used] index of the master to ask
  * @returns {Promise<Response>}
  */
-export async function request(path, options = {}) {
-  const used = current;
+export async function request(path, options = {}, used = current) {
   const headers = new Headers(options.headers);
   if (options.method === "POST") headers.set("Content-Type", "application/json");
   // The cookie is bound to the first master's host.
@@ -34,7 +37,7 @@ export async function request(path, options = {}) {
   const timer = setTimeout(() => timeout.abort(), silence);
   const signal = AbortSignal.any(options.signal ? [options.signal, timeout.signal] : [timeout.signal]);
   try {
-    return await fetch(resolve(path), { ...options, headers, signal, credentials: "include" });
+    return await fetch(new URL(path, bases[used]).href, { ...options, headers, signal, credentials: "include" });
   } catch (error) {
     if (!options.signal?.aborted) leave(used);
     throw error;
@@ -52,16 +55,40 @@ function leave(failed) {
  * Reads a path, trying each master once.
  * @param {string} path
  * @param {AbortSignal} [signal]
+ * @param {HeadersInit} [headers]
  * @returns {Promise<Response>}
  */
-export async function get(path, signal) {
+export async function get(path, signal, headers) {
   for (let left = bases.length - 1; ; left--) {
     try {
-      return await request(path, { signal });
+      return await request(path, { signal, headers });
     } catch (error) {
       if (left === 0 || signal?.aborted) throw error;
     }
   }
+}
+
+/**
+ * Asks each master in turn to revoke the session. The one that served the page comes first, because
+ * its answer deletes the cookie even if no master leads.
+ * @returns {Promise<{revoked: boolean, forgotten: boolean, why: string}>} forgotten: the browser no longer has the session
+ */
+export async function endSession() {
+  const result = { revoked: false, forgotten: false, why: "No master answers." };
+  for (const master of bases.keys()) {
+    try {
+      const response = await request("signout", { method: "POST" }, master);
+      current = master;
+      result.forgotten ||= master === 0;
+      result.revoked = response.ok || response.status === 401;
+      if (result.revoked) break;
+      result.why = (await response.json()).message;
+    } catch {
+      // why says so
+    }
+  }
+  if (result.forgotten) document.querySelector("meta[name=session]")?.remove();
+  return result;
 }
 
 /**
