@@ -37,7 +37,9 @@ func TestCall_PassesDoubtOn(t *testing.T) {
 	instance := Instance{Principal: "alice", WebURL: NewWebURL()}
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
-	serving.Go(func() { assert.NoError(t, ServeAPI(t.Context(), dial, instance.WebURL, api, slog.New(slog.DiscardHandler))) })
+	serving.Go(func() {
+		assert.NoError(t, ServeAPI(t.Context(), dial, instance.WebURL, api, slog.New(slog.DiscardHandler)))
+	})
 	testenv.Eventually(t, "the tunnel is open", func() bool {
 		_, open := frameworks.conns.Load(instance)
 		return open
