@@ -229,10 +229,10 @@ func (c *call) allPods(part string) *spec.Error {
 	if err := c.method(http.MethodGet, http.MethodPost); err != nil {
 		return err
 	}
-	all := []any{}
+	all, id := []any{}, c.r.URL.Query().Get("id")
 	c.view(func(k *core.Core) {
 		for _, a := range c.visibleApps(k, "/", false) {
-			if a.Pod == nil {
+			if a.Pod == nil || !like(a.ID, id) {
 				continue
 			}
 			if s, ok := k.Pod(a.ID); ok && part == "status" {

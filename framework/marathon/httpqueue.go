@@ -132,9 +132,9 @@ func (c *call) queue(path string) *spec.Error {
 	var all []core.Queued
 	c.view(func(k *core.Core) { all = k.Queue() })
 	examples := slices.Contains(c.r.URL.Query()["embed"], "lastUnusedOffers")
-	items := []queued{}
+	items, id := []queued{}, c.r.URL.Query().Get("id")
 	for _, q := range all {
-		if !c.sees(q.App.ID) {
+		if !like(q.App.ID, id) || !c.sees(q.App.ID) {
 			continue
 		}
 		item := queued{App: q.App, Count: q.Count, Role: q.App.Role, Since: q.Since, Why: []string{}, Demands: []demand{},

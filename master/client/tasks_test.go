@@ -51,3 +51,16 @@ func TestTasksPagingMissesNothing(t *testing.T) {
 	}
 	require.Empty(t, wrong)
 }
+
+// An older master ignores the parameter.
+func TestTasks_ContainingIsCheckedAgain(t *testing.T) {
+	t.Parallel()
+	tasks := []Task{{ID: "shop_Web.1"}, {ID: "2", Name: "cobweb"}, {ID: "db.3", Name: "db"}}
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(map[string]any{"tasks": tasks})
+	}))
+	defer master.Close()
+	found, err := newClient(t, Config{}, master.Listener.Addr().String()).Tasks(t.Context(), TaskFilter{Containing: "WEB"})
+	require.NoError(t, err)
+	require.Equal(t, tasks[:2], found)
+}

@@ -195,7 +195,7 @@ func (s scheduler) apps() ([]app, error) {
 	if err != nil {
 		return nil, err
 	}
-	pods, err := s.marathon().Pods(s.q.Context())
+	pods, err := s.marathon().Pods(s.q.Context(), "")
 	if err != nil {
 		return nil, err
 	}
@@ -369,7 +369,7 @@ func buildService(q *request) (any, error) {
 	var waiting []marathonapi.Queued
 	if p.App.TasksRunning < p.App.Instances || len(p.Deployments) > 0 {
 		var errQueue error
-		waiting, errQueue = s.marathon().Queue(q.Context())
+		waiting, errQueue = s.marathon().Queue(q.Context(), "")
 		err = cmp.Or(err, errQueue)
 	}
 	if err != nil {

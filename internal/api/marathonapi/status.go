@@ -46,14 +46,14 @@ func Find(all []Status, id string) *Status {
 	return &Status{}
 }
 
-// Statuses returns all pods, and the apps whose ID contains part, sorted by ID.
+// Statuses returns the apps and pods whose ID contains part, sorted by ID.
 func (c Client) Statuses(ctx context.Context, part string) ([]Status, error) {
 	// Deployments come first: one that is not listed has ended before the instances are counted.
 	deployments, err := c.Deployments(ctx)
 	if err != nil {
 		return nil, err
 	}
-	queue, err := c.Queue(ctx)
+	queue, err := c.Queue(ctx, part)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (c Client) Statuses(ctx context.Context, part string) ([]Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	pods, err := c.Pods(ctx)
+	pods, err := c.Pods(ctx, part)
 	if err != nil {
 		return nil, err
 	}

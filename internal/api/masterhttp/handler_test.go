@@ -178,7 +178,7 @@ func TestTheStateIsToldInMesosNames(t *testing.T) {
 	require.Equal(t, 1.0, framework["tasks"])
 
 	for _, path := range []string{"/tasks", "/tasks?framework=" + framework["id"].(string), "/tasks?slave=" + slave["id"].(string),
-		"/tasks?task_id=t1&framework_id=" + framework["id"].(string), "/tasks?task_id=t1"} {
+		"/tasks?task_id=t1&framework_id=" + framework["id"].(string), "/tasks?task_id=t1", "/tasks?containing=T1"} {
 		_, _, out = get(t, h, "GET", path, "")
 		require.Len(t, out["tasks"], 1, path)
 		task := out["tasks"].([]any)[0].(map[string]any)
@@ -187,7 +187,7 @@ func TestTheStateIsToldInMesosNames(t *testing.T) {
 		require.Equal(t, framework["id"], task["framework_id"])
 		require.Equal(t, slave["id"], task["slave_id"])
 	}
-	for _, path := range []string{"/tasks?framework=none", "/tasks?framework_id=none", "/tasks?task_id=t", "/tasks?slave=s-99", "/tasks?offset=1", "/tasks?limit=0"} {
+	for _, path := range []string{"/tasks?framework=none", "/tasks?framework_id=none", "/tasks?task_id=t", "/tasks?containing=t2", "/tasks?slave=s-99", "/tasks?offset=1", "/tasks?limit=0"} {
 		_, _, out = get(t, h, "GET", path, "")
 		require.Empty(t, out["tasks"], path)
 	}

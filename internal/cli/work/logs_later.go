@@ -115,7 +115,7 @@ func isOutOfReach(ctx context.Context, c *client.Client, id offer.SlaveID) bool 
 // laterTasks returns what --follow adds to the first tasks: an app's new instances, or a batch job's
 // retries and members.
 func (r *resolver) laterTasks(s *subject, first []client.Task, follow bool) taskFeed {
-	seen, filter := map[offer.TaskID]bool{}, client.TaskFilter{Ended: true}
+	seen, filter := map[offer.TaskID]bool{}, client.TaskFilter{Containing: lastPart(s.id), Ended: true}
 	for _, t := range slices.Concat(s.tasks, first) {
 		seen[t.ID], filter.Framework = true, t.Framework
 	}

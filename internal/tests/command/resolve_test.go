@@ -42,6 +42,8 @@ func TestResolve_Commands(t *testing.T) {
 	}
 	require.Contains(t, c.sh(2, "meros kill nightly big"), "it matches app:/shop/big (in Marathon), job:big (in Chronos, queued)")
 	require.Contains(t, c.sh(1, "meros status nigthly"), "did you mean nightly?")
+	require.Contains(t, c.sh(1, "meros status shop/wbe"), "did you mean shop/web?")
+	require.Contains(t, c.sh(0, "meros status SHOP/WEB; meros apps show WEB; meros jobs show NIGHTLY"), "2 of 2")
 	require.Contains(t, c.sh(1, "meros kill web --chronos "+reservePorts(t, 1)[0]), "may name something else too: cannot ask Chronos")
 
 	for line, want := range map[string]string{"logs ''": "(?s)big\n.*huge\n.*later\n.*nightly\n.*shop/big\nshop/web\n.*sweep\n", "apps scale /shop/w": "^/shop/web\n:4\n",
@@ -54,6 +56,9 @@ func TestResolve_Commands(t *testing.T) {
 	require.Regexp(t, `^run f-\d+: removed from the queue\n$`, c.sh(0, "meros kill later"))
 	require.Equal(t, 1, queued.wait())
 	require.Equal(t, 2, strings.Count(c.sh(0, "meros kill --wait web"), "killing task shop_web."))
+	c.sh(0, "meros run --name once --cpus 0.1 --mem 16 -- echo done")
+	run := regexp.MustCompile(`f-\d+`).FindString(c.sh(0, "meros status run:once"))
+	require.Contains(t, c.sh(0, "meros status "+run), "TASK_FINISHED", "its task has neither this ID nor this name")
 	c.sh(0, "meros submit --id lonely --cpus 0.1 --mem 16 -- sh -c 'echo up; exec sleep 900'")
 	shows("meros logs lonely", `^up\n$`)
 	require.Contains(t, c.sh(0, "meros kill --wait task:lonely"), "killing task lonely")
