@@ -58,7 +58,7 @@ func (c *Core) changeDemands(n uint32, f *framework, m *message.Demands) {
 // connection has ended.
 func (c *Core) dropDemands(f *framework, keep []string) {
 	if keep == nil {
-		f.earlyDemands = nil
+		f.earlyDemands, f.earlyRequests = nil, nil
 		c.planner.Disconnect(f.info.ID)
 	} else {
 		c.planner.KeepRoles(f.info.ID, keep)

@@ -11,18 +11,21 @@ import (
 // role before then. They wait for the commit, up to offer.MaxAllDemandBytes; further ones are refused.
 const maxEarlyDemands = offer.MaxAllDemandBytes / offer.MaxDemandBytes
 
+// isJoining reports whether an uncommitted update of the framework lists the role.
+func (c *Core) isJoining(f *framework, role string) bool {
+	return slices.ContainsFunc(c.pendingInfos(f), func(p *pendingInfo) bool { return slices.Contains(p.info.Roles, role) })
+}
+
 // deferEarlyDemands keeps the demands whose role is being added, and returns the rest of the call.
 func (c *Core) deferEarlyDemands(f *framework, m *message.Demands) (withdraw []offer.DemandID, declare []offer.Demand) {
-	pending := c.pendingInfos(f)
-	if len(pending)+len(f.earlyDemands) == 0 {
+	if len(c.pendingInfos(f))+len(f.earlyDemands) == 0 {
 		return m.Withdraw, m.Declare
 	}
 	withdraw = slices.Clip(m.Withdraw)
 	f.earlyDemands = slices.DeleteFunc(f.earlyDemands, func(d offer.Demand) bool { return slices.Contains(withdraw, d.ID) })
 	for _, d := range m.Declare {
 		f.earlyDemands = slices.DeleteFunc(f.earlyDemands, func(old offer.Demand) bool { return old.ID == d.ID })
-		adds := func(p *pendingInfo) bool { return slices.Contains(p.info.Roles, d.Role) }
-		if slices.Contains(f.info.Roles, d.Role) || !slices.ContainsFunc(pending, adds) ||
+		if slices.Contains(f.info.Roles, d.Role) || !c.isJoining(f, d.Role) ||
 			len(f.earlyDemands) == maxEarlyDemands || offer.SizeOfDemand(&d) > offer.MaxDemandBytes {
 			declare = append(declare, d)
 			continue
@@ -33,9 +36,15 @@ func (c *Core) deferEarlyDemands(f *framework, m *message.Demands) (withdraw []o
 	return withdraw, declare
 }
 
-// declareEarlyDemands runs after each commit about a framework. A demand whose role did not come is
-// refused then.
-func (c *Core) declareEarlyDemands(n uint32, f *framework) {
+// repeatEarlyCalls runs after each commit about a framework. A demand or request whose role did not
+// come is refused then.
+func (c *Core) repeatEarlyCalls(n uint32, f *framework) {
+	requests := f.earlyRequests
+	f.earlyRequests = nil
+	for _, m := range requests {
+		c.request(f, m)
+	}
+
 	if early := f.earlyDemands; len(early) > 0 {
 		f.earlyDemands = nil
 		c.changeDemands(n, f, &message.Demands{Declare: early})
