@@ -70,3 +70,19 @@ func TestStatesAndReasonsReadWhatTheyWrite(t *testing.T) {
 	require.Error(t, new(offer.State).UnmarshalText([]byte("TASK_DREAMING")))
 	require.Error(t, new(offer.Reason).UnmarshalText([]byte("REASON_WHIM")))
 }
+
+func TestStatus_Fate(t *testing.T) {
+	got := map[offer.State][]offer.State{}
+	for s := offer.State(0); s.Valid(); s++ {
+		fate := offer.Status{State: s}.Fate()
+		got[fate] = append(got[fate], s)
+	}
+	require.Equal(t, map[offer.State][]offer.State{
+		offer.Running:  {offer.Starting, offer.Running, offer.Staging, offer.Killing},
+		offer.Finished: {offer.Finished},
+		offer.Failed:   {offer.Failed, offer.Killed},
+		offer.Dropped:  {offer.Error, offer.Dropped},
+		offer.Unknown:  {offer.Lost, offer.Unreachable, offer.Gone, offer.GoneByOperator, offer.Unknown},
+	}, got)
+	require.Equal(t, offer.Unknown, offer.Status{State: offer.Error, Reason: offer.ReasonDuplicateID}.Fate())
+}

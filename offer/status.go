@@ -52,6 +52,32 @@ type Status struct {
 	Labels          []resource.Label   // from a custom executor; they share the size limit of Message and Data
 }
 
+// Fate sorts the status into one of five states, by what a scheduler may conclude about the work:
+//
+//   - [Running]: it is starting, running or being killed.
+//   - [Finished]: it succeeded.
+//   - [Failed]: it failed or was killed, and may have done part of its work.
+//   - [Dropped]: it never started, so even work that must run at most once can be launched again.
+//   - [Unknown]: it may have run, and may have succeeded. Unless st.State is Terminal, it may still be
+//     running, and a later status may tell.
+//
+// A framework without PartitionAware is not told Dropped from Unknown, and its Lost tasks may be running.
+func (st Status) Fate() State {
+	switch st.State {
+	case Staging, Starting, Running, Killing:
+		return Running
+	case Finished:
+		return Finished
+	case Failed, Killed:
+		return Failed
+	case Dropped, Error:
+		if st.Reason != ReasonDuplicateID { // otherwise an earlier launch with this ID has started
+			return Dropped
+		}
+	}
+	return Unknown
+}
+
 // An Exit is how a process ended: by itself with Code, or by Signal if that is not zero.
 type Exit struct {
 	Code   int
