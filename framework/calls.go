@@ -122,8 +122,8 @@ type TaskRef struct {
 // Reconcile asks for the state of the named tasks, or of all tasks if none is named. The answers
 // arrive at Scheduler.Status. The session reconciles all tasks by itself after each subscription.
 //
-// After a master failover, a slave's tasks are reported only when that slave has registered again, which
-// may be after the first offers. Use [Session.AfterReconcile] to learn when no more are to come.
+// After a master failover, a slave's tasks are reported only when that slave has registered again.
+// Use [Session.AfterReconcile] to learn when no more are to come.
 func (s *Session) Reconcile(tasks ...TaskRef) error {
 	refs := make([]message.TaskRef, len(tasks))
 	for i, t := range tasks {

@@ -26,7 +26,8 @@
 //
 // The session finds the leading master and subscribes. After a lost connection it subscribes again
 // under the same ID, sends its demands again, and asks for the state of all its tasks
-// (reconciliation). It acknowledges a status when the handler returns nil.
+// (reconciliation). It acknowledges a status when the handler returns nil. A new session gets offers
+// only once it has heard of its tasks; see [Config].StoresAttempts.
 //
 // To survive its own death, a program must persist its tasks and the ID that it learns in
 // Subscribed ([Session.ID], for Config.ID). With [Config].StandBy it need not keep the ID and can

@@ -61,6 +61,11 @@ func (d *Driver) Describe() offer.Framework {
 	return f
 }
 
+// FirstOffers returns the roles that begin suppressed, and whether offers wait for the tasks' statuses.
+func (d *Driver) FirstOffers() (suppressed []string, awaitTasks bool) {
+	return d.s.cfg.Suppressed, awaitsTasks(d.s.cfg, d.s.scheduler)
+}
+
 // Bind sets the receiver of the session's calls.
 func (d *Driver) Bind(call func(message.Message)) { d.s.direct = call }
 

@@ -17,7 +17,8 @@ type Scheduler interface {
 	// the session.
 	Subscribed(ctx context.Context, s *Session) error
 	// Offers delivers new offers. They stay valid until they are accepted, declined or rescinded, or
-	// until they time out at the master. An error ends the session.
+	// until they time out at the master. An error ends the session. A session's first offers follow a
+	// status of each live task; see Config.StoresAttempts.
 	Offers(ctx context.Context, s *Session, offers []offer.Offer) error
 	// Status delivers a task's status update. Returning nil acknowledges it. After ErrHeld the
 	// program acknowledges it later with Session.Acknowledge. After any other error it is delivered

@@ -39,6 +39,9 @@ func (f *Framework) observe(scheduler framework.Scheduler) *observer {
 // Describe implements sim.User.
 func (o *observer) Describe() offer.Framework { return o.d.Describe() }
 
+// FirstOffers implements sim.User.
+func (o *observer) FirstOffers() (suppressed []string, awaitTasks bool) { return o.d.FirstOffers() }
+
 // Bind implements sim.User.
 func (o *observer) Bind(call func(message.Message)) {
 	o.d.Bind(func(m message.Message) {

@@ -74,6 +74,8 @@ const (
 //
 // Its requests and views are for the leading instance and for simulations. A [Client] works anywhere.
 type Marathon struct {
+	bundled
+
 	cfg               Config
 	log               *slog.Logger
 	bus               *bus
@@ -482,3 +484,6 @@ func (c *crew) end() {
 	c.stop()
 	c.wg.Wait()
 }
+
+// bundled is embedded under this name, so that it exports nothing.
+type bundled = hosted.Bundled

@@ -30,7 +30,7 @@ import (
 type Env struct {
 	// Framework is ready for [framework.Run]: it has the registered name, the masters, TLS, a logger,
 	// StandBy, offer.NoFailoverTimeout, and the WebURL at which Handle serves. A Func may change
-	// other fields, such as Roles.
+	// other fields, such as Roles; see Merge.
 	Framework framework.Config
 	// Store is the framework's store in the cluster. It is not yet bound to a session; see [store.Bind].
 	Store store.Store
@@ -44,8 +44,8 @@ type Env struct {
 }
 
 // Merge returns Framework with those fields of own that describe the framework and not its
-// connection: Roles, Suppressed, FailoverTimeout, User, Hostname, Labels, NoCheckpoint,
-// Capabilities, MinAllocatable and Constraints. Zero fields of own are ignored.
+// connection: Roles, Suppressed, StoresAttempts, FailoverTimeout, User, Hostname, Labels,
+// NoCheckpoint, Capabilities, MinAllocatable and Constraints. Zero fields of own are ignored.
 func (e Env) Merge(own framework.Config) framework.Config {
 	f := e.Framework
 	if own.Roles != nil {
@@ -66,6 +66,7 @@ func (e Env) Merge(own framework.Config) framework.Config {
 	f.User, f.Hostname = cmp.Or(own.User, f.User), cmp.Or(own.Hostname, f.Hostname)
 	f.FailoverTimeout, f.Capabilities = cmp.Or(own.FailoverTimeout, f.FailoverTimeout), cmp.Or(own.Capabilities, f.Capabilities)
 	f.NoCheckpoint = f.NoCheckpoint || own.NoCheckpoint
+	f.StoresAttempts = f.StoresAttempts || own.StoresAttempts
 	return f
 }
 
@@ -81,6 +82,9 @@ type Func func(ctx context.Context, env Env) error
 // Scheduler returns a Func that runs the scheduler which create returns. It calls create for each
 // session, so a scheduler never carries state from before it was replaced. The scheduler binds
 // Env.Store in its Subscribed method, with [store.Bind].
+//
+// The session uses the node's Env.Framework, of which create gets only a copy. To set roles or other
+// fields, register a Func that passes [Env.Merge] to [framework.Run] instead.
 func Scheduler(create func(env Env) (framework.Scheduler, error)) Func {
 	return func(ctx context.Context, env Env) error {
 		s, err := create(env)

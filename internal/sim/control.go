@@ -19,6 +19,8 @@ import (
 type User interface {
 	// Describe is what the program says about itself.
 	Describe() offer.Framework
+	// FirstOffers returns Suppressed and AwaitTasks for the configuration of each session.
+	FirstOffers() (suppressed []string, awaitTasks bool)
 	// Bind hands over the way to call the session.
 	Bind(call func(message.Message))
 	// Handle takes what the session delivers. Ok acknowledges a status, held says that it will be by a call; an error ends the session.

@@ -19,6 +19,8 @@ type glutton struct {
 	n    int
 }
 
+func (*glutton) FirstOffers() ([]string, bool) { return nil, false }
+
 func (g *glutton) Describe() offer.Framework {
 	return offer.Framework{Name: g.role, Roles: []string{g.role}, FailoverTimeout: time.Hour, Principal: g.role}
 }

@@ -104,6 +104,9 @@ func (c *Core) sendDemands(out *message.Demands, declared []*demand) {
 	if !c.subscribed || !c.demands.supported {
 		return
 	}
+	if c.wait.active { // budgets are sent all the same, because they protect running tasks
+		declared = nil
+	}
 	size := 0
 	for _, d := range declared {
 		if size > 0 && size+d.bytes > c.cfg.PartBytes {

@@ -35,6 +35,7 @@ func (c *Core) hold(d delivery) bool {
 	k := heldKeyOf(m.Status)
 	h.held[k] = append(h.held[k], d)
 	h.heldCount++
+	c.wait.hear(m.Status.TaskID)
 	if d.task != nil && !m.Status.State.Terminal() {
 		d.task.delivered, d.task.state = true, m.Status.State // reconciliation need not report it again
 	}

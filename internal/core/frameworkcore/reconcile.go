@@ -28,8 +28,9 @@ type reconciliation struct {
 // maxPostponed lets a session that is always busy reconcile all the same.
 const maxPostponed = 120
 
-// beginReconcile starts a round. isNew means that the framework has just been registered.
-func (c *Core) beginReconcile(isNew bool) {
+// beginReconcile starts a round. With onlyTracked, a session that tracks no task asks for nothing: its
+// framework is new, or the request for a mark will report every task.
+func (c *Core) beginReconcile(onlyTracked bool) {
 	r := &c.reconcile
 	r.waiting = make(map[offer.TaskID]bool, len(c.tasks))
 	for id, t := range c.tasks {
@@ -42,7 +43,7 @@ func (c *Core) beginReconcile(isNew bool) {
 	switch {
 	case len(r.waiting) > 0:
 		c.reconcileWaiting()
-	case isNew: // a new framework has no tasks
+	case onlyTracked:
 		c.endRound()
 	default:
 		c.reconcileImplicitly()

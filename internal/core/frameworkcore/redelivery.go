@@ -27,6 +27,7 @@ func (c *Core) scheduleRedelivery(st *offer.Status) {
 			t.forceDelivery = true
 			if !t.delivered {
 				c.spoilMark()
+				c.wait.miss(st.TaskID)
 			}
 			if c.subscribed { // otherwise the next subscription asks
 				c.reconcileSoon(st.TaskID)
@@ -35,11 +36,13 @@ func (c *Core) scheduleRedelivery(st *offer.Status) {
 		return
 	}
 	if len(c.redeliveries.list) >= c.cfg.MaxQueued {
+		c.wait.hear(st.TaskID) // it has ended, and may never be reported again
 		return
 	}
 	if c.redeliveries.has == nil {
 		c.redeliveries.has = map[offer.TaskID]bool{}
 	}
+	c.wait.miss(st.TaskID)
 	c.redeliveries.has[st.TaskID] = true
 	c.redeliveries.list = append(c.redeliveries.list, &message.Update{Status: st})
 	if c.redeliveries.at.IsZero() {

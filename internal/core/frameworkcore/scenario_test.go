@@ -199,6 +199,8 @@ func say(m message.Message) string {
 		return fmt.Sprintf("error %v %s final=%v", m.Reason, m.Message, m.Final)
 	case *message.Leader:
 		return "leader lost"
+	case *message.Problems:
+		return fmt.Sprintf("problems %q", m.Problems)
 	case *message.ToExecutor:
 		return fmt.Sprintf("to-executor %s/%s %q", m.Framework, m.Executor, m.Data)
 	case *message.UpdateFramework:
@@ -295,6 +297,7 @@ func (w *world) runSession(cmd string, a args) bool {
 		w.cfg.ReconcileBatch = a.num("batch", 0)
 		w.cfg.MaxStoreCalls = a.num("store-calls", 0)
 		w.cfg.Suppressed = a.list("suppressed")
+		w.cfg.AwaitTasks = a.has("await")
 		if a.has("standby") {
 			w.cfg.Framework.Capabilities |= offer.StandBy
 			w.cfg.Framework.FailoverTimeout = time.Hour

@@ -134,6 +134,7 @@ func (c *Core) finishUpdate(st *offer.Status, t *trackedTask, ok bool) {
 		}
 		return
 	}
+	c.wait.hear(st.TaskID)
 	if !st.UUID.IsZero() {
 		c.deliveries.markAcknowledged(st.UUID, c.cfg.Window)
 		c.acknowledge(st)
