@@ -54,15 +54,20 @@ func TestDocsScheduler(t *testing.T) {
 	testenv.Integration(t)
 	page, err := os.ReadFile(repository + "docs/schedulers.md")
 	require.NoError(t, err)
-	shown := regexp.MustCompile("```sh\ngo run (.*)\n```\n\n```text\n(.*\n)```").FindStringSubmatch(string(page))
+	shown := regexp.MustCompile("```sh\ngo run (.*)\n```\n\n```text\n([^`]*)```").FindStringSubmatch(string(page))
 	require.NotNil(t, shown)
 
 	run := buildProgram(t, shown[1])
 	stdout, err := run.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, run.Start())
-	line, _ := bufio.NewReader(stdout).ReadString('\n')
-	assert.Equal(t, shown[2], line)
+	lines := bufio.NewReader(stdout)
+	var want, got []string
+	for line := range strings.Lines(shown[2]) {
+		printed, _ := lines.ReadString('\n')
+		want, got = append(want, line), append(got, printed)
+	}
+	assert.ElementsMatch(t, want, got)
 
 	require.NoError(t, run.Process.Signal(os.Interrupt))
 	assert.NoError(t, run.Wait())

@@ -21,7 +21,7 @@ func TestDocsQuoteCompiledCode(t *testing.T) {
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	var code string
 	for _, path := range []string{"example_test.go", "examples/tutorial/main.go", "examples/tutorial/prepare.go", "examples/tutorial/prepare_test.go",
-		"examples/scheduler/prepare.go", "examples/scheduler/prepare_test.go",
+		"examples/scheduler/job.go", "examples/scheduler/main.go", "examples/scheduler/runner.go", "examples/scheduler/runner_test.go",
 		"examples/replicated/main.go", "examples/replicated/restore.go", "internal/tests/node/example_zookeeper_test.go",
 		"internal/tests/node/zookeeper_linux_test.go", "framework/controller/manual_test.go"} {
 		code += words(read(path))
