@@ -11,8 +11,7 @@
 //	err = l.Enqueue(ctx, task) // on any node; returns when the task is stored
 //	result, err := l.Wait(ctx, string(task.Task.ID))
 //
-// Submit with [Launcher.Enqueue], and stop with [Launcher.Cancel]. Avoid Submit, SubmitGroup and Kill
-// here: they return before anything is stored, and a later refusal is only logged.
+// Submit with [Launcher.Enqueue], and stop with [Launcher.Cancel].
 // [Launcher.Do] is Enqueue and Wait in one. [Launcher.Call] also submits groups, and [Launcher.Send]
 // is Call for handlers, which must not block. [Launcher.CancelAll] cancels by a filter.
 //

@@ -193,7 +193,7 @@ func TestDurableRequests(t *testing.T) {
 			require.NoError(t, x.call(i, launcher.Request{Cancel: "other"}).err)
 			require.Equal(t, offer.Killed, x.wait(i, "other").State)
 			x.Until(time.Minute, func() bool { return x.Running() == 1 })
-			require.NoError(t, x.l[i].Kill("long", nil))
+			require.NoError(t, x.call(i, launcher.Request{Cancel: "long"}).err)
 			require.Equal(t, offer.Killed, x.wait(i, "long").State)
 			require.ErrorContains(t, x.wait(i, "last").Err(), `TASK_DROPPED: not started because of a dependency: task "long" ended as TASK_KILLED`)
 			require.NoError(t, x.submit(i, job("late", "1s", "long")))

@@ -159,7 +159,7 @@ func TestDurable_FailoversDropNoAtMostOnceJob(t *testing.T) {
 			once := onceJob(fmt.Sprint("job-", round, "-", i), "1s")
 			tasks, ids = append(tasks, once), append(ids, string(once.Task.ID))
 		}
-		require.NoError(t, x.l[0].Submit(tasks...))
+		x.send(0, launcher.Request{Tasks: tasks})
 		x.Run(time.Duration(2+round/2) * time.Millisecond)
 		if round%2 == 0 {
 			x.KillLeader(time.Second)

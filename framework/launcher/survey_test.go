@@ -85,8 +85,5 @@ func TestCount_SeesWhatWasSentBefore(t *testing.T) {
 	seen, _ := countInBurst(t, func(t *testing.T, l *launcher.Launcher, task launcher.Task) {
 		l.Send(launcher.Request{Tasks: []launcher.Task{task}}, func(_ launcher.Result, err error) { assert.NoError(t, err) })
 	})
-	assert.Equal(t, burstJobs, seen, "Send")
-
-	seen, _ = countInBurst(t, func(t *testing.T, l *launcher.Launcher, task launcher.Task) { require.NoError(t, l.Submit(task)) })
-	assert.Equal(t, burstJobs, seen, "Submit")
+	assert.Equal(t, burstJobs, seen)
 }

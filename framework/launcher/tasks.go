@@ -12,13 +12,10 @@ import (
 )
 
 // Submit queues tasks and does not block. It stops at the first task that is refused, and returns
-// an *offer.Refusal for it.
-//
-// With Config.Store, use [Launcher.Enqueue] instead. Submit then sends the tasks as one request, all
-// or none, but returns before they are stored, and a later refusal is only logged.
+// an *offer.Refusal for it. A launcher with Config.Store refuses Submit: use [Launcher.Enqueue].
 func (l *Launcher) Submit(tasks ...Task) error {
-	if l.durable != nil && len(tasks) > 0 {
-		return l.post(Request{Tasks: tasks})
+	if l.durable != nil {
+		return needsAnswer("Submit", "Enqueue")
 	}
 	for _, t := range tasks {
 		if field := t.QueueField(); field != "" {
@@ -31,11 +28,18 @@ func (l *Launcher) Submit(tasks ...Task) error {
 	return nil
 }
 
-// SubmitGroup queues a group whose tasks start together, as Submit does.
+// needsAnswer refuses a method that would return before the store has accepted its request.
+func needsAnswer(method, replacement string) error {
+	return invalid("%s is not allowed with Config.Store, because it cannot wait for the store's answer: use %s, "+
+		"or Send in a handler or a callback", method, replacement)
+}
+
+// SubmitGroup queues a group whose tasks start together, as Submit does. With Config.Store, use
+// [Launcher.Call].
 func (l *Launcher) SubmitGroup(g Group) error {
 	switch {
 	case l.durable != nil:
-		return l.post(Request{Groups: []Group{g}})
+		return needsAnswer("SubmitGroup", "Call with Request.Groups")
 	case g.QueueField() != "":
 		return fmt.Errorf("group %.60q has %s: %w", g.ID, g.QueueField(), ErrNoStore)
 	}
@@ -61,19 +65,20 @@ func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
 
 // Kill ends a task or a group for good, whether it waits or runs; an Ended outcome follows. A nil
 // policy means the task's own. The kill is repeated until the task has ended, also after a master
-// failover. With Config.Store it is [Launcher.Cancel] without waiting.
+// failover. A launcher with Config.Store refuses Kill: use [Launcher.Cancel].
 func (l *Launcher) Kill(id string, policy *offer.KillPolicy) error {
 	if l.durable != nil {
-		return l.post(Request{Cancel: id, Policy: policy})
+		return needsAnswer("Kill", "Cancel")
 	}
 	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy)})
 }
 
 // GiveUp is Kill without waiting for a slave that is silent, unless the task has a lease or a volume.
-// The task then no longer counts in constraints, and is killed when its slave returns.
+// The task then no longer counts in constraints, and is killed when its slave returns. With Config.Store,
+// use [Launcher.Cancel], which does not wait for such a slave either.
 func (l *Launcher) GiveUp(id string, policy *offer.KillPolicy) error {
 	if l.durable != nil {
-		return l.Kill(id, policy)
+		return needsAnswer("GiveUp", "Cancel")
 	}
 	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy), Release: true})
 }

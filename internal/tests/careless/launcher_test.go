@@ -36,7 +36,11 @@ func (h *host) startLauncher(cfg launcher.Config) *launcher.Launcher {
 	l := h.call(launcher.New, cfg).(*launcher.Launcher)
 	h.onReentry(func() {
 		l.Waiting(1)
-		_ = l.Submit(newJob("inner"))
+		if cfg.Store == nil {
+			_ = l.Submit(newJob("inner"))
+		} else {
+			l.Send(launcher.Request{Tasks: []launcher.Task{newJob("inner")}}, func(launcher.Result, error) {})
+		}
 	})
 	h.run(func(ctx context.Context) error { return l.Run(ctx, h.frameworkConfig()) })
 	return l
