@@ -25,3 +25,8 @@ func (l *Launcher) CloseLeader() {
 	defer l.mu.Unlock()
 	l.leader().closed = true
 }
+
+// SendWithRandomID submits a task as a Call of package task without an ID does.
+func (l *Launcher) SendWithRandomID(t Task) {
+	_, _ = l.send(queue.Action{RandomIDs: true}, []queue.Spec{{Task: &t}}, func(queue.Answer, error) {})
+}

@@ -101,10 +101,23 @@ func (ld *leader) reportShortened(e queue.Shortened) {
 			severity = offer.SeverityWarning
 		}
 		problems = []offer.Problem{{Code: code, Severity: severity, Kind: "framework", Subject: string(s.ID()),
-			Message: fmt.Sprintf("keeps ended jobs for %v instead of %v, for lack of room; an ID that has expired runs again if it is submitted again",
+			Message: fmt.Sprintf("keeps ended jobs for %v instead of %v, for lack of room",
 				e.Kept.Round(time.Second), e.Promised),
 			Advice: "Raise launcher.Config.KeepBytes and KeepCount, or the store's limit (--store-limit) if it is full. " +
 				"Give the process more memory, or lower KeepFor to what is needed."}}
+	}
+	ld.l.note("report problems", ld.session.SetProblems(code, problems))
+}
+
+func (ld *leader) reportForgottenIDs(e queue.IDsForgotten) {
+	const code = "ids-forgotten"
+	var problems []offer.Problem
+	if e.Active {
+		problems = []offer.Problem{{Code: code, Severity: offer.SeverityWarning, Kind: "framework", Subject: string(ld.session.ID()),
+			Message: fmt.Sprintf("remembers the IDs of ended jobs for %v instead of %v; an older ID runs again if it is submitted again",
+				e.Kept.Round(time.Second), ld.l.cfg.KeepFor),
+			Advice: "Lower launcher.Config.KeepFor to the time within which callers repeat a request, and pass an empty ID to calls " +
+				"that are never repeated. Up to a million IDs fit, with more memory or a larger store."}}
 	}
 	ld.l.note("report problems", ld.session.SetProblems(code, problems))
 }

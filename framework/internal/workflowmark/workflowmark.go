@@ -1,5 +1,6 @@
-// Package workflowmark lets package task tell a launcher that a request submits a call of a workflow.
-// The mark is no field of the task, because it must not change what makes an ID idempotent.
+// Package workflowmark lets package task tell a launcher that a request submits a call of a workflow,
+// or one with a generated ID. The marks are no fields of the task, because they must not change what
+// makes an ID idempotent.
 package workflowmark
 
 import "context"
@@ -11,3 +12,14 @@ func Set(ctx context.Context) context.Context { return context.WithValue(ctx, co
 
 // IsSet reports whether ctx comes from Set.
 func IsSet(ctx context.Context) bool { return ctx.Value(contextKey{}) != nil }
+
+type randomIDKey struct{}
+
+// SetRandomID returns a context under which a launcher does not remember the IDs of a request's new
+// calls beyond their records.
+func SetRandomID(ctx context.Context) context.Context {
+	return context.WithValue(ctx, randomIDKey{}, true)
+}
+
+// HasRandomID reports whether ctx comes from SetRandomID.
+func HasRandomID(ctx context.Context) bool { return ctx.Value(randomIDKey{}) != nil }

@@ -24,7 +24,8 @@ func (q *request) batchJob(action access.Action) (a jobsAPI, j job.Job, err erro
 	if a, err = q.chosenJobsAPI(); err != nil {
 		return a, j, err
 	}
-	if j, err = a.client.Get(q.Context(), id); err != nil && failureOf(err).Status != http.StatusNotFound {
+	j, err = a.client.Get(q.Context(), id)
+	if err != nil && !slices.Contains([]int{http.StatusNotFound, http.StatusGone}, failureOf(err).Status) {
 		return a, j, err
 	}
 	if err != nil || !q.seesJob(j.Name) { // a denial would tell its name

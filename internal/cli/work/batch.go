@@ -93,10 +93,14 @@ func findBatchJob(ctx context.Context, jobs *jobclient.Client, name string) (job
 }
 
 // eachBatchJob finds all jobs before it acts on the first, so that a mistyped name changes nothing.
-func eachBatchJob(ctx context.Context, jobs *jobclient.Client, names []string, do func(jobapi.Job) error) (err error) {
+func eachBatchJob(ctx context.Context, jobs *jobclient.Client, names []string, do func(jobapi.Job) error) error {
+	return eachFound(names, func(name string) (jobapi.Job, error) { return findBatchJob(ctx, jobs, name) }, do)
+}
+
+func eachFound(names []string, find func(string) (jobapi.Job, error), do func(jobapi.Job) error) (err error) {
 	found := make([]jobapi.Job, len(names))
 	for i, name := range names {
-		if found[i], err = findBatchJob(ctx, jobs, name); err != nil {
+		if found[i], err = find(name); err != nil {
 			return err
 		}
 	}
@@ -221,8 +225,14 @@ func allMembersQueued(ctx context.Context, jobs *jobclient.Client, array *jobapi
 }
 
 func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+	find := func(name string) (jobapi.Job, error) {
+		if _, err := jobs.Get(cmd.Context(), name); errors.Is(err, jobclient.ErrExpired) {
+			return jobapi.Job{ID: name}, nil
+		}
+		return findBatchJob(cmd.Context(), jobs, name)
+	}
 	rest := args
-	return changeBatchJobs(cmd, jobs, args, func(j jobapi.Job) error {
+	return changeFound(cmd, args, find, func(j jobapi.Job) error {
 		typed := rest[0]
 		rest = rest[1:]
 		whole := typed == j.ID || typed == fmt.Sprint(j.Number)

@@ -45,8 +45,12 @@ func batchChangeCommand(use, short string, run func(*cobra.Command, *jobclient.C
 // changeBatchJobs is eachBatchJob for a change. With --json it prints the IDs that the names stood for,
 // and after a failure those of the jobs that were changed before it.
 func changeBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, names []string, change func(jobapi.Job) error) error {
+	return changeFound(cmd, names, func(name string) (jobapi.Job, error) { return findBatchJob(cmd.Context(), jobs, name) }, change)
+}
+
+func changeFound(cmd *cobra.Command, names []string, find func(string) (jobapi.Job, error), change func(jobapi.Job) error) error {
 	ids := []string{}
-	err := eachBatchJob(cmd.Context(), jobs, names, func(j jobapi.Job) error {
+	err := eachFound(names, find, func(j jobapi.Job) error {
 		if err := change(j); err != nil {
 			return err
 		}

@@ -29,7 +29,7 @@ const (
 
 	// exitUnknown is the status with which timeout(1) and env(1) say that they failed, not the command.
 	exitUnknown    = cmdutil.ExitCode(125)
-	unknownOutcome = "the outcome is unknown: it may have succeeded, and runs again if it is submitted again"
+	unknownOutcome = "the outcome is unknown: it may have succeeded, and may run again if it is submitted again"
 )
 
 func newBatchWait() *cobra.Command {
@@ -85,6 +85,9 @@ func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) (jobapi.Job,
 		case err == nil:
 			j, connected, wait = next, true, batchPoll
 			line.update(&j)
+		case errors.Is(err, jobclient.ErrExpired):
+			line.notice("job %s has run, but its result is no longer kept; meros batch forget %[1]s frees its ID", id)
+			return j, exitUnknown
 		case errors.Is(err, client.ErrNotFound):
 			line.notice("job %s: its record is gone, or the leading master has no launcher; %s", id, unknownOutcome)
 			return j, exitUnknown

@@ -21,6 +21,8 @@ func (f *submitFlags) forgetEarlier(ctx context.Context, jobs *jobclient.Client,
 	}
 	earlier, err := jobs.Get(ctx, f.id)
 	switch {
+	case errors.Is(err, jobclient.ErrExpired):
+		earlier.ID = f.id
 	case isNotFound(err):
 		return nil
 	case err != nil:

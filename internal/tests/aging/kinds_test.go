@@ -24,6 +24,7 @@ var storedKinds = map[string]map[string]string{
 		"task/": "batch", "template/": "batch", "share/": "batch", "periodic/": "schedule", "paused/": "pause",
 		"rate/":   nobodys, // goes after its period
 		"served/": nobodys, // the program's functions
+		"ids/":    nobodys, // goes after KeepFor, and holds neither inputs nor results
 	},
 	"marathon": {
 		"callback/": nobodys, // only operators subscribe

@@ -231,7 +231,7 @@ func (j *record) codeHead(c *coder, template *uint64) {
 	number(c, &j.seq)
 	number(c, &j.submitted)
 	number(c, template)
-	c.flags(&j.tied)
+	c.flags(&j.tied, &j.noHash)
 }
 
 func (j *record) codeTail(c *coder) {

@@ -282,7 +282,8 @@ func TestFullStore_OnlyOldRecordsGiveWayToSubmissions(t *testing.T) {
 	w.must(Action{}, largeCall("ended"))
 	w.report("ended", offer.Finished, nil)
 	w.must(Action{Wait: "ended"})
-	w.limit = w.storedBytes() + minCold
+	const firstHash = 200 // bytes of a block and its fence
+	w.limit = w.storedBytes() + minCold + firstHash
 	_, failure := w.ask(Action{}, largeCall("new"))
 	require.ErrorIs(t, *failure, w.cfg.ErrFull)
 	w.pass(w.cfg.KeepAtLeast)

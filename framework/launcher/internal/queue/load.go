@@ -27,6 +27,7 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 	if err != nil {
 		return out, err
 	}
+	q.ids.finishLoad()
 	q.jobs = make(jobTable, len(jobs))
 	var settled []*record
 	for _, j := range jobs {
@@ -147,6 +148,10 @@ func (q *Queue) decodeSetting(e keyvalue.Entry, templates map[uint64]*template) 
 		q.running.Observe(q.clock)
 	case key == sequenceKey:
 		q.storedSeq, err = strconv.ParseUint(string(e.Value), 10, 62)
+	case key == idsFenceKey:
+		err = q.ids.loadFence(e.Value)
+	case strings.HasPrefix(key, idsPrefix):
+		err = q.ids.loadBlock(key[len(idsPrefix):], e.Value)
 	case key == leadershipKey:
 		err = json.Unmarshal(e.Value, &q.hold.stored)
 	case strings.HasPrefix(key, pausePrefix):

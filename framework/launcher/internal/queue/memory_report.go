@@ -41,13 +41,16 @@ type MemoryLow struct {
 
 func (MemoryLow) effect() {}
 
-// A memoryReport collects the next MemoryLow and the next Shortened.
+// A memoryReport collects the next MemoryLow, Shortened and IDsForgotten.
 type memoryReport struct {
 	refused     time.Time
 	expired     int
 	expiredAt   time.Time
 	shortened   Shortened
 	shortenedAt time.Time // of the last report that was not zero
+
+	idsKept        time.Duration
+	idsForgottenAt time.Time
 }
 
 func (q *Queue) noteLowMemory() {

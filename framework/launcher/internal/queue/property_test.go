@@ -263,6 +263,7 @@ func playRandomly(t *testing.T, random *rand.Rand, floods, cold, scarce bool) (o
 	for _, name := range w.q.stalls.served.Keys() {
 		delete(w.store, servedPrefix+name)
 	}
+	delete(w.store, idsFenceKey)
 	require.Zero(t, w.q.stalls.probeDue())
 	require.Empty(t, w.q.versions)
 	require.Equal(t, []string{clockKey, expiredKey, leadershipKey, sequenceKey}, slices.Sorted(maps.Keys(w.store)))

@@ -16,7 +16,8 @@ func (q *Queue) storeFull(b *batch) bool {
 	if q.makeRoom(b.bytes) {
 		return true
 	}
-	if b.entries == 0 && b.expired > q.retention.expired && !w.bare {
+	writes := b.expired > q.retention.expired || len(b.idBlocks) > 0
+	if b.entries == 0 && writes && !w.bare {
 		w.bare = true
 		return true
 	}
@@ -25,6 +26,10 @@ func (q *Queue) storeFull(b *batch) bool {
 		return true
 	}
 	if q.dropCancelled() {
+		return true
+	}
+	// Accepted work comes before remembered IDs, unless young records will soon make room for it.
+	if q.retention.spared.count == 0 && q.shrinkIDsTo(q.ids.weight-1-b.bytes/storedIDBytes) {
 		return true
 	}
 	if !w.warned {

@@ -52,6 +52,8 @@ type world struct {
 	messages  []Message
 	shortage  StoreResult // if not OK, the answer to commits with submissions
 
+	idsForgotten IDsForgotten
+
 	disallowed string     // the ID of a job that the placement core rejects
 	verdict    Authorized // the answer to Authorize
 	storeLimit int64      // the answer to ReadLimit
@@ -137,6 +139,8 @@ func (w *world) perform(effects []Effect) {
 			w.todo = append(w.todo, func() { w.step(Resized{w.storeLimit}) })
 		case Shortened:
 			w.shortened = e
+		case IDsForgotten:
+			w.idsForgotten = e
 		case MemoryLow:
 			w.memoryLow = e
 		case Pauses:
