@@ -150,12 +150,7 @@ func (s *scanner) next() []byte {
 	switch s.rest[0] {
 	case '{', '[':
 	case '"':
-		for ; s.rest[n] != '"'; n++ {
-			if s.rest[n] == '\\' {
-				n++
-			}
-		}
-		n++
+		n = stringLength(s.rest)
 	default:
 		for n < len(s.rest) && s.rest[n] != ',' && s.rest[n] != '}' && s.rest[n] != ']' {
 			n++
@@ -164,6 +159,20 @@ func (s *scanner) next() []byte {
 	token := s.rest[:n]
 	s.rest = s.rest[n:]
 	return token
+}
+
+// stringLength measures the string with which text begins, including its quotes.
+func stringLength(text []byte) int {
+	for end := 1; ; end++ {
+		end += bytes.IndexByte(text[end:], '"')
+		backslashes := 0
+		for text[end-1-backslashes] == '\\' {
+			backslashes++
+		}
+		if backslashes%2 == 0 {
+			return end + 1
+		}
+	}
 }
 
 func (s *scanner) nextKey() []byte {
