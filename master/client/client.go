@@ -200,7 +200,8 @@ func (c *Client) newHTTP(roles ...transport.Duty) *http.Client {
 	return httpclient.New(options)
 }
 
-const idlePerHost = 4
+// idlePerHost is how many connections are kept. Parallel requests beyond it would pay for handshakes.
+const idlePerHost = 32
 
 // dial refuses plain text beyond loopback before anything is sent.
 func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, error) {

@@ -9,12 +9,14 @@ import (
 // pausePerReader makes the idle readers of one slave poll it at most 200 times a second in all.
 const pausePerReader = 5 * time.Millisecond
 
+// maxOutputRequests is how many requests for output are in flight to one slave.
+const maxOutputRequests = 4
+
 // An outputPacer is shared by the calls of Output that read from one slave. Hundreds of them, as
 // for the copies of a command, would otherwise take the CPU that the slave needs to start tasks.
 type outputPacer struct {
 	readers atomic.Int64
-	// requests has an element for each request in flight. There are no more of them than idle
-	// connections, so that each finds one.
+	// requests has an element for each request in flight.
 	requests chan struct{}
 }
 
@@ -37,7 +39,7 @@ func (all *outputPacers) join(host string) (p *outputPacer, leave func()) {
 		all.byHost = map[string]*outputPacer{}
 	}
 	if all.byHost[host] == nil {
-		all.byHost[host] = &outputPacer{requests: make(chan struct{}, idlePerHost)}
+		all.byHost[host] = &outputPacer{requests: make(chan struct{}, maxOutputRequests)}
 	}
 	p = all.byHost[host]
 	p.readers.Add(1)

@@ -9,7 +9,7 @@ import (
 
 // noteWarning passes on a server's warning about d, of the form "FIELD: text". One about an unknown
 // field becomes a problem: a server must tolerate its clients, but a file is written by a person.
-func (a *Applier) noteWarning(d *definition, warning string) {
+func (d *definition) noteWarning(warning string) {
 	unknown := fieldname.UnknownInApp
 	if d.kind == kindJob {
 		unknown = fieldname.UnknownInJob
@@ -19,13 +19,13 @@ func (a *Applier) noteWarning(d *definition, warning string) {
 	switch {
 	case !isUnknown:
 		field, text, _ := strings.Cut(warning, ": ")
-		a.Warn(d.problem(field, "warning: %s", text))
+		d.warn(field, "%s", text)
 	case d.mayIgnore(field, hint):
-		a.Warn(d.problem(field, "warning: ignored: it %s%s", unknown, hint))
+		d.warn(field, "ignored: it %s%s", unknown, hint)
 	case hint != "":
-		a.problems = append(a.problems, d.problem(field, "%s%s", unknown, hint))
+		d.problems = append(d.problems, d.problem(field, "%s%s", unknown, hint))
 	default:
-		a.problems = append(a.problems, d.problem(field, "%s; remove it, or begin its name with x-", unknown))
+		d.problems = append(d.problems, d.problem(field, "%s; remove it, or begin its name with x-", unknown))
 	}
 }
 
