@@ -280,20 +280,17 @@ func TestIDs_AreStoredWithTheirDeletions(t *testing.T) {
 }
 
 func TestIDs_AForgetInAFullStoreIsStored(t *testing.T) {
-	w := forgetfulWorld(t, largeStore)
-	w.runMany("a", 2, nil)
-	w.must(Action{}, function("b", "f", ""), function("c", "f", ""))
-	w.report("b", offer.Finished, nil)
-	w.settle()
+	w := forgetfulWorld(t, largeStore, func(w *world) { w.cfg.KeepAtLeast = time.Minute })
+	w.runMany("a", 1, nil)
+	w.pushOut()
+	w.runMany("young", 2, nil) // so that the hashes do not give way
 	w.storeFull = true
-	w.report("c", offer.Finished, nil) // its result keeps the journal full
-	w.settle()
-	w.q.ids.add("", "f", endedID{hash: hashOfID("unstored"), ended: uint32(w.now.Unix())})
-	w.q.journal.bare = true
-
 	_, err := w.ask(Action{Forget: "a0"})
-	require.NoError(t, *err)
+	require.EqualError(t, *err, "no answer")
+
 	w.storeFull = false
+	w.pass(time.Second)
+	require.NoError(t, *err)
 	w.lead()
 	require.False(t, w.q.isRemembered("a0"))
 }
