@@ -20,10 +20,17 @@ func (m *Master) takeConn(ctx context.Context) (release func(), err error) {
 	return m.access.conns.Take(ctx, "connections", m.cfg.MaxConns)
 }
 
-// admitHTTPConn is takeConn for a request's connection. When it returns false, it has answered the
-// request.
-func (m *Master) admitHTTPConn(w http.ResponseWriter, r *http.Request) bool {
-	return httpguard.AdmitConnection(w, r, &m.access.conns, m.cfg.MaxConns)
+// admitHTTPConn is takeConn for an authenticated request's connection. When it is not ok, it has
+// answered the request. Otherwise call done after the answer.
+func (m *Master) admitHTTPConn(w http.ResponseWriter, r *http.Request) (done func(), ok bool) {
+	// For a peer without rights, ActingFor fails if the request has the header of access.ActFor.
+	// Authentication has already refused that header from any sender that is not trusted with it.
+	_, _, errActing := access.ActingFor(r, access.Principal{}, "")
+	fromFollower := errActing != nil && r.Header.Get(forwardedBy) != ""
+	if fromFollower && mayShareConn(r) {
+		return httpguard.AdmitRequest(w, r, &m.access.conns, m.cfg.MaxConns)
+	}
+	return func() {}, httpguard.AdmitConnection(w, r, &m.access.conns, m.cfg.MaxConns)
 }
 
 // refusalOf converts an error of access.Slots.Take.

@@ -215,3 +215,29 @@ func TestScheduler_RefusedSubscriptionEndsItsStream(t *testing.T) {
 		}
 	})
 }
+
+// A follower sends the reads of many callers over one connection.
+func TestCaps_ForwardedReadsCountWhileTheyLast(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newSecured(t, cappedPolicy(), master.Config{MaxConns: 16})
+		forward := func(caller string) int {
+			status, _ := s.ask("master", "GET /access/whoami", "", func(r *http.Request) {
+				r.Header.Set("Meros-Forwarded-By", "m:2")
+				access.ActFor(r, access.Principal{Name: caller})
+			})
+			synctest.Wait()
+			return status
+		}
+		require.Equal(t, http.StatusOK, forward("bob"))
+		require.Equal(t, http.StatusOK, forward("alice"))
+
+		before := s.m.Connections()
+		for range 2 {
+			s.dial("bob").send(&message.Watch{})
+			synctest.Wait()
+		}
+		require.Equal(t, before+2, s.m.Connections(), "the follower's connection is not Bob's")
+		require.Equal(t, http.StatusOK, forward("alice"))
+		require.Equal(t, http.StatusTooManyRequests, forward("bob"), "nor does it lift his cap")
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,14 +30,17 @@ type forwarding struct {
 	*trio
 	leader, follower int
 	readsLate        atomic.Bool // masters are slow to read from the connections that they dial from now on
+	dials            atomic.Int64
 }
 
 type lateNetwork struct {
 	master.Network
-	on *atomic.Bool
+	on    *atomic.Bool
+	dials *atomic.Int64
 }
 
 func (n lateNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	n.dials.Add(1)
 	conn, err := n.Network.Dial(ctx, address)
 	if err != nil || !n.on.Load() {
 		return conn, err
@@ -57,7 +61,7 @@ func withForwarding(t *testing.T, delay time.Duration, play func(*testing.T, *fo
 		c := &forwarding{trio: newTrio(t)}
 		var delayed atomic.Bool
 		c.NewMaster = func(i int, cfg master.Config) (*master.Master, error) {
-			cfg.Network = lateNetwork{cfg.Network, &c.readsLate}
+			cfg.Network = lateNetwork{cfg.Network, &c.readsLate, &c.dials}
 			cfg.Authenticator = access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) {
 				return access.Principal{Name: "alice"}, nil
 			})
@@ -132,6 +136,35 @@ func TestForward_WhichRequests(t *testing.T) {
 			assert.Equal(t, tc.status, resp.StatusCode, "%s %q", tc.request, tc.headers)
 			assert.False(t, httpclient.IsMarkedStream(resp.Header), "only streams turn a proxy's buffer off")
 		}
+	})
+}
+
+func TestForward_OnlyReadsShareAConnection(t *testing.T) {
+	t.Parallel()
+	withForwarding(t, 0, func(t *testing.T, c *forwarding) {
+		const change = `{"verb": "weight", "role": "a", "weight": 2}`
+		dials := func(request, body string) int64 {
+			before := c.dials.Load()
+			for range 20 {
+				resp := c.ask(request, body, httpclient.ForwardHeader, "true")
+				_, err := io.Copy(io.Discard, resp.Body)
+				require.NoError(t, err)
+				require.Equal(t, http.StatusOK, resp.StatusCode)
+				synctest.Wait()
+			}
+			return c.dials.Load() - before
+		}
+		assert.Less(t, dials("GET /weights", ""), int64(5), "the masters may dial each other too")
+		assert.GreaterOrEqual(t, dials("POST /operate", change), int64(20))
+
+		c.CutOff(c.leader) // the kept connection is dead now, and the follower cannot know
+		var asking sync.WaitGroup
+		for request, body := range map[string]string{"POST /operate": change, "GET /weights": ""} {
+			asking.Go(func() {
+				assert.Equal(t, http.StatusServiceUnavailable, c.ask(request, body, httpclient.ForwardHeader, "true").StatusCode, request)
+			})
+		}
+		asking.Wait()
 	})
 }
 

@@ -1,6 +1,7 @@
 package httpguard
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
@@ -31,13 +32,34 @@ func AdmitConnection(w http.ResponseWriter, r *http.Request, slots *access.Slots
 		return true
 	}
 	err := transport.HoldWithConn(ctx, func() (release func(), err error) {
-		release, err = slots.Take(ctx, "connections", limit)
-		// A tenant with a token must not use up the room for all connections without a certificate.
-		if terms, _ := access.TermsOf(ctx); err == nil && terms.Capped() {
-			transport.NoStranger(ctx)
-		}
-		return release, err
+		return takeConnection(ctx, slots, limit)
 	})
+	return admitUnlessCapped(w, err)
+}
+
+// AdmitRequest is AdmitConnection for a connection that a proxy shares between callers. It counts
+// against each caller's cap only until done is called.
+func AdmitRequest(w http.ResponseWriter, r *http.Request, slots *access.Slots, limit int) (done func(), ok bool) {
+	if p, _ := access.PrincipalFrom(r.Context()); p.Name == "" {
+		return func() {}, true
+	}
+	release, err := takeConnection(r.Context(), slots, limit)
+	if err != nil {
+		return func() {}, admitUnlessCapped(w, err)
+	}
+	return release, true
+}
+
+func takeConnection(ctx context.Context, slots *access.Slots, limit int) (release func(), err error) {
+	release, err = slots.Take(ctx, "connections", limit)
+	// A tenant with a token must not use up the room for all connections without a certificate.
+	if terms, _ := access.TermsOf(ctx); err == nil && terms.Capped() {
+		transport.NoStranger(ctx)
+	}
+	return release, err
+}
+
+func admitUnlessCapped(w http.ResponseWriter, err error) bool {
 	refusal, capped := errors.AsType[*offer.Refusal](err)
 	if capped { // otherwise no master answers, and the handler's own checks decide
 		w.Header().Set("Connection", "close")
