@@ -24,12 +24,15 @@ type executor struct {
 	stopping  bool
 	heard     bool          // a slave has taken it for what it is
 	host      *ExecutorHost // nil unless a user's program runs its tasks
+
+	lastDelivery int64 // of the messages on its connection, in the world's nanoseconds
 }
 
 type execTask struct {
 	id    offer.TaskID
 	known bool // an update of it was taken over
 	ended bool
+	runs  bool   // it has reported TASK_RUNNING
 	data  []byte // of its last status
 }
 
@@ -141,6 +144,9 @@ func (x *executor) launch(task *offer.Task) {
 	}
 	x.report(t, offer.Running)
 	runs, exit := w.runs(task)
+	if w.cfg.Repeats {
+		x.repeatRunning(t, runs)
+	}
 	w.after(runs, func() {
 		if !t.ended && x.c.running {
 			t.data, exit = w.result(x.c, task, exit)
@@ -155,6 +161,18 @@ func (x *executor) launch(task *offer.Task) {
 		}
 		x.finish(t, state, exit)
 	})
+}
+
+// repeatRunning sends more statuses of a task, as a workflow does for its steps.
+func (x *executor) repeatRunning(t *execTask, runs time.Duration) {
+	w := x.s.w
+	for _, at := range []time.Duration{0, runs / 2, runs / 2} {
+		w.after(at, func() {
+			if !t.ended && x.c.running {
+				x.report(t, offer.Running)
+			}
+		})
+	}
 }
 
 func (x *executor) key(t *execTask) string { return string(x.framework) + "/" + string(t.id) }
@@ -176,6 +194,15 @@ func (x *executor) send(st offer.Status) {
 	st.ExecutorID, st.Source = x.info.ID, offer.SourceExecutor
 	st.UUID, st.Time = x.s.w.uuid(), x.s.time()
 	x.pending = append(x.pending, st)
+	for _, t := range x.tasks {
+		if t.id == st.TaskID && st.State == offer.Running {
+			if t.runs && st.Healthy == nil && st.Check == nil {
+				r := x.s.w.history.of(x.key(t))
+				r.repeats = append(r.repeats, st.UUID)
+			}
+			t.runs = true
+		}
+	}
 	if x.conn != 0 {
 		x.s.runtime.say(x.s, x.conn, &message.ExecutorUpdate{Status: st})
 	}

@@ -86,6 +86,11 @@ type record struct {
 	buried    bool     // its framework was told, or is to be, that its lease is over
 	ran       *Process // the latest, of a program from outside
 	past      *record  // the life before, of an id that a program from outside used again; see renew
+
+	// repeats are its executor's updates that only repeat TASK_RUNNING. A slave may send them before
+	// they are on disk, so they are not in log. The program has seen repeatsDelivered of them.
+	repeats          []offer.UUID
+	repeatsDelivered int
 }
 
 type logged struct {
@@ -157,7 +162,7 @@ func (h *history) updated(s *slave, rec *slavecore.Updated) {
 	if r == nil {
 		r = h.of(string(rec.Framework) + "/" + string(rec.Status.TaskID))
 	}
-	if r.index(rec.Status.UUID) >= 0 {
+	if r.index(rec.Status.UUID) >= 0 || slices.Contains(r.repeats, rec.Status.UUID) {
 		return
 	}
 	next := rec.Status.State

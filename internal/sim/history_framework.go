@@ -69,6 +69,7 @@ func (h *history) delivered(f *framework, st offer.Status) {
 	if r == nil {
 		r = h.of(string(f.fid) + "/" + string(st.TaskID))
 	}
+	h.repeatDelivered(r, st)
 	i := r.index(st.UUID)
 	switch {
 	case i < 0, r.buried: // an answer that the slave does not keep on disk, such as Dropped; or what a leader may have kept to itself
@@ -79,5 +80,19 @@ func (h *history) delivered(f *framework, st offer.Status) {
 		r.delivered++
 	default:
 		h.w.states.reach(StateAckLost)
+	}
+}
+
+// repeatDelivered checks T3 for the updates that repeat TASK_RUNNING. Their executor keeps them, so
+// only the last ones can be lost, and only together with the executor.
+func (h *history) repeatDelivered(r *record, st offer.Status) {
+	switch i := slices.Index(r.repeats, st.UUID); {
+	case r.buried:
+	case i > r.repeatsDelivered:
+		h.w.violate("T3", "%s: repeat %d was delivered before repeat %d", r.key, i, r.repeatsDelivered)
+	case i == r.repeatsDelivered:
+		r.repeatsDelivered++
+	case st.State == offer.Finished && r.repeatsDelivered < len(r.repeats):
+		h.w.violate("T3", "%s has finished, and its repeat %d was never delivered", r.key, r.repeatsDelivered)
 	}
 }

@@ -347,6 +347,15 @@ func taskCases() map[string]func(*lab) {
 			l.h.flushed(l.s, u)
 			l.h.delivered(l.f, *u.Status)
 		},
+		"T3 a gap in the repeats of TASK_RUNNING": func(l *lab) {
+			second := l.status(offer.Running)
+			l.task.repeats, l.task.repeatsDelivered = []offer.UUID{l.uuid(), second.UUID}, 0
+			l.h.delivered(l.f, *second)
+		},
+		"T3 a repeat of TASK_RUNNING is lost": func(l *lab) {
+			l.task.repeats = append(l.task.repeats, l.uuid())
+			l.h.delivered(l.f, *l.status(offer.Finished))
+		},
 		"T4 two in flight": func(l *lab) {
 			l.task.acked = 0
 			u := l.update(offer.Killing)

@@ -56,6 +56,8 @@ type Config struct {
 	Some bool
 	// Rich programs use groups, executors, volumes, ports, several roles, constraints and suppression; others launch plain tasks.
 	Rich bool
+	// Repeats has executors repeat TASK_RUNNING, which a slave passes on before it is on disk.
+	Repeats bool
 	// Scale is how many times 20 slaves the faults of leaders and schedulers, and the manners of modelled programs, are made for: see scale.go.
 	// Defaults to 1, which in a large cluster is a storm.
 	Scale int

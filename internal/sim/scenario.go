@@ -50,6 +50,9 @@ func (r *Report) Scenario() string {
 	line("swarm", c.Swarm)
 	line("some", c.Some)
 	line("rich", c.Rich)
+	if c.Repeats {
+		line("repeats", true)
+	}
 	if c.Scale > 1 {
 		line("scale", c.Scale)
 	}
@@ -94,7 +97,7 @@ func (c *Config) set(key, value string, plants map[string]func() *Plant) (err er
 	duration := map[string]*time.Duration{"trouble": &c.Trouble, "fault-every": &c.FaultEvery, "patience": &c.Patience, "lasting": &c.Lasting,
 		"lend-history": &c.LendHistory}
 	truth := map[string]*bool{"wire": &c.Wire, "slow": &c.Slow, "swarm": &c.Swarm, "some": &c.Some, "rich": &c.Rich, "no-preemption": &c.NoPreemption,
-		"patient": &c.Patient}
+		"patient": &c.Patient, "repeats": &c.Repeats}
 	switch {
 	case key == "seed":
 		c.Seed, err = strconv.ParseUint(value, 10, 64)

@@ -196,3 +196,13 @@ func TestSlowWorldsConverge(t *testing.T) {
 		require.Positive(t, run(t, cfg).Counts.Started)
 	}
 }
+
+// A slave passes on an executor's repeats of TASK_RUNNING before they are on disk.
+func TestRepeatsOfRunning_ArriveInOrder(t *testing.T) {
+	t.Parallel()
+	for seed := range tier[uint64](t, 12, 48) {
+		cfg := sim.SmallConfig(seed + 1)
+		cfg.Rich, cfg.Repeats = true, true
+		run(t, cfg)
+	}
+}

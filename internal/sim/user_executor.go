@@ -18,8 +18,6 @@ type ExecutorHost struct {
 	x       *executor
 	program ExecutorProgram
 	welcome message.ExecutorSubscribed
-
-	lastDelivery int64 // of the messages on its connection, in the world's nanoseconds
 }
 
 // hostProgram gives a new process the user's program, if there is one for it.

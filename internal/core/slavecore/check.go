@@ -141,13 +141,13 @@ func (c *Core) verifyTask(t *task) error {
 		return fmt.Errorf("T1: has ended, but nobody is told")
 	case t.state.Terminal() && t.kill != nil && t.kill.timer.armed():
 		return fmt.Errorf("has ended, and is still to be killed")
-	case len(s.entries) > 0 && s.tries > 0 && !s.entries[0].durable:
+	case len(s.entries) > 0 && s.tries > 0 && !s.entries[0].sendable():
 		return fmt.Errorf("T4: an update was sent before it was on disk")
 	case t.awaitsWindow && !c.registration.window.armed():
 		return fmt.Errorf("T1: an update waits for a window that may never open")
 	case sending && s.ready(c.registration.generation):
 		return fmt.Errorf("T1: an update is ready, but was not sent")
-	case sending && len(s.entries) > 0 && s.entries[0].durable && !t.retry.armed():
+	case sending && len(s.entries) > 0 && s.entries[0].sendable() && !t.retry.armed():
 		return fmt.Errorf("T1: an update is in flight, but will not be repeated")
 	case t.phase == phaseRunning && t.kill != nil && !t.kill.timer.armed():
 		return fmt.Errorf("T7: the kill has no end")

@@ -10,10 +10,11 @@ import (
 //  1. update (status.go) appends it to the stream, and journals it.
 //  2. Once it is on disk and first in the stream, sendNext sends it. A burst of large statuses
 //     may wait for room first: sendWithinWindow (status_window.go) calls sendHead when there is.
+//     An executor's repeated TASK_RUNNING does not wait for the disk: see repeatsRunning.
 //  3. Each time the task's retry timer fires, retryUpdate sends it again.
 //  4. acknowledged takes it off the stream, and sends the next.
 
-// sendNext sends the head of a task's stream if it is on disk and not in flight.
+// sendNext sends the head of a task's stream if it may be sent and is not in flight.
 func (c *Core) sendNext(t *task) {
 	if c.registration.registered && !t.gone && t.stream.ready(c.registration.generation) {
 		c.sendWithinWindow(t)
@@ -40,7 +41,7 @@ func (c *Core) resendUpdates(id offer.FrameworkID) {
 		return
 	}
 	for t := range f.tasks.all {
-		if h := t.stream.head(); h != nil && h.durable && !t.gone && t.stream.sentIn == c.registration.generation {
+		if h := t.stream.head(); h != nil && h.sendable() && !t.gone && t.stream.sentIn == c.registration.generation {
 			t.stream.wait = 0
 			c.sendWithinWindow(t)
 		}
@@ -50,7 +51,7 @@ func (c *Core) resendUpdates(id offer.FrameworkID) {
 // retryUpdate resends an unacknowledged update. Streams pause while the slave is not registered.
 func (c *Core) retryUpdate(t *task) {
 	h := t.stream.head()
-	if !c.registration.registered || t.gone || h == nil || !h.durable {
+	if !c.registration.registered || t.gone || h == nil || !h.sendable() {
 		return
 	}
 

@@ -112,7 +112,7 @@ func (c *Core) sendLatestStates() {
 	for f := range c.frameworks.all {
 		for t := range f.tasks.all {
 			backedUp := len(t.stream.entries) > 1 || t.awaitsWindow
-			if backedUp && t.stream.head().durable && !t.gone {
+			if backedUp && t.stream.head().sendable() && !t.gone {
 				c.sendHead(t)
 			}
 		}

@@ -2,6 +2,7 @@ package slavecore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -117,6 +118,7 @@ func (w *world) witness(records []Record, onDisk bool) {
 			in[r.Container] = true
 		case *Updated:
 			in[r.Status.UUID.String()] = true
+			in[r.Status.State.String()+" "+string(r.Status.TaskID)] = true
 		case *Acked:
 			if u := r.UUID.String(); onDisk {
 				w.acked[u] = true
@@ -192,6 +194,11 @@ func (w *world) perform(e Effect) {
 		var kinds []string
 		for _, r := range e.Records {
 			kinds = append(kinds, w.sayRecord(r))
+		}
+		onlyAcks := !slices.ContainsFunc(e.Records, func(r Record) bool { return r.RecordKind() != RecordAcked })
+		require.True(w.t, e.Lazy || !onlyAcks, "acknowledgements get a flush of their own")
+		if e.Lazy && !onlyAcks {
+			kinds = append(kinds, "lazily")
 		}
 		p("write %s", strings.Join(kinds, ", "))
 	case Start:
@@ -279,7 +286,10 @@ func (w *world) sent(m message.Message) {
 	switch m := m.(type) {
 	case *message.StatusUpdate:
 		u := m.Status.UUID.String()
-		require.True(w.t, !w.asked[u] || w.durable[u], "an update is sent before it is on disk")
+		st := m.Status
+		repeats := st.State == offer.Running && w.durable["TASK_RUNNING "+string(st.TaskID)]
+		mayBeEarly := repeats && st.ExecutorID != "" && st.Source == offer.SourceExecutor && st.Healthy == nil && st.Check == nil
+		require.True(w.t, !w.asked[u] || w.durable[u] || mayBeEarly, "an update is sent before it is on disk")
 		require.False(w.t, w.acked[u] && w.reported[u], "T10: an acknowledged update is sent again")
 		w.reported[u] = true
 		w.heads[string(m.Framework)+"/"+string(m.Status.TaskID)] = m.Status.UUID

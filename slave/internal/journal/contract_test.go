@@ -54,15 +54,15 @@ func TestJournal_CallsBackInOrder(t *testing.T) {
 	require.ErrorIs(t, j.end.Close(), os.ErrClosed)
 }
 
-func TestJournal_OnlyAcknowledgementsWait(t *testing.T) {
+func TestJournal_OnlyLazyItemsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j, _ := runJournal(t, filepath.Join(t.TempDir(), "journal"))
 		for i, records := range [][]slavecore.Record{acknowledgement(), someRecords(1), acknowledgement()} {
 			synctest.Wait()
 			start := time.Now()
-			j.Enqueue(Item{Token: uint64(i), Records: records})
+			j.Enqueue(Item{Token: uint64(i), Records: records, Lazy: i != 1})
 			require.NoError(t, j.answered(t, uint64(i)))
-			require.Equal(t, []time.Duration{ackDelay, 0, ackDelay}[i], time.Since(start))
+			require.Equal(t, []time.Duration{lazyDelay, 0, lazyDelay}[i], time.Since(start))
 		}
 		require.NoError(t, j.Stop())
 	})

@@ -21,16 +21,16 @@ func TestJournal_AcknowledgementsShareTheNextFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j, _ := runJournal(t, filepath.Join(t.TempDir(), "journal"))
 		synctest.Wait()
-		j.Enqueue(Item{Token: 1, Records: acknowledgement()})
+		j.Enqueue(Item{Token: 1, Records: acknowledgement(), Lazy: true})
 		synctest.Wait()
 		j.Enqueue(Item{Token: 2, Records: someRecords(1)})
 		require.NoError(t, j.answered(t, 2))
 		require.EqualValues(t, 1, j.Flushes)
 
-		j.Enqueue(Item{Token: 3, Records: acknowledgement()})
+		j.Enqueue(Item{Token: 3, Records: acknowledgement(), Lazy: true})
 		require.NoError(t, j.answered(t, 3), "no other write follows")
 
-		j.Enqueue(Item{Token: 4, Records: acknowledgement()})
+		j.Enqueue(Item{Token: 4, Records: acknowledgement(), Lazy: true})
 		require.NoError(t, j.Stop())
 		loaded, err := Load(j.path)
 		require.NoError(t, err)
