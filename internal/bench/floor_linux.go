@@ -27,7 +27,7 @@ func floorBenchmarks() []benchmark {
 			return func(ctx context.Context, r *report) error { return o.prepare(ctx, r, run) }
 		}
 	}
-	return []benchmark{{
+	return append([]benchmark{{
 		name:  "slave/floor",
 		what:  "an array of `true` with the isolator process against xargs, and confined against bubblewrap under xargs; needs root and bubblewrap",
 		goals: []goal{{key: "vs_xargs", limit: 0.5}, {key: "vs_bubblewrap", limit: 0.7}},
@@ -37,7 +37,7 @@ func floorBenchmarks() []benchmark {
 		what:  "`meros version` against `true`; `meros run -- true`, also confined, against `srun` on a real Slurm; needs root and Slurm",
 		goals: []goal{{key: "version_vs_true", most: true, limit: 10}, {key: "run_vs_srun", most: true, limit: 0.4}, {key: "confined_vs_srun", most: true, limit: 0.5}},
 		flags: flags((*floorOptions).commands),
-	}, startCostBenchmark(), pipeBenchmark()}
+	}, startCostBenchmark(), pipeBenchmark()}, commandBenchmarks()...)
 }
 
 type floorOptions struct {
