@@ -64,3 +64,26 @@ func TestEnsureJob_UnlikeAddJobRepeatsNoOneOffJob(t *testing.T) {
 		require.Equal(t, chronos.NoEpsilon, x.job(name).Epsilon)
 	}
 }
+
+func TestClient_RefusesAnArchiveThatOmitsExtract(t *testing.T) {
+	jobs, ctx := startSite(t, chronos.Config{}).client(), t.Context()
+	j := chronos.NewJob("a", "true")
+	j.Schedule = "R/2100-01-01T00:00:00Z/P1D"
+	omitted := []chronos.Fetch{{URI: "http://h/a.json"}, {URI: "http://h/a.tgz"}}
+	j.Fetch = omitted
+	require.ErrorContains(t, jobs.AddJob(ctx, j), "fetch[1].extract")
+
+	j.Fetch = []chronos.Fetch{omitted[0], {URI: omitted[1].URI, NoExtract: true}}
+	require.NoError(t, jobs.AddJob(ctx, j))
+	one, err := jobs.Job(ctx, "a")
+	require.NoError(t, err)
+	all, err := jobs.Jobs(ctx)
+	require.NoError(t, err)
+	for _, read := range append(all, one) {
+		require.Equal(t, j.Fetch, read.Fetch)
+		require.NoError(t, jobs.AddJob(ctx, read))
+	}
+
+	j.Fetch = omitted
+	require.ErrorContains(t, jobs.EnsureJob(ctx, j), "NoExtract", "although the job is unchanged")
+}

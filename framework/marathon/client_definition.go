@@ -49,6 +49,7 @@ func encodeApp(app *spec.App) (jsonObject, error) {
 	completeLiterals(fields, "container/portMappings", "protocol")
 	completeLiterals(fields, "container/volumes/persistent", "type")
 	resolveZeros(fields["upgradeStrategy"], "minimumHealthCapacity", "maximumOverCapacity")
+	resolveZeros(fields["check"], "intervalSeconds", "timeoutSeconds", "delaySeconds")
 	checks, _ := fields["healthChecks"].([]any)
 	for _, check := range checks {
 		resolveZeros(check, "gracePeriodSeconds", "maxConsecutiveFailures", "delaySeconds")

@@ -6,16 +6,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // Zero is a deliberate 0 in an app that is given to a [Client], which cannot tell a plain 0 from an
-// omitted field. It is for the capacities of a [spec.UpgradeStrategy], and for GracePeriodSeconds,
-// MaxConsecutiveFailures and DelaySeconds of a [spec.HealthCheck].
+// omitted field. It is for the capacities of a [spec.UpgradeStrategy], the times of a [spec.Check], and
+// GracePeriodSeconds, MaxConsecutiveFailures and DelaySeconds of a [spec.HealthCheck].
 const Zero = -1
 
-// An omission is a valid but harmful value that results if a Go program leaves out a field or a unit.
+// An omission is a valid but unintended value that results if a Go program leaves out a field or a unit.
 type omission struct{ path, why string }
 
 func findOmissions(app *spec.App) (found []omission) {
@@ -55,6 +56,29 @@ func findOmissions(app *spec.App) (found []omission) {
 		if check.MaxConsecutiveFailures == 0 {
 			zero(path+"/maxConsecutiveFailures", "a slave's check kills at its first failure, and any other never", 3)
 		}
+		check.Protocol = strings.ToUpper(check.Protocol)
+		if check.DelaySeconds == 0 && check.BySlave() { // no other check has a delay
+			zero(path+"/delaySeconds", "the health check begins at once", 15)
+		}
+	}
+
+	if check := app.Check; check != nil {
+		if check.IntervalSeconds == 0 {
+			zero("/check/intervalSeconds", "the slave chooses the interval", 60)
+		}
+		if check.TimeoutSeconds == 0 {
+			zero("/check/timeoutSeconds", "the slave chooses the timeout", 20)
+		}
+		if check.DelaySeconds == 0 {
+			zero("/check/delaySeconds", "the check begins at once", 15)
+		}
+	}
+
+	for i, f := range app.Fetch {
+		if !f.Extract && !f.NoExtract && !f.Executable && lenient.FetchesArchive(f.URI, f.DestPath) {
+			found = append(found, omission{fmt.Sprintf("/fetch/%d/extract", i),
+				"is false, so the archive stays packed; set Extract (the default in JSON), or NoExtract if you mean it"})
+		}
 	}
 	return found
 }
@@ -66,12 +90,23 @@ func isBareMiB(mib resource.Scalar) bool {
 	return fractional && (mib < resource.Units(8) || wholeGiB)
 }
 
+// markDeliberate notes what looks like omissions in an app that Marathon has sent. It accepts nil.
+func markDeliberate(app *spec.App) {
+	if app == nil {
+		return
+	}
+	for _, o := range findOmissions(app) {
+		app.Deliberate = append(app.Deliberate, o.why)
+	}
+}
+
 // refuseOmissions fails for an app's omissions, except those that it had when it was read.
-func refuseOmissions(app *spec.App, stored []omission) error {
+func refuseOmissions(app *spec.App) error {
+	stored := slices.Clone(app.Deliberate)
 	var problems []spec.Problem
 	for _, o := range findOmissions(app) {
 		// Not by path, because an edit may move a health check.
-		if i := slices.IndexFunc(stored, func(s omission) bool { return s.why == o.why }); i >= 0 {
+		if i := slices.Index(stored, o.why); i >= 0 {
 			stored = slices.Delete(stored, i, i+1)
 			continue
 		}

@@ -63,6 +63,9 @@ type App struct {
 
 	// HostRoots are the access.Terms.HostRoots of whoever wrote this configuration. Marathon sets them.
 	HostRoots []string `json:"-"`
+	// Deliberate describes the zeros and small amounts that the app had when a marathon.Client read it, so
+	// that Put does not take them for omissions. The client sets it.
+	Deliberate []string `json:"-"`
 
 	endpointPorts []int // of a pod's container: the service port of each endpoint
 }
@@ -86,6 +89,8 @@ type Fetch struct {
 	Executable bool   `json:"executable"`
 	Cache      bool   `json:"cache"`
 	DestPath   string `json:"destPath,omitempty"`
+	// NoExtract tells a Client that an archive's false Extract is meant, since the default in JSON is true.
+	NoExtract bool `json:"-"`
 }
 
 // A Container is what an instance sees instead of its machine's files.
