@@ -314,8 +314,7 @@ func (p *servicePage) Trial() string {
 	return ""
 }
 
-// OffersRollback is false for an app that runs well. After a rollback, its last good version is the
-// one that was rejected.
+// OffersRollback is false for an app that runs well.
 func (p *servicePage) OffersRollback() bool {
 	return p.History.HasGood && (p.App.Unproven() || p.App.Troubles.urgent() || len(p.Deployments) > 0)
 }
