@@ -25,14 +25,16 @@ var listSize = flag.Int("list-size", 8, "the length of the lists in TestListRequ
 
 // A bareWorld has none of the checks of a world, which visit every app after each step.
 type bareWorld struct {
-	t        *testing.T
+	t        testing.TB
 	c        *Core
 	now      time.Time
 	launched []offer.TaskID
+	killed   []offer.TaskID
+	hosts    int
 	answer   Answer
 }
 
-func newBareWorld(t *testing.T) *bareWorld {
+func newBareWorld(t testing.TB) *bareWorld {
 	c, err := New(Config{Seed: 1, MinUptime: -1, Work: 100_000, Roles: []string{"*", "db"}})
 	require.NoError(t, err)
 	w := &bareWorld{t: t, c: c, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -47,6 +49,8 @@ func (w *bareWorld) step(ev Event) {
 			todo = w.c.Step(w.now, Committed{Token: e.Token}, todo)
 		case Launch:
 			w.launched = append(w.launched, e.Task.Task.ID)
+		case Kill:
+			w.killed = append(w.killed, offer.TaskID(e.Instance))
 		case Answer:
 			w.answer = e
 		}
@@ -63,15 +67,20 @@ func (w *bareWorld) do(verb Verb, id, body string) {
 	require.Nil(w.t, w.try(Request{Do: verb, ID: id, Body: []byte(body), Force: true}))
 }
 
-// run starts the launched instances one by one, each on a host of its own.
+// start runs a launched instance on a host of its own.
+func (w *bareWorld) start(id offer.TaskID) {
+	w.hosts++
+	host := fmt.Sprint("host", w.hosts)
+	at := launcher.Placed{Task: id, Attempt: 1, Slave: offer.SlaveID(host), Hostname: host, Ports: []uint64{31000}}
+	w.step(Told{Outcomes: []launcher.Outcome{{Kind: launcher.Launching, Task: id, Placed: at},
+		{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running}}}})
+}
+
+// run starts the launched instances one by one.
 func (w *bareWorld) run() (ids []string) {
 	for n := 0; n < len(w.launched); n++ {
-		id := w.launched[n]
-		host := fmt.Sprint("host", n)
-		at := launcher.Placed{Task: id, Attempt: 1, Slave: offer.SlaveID(host), Hostname: host, Ports: []uint64{31000}}
-		w.step(Told{Outcomes: []launcher.Outcome{{Kind: launcher.Launching, Task: id, Placed: at},
-			{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running}}}})
-		ids = append(ids, string(id))
+		w.start(w.launched[n])
+		ids = append(ids, string(w.launched[n]))
 	}
 	w.launched = nil
 	return ids

@@ -74,9 +74,13 @@ func (c *Core) publishUnknownEnd(st *offer.Status) {
 }
 
 // plan returns a deployment as events show it, with its apps before and after.
-func (c *Core) plan(d *deployment) any {
-	return fields{"id": d.ID, "version": d.Version, "steps": steps(d), "original": c.affectedGroup(d, func(id string) spec.Time { return d.From[id] }),
-		"target": c.affectedGroup(d, func(string) spec.Time { return d.Version })}
+func (c *Core) plan(d *deployment) fields {
+	if d.cache.shown == nil {
+		d.cache.shown = fields{"id": d.ID, "version": d.Version, "steps": steps(d),
+			"original": c.affectedGroup(d, func(id string) spec.Time { return d.From[id] }),
+			"target":   c.affectedGroup(d, func(string) spec.Time { return d.Version })}
+	}
+	return d.cache.shown
 }
 
 // affectedGroup returns the root group at a time, reduced to the deployment's apps.
@@ -102,11 +106,12 @@ func (c *Core) affectedGroup(d *deployment, at func(id string) spec.Time) any {
 }
 
 func (c *Core) publishStep(kind string, d *deployment) {
+	plan := c.plan(d)
 	var now []Action
 	if d.Step >= 1 && d.Step <= len(d.Steps) {
-		now = steps(d)[d.Step-1].Actions
+		now = plan["steps"].([]Step)[d.Step-1].Actions
 	}
-	c.publish(kind, fields{"plan": c.plan(d), "currentStep": fields{"actions": nonNil(now)}})
+	c.publish(kind, fields{"plan": plan, "currentStep": fields{"actions": nonNil(now)}})
 }
 
 // publishRequest publishes the API events of an applied request.
