@@ -41,11 +41,13 @@ func (c *Core) excuseWaitingUpgrades() {
 		case a.trialRuns():
 			c.numberTrial(a)
 			onTrial = append(onTrial, a)
-		case a.lacksOnlyRoom():
+		default:
 			waiting = append(waiting, a)
 		}
 	}
-	waiting = slices.DeleteFunc(waiting, func(a *app) bool { return a.condition.excuse.lastTrial == c.lastTrial })
+	waiting = slices.DeleteFunc(waiting, func(a *app) bool {
+		return a.condition.excuse.lastTrial == c.lastTrial || !a.lacksOnlyRoom()
+	})
 	if len(waiting) == 0 {
 		return
 	}
