@@ -48,10 +48,13 @@ func TestStop_WaitsForASlowVoter(t *testing.T) {
 			_, err := propose(term, "a")
 			committed <- err
 		}()
+		seemStopped := make(chan bool, 1)
+		go func() { seemStopped <- leader.othersHaveStopped(t.Context()) }()
 		synctest.Wait()
 
 		leader.stop()
 		require.NoError(t, <-committed)
+		require.False(t, <-seemStopped)
 		slow.stop()
 	})
 }
