@@ -162,3 +162,55 @@ func TestBundledFrameworks_AnnounceWhenIdle(t *testing.T) {
 		require.False(t, world.Hold().Frameworks[0].Unreported, name)
 	}
 }
+
+// An app without tasks gives the master no reason to wait, so the list must come first.
+func TestMarathon_CountsAsAnnouncedOnlyWithItsList(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Masters: 1, Slaves: 1, Faults: Calm})
+	world := c.world.(*sim.World)
+	create := func() *marathon.Marathon {
+		m, err := marathon.New(marathon.Config{Store: store.InCluster()})
+		require.NoError(t, err)
+		return m
+	}
+	m := create()
+	f := c.Start(framework.Config{Name: "marathon", StandBy: true, Capabilities: offer.PartitionAware}, m)
+	c.Run(10 * time.Second)
+	tooLarge := []byte(`{"id":"/web","cmd":"serve","cpus":500,"mem":32,"instances":1}`)
+	m.Do(marathon.Request{Do: marathon.Put, ID: "/web", Body: tooLarge, Force: true}, func(_ marathon.Result, err error) { require.NoError(t, err) })
+	c.Run(10 * time.Second)
+
+	f.Kill()
+	world.RestoreOnHold(world.SaveSnapshot())
+	f.Restart(create())
+	c.Until(time.Minute, func() bool {
+		held := world.Hold().Frameworks
+		return len(held) == 1 && !held[0].Unreported
+	})
+	require.Equal(t, []string{"service /web will try to start 1 instance"}, world.Hold().Frameworks[0].Starts)
+}
+
+// The launcher cannot tell which of the work that Load restores has run since the backup.
+func TestLauncherWithLoad_HasToAnnounce(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Masters: 1, Slaves: 1, Faults: Calm})
+	world := c.world.(*sim.World)
+	create := func() *launcher.Launcher {
+		l, err := launcher.New(launcher.Config{Load: func(_ *launcher.Launcher, _ *framework.Session, done func(error)) { done(nil) }})
+		require.NoError(t, err)
+		return l
+	}
+	f := c.Start(framework.Config{Name: "bills", StandBy: true, Capabilities: offer.PartitionAware}, create())
+	c.Run(10 * time.Second)
+
+	f.Kill()
+	world.RestoreOnHold(world.SaveSnapshot())
+	l := create()
+	f.Restart(l)
+	c.Run(time.Minute)
+	require.True(t, world.Hold().Frameworks[0].Unreported)
+
+	require.NoError(t, l.Session().AnnounceResume(nil, nil))
+	c.Run(time.Second)
+	require.False(t, world.Hold().Frameworks[0].Unreported)
+}

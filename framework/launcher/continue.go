@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/plain"
@@ -66,7 +65,6 @@ func (l *Launcher) endsKept(s *framework.Session) bool {
 
 // finishLoad follows Config.Load. After a rollback it first collects the slaves' reports.
 func (l *Launcher) finishLoad(ctx context.Context, s *framework.Session) error {
-	nocopy.Of(s).MarkAnnounced()
 	l.mu.Lock()
 	rolledBack := l.takeover.rolledBack
 	l.mu.Unlock()
