@@ -1,11 +1,13 @@
 package mastercore
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	holdapi "github.com/meros-project/meros/offer/hold"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // HoldCode is the code of the problem of a cluster on hold.
@@ -105,16 +107,16 @@ func (c *Core) resumeIsUnknown(only uint32) bool {
 
 // unreported reports whether it is unknown what a held framework will start and end.
 func (f *framework) unreported() bool {
-	announced := f.hasAnnounced || f.oldBundled
+	announced := f.hasAnnounced || f.oldBundled || len(f.announced(resumeStartsCode)) > 0
 	return f.conn == 0 || !announced
 }
 
-// isOldBundled recognizes the bundled frameworks of release 13, which announce their work without
-// Problems.Announced. Unlike other schedulers, they ask for GPUs by default. Release 13 reads nothing
-// here, but this goes with it.
+// isOldBundled recognizes the bundled frameworks of release 13, which say nothing if they have no work
+// to announce. One that is missed only costs a confirmation. This goes with release 13.
 func isOldBundled(m *message.Subscribe) bool {
-	bundled := m.Framework.Capabilities.Has(offer.GPUResources) || m.Framework.ServesKind()
-	return m.Release == 0 && bundled
+	f := &m.Framework
+	servesJobs := slices.ContainsFunc(f.Labels, func(l resource.Label) bool { return l.Key == "meros.jobs-api" })
+	return m.Release == 0 && (servesJobs || f.ServesKind() || f.Name == "marathon" || f.Name == "chronos")
 }
 
 // holdIsSettling reports whether reports may be on their way: from slaves that the registry lacks, or
@@ -130,7 +132,7 @@ func (c *Core) holdIsSettling() bool {
 	settling := c.slaveIDs.waiting
 	c.eachHeld(0, func(_ uint32, f *framework) {
 		learnsTasks := f.tasks.head != 0 && (slaveReturned || recent(f.registered))
-		mayBeLoading := f.unreported() && recent(f.registered)
+		mayBeLoading := !f.hasAnnounced && recent(f.registered)
 		if learnsTasks || mayBeLoading {
 			settling = true
 		}

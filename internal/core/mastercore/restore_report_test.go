@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 func TestResume_NeedsConfirmationForAFrameworkThatHasNotAnnounced(t *testing.T) {
@@ -31,19 +32,35 @@ func TestResume_NeedsConfirmationForAFrameworkThatHasNotAnnounced(t *testing.T) 
 }
 
 func TestResume_BundledFrameworksOfRelease13CountAsAnnounced(t *testing.T) {
-	const own = offer.PartitionAware | offer.KillingState
 	for _, c := range []struct {
-		release    uint32
-		can        offer.Capabilities
-		unreported bool
-	}{{0, own | offer.GPUResources, false}, {0, own, true}, {message.Release, own | offer.GPUResources, true}} {
+		release     uint32
+		name, label string
+		lists       bool
+		unreported  bool
+	}{
+		{name: "marathon"},
+		{name: "chronos"},
+		{name: "jobs", label: "meros.jobs-api"},
+		{name: "caches", label: offer.KindLabel},
+		{name: "renamed", lists: true},
+		{name: "bills", unreported: true},
+		{name: "marathon", release: message.Release, unreported: true},
+	} {
 		w := newWorld(t, Config{})
-		w.play("c11 subscribe web timeout=1h", "save", "restore hold", "c11 subscribe web timeout=1h id=f-1", "c12 subscribe web timeout=1h id=f-1")
-		info := w.framework("web", map[string]string{"id": "f-1", "timeout": "1h"})
-		info.Capabilities = c.can
+		w.play("c11 subscribe "+c.name+" timeout=1h", "save", "restore hold", "idle 20s", "c12 subscribe "+c.name+" timeout=1h id=f-1")
+		info := w.framework(c.name, map[string]string{"id": "f-1", "timeout": "1h"})
+		info.Capabilities |= offer.GPUResources // a user's scheduler may have it too
+		if c.label != "" {
+			info.Labels = []resource.Label{{Key: c.label, Value: "v1"}}
+		}
 		w.step(Received{Conn: 13, Message: &message.Subscribe{Nonce: offer.UUID{9}, Framework: info, Release: c.release}})
 		w.play("idle 1s")
+		if c.lists {
+			w.step(Received{Conn: 13, Message: &message.Problems{Problems: []offer.Problem{{Code: resumeStartsCode}}}})
+		}
 
-		require.Equal(t, c.unreported, w.core.HoldReport().Frameworks[0].Unreported, "%+v", c)
+		report := w.core.HoldReport()
+		require.Equal(t, c.unreported, report.Frameworks[0].Unreported, "%+v", c)
+		require.True(t, report.Settling, "its list may be on its way: %+v", c)
 	}
 }
