@@ -12,7 +12,7 @@ import (
 
 // Bugs of the slave, but for those of its disk.
 var slavePlants = []func() *sim.Plant{allIsWell, deafToKill, deafToAcks, neverAgain, gloomy, startsAgain, leaseOfAnyWord, leaseUnsaid, executorUnseen, twoInFlight, newestFirst,
-	freshUUID, deafToShutdown, partOfAGroup, volumesUnmade, volumesTidied, sharedTidied, halfNamed, endsEarly, samePort, overtakes}
+	freshUUID, deafToShutdown, partOfAGroup, volumesUnmade, volumesTidied, sharedTidied, halfNamed, endsEarly, samePort, overtakes, neverBegan}
 
 // allIsWell takes every end for a good one.
 func allIsWell() *sim.Plant {
@@ -23,6 +23,27 @@ func allIsWell() *sim.Plant {
 		}
 		return ev, true
 	}}
+}
+
+// neverBegan has false proof that a leased task has not run, and so drops it.
+func neverBegan() *sim.Plant {
+	leased := map[string]bool{}
+	p := &sim.Plant{Name: "never-began", Rules: "T9"}
+	p.SlaveEffects = func(_ string, out []slavecore.Effect) []slavecore.Effect {
+		for _, e := range out {
+			if s, ok := e.(slavecore.Start); ok && s.Task != nil && s.Task.Lease > 0 {
+				leased[s.Container] = true
+			}
+		}
+		return out
+	}
+	p.SlaveEvent = func(_ string, ev slavecore.Event) (slavecore.Event, bool) {
+		if x, ok := ev.(slavecore.Started); ok && leased[x.Container] {
+			return slavecore.Exited{Container: x.Container, Unstarted: true}, true
+		}
+		return ev, true
+	}
+	return p
 }
 
 // deafToKill kills nothing.
