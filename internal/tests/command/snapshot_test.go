@@ -132,10 +132,8 @@ func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 		"--work-dir", filepath.Join(c.dir, "late"), "--resources", "cpus:2;mem:512;disk:512"))
 	testenv.Eventually(t, "a slave that the file does not know", func() bool { return len(c.slaveIDs()) == 2 })
 	before := c.slaveIDs()
-	gate := filepath.Join(openFolder(t), "release")
 	for range 2 { // the framework is younger than the file, too, and is told to begin anew
-		background(t, c.args("run", "--name", "young", "--cpus", "1.5", "--mem", "32", "--", "sh", "-c",
-			"while [ ! -e "+gate+" ]; do sleep 0.05; done")...)
+		background(t, c.args("run", "--name", "young", "--cpus", "1.5", "--mem", "32", "--", "sleep", "600")...)
 	}
 	testenv.Eventually(t, "one on each slave", func() bool { return c.running("young") == 2 })
 	c.masters[c.seeds].kill()
@@ -149,7 +147,15 @@ func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 	third := reservePorts(t, 1)[0]
 	startNode(t, c.dir, "third", "slave", "--listen", third, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "third"), "--resources", "cpus:2;mem:512;disk:512")
 	testenv.Eventually(t, "a new slave has an id of its own", func() bool { return len(c.slaveIDs()) == 3 })
-	require.NoError(t, os.WriteFile(gate, nil, 0o600))
+
+	status := func() string {
+		out, _, _ := meros(t, c.args("status")...)
+		return out
+	}
+	require.Equal(t, 2, strings.Count(status(), "its framework is not in the backup"), "the hold ends no task")
+	_, errs, code = meros(t, c.args("resume", "--yes")...)
+	require.Zero(t, code, errs)
+	testenv.Eventually(t, "the resume ends both tasks", func() bool { return strings.Contains(status(), " 0 of 6 used") })
 }
 
 func TestASnapshotThatCannotBeTakenOrTakenUpSaysWhy(t *testing.T) {

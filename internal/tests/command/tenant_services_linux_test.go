@@ -62,10 +62,10 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 		})
 		a.must("apply", file)
 	}
-	for name, want := range map[string]string{"/team-a/web": "from the app\n", "ChronosTask:team-a-once": "from the job\n"} {
+	for name, want := range map[string]string{"/team-a/web": " | from the app\n", "ChronosTask:team-a-once": "from the job\n"} {
 		testenv.Eventually(t, "the tenant reads the output of "+name, func() bool {
 			out, _ := a.try("logs", name)
-			return out == want
+			return strings.HasSuffix(out, want)
 		})
 		_, err := b.try("logs", name)
 		require.Error(t, err)
