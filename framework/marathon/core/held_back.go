@@ -24,17 +24,22 @@ func (c *Core) holdBack(h *change) *spec.Error {
 			continue
 		}
 
-		waits := a.want != from
+		waits := a.want != from // then its target is the number from before the release
 		switch n := to.def.Instances; {
-		case waits && n > a.target() && len(f.apps) == 1 && len(f.groups) == 0:
-			f.amends = a
-			h.reader.Warnings = append(h.reader.Warnings, fmt.Sprintf("%s gets %d instances only with its release, which waits for a dependency", id, n))
-		case n > from.def.Instances:
-			return spec.Invalid("/instances", "is %d, must be at most %d: %s has old instances, and more would run a release that is held back for a dependency. %s",
-				n, from.def.Instances, id, outdatedAdvice(a))
-		default:
+		case n <= a.target():
 			f.heldBack[id] = true
-			h.reader.Warnings = append(h.reader.Warnings, id+" keeps its old instances, because its release is held back for a dependency. "+outdatedAdvice(a))
+			h.reader.Warnings = append(h.reader.Warnings,
+				"/instances: "+id+" keeps its old instances, because its release is held back for a dependency. "+outdatedAdvice(a))
+		case !waits:
+			return spec.Invalid("/instances", "is %d, must be at most %d: %s has old instances, and more would run a release that is held back for a dependency. %s",
+				n, a.target(), id, outdatedAdvice(a))
+		case len(f.apps) > 1 || len(f.groups) > 0:
+			return spec.Invalid("/instances", "is %d, must be at most %d: the release of %s waits for a dependency. Scale it alone, and it keeps waiting.",
+				n, a.target(), id)
+		default:
+			f.amends = a
+			h.reader.Warnings = append(h.reader.Warnings,
+				fmt.Sprintf("/instances: %s gets %d instances only with its release, which waits for a dependency", id, n))
 		}
 	}
 	return nil

@@ -50,7 +50,7 @@ func TestHeldBack_ScalingReleasesNothing(t *testing.T) {
 				require.Len(t, strings.Fields(w.staying("v1")), 2)
 				require.Empty(t, w.staying("v2"))
 				require.Len(t, w.warnings, 1)
-				require.Contains(t, w.warnings[0], "meros apps restart /web")
+				require.Regexp(t, "^/instances: .*meros apps restart /web", w.warnings[0], "meros apply reads the field")
 
 				w.force(`"instances":1`) // during the first scaling
 				last := w.staying("v1")
@@ -78,6 +78,33 @@ func TestHeldBack_ScalingUpIsRefused(t *testing.T) {
 	w.rollBack(true)
 	w.force(`"instances":4`)
 	require.Equal(t, "web1 web2 web3 web4", w.staying("v1"))
+}
+
+// The release has fewer instances than run, so a scaling down can exceed its number.
+func TestHeldBack_ScalingDownIsNeverRefused(t *testing.T) {
+	w := privateWorld(t)
+	w.releaseWithScale("v1", "v1", 3)
+	w.play("place; run api1; place; run web1 web2 web3")
+	w.releaseWithScale("broken", "v2", 1)
+	w.play("place; end api2")
+
+	w.force(`"instances":2`)
+	require.Len(t, strings.Fields(w.staying("v1")), 2)
+	require.Empty(t, w.staying("v2"))
+}
+
+// The release has more instances than run, so a lower number can still start some.
+func TestHeldBack_AWholeFileStartsNoInstanceEarly(t *testing.T) {
+	w := privateWorld(t)
+	w.releaseWithScale("v1", "v1", 3)
+	w.play("place; run api1; place; run web1 web2 web3")
+	w.releaseWithScale("broken", "v2", 10)
+	w.play("place; end api2")
+
+	answer := w.releaseWithScale("broken", "v2", 5)
+	w.play("place")
+	require.Empty(t, w.staying("v2"))
+	require.Contains(t, answer, "Scale it alone")
 }
 
 func TestHeldBack_MoreInstancesThanRunWaitToo(t *testing.T) {
