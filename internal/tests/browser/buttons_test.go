@@ -133,6 +133,12 @@ func TestButtons(t *testing.T) {
 		p.click("#details a", "client="+quoted)
 		p.see("#batch-list h2", "1 job")
 		require.Equal(t, "odd", p.text("#batch-list td > a"))
+
+		// The search box drops the line break, which must not disable the buttons.
+		require.NoError(t, w.jobs.Enqueue(t.Context(), laterJob("lines", "greet", "note", "one\ntwo")))
+		p.open(url("batchjob?id=lines"))
+		p.click("#details a", "note=")
+		p.confirm("Cancel 1 unfinished", "Cancelled 1 job.")
 	})
 
 	step("PausedCronJob", func(t *testing.T, p *tab) {

@@ -37,7 +37,7 @@ function staleControls() {
  * @param {HTMLInputElement | HTMLSelectElement} control
  */
 function filterOf(control) {
-  if (control instanceof HTMLInputElement) return control.defaultValue.trim();
+  if (control instanceof HTMLInputElement) return control.defaultValue.replace(/[\r\n]/g, "").trim(); // as its value is
   return [...control.options].find((option) => option.defaultSelected)?.value ?? "";
 }
 
