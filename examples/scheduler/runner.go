@@ -131,6 +131,9 @@ func (r *runner) apply(st offer.Status) {
 	switch {
 	case j != nil && running && r.session.OnHold(): // it may be newer than the backup
 		j.Task, j.Slave, j.ready = st.TaskID, st.SlaveID, false
+	case j != nil && running && st.TaskID != j.Task && !j.once: // a copy that a restore forgot
+		r.check(errors.Join(r.session.Kill(st.TaskID, st.SlaveID), r.session.Acknowledge(st)))
+		return
 	case j == nil || running || st.State == offer.Unreachable:
 		r.check(r.session.Acknowledge(st))
 		return

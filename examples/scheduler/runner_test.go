@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,6 +72,24 @@ func TestRunner_ReplacesALostAttempt(t *testing.T) {
 	c.Until(time.Hour, func() bool { return allOver(f) })
 	if all := f.Processes(); len(all) != 2 || all[1].Began.Sub(all[0].Began) < lease {
 		t.Fatalf("want a second attempt after the lease, got %+v", all)
+	}
+}
+
+// A restore forgets the attempts since the backup. Their slave may return only after the resume.
+func TestRunner_KillsAForgottenCopy(t *testing.T) {
+	slow := func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) { return time.Hour, offer.Exit{} }
+	c := frameworktest.New(t, frameworktest.Config{Faults: frameworktest.Calm, Runs: slow})
+	cfg := config
+	cfg.Name = "runner"
+	f := c.Start(cfg, newRunner(store.Memory(), jobs, io.Discard))
+	c.Until(time.Minute, func() bool { return c.Running() == 2 })
+
+	givenUp := slices.Clone(jobs)
+	givenUp[1].Outcome = "may have run"
+	f.Restart(newRunner(store.Memory(), givenUp, io.Discard))
+	c.Run(time.Minute)
+	if all := f.Processes(); len(all) != 3 || c.Running() != 2 {
+		t.Fatalf("want the old bill and the new report to run, got %d running of %+v", c.Running(), all)
 	}
 }
 
