@@ -70,6 +70,22 @@ func TestReuse_FailsAFunctionAndParksAWorkflow(t *testing.T) {
 	assert.ErrorIs(t, seen, launcher.ErrIDReused)
 }
 
+func TestReuse_OfACleanup(t *testing.T) {
+	ignoresIt := twice(func(ctx context.Context) error {
+		_ = payStep.OnFailure(ctx, "undo", 1)
+		return nil
+	})
+	_, err := funcOf(ignoresIt).RunInline(t.Context(), nil, "w", 0)
+	assert.ErrorContains(t, err, `clean-up "undo" is stored already`)
+
+	_, err = workflowOf(ignoresIt).RunInline(t.Context(), nil, "w", 0)
+	assert.ErrorContains(t, err, "would be parked")
+	assert.ErrorContains(t, err, `clean-up "undo" is stored already`)
+
+	earlier := envelope.Attempt{Workflow: true, Cleanups: []string{"undo"}}
+	assert.Nil(t, attemptAs(t, "new", workflowOf(ignoresIt), earlier), "an earlier release's call keeps its rule")
+}
+
 func TestReuse_AllowsHandlesAndSeparateNames(t *testing.T) {
 	_, err := workflowOf(func(ctx context.Context) error {
 		if err := payStep.OnFailure(ctx, "x", 1); err != nil {
