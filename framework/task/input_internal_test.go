@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/internal/savedcall"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
 )
 
@@ -66,4 +67,25 @@ func TestInput_Misspelled(t *testing.T) {
 	_, err = Workflow("w", identity[invoice]).RunInline(t.Context(), &Inline{History: call.Encode()}, "", invoice{})
 	require.ErrorIs(t, err, ErrHistoryMismatch, "it would be parked")
 	require.ErrorContains(t, err, want)
+}
+
+func TestInput_MisspelledSignal(t *testing.T) {
+	approve := workflowOf(func(ctx context.Context) error {
+		return errorOf(WaitSignal[struct{ Approved bool }](ctx, "boss", "ok", 0))
+	})
+	send := func(payload string, history []byte) error {
+		run := &Inline{History: history, Signals: map[string][]job.Signal{"w": {{Name: "ok", Payload: []byte(payload)}}}}
+		return errorOf(approve.RunInline(t.Context(), run, "w", 0))
+	}
+	const misspelled = `{"aproved":true}`
+	err := send(misspelled, nil)
+	assert.ErrorContains(t, err, "would be parked")
+	assert.ErrorContains(t, err, `"aproved"`)
+
+	for _, payload := range []string{``, `{}`, `{"approved":true,"approver":"ann"}`, `{"comment":"no"}`} {
+		assert.NoError(t, send(payload, nil), payload)
+	}
+
+	earlier := savedcall.Call{ID: "w", Function: "w", Input: "0", Round: 1, RoundInput: "0"}
+	assert.NoError(t, send(misspelled, earlier.Encode()), "an earlier release's call keeps its rule")
 }
