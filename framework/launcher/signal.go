@@ -11,7 +11,8 @@ import (
 
 // SendSignal sends a named signal to a function call that has not ended, and returns when it is stored.
 // It is kept until the function waits for it with task.WaitSignal. Sending the same signal again does
-// nothing, also after the call has ended. Its ID with other content fails with ErrIDReused.
+// nothing, also after the call has ended; once its record has made room, the error matches
+// ErrResultExpired. Its ID with other content fails with ErrIDReused.
 // A tenant whose share of the store is full can still send the signal that its call is waiting for.
 func (l *Launcher) SendSignal(ctx context.Context, id string, s job.Signal) error {
 	_, err := l.admin(ctx, queue.Admin{Op: queue.Send, ID: id, Signal: &s})
