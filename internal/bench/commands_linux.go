@@ -52,6 +52,11 @@ func commandBenchmarks() []benchmark {
 		what:  "processor time of `meros logs` and `meros run` for a long output, against cat through a pipe",
 		goals: []goal{{key: "logs_vs_cat", most: true, limit: 3}, {key: "run_vs_cat", most: true, limit: 3}},
 		flags: flags("mb", 40, "length of the output; at most 100", (*commandBench).logs),
+	}, {
+		name:  "jobs/one-file",
+		what:  "processor time to read one of a job's many outputs by its path, against a download by its own reference",
+		goals: []goal{{key: "go_ratio", most: true, limit: 2}, {key: "http_ratio", most: true, limit: 2}},
+		flags: flags("files", 3000, "outputs of the job; below 10,000", (*commandBench).oneFile),
 	}}
 }
 
@@ -241,13 +246,16 @@ func (b *commandBench) logs() error {
 	cat, errCat := b.cost(b.printing("cat output | wc -c", len(output)))
 	logs, errLogs := b.cost(b.printing("meros logs long | wc -c", len(output)))
 	run, errRun := b.cost(b.printing("meros run --mem 128 -- cat "+path+" | wc -c", len(output)))
+	// The bytes take the same way as with meros run: a pipe, a new file, a connection and another pipe.
+	relay, errRelay := b.cost(b.printing("cat output | cat >copy$$; cat copy$$ | cat | wc -c", len(output)))
 
 	b.report.set("cat_ms", milliseconds(cat))
 	b.report.set("logs_ms", milliseconds(logs))
 	b.report.set("run_ms", milliseconds(run))
 	b.report.set("logs_vs_cat", float64(logs)/float64(cat))
 	b.report.set("run_vs_cat", float64(run)/float64(cat))
-	return errors.Join(errCat, errLogs, errRun)
+	b.report.set("run_vs_relay", float64(run)/float64(relay))
+	return errors.Join(errCat, errLogs, errRun, errRelay)
 }
 
 // printing returns a function that runs a script, which must print a number.

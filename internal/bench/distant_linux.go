@@ -30,7 +30,7 @@ func (b *commandBench) applyDistant() error {
 
 	for _, sort := range []struct {
 		name, flag, address, path, format string
-		trips                       int
+		trips                             int
 	}{
 		{"jobs", "chronos", b.chronos, "", idleJob, 2},
 		{"objects", "controller", node, "/service/note", `{"kind": "note", "name": "other-%d", "spec": "text"}`, 3},

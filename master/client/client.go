@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
 )
 
@@ -64,6 +65,7 @@ type Client struct {
 	leader    atomic.Pointer[knownLeader]
 	forwarded atomic.Bool // the leader was last reached through a follower
 	pacers    outputPacers
+	trees     files.TreeCache // for OpenFile
 
 	staleWait time.Duration // see followDetector
 }

@@ -121,7 +121,7 @@ func (c *Client) OpenFile(ctx context.Context, outputs offer.FileRef, name strin
 	if outputs == "" {
 		return nil, fmt.Errorf("open %.200q: no outputs were stored: %w", name, ErrNotFound)
 	}
-	tree, err := c.fileStore().Tree(ctx, outputs)
+	tree, err := c.trees.Get(outputs, func() (files.Tree, error) { return c.fileStore().Tree(ctx, outputs) })
 	if err != nil {
 		return nil, fmt.Errorf("open %.200q: %w", name, err)
 	}

@@ -1,11 +1,14 @@
 package client_test
 
 import (
+	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -54,4 +57,35 @@ func TestLog_OpensFixtureWithGaps(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
+}
+
+func TestOpenFile_DownloadsATreeOnceForAllItsFiles(t *testing.T) {
+	t.Parallel()
+	const fixture = "../../internal/proto/files/testdata/log-with-gaps"
+	stored, err := os.ReadFile(filepath.Join(fixture, "ref"))
+	require.NoError(t, err)
+	var trees atomic.Int32
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ref, err := files.Parse(offer.FileRef(strings.TrimPrefix(r.URL.Path, files.Path+"/")))
+		if err != nil {
+			return // it asks who leads
+		}
+		if ref.Kind == files.KindTree {
+			trees.Add(1)
+		}
+		http.ServeFile(w, r, filepath.Join(fixture, ref.Digest))
+	}))
+	defer master.Close()
+	c, err := client.New(client.Config{Masters: []string{master.Listener.Addr().String()}})
+	require.NoError(t, err)
+	defer c.Close()
+
+	for name, want := range map[string]string{"stdout": "3\n", "stderr": "oops\n"} {
+		file, err := c.OpenFile(t.Context(), offer.FileRef(stored), name)
+		require.NoError(t, err)
+		got, err := io.ReadAll(file)
+		require.NoError(t, errors.Join(err, file.Close()))
+		require.Contains(t, string(got), want)
+	}
+	require.EqualValues(t, 1, trees.Load())
 }

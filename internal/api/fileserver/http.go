@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -436,15 +435,16 @@ func (s *Server) locate(r *http.Request) (files.Ref, error) {
 	if err != nil || !r.URL.Query().Has("path") {
 		return ref, err
 	}
-	tree, err := s.tree(r.Context(), ref)
+	tree, err := s.trees.Get(ref.Text(), func() (files.Tree, error) { return s.tree(r.Context(), ref) })
 	if err != nil {
 		return ref, err
 	}
-	i := slices.IndexFunc(tree.Entries, func(e files.Entry) bool { return e.Ref != "" && e.Path == r.URL.Query().Get("path") })
-	if i < 0 {
-		return ref, files.Errorf(http.StatusGone, "the tree has no file %.200q", r.URL.Query().Get("path"))
+	name := r.URL.Query().Get("path")
+	entry, _ := tree.Find(name)
+	if entry.Ref == "" { // a directory has none either
+		return ref, files.Errorf(http.StatusGone, "the tree has no file %.200q", name)
 	}
-	return s.require(r.Context(), tree.Entries[i].Ref)
+	return s.require(r.Context(), entry.Ref)
 }
 
 // require parses a valid reference to a file that the store has.
@@ -480,6 +480,9 @@ func (s *Server) tree(ctx context.Context, ref files.Ref) (t files.Tree, err err
 	data, err := io.ReadAll(io.LimitReader(content, ref.Size))
 	if err != nil {
 		return t, err
+	}
+	if files.HashBytes(ref.Kind, data) != ref.Content {
+		return t, files.Errorf(http.StatusGone, "the tree is damaged in the file store")
 	}
 	if t, err = files.ParseTree(data); err != nil {
 		err = files.Errorf(http.StatusBadRequest, "%v", err)
