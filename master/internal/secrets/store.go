@@ -1,8 +1,12 @@
 package secrets
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,7 +46,8 @@ func New(env Env) *Store { return &Store{env: env} }
 // A storedSecret is a stored format.
 type storedSecret struct {
 	secretHeader
-	// Sealed is the value in AES-256-GCM, with the name as additional data.
+	// Sealed is the value in AES-256-GCM, with the name as additional data. It must stay the last
+	// field, because Store.headers stops there.
 	Sealed []byte `json:"sealed"`
 }
 
@@ -56,6 +61,23 @@ type secretHeader struct {
 
 func (h secretHeader) info(name string) offer.SecretInfo {
 	return offer.SecretInfo{Name: name, Bytes: h.Bytes, Updated: h.Updated, By: h.By, Key: h.Key}
+}
+
+// headers yields each secret's name and header. It skips the values, which may be 64 MB of JSON:
+// Marathon lists the secrets every few seconds.
+func (s *Store) headers() iter.Seq2[string, secretHeader] {
+	return func(yield func(string, secretHeader) bool) {
+		for it := range s.env.Items.Current().OfKind(secretKind) {
+			text := it.Value
+			if header, _, found := bytes.Cut(text, []byte(`,"sealed":`)); found { // JSON strings escape their quotes
+				text = slices.Concat(header, []byte("}"))
+			}
+			var h secretHeader
+			if json.Unmarshal(text, &h) == nil && !yield(it.Key, h) {
+				return
+			}
+		}
+	}
 }
 
 // Set implements Master.SetSecret.
@@ -75,8 +97,8 @@ func (s *Store) Set(ctx context.Context, name string, value offer.Secret) (offer
 	defer s.mu.Unlock()
 	if limited {
 		used := len(value) + secretOverhead
-		for it, h := range items.Decoded[secretHeader](s.env.Items.Current(), secretKind) {
-			if h.By == caller.Name && it.Key != name {
+		for other, h := range s.headers() {
+			if h.By == caller.Name && other != name {
 				used += h.Bytes + secretOverhead
 			}
 		}
@@ -105,8 +127,8 @@ func (s *Store) List() []offer.SecretInfo {
 		known[k.id()] = true
 	}
 	list := []offer.SecretInfo{}
-	for it, h := range items.Decoded[secretHeader](s.env.Items.Current(), secretKind) {
-		info := h.info(it.Key)
+	for name, h := range s.headers() {
+		info := h.info(name)
 		info.Unreadable = !known[h.KeyID]
 		list = append(list, info)
 	}
