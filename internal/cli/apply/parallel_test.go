@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -137,6 +138,21 @@ func TestSubmit_NamesAllThatWasApplied(t *testing.T) {
 		_, applied, _ := strings.Cut(err.Error(), "applied before it: ")
 		assert.ElementsMatch(t, s.stored, strings.Split(applied, ", "))
 		assert.Less(t, len(s.stored), 40+2*maxParallel, "it starts nothing after the failure")
+	})
+}
+
+// A server that dies leaves several requests in doubt, and the first failure may be a plain refusal.
+func TestSubmit_NamesAllThatIsInDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failures := map[string]error{"n1": doubt.Err, "n2": &client.Error{Status: http.StatusForbidden}, "n3": doubt.Err}
+		s := &distantServer{refuse: func(path, name string) error {
+			if path == "/v1/scheduler/iso8601" {
+				return failures[name]
+			}
+			return nil
+		}}
+		_, err := s.apply(t, numbered(5, someJob))
+		require.ErrorContains(t, err, "; perhaps applied: n1, n3; applied before it: n0, n4")
 	})
 }
 
