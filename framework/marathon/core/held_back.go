@@ -69,6 +69,20 @@ func (c *Core) staysHeldBack(a *app, f *draft) bool {
 	return held
 }
 
+// ceilingOf returns the most instances that a held-back app may have, or 0 for no limit. Its release
+// may ask for more than ran before, and those would run the release. An app with volumes has no limit,
+// because its number decides which of them are spare.
+func (c *Core) ceilingOf(a *app) int {
+	if a.mode != steady || a.want.def == nil || a.want.def.Resident() || a.count(stale, terminating|inactive) == 0 {
+		return 0
+	}
+	before := a.lastAvailable(a.want.configVersion)
+	if before == nil || before.def.Instances >= a.want.def.Instances || !c.staysHeldBack(a, &draft{}) {
+		return 0
+	}
+	return max(before.def.Instances, a.count(0, terminating|inactive|evacuating))
+}
+
 // versionAvailable tells clients that the deployment of an app's latest version has succeeded. The
 // scaling of a held-back app does so with old instances, which prove nothing about the release.
 func (c *Core) versionAvailable(a *app) bool {
@@ -77,7 +91,7 @@ func (c *Core) versionAvailable(a *app) bool {
 		return v.available
 	}
 	scaled := v.def.VersionInfo.LastScalingAt > v.def.VersionInfo.LastConfigChangeAt
-	return scaled && a.count(available, 0) >= a.target() && c.staysHeldBack(a, &draft{})
+	return scaled && a.count(available, 0) >= v.def.Instances && c.staysHeldBack(a, &draft{})
 }
 
 // applyAmendment follows the commit of a draft that amends a waiting app. Its step may have begun

@@ -107,6 +107,45 @@ func TestHeldBack_AWholeFileStartsNoInstanceEarly(t *testing.T) {
 	require.Contains(t, answer, "Scale it alone")
 }
 
+// The release has more instances than run when its deployment is replaced.
+func TestHeldBack_LeftBehindDoesNotGrow(t *testing.T) {
+	replacements := map[string]func(*world){
+		"Rollback": (*world).rollBackAPI,
+		"Scaling":  func(w *world) { w.request(Request{Do: Put, ID: "/api", Force: true, Body: []byte(`{"instances":2}`)}) },
+		"Cancel":   func(w *world) { w.play("cancel force") },
+		"SlowFix":  func(w *world) { w.releaseWithScale("slow", "v2", 5) },
+	}
+	for name, replace := range replacements {
+		t.Run(name, func(t *testing.T) {
+			w := waitingWeb(t)
+			w.force(`"instances":5`)
+			replace(w)
+			require.Empty(t, w.staying("v2"))
+			w.play("next-leader; run api1 web1 web2 web3; pass 5s")
+			require.Len(t, strings.Fields(w.staying("v1")), 3)
+			require.Empty(t, w.staying("v2"))
+		})
+	}
+}
+
+func TestHeldBack_GrowsOnceItIsMended(t *testing.T) {
+	for version, mend := range map[string]func(*world){
+		"v1": func(w *world) { w.rollBack(true); w.force(`"instances":5`) },
+		"v2": func(w *world) { w.play("restart /web") },
+	} {
+		w := waitingWeb(t)
+		w.force(`"instances":5`)
+		w.rollBackAPI()
+		w.play("pass 5s")
+		require.Contains(t, w.problemCodes(), "service-outdated")
+		require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "must be at most 3")
+
+		mend(w)
+		w.settle()
+		require.Len(t, strings.Fields(w.staying(version)), 5)
+	}
+}
+
 func TestHeldBack_MoreInstancesThanRunWaitToo(t *testing.T) {
 	for _, n := range []int{2, 4} {
 		w := privateWorld(t)

@@ -122,10 +122,14 @@ func (f *fleet) some() map[string]int {
 }
 
 func (f *fleet) wants(app string) int {
-	if def := f.c.latest(app).def; def != nil {
-		return def.Instances
+	v := f.c.latest(app)
+	if v.def == nil {
+		return 0
 	}
-	return 0
+	if a := f.c.appOf(app); len(v.def.Dependencies) > 0 && f.c.hasOtherConfig(app, v.configVersion) && a.ceiling > 0 {
+		return min(v.def.Instances, a.ceiling) // it is held back
+	}
+	return v.def.Instances
 }
 
 // least is how many of n an upgrade leaves.
