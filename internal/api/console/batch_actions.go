@@ -160,6 +160,9 @@ func (s *selection) buttons(q *request) (all []button) {
 	}
 	// To cancel all members of an array would only make room for its next ones.
 	if n := own.open(); n > 0 && s.filter.Parent == "" {
+		if s.Nested && s.State != "" { // the array itself may be in another state
+			scope += " An array creates further members in their place, unless you cancel the array itself."
+		}
 		all = append(all, button{Label: "Cancel " + count(n) + " unfinished", Action: s.link("cancelall", "nested", nested), Danger: true,
 			Verb: "Cancel " + plural(n, "job"), Title: "Cancel " + plural(n, "unfinished job") + "?",
 			Text: "Their tasks are killed, and their members and children are cancelled too." + scope})

@@ -77,7 +77,7 @@ func TestBatch(t *testing.T) {
 	t.Run("Pages", func(t *testing.T) {
 		first := r.page("batch", http.StatusOK, "112 jobs", ">mail-109<", "110 scheduled")
 		waiting := follow(first, `href="([^"]*)"><b>0</b><span>Waiting</span><small[^>]*>\+60 nested<`)
-		r.page(waiting, http.StatusOK, "60 jobs", ">sweep_60<")
+		r.page(waiting, http.StatusOK, "60 jobs", ">sweep_60<", "An array creates further members")
 		second := r.page(follow(first, next), http.StatusOK, ">mail-059<")
 		last := r.page(follow(second, next), http.StatusOK, ">mail-000<", "60 members: 60 waiting")
 		require.NotContains(t, last, "sweep_1", "an array is one row")

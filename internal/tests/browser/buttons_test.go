@@ -95,6 +95,29 @@ func TestButtons(t *testing.T) {
 		p.see(`tr[data-key="b"]`, "Scheduled")
 	})
 
+	step("BackClosesTheDialog", func(t *testing.T, p *tab) {
+		p.open(url("batch?q=customer%3DB"))
+		p.click("nav a", "Batch jobs")
+		p.see("#batch-list h2", "5 jobs")
+		p.click("#batch-list header button", "Cancel")
+		p.see("dialog[open]", "No filter is set")
+		p.eval(`() => history.back()`)
+		p.seeControl("q", "customer=B")
+		require.False(t, p.has("dialog[open]"))
+	})
+
+	step("FailureAfterTheDialogHasClosed", func(t *testing.T, p *tab) {
+		p.allow("status of 404")
+		p.open(url("batchjob?id=b"))
+		p.eval(`() => {
+			const button = document.querySelector("main button.danger");
+			button.dataset.action += "-gone";
+			button.click();
+			document.getElementById("confirm-form").addEventListener("submit", () => document.getElementById("confirm").close());
+		}`)
+		p.submit("has no job")
+	})
+
 	step("ControlsShowTheFilter", func(t *testing.T, p *tab) {
 		for _, c := range [][4]string{{"Tasks", "tasks", "state", "failed"}, {"Slaves", "slaves", "state", "gone"},
 			{"Services", "services", "q", "web"}, {"Cron jobs", "jobs", "q", "huge"}} {

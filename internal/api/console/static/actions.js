@@ -10,6 +10,10 @@ import { request } from "./net.js";
 /** Counts the dialogs, so that a late answer does not change a later one. */
 let opened = 0;
 
+export function closeDialog() {
+  /** @type {HTMLDialogElement} */ (byID("confirm")).close();
+}
+
 /**
  * Opens the dialog that a button describes. The button has either data-action and data-text, or
  * data-preview, which is the address that answers with both.
@@ -54,7 +58,7 @@ export function confirmAction(button, onDone) {
       // answer says so
     }
 
-    const superseded = own !== opened;
+    const superseded = own !== opened || !dialog.open;
     if (done || (superseded && method === "POST" && !answer.action)) toast(answer.message);
     if (done) onDone();
     if (superseded) return;

@@ -1,5 +1,5 @@
 // Keeps the page live, and moves between pages without loading the document again.
-import { confirmAction } from "./actions.js";
+import { closeDialog, confirmAction } from "./actions.js";
 import { byID, isolateNames, morph, parse, showTimes, toast } from "./dom.js";
 import { download } from "./download.js";
 import { onKey, showHelp, toggleTheme } from "./keys.js";
@@ -83,6 +83,7 @@ function listen() {
 async function go(href, mode) {
   clearTimeout(typing);
   typing = 0;
+  closeDialog(); // it asks about the page that is being left
   stop.abort();
   const { signal } = (stop = new AbortController());
   try {
@@ -117,7 +118,7 @@ const buttons = {
   keys: showHelp,
   earlier: loadEarlier,
   signout: signOut,
-  "confirm-cancel": () => /** @type {HTMLDialogElement} */ (byID("confirm")).close(),
+  "confirm-cancel": closeDialog,
 };
 
 document.addEventListener("click", (event) => {
