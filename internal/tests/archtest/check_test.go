@@ -2,8 +2,10 @@ package archtest
 
 import (
 	"go/ast"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -36,21 +38,23 @@ func TestDependenciesDoNotShowInPublicSignatures(t *testing.T) {
 	}
 }
 
-func TestSlavesAndFrameworksDoNotLinkRaft(t *testing.T) {
-	files := tree(t)
-	for _, from := range []string{"slave", "framework", "framework/executor"} {
-		require.Empty(t, reaches(files, from, "election/raft"), "%s must stay small enough to embed anywhere", from)
+// A package that is moved must not silently lose its rules.
+func TestRules_NameOnlyPackagesThatExist(t *testing.T) {
+	patterns := slices.Concat(pure, slices.Collect(maps.Keys(pureExceptions)))
+	for _, importers := range doors {
+		patterns = append(patterns, importers...)
 	}
-}
+	for _, b := range bans {
+		patterns = slices.Concat(patterns, b.from, b.except, b.to)
+	}
+	for _, rule := range unlinked {
+		patterns = append(patterns, rule.from...)
+	}
 
-func TestMasterSlaveAndFrameworkNeverImportEachOther(t *testing.T) {
 	files := tree(t)
-	shells := []string{"master", "slave", "framework"}
-	for _, from := range shells {
-		for _, to := range shells {
-			if from != to {
-				require.Empty(t, reaches(files, from, to), "they meet on the wire only")
-			}
+	for _, pattern := range patterns {
+		if !slices.ContainsFunc(files, func(f file) bool { return matches(pattern, f.pkg) }) {
+			t.Errorf("a rule names %q, which matches no package", pattern)
 		}
 	}
 }
@@ -111,14 +115,25 @@ func TestBreachesAreFound(t *testing.T) {
 		{"internal/core/mastercore", "import \"math/rand/v2\"\nvar x = rand.IntN(3)", "from a seed"},
 		{"internal/core/mastercore", "func f() { go f() }", "go statement"},
 		{"internal/core/mastercore", "var c chan int", "channel"},
-		{"internal/core/mastercore", `import "github.com/meros-project/meros/master"`, "arrows go down"},
+		{"internal/core/mastercore", `import "github.com/meros-project/meros/master"`, "lists as pure"},
+		{"internal/core/brandnew", `import "github.com/meros-project/meros/offer/access"`, "lists as pure"},
+		{"internal/core/planner", `import "github.com/meros-project/meros/master/pool"`, "lists as pure"},
+		{"framework/marathon/core", `import "github.com/meros-project/meros/internal/base/osfile"`, "lists as pure"},
+		{"internal/auth/ca", `import "github.com/meros-project/meros/internal/api/metrics"`, "itself and earlier ones"},
+		{"master", `import "github.com/meros-project/meros/examples/elector"`, "only tests and benchmarks"},
+		{"master", `import "github.com/meros-project/meros/internal/cli/cmdutil"`, "does not import the command"},
+		{"framework/launcher", `import "github.com/meros-project/meros/internal/sim"`, "only frameworktest"},
+		{"examples/elector", `import "github.com/meros-project/meros/internal/base/retry"`, "only the public API"},
+		{"internal/base/retry", `import "github.com/meros-project/meros/offer"`, "nothing of clusters"},
+		{"isolation/process", `import "github.com/meros-project/meros/slave"`, "do not import the shells"},
 		{"slave", `import "github.com/hashicorp/raft"`, "only election/raft"},
 		{"master", `import "github.com/vmihailenco/msgpack/v5"`, "only internal/proto/wire"},
 		{"cmd/meros", `import "github.com/meros-project/meros/internal/testutil/testenv"`, "only tests and benchmarks"},
 		{"internal/bench", `import "github.com/meros-project/meros/internal/tests/multihost"`, "nothing imports a test suite"},
 		{"master", "import \"net/http\"\nvar c = &http.Client{}", "use internal/base/httpclient"},
 		{"master", "func f() { runclock.Speedup = 2 }", "only a test may"},
-		{"brandnew", `import "fmt"`, "has no room"},
+		{"brandnew", `import "go.etcd.io/bbolt"`, "one door per dependency"},
+		{"election/raft", "import \"github.com/hashicorp/raft\"\nfunc F(*raft.Raft)", "in a public signature"},
 	} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, filepath.FromSlash(c.pkg))
@@ -126,6 +141,6 @@ func TestBreachesAreFound(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(path, "x.go"), []byte("package x\n"+c.source), 0o600))
 		files, err := load(dir)
 		require.NoError(t, err)
-		require.Contains(t, strings.Join(check(files), "\n"), c.want, c.source)
+		require.Contains(t, strings.Join(slices.Concat(check(files), foreignInSignatures(files)), "\n"), c.want, c.source)
 	}
 }

@@ -17,10 +17,9 @@ func TestGroups_AreTheDirectoriesOfInternal(t *testing.T) {
 	require.ElementsMatch(t, groups, names)
 }
 
-// The direction holds even where a package's own row allows the import.
 func TestGroups_ImportOnlyEarlierOnes(t *testing.T) {
-	f, lenient := file{pkg: "internal/storage/history"}, room{ours: []string{"..."}}
-	require.Empty(t, checkImport(f, lenient, module+"/internal/core/message"))
-	require.Empty(t, checkImport(f, lenient, module+"/internal/storage/integrity"))
-	require.Len(t, checkImport(f, lenient, module+"/internal/proto/wire"), 1)
+	const pkg = "internal/storage/history"
+	require.Empty(t, checkImport(pkg, module+"/internal/core/message"))
+	require.Empty(t, checkImport(pkg, module+"/internal/storage/integrity"))
+	require.Len(t, checkImport(pkg, module+"/internal/proto/wire"), 1)
 }
