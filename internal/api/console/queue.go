@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/demandid"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -46,7 +47,7 @@ func (q *request) demands() []*mastercore.QueuedDemand {
 		if _, asked := visible[d.Framework]; !asked {
 			visible[d.Framework] = q.sees(d.Framework)
 		}
-		if visible[d.Framework] || q.seesTask(d.Framework, mastercore.FirstTaskOf(d.ID)) {
+		if visible[d.Framework] || q.seesTask(d.Framework, demandid.Task(d.ID)) {
 			list = append(list, d)
 		}
 	}
@@ -88,7 +89,7 @@ func rankDemands(inOrder []*mastercore.QueuedDemand) map[*mastercore.QueuedDeman
 
 // demandName leaves out the suffix with which a launcher tells its demands apart.
 func demandName(id offer.DemandID) string {
-	return cmp.Or(string(mastercore.FirstTaskOf(id)), string(id))
+	return cmp.Or(string(demandid.Task(id)), string(id))
 }
 
 func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {

@@ -6,6 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/core/demandid"
+	"github.com/meros-project/meros/offer"
 )
 
 // maxNamedRuns bounds the runs that an explanation names.
@@ -39,8 +42,8 @@ func (r *resolver) nameReservingRuns(s *subject, why string) string {
 
 // parseRunDemand reads the ID of a run's demand, which is ct:DUE:ATTEMPT:JOB#SERIAL.
 func parseRunDemand(id string) (job string, due time.Time, ok bool) {
-	task, _, _ := strings.Cut(id, "#")
-	parts := strings.Split(task, ":")
+	task := demandid.Task(offer.DemandID(id))
+	parts := strings.Split(string(task), ":")
 	if len(parts) != 4 || parts[0] != "ct" {
 		return "", time.Time{}, false
 	}

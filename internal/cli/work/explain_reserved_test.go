@@ -11,11 +11,12 @@ import (
 
 func FuzzParseRunDemand(f *testing.F) {
 	f.Add(int64(1772323200000), "nightly")
+	f.Add(int64(1), "a#b")
 	f.Add(int64(-1), "a:b#c")
 	f.Fuzz(func(t *testing.T, ms int64, name string) {
 		parseRunDemand(name)
 		job, due, ok := parseRunDemand(core.TaskID(ms, 0, name) + "#1")
-		if !strings.ContainsAny(name, ":#") {
+		if !strings.Contains(name, ":") {
 			require.True(t, ok)
 			require.Equal(t, name, job)
 			require.Equal(t, ms, due.UnixMilli())

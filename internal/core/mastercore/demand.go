@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/meros-project/meros/internal/core/demandid"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/offer"
@@ -29,7 +30,7 @@ func (v *viewData) Queue() []QueuedDemand {
 		switch {
 		case v.hidden == nil:
 			out = append(out, *q)
-		case v.showsWork(q.Framework, FirstTaskOf(q.ID)):
+		case v.showsWork(q.Framework, demandid.Task(q.ID)):
 			shown := *q
 			shown.Victims = slices.DeleteFunc(slices.Clone(q.Victims), func(x offer.Victim) bool { return !v.showsWork(x.Framework, x.Task) })
 			out = append(out, shown)

@@ -3,7 +3,6 @@ package mastercore
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -133,13 +132,6 @@ func (v *viewData) showsWork(id offer.FrameworkID, task offer.TaskID) bool {
 		return v.Shows(id)
 	}
 	return v.shared != nil && v.shared(&v.frameworks.get(uint32(n)).info, task)
-}
-
-// FirstTaskOf returns the task or group after which a launcher has named a demand, and whose owner
-// is thus the demand's. It is empty for an ID of another form.
-func FirstTaskOf(id offer.DemandID) offer.TaskID {
-	end := strings.LastIndexByte(string(id), '#')
-	return offer.TaskID(id[:max(end, 0)])
 }
 
 // UsedByRole returns what is in use on a slave. Only Role and Resources of each entry are set.

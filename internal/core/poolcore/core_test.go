@@ -146,4 +146,9 @@ func TestShownReason_NamesTheJob(t *testing.T) {
 	stored := reasonFor(&planner.Waiting{ID: "train#1a", Framework: "meros-batch", Role: "ml"})
 	assert.Equal(t, `for demand "train#1a" of "meros-batch" in role ml`, stored, "open orders are found by this text")
 	assert.Equal(t, `for "train" of "meros-batch" in role ml`, shownReason(stored))
+
+	for id, want := range map[offer.DemandID]string{"a#b#1": `"a#b"`, `a"#b#1`: `"a\"#b"`, "request-1f": `"request-1f"`} {
+		stored := reasonFor(&planner.Waiting{ID: id, Framework: "team#1", Role: "ml"})
+		assert.Equal(t, "for "+want+` of "team#1" in role ml`, shownReason(stored))
+	}
 }

@@ -5,8 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/core/demandid"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -122,9 +126,20 @@ func (c *Core) followRenumbered() {
 	}
 }
 
-func withoutNumber(reason string) string {
-	name, rest, _ := strings.Cut(reason, "#")
-	return name + strings.TrimLeft(rest, "0123456789abcdefghijklmnopqrstuvwxyz") // base 36
+// demandName returns a demand's ID without the serial number that a launcher gives it.
+func demandName(id offer.DemandID) string {
+	return cmp.Or(string(demandid.Task(id)), string(id))
+}
+
+// withoutNumber removes the serial number from the demand's ID that is quoted first in text.
+func withoutNumber(text string) string {
+	before, _, _ := strings.Cut(text, `"`)
+	quoted, err := strconv.QuotedPrefix(text[len(before):])
+	if err != nil {
+		return text
+	}
+	id := offer.DemandID(quoted[1 : len(quoted)-1]) // quoting changes neither '#' nor the number
+	return before + `"` + demandName(id) + `"` + text[len(before)+len(quoted):]
 }
 
 func (c *Core) setOrder(machines []*machine, o jointOrder) {

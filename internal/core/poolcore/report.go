@@ -236,7 +236,7 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 			if s.trial.OverQuota(d) {
 				why = "the quota limit of its role leaves no room"
 			}
-			plan.Unserved = append(plan.Unserved, fmt.Sprintf("%s of %.64q of %.64q: %s", plural(n, "task"), withoutNumber(string(w.ID)), w.Framework, why))
+			plan.Unserved = append(plan.Unserved, fmt.Sprintf("%s of %.64q of %.64q: %s", plural(n, "task"), demandName(w.ID), w.Framework, why))
 		}
 	}
 	return plan, nil

@@ -372,6 +372,35 @@ func TestGang_KeepsItsOrderUnderANewNumber(t *testing.T) {
 	}
 }
 
+// A '#' in a gang's own ID is not the one before its demand's number.
+func TestGang_KeepsItsOrderWithAHashInItsID(t *testing.T) {
+	for id, kept := range map[string]int{"a#b": 3, "a#c": 0} {
+		t.Run(id, func(t *testing.T) {
+			p := poolOf(10, small)
+			p.BootTimeout = 10 * time.Minute
+			r := newSlowRig(t, p)
+			r.cloud.Capacity = map[string]int{"small": 3}
+			submit := func(id string) {
+				gang := launcher.Group{ID: id}
+				for range 4 {
+					gang.Tasks = append(gang.Tasks, r.task(4, time.Hour))
+				}
+				require.NoError(t, r.launcher.SubmitGroup(gang))
+			}
+			submit("a#b")
+			r.pass(20 * time.Second)
+
+			require.NoError(t, r.launcher.Kill("a#b", nil))
+			r.driver.KillLeader()
+			r.pass(20 * time.Second)
+			submit(id)
+
+			r.pass(8 * time.Minute)
+			assert.Equal(t, kept, len(r.cloud.Running()))
+		})
+	}
+}
+
 func TestQueue_SaysThatAnIdleMachineMayMakeWay(t *testing.T) {
 	p := poolOf(1, small, large)
 	p.Min = 1
