@@ -14,7 +14,9 @@
 //   - election/zookeeper keeps the election and the log on a ZooKeeper ensemble.
 //   - election/discovery finds masters by gossip.
 //
-// election/electiontest checks that an elector of your own keeps the contract.
+// election/electiontest checks that an elector of your own keeps the contract. It may also implement
+// [Membership], [NonVoters], [Replacer], [Transferer], [Restorable], [ReadinessReporter],
+// [ProblemReporter] and [SnapshotLimiter], which the master uses if they are there.
 //
 // # Stored data
 //

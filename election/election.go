@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"github.com/meros-project/meros/internal/storage/integrity"
+	"github.com/meros-project/meros/offer"
 )
 
 // Errors that Propose passes to done, and that Run returns.
@@ -175,6 +176,36 @@ type NonVoters interface {
 	// AddNonVoter adds a master without a vote. It returns ErrDeposed except on the leader. It fails
 	// for a voter, and for an id or address of another master.
 	AddNonVoter(ctx context.Context, p Peer) error
+}
+
+// Replacer is implemented by electors that can replace a master that has lost its data directory.
+// Without it, the leader calls Add when such a master asks to join.
+type Replacer interface {
+	// Replace is Membership.Add for a master that may run with a new ID at a member's address, and
+	// removes that member. expected has the addresses that should all vote, if the caller knows
+	// them. It may be repeated.
+	Replace(ctx context.Context, p Peer, expected []string) error
+}
+
+// ReadinessReporter is implemented by electors whose masters must catch up before they count
+// towards the quorum. A master's GET /ready fails while Ready returns false.
+type ReadinessReporter interface {
+	// Ready reports whether a rolling restart may go on to the next master.
+	Ready(ctx context.Context) bool
+}
+
+// ProblemReporter is implemented by electors that add to the cluster's list of problems.
+type ProblemReporter interface {
+	// Problems returns this master's current problems, such as a stalled disk, in a slice that the
+	// caller may change. It must not wait for the disk or the network.
+	Problems() []offer.Problem
+}
+
+// SnapshotLimiter is implemented by electors that can carry large snapshots. Only with such an
+// elector do the default limits of the frameworks' stores rise with the masters' disks and memory.
+type SnapshotLimiter interface {
+	// MaxSnapshot returns the size of the largest snapshot, in bytes. The master may call it before Run.
+	MaxSnapshot() int64
 }
 
 // Transferer is implemented by electors that can hand leadership to a named master.

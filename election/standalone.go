@@ -104,6 +104,8 @@ type standalone struct {
 	self Peer
 }
 
+var _ ProblemReporter = (*standalone)(nil)
+
 // Problems reports a stalled disk to the master.
 func (s *standalone) Problems() []offer.Problem {
 	return append(s.stall.Problems(), s.flushes.Problems()...)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -86,7 +87,7 @@ func (m *Master) reportEvent(p offer.Problem) {
 }
 
 func (m *Master) electorProblems() []offer.Problem {
-	if e, ok := m.cfg.Election.(interface{ Problems() []offer.Problem }); ok {
+	if e, ok := m.cfg.Election.(election.ProblemReporter); ok {
 		return e.Problems()
 	}
 	return nil

@@ -33,14 +33,18 @@ const (
 )
 
 var (
-	_ election.Elector     = (*Elector)(nil)
-	_ election.NonVoters   = (*Elector)(nil)
-	_ election.Transferer  = (*Elector)(nil)
-	_ election.Snapshotter = (*Elector)(nil)
+	_ election.Elector           = (*Elector)(nil)
+	_ election.NonVoters         = (*Elector)(nil)
+	_ election.Transferer        = (*Elector)(nil)
+	_ election.Snapshotter       = (*Elector)(nil)
+	_ election.Replacer          = (*Elector)(nil)
+	_ election.ReadinessReporter = (*Elector)(nil)
+	_ election.ProblemReporter   = (*Elector)(nil)
+	_ election.SnapshotLimiter   = (*Elector)(nil)
 )
 
-// An Elector is one master's node in the Raft cluster. It implements election.Elector, NonVoters,
-// Transferer and Snapshotter. Its methods are safe for concurrent use.
+// An Elector is one master's node in the Raft cluster. It implements election.Elector and
+// every optional interface of an elector but Restorable. Its methods are safe for concurrent use.
 type Elector struct {
 	cfg      Config
 	terms    chan election.Term

@@ -19,14 +19,16 @@ import (
 )
 
 var (
-	_ election.Elector     = (*Elector)(nil)
-	_ election.Snapshotter = (*Elector)(nil)
-	_ election.Transferer  = (*Elector)(nil)
+	_ election.Elector         = (*Elector)(nil)
+	_ election.Snapshotter     = (*Elector)(nil)
+	_ election.Transferer      = (*Elector)(nil)
+	_ election.ProblemReporter = (*Elector)(nil)
 )
 
 const sessionPause = 100 * time.Millisecond // between two sessions, and after a reign that another master has ended
 
-// An Elector is one master's part in the election. It implements election.Elector, Snapshotter, Membership and Transferer.
+// An Elector is one master's part in the election. It implements election.Elector, Snapshotter,
+// Membership, Transferer, Restorable and ProblemReporter.
 type Elector struct {
 	cfg     Config
 	address Address

@@ -10,8 +10,10 @@ import (
 )
 
 // raftElector recognizes Raft, which a master need not link. A restore writes its directory.
+// It is no ability that a plug-in can offer, so it has a method that package election does not declare.
 type raftElector interface {
-	Replace(ctx context.Context, p election.Peer, expected []string) error
+	election.Replacer
+	Self(ctx context.Context) (election.Peer, error)
 }
 
 // electorProblems reports an elector that meros.Restore would refuse.

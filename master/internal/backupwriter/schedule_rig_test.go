@@ -319,7 +319,10 @@ func TestService_ARetirementWaitsForABackupOfTheNewCA(t *testing.T) {
 
 func TestService_NamesAnElectorThatCannotBeRestored(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		r.env.Elector = struct{ election.Elector }{}
+		r.env.Elector = struct {
+			election.Elector
+			election.Replacer // as Raft has
+		}{}
 		r.lead()
 		r.requireProblems("elector-not-restorable")
 	})

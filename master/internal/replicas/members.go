@@ -125,9 +125,7 @@ func (a memberAdder) callerAt(ctx context.Context, address string) (holder strin
 // its address, and the certificate on the lost disk is revoked.
 func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder string, members []election.Member) error {
 	add := a.elector.Add
-	if e, ok := a.elector.(interface {
-		Replace(context.Context, election.Peer, []string) error
-	}); ok {
+	if e, ok := a.elector.(election.Replacer); ok {
 		expected := a.gate.expectedVoters(members)
 		add = func(ctx context.Context, p election.Peer) error { return e.Replace(ctx, p, expected) }
 	}

@@ -35,9 +35,6 @@ const (
 	refuseNewWork = 1
 )
 
-// A snapshotBounder is an elector that can carry large snapshots, up to a size.
-type snapshotBounder interface{ MaxSnapshot() int64 }
-
 // A Limiter decides how large the frameworks' stores may grow. The leader puts the result into
 // each commit, so all masters apply the same limits.
 type Limiter struct {
@@ -81,7 +78,7 @@ type Env struct {
 func NewLimiter(env Env) *Limiter {
 	l := &Limiter{each: env.MaxStore, all: env.MaxStores, budget: env.Budget, dir: env.ValueDir, files: env.Values.Files,
 		use: env.Use, registry: env.Registry, space: osfile.Space}
-	if e, is := env.Elector.(snapshotBounder); is && l.files != nil && l.budget > 0 {
+	if e, is := env.Elector.(election.SnapshotLimiter); is && l.files != nil && l.budget > 0 {
 		l.maxSnapshot = e.MaxSnapshot()
 	}
 	return l
