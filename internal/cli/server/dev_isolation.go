@@ -16,13 +16,18 @@ const (
 	isolatorsMessage = "tasks are isolated by"
 	fetcherMessage   = "the URI fetcher runs with reduced confinement"
 	discoveryMessage = "tasks on this slave cannot reach services by name"
+	hiddenMessage    = "hiding the user's files from tasks; --show-path or Namespace.Shown shows a path"
 )
+
+// maxBannerPaths bounds the hidden paths that the banner names.
+const maxBannerPaths = 3
 
 // An isolationReport is what the slave of meros dev has logged about its isolation. It is complete
 // once the node is ready.
 type isolationReport struct {
 	isolators         []string
 	unconfinedFetcher bool
+	hidden            []string // the user's paths that tasks cannot open
 }
 
 // capture returns a logger that fills in the report, and lowers the slave's messages about
@@ -62,6 +67,13 @@ func (r *isolationReport) banner() string {
 	if len(shared) > 0 {
 		lines += fmt.Sprintf("            not isolated: %s; for the reasons, run meros doctor\n", strings.Join(shared, ", "))
 	}
+	if len(r.hidden) > 0 {
+		paths := strings.Join(r.hidden[:min(len(r.hidden), maxBannerPaths)], ", ")
+		if more := len(r.hidden) - maxBannerPaths; more > 0 {
+			paths += fmt.Sprintf(" and %d more (--log-level debug lists them)", more)
+		}
+		lines += fmt.Sprintf("  hidden    from tasks: %s; --show-path shows a path\n", paths)
+	}
 	return lines
 }
 
@@ -79,11 +91,10 @@ func (h isolationHandler) Handle(ctx context.Context, record slog.Record) error 
 	switch record.Message {
 	case isolatorsMessage:
 		record.Level = slog.LevelDebug
-		for attr := range record.Attrs {
-			if attr.Key == "isolators" {
-				h.report.isolators = strings.Split(attr.Value.String(), ",")
-			}
-		}
+		h.report.isolators = listAttr(record, "isolators")
+	case hiddenMessage:
+		record.Level = slog.LevelDebug
+		h.report.hidden = listAttr(record, "hidden")
 	case fetcherMessage:
 		record.Level = slog.LevelDebug
 		h.report.unconfinedFetcher = true
@@ -97,6 +108,16 @@ func (h isolationHandler) Handle(ctx context.Context, record slog.Record) error 
 		return nil
 	}
 	return h.next.Handle(ctx, record)
+}
+
+// listAttr returns the items of a record's comma-separated attribute.
+func listAttr(record slog.Record, key string) []string {
+	for attr := range record.Attrs {
+		if attr.Key == key {
+			return strings.Split(attr.Value.String(), ",")
+		}
+	}
+	return nil
 }
 
 func (h isolationHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

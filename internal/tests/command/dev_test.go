@@ -132,6 +132,7 @@ func TestDevBanner_WithoutRoot(t *testing.T) {
 	require.Contains(t, said, "  names     off; ")
 	require.NotContains(t, said, "cannot reach services by name")
 	require.NotContains(t, said, "tasks are isolated by")
+	require.NotContains(t, said, "hiding the user's files")
 	dev.signal(os.Interrupt)
 	require.Zero(t, dev.exit())
 }
