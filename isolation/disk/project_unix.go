@@ -13,15 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// projects gives directories to projects of their file system, which holds those to limits while
-// they are written to.
+// projects limits the size of directories with the file system's project quotas.
 type projects struct {
 	device uint64
 	mu     sync.Mutex
-	next   uint32 // where to look for a free one
+	next   uint32 // where the search for a free project ID starts
 }
 
-// newProjects returns nothing and why where the file system of a directory does not do it.
+// newProjects fails, with the reason, if dir's file system does not enforce project quotas.
 func newProjects(dir string) (*projects, error) {
 	if err := hasProjects(dir); err != nil {
 		return nil, err

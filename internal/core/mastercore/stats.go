@@ -24,12 +24,12 @@ func (c *Core) Allocations() uint64 { return c.counts.allocations }
 // Figures are the metrics of a View.
 type Figures struct {
 	Summary
-	Slaves      map[SlaveState]int // on record; a state that none is in is left out
-	Deactivated int                // of the slaves that are connected, those that take no part in offers
-	Connected   int                // frameworks; Summary.Away are the others
-	Problems    map[string]int     // that connected frameworks report, by kind
+	Slaves      map[SlaveState]int // the number of known slaves in each state; zeros are omitted
+	Deactivated int                // the number of connected slaves that take no part in offers
+	Connected   int                // the number of connected frameworks; Summary.Away counts the others
+	Problems    map[string]int     // the number of problems that connected frameworks report, by kind
 
-	Tasks  [offer.Unknown + 1]int    // that live, by the state that their slaves know, or Unreachable
+	Tasks  [offer.Unknown + 1]int    // the number of live tasks, by the state that their slaves know, or Unreachable
 	Untold int                       // tasks that have ended, and whose frameworks have not acknowledged it
 	Ended  [offer.Unknown + 1]uint64 // tasks that were over in this reign, by their last state; those that were refused included
 

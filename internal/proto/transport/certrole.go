@@ -13,10 +13,10 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 )
 
-// A Duty is what a certificate is for, where those who check it were given a domain: it then has the DNS name DUTY.DOMAIN.
+// A Duty is a certificate's role. Peers that are given a domain expect it as the DNS name ROLE.DOMAIN.
 type Duty string
 
-// The duties that there are. An operator may do what a framework may.
+// The certificate roles. An operator may do what a framework may.
 const (
 	MasterDuty    Duty = "master"
 	SlaveDuty     Duty = "slave"
@@ -24,7 +24,8 @@ const (
 	OperatorDuty  Duty = "operator"
 )
 
-// Entitled reports whether the other side has shown a certificate for one of the duties. Without a domain everybody has all of them.
+// Entitled reports whether the other side has shown a certificate for one of the roles.
+// Without a domain, every peer has every role.
 func Entitled(state *tls.ConnectionState, domain string, duties ...Duty) bool {
 	return domain == "" || Known(state) && entitles(state.VerifiedChains[0][0], domain, duties...)
 }
@@ -40,7 +41,7 @@ func mayBeMaster(cert *x509.Certificate, domain string) bool {
 	return domain == "" && !namesOthers || entitles(cert, cmp.Or(domain, ca.Domain), MasterDuty)
 }
 
-// CheckDuty reports what keeps a node with this configuration from doing one of the duties in the domain: it would be turned away everywhere.
+// CheckDuty reports what keeps a node with this configuration from taking one of the roles in the domain: it would be turned away everywhere.
 func CheckDuty(cfg *tls.Config, domain string, duties ...Duty) error {
 	switch {
 	case domain == "":
