@@ -17,9 +17,9 @@ import (
 func flakyMaster(t *testing.T, fail func(http.ResponseWriter)) (address string, changes *atomic.Int32) {
 	changes = new(atomic.Int32)
 	answers := map[string]string{
-		"/service/chronos/v1/scheduler/jobs": `[{"name": "dump"}]`,
-		"/service/chronos/v1/scheduler/plan": `{"after": {"name": "dump"}}`,
-		"/service/marathon/v2/apps":          `{"apps": [{"id": "/web"}]}`,
+		"/service/chronos/v1/scheduler/jobs/search": `[{"name": "dump"}]`,
+		"/service/chronos/v1/scheduler/plan":        `{"after": {"name": "dump"}}`,
+		"/service/marathon/v2/apps":                 `{"apps": [{"id": "/web"}]}`,
 	}
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch answer, known := answers[r.URL.Path]; {
