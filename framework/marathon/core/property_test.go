@@ -127,7 +127,8 @@ func (f *fleet) wants(app string) int {
 		return 0
 	}
 	if a := f.c.appOf(app); len(v.def.Dependencies) > 0 && f.c.hasOtherConfig(app, v.configVersion) && a.ceiling > 0 {
-		return min(v.def.Instances, a.ceiling) // it is held back
+		// It is held back, and so may stay smaller than its release, but not smaller than it was.
+		return min(v.def.Instances, max(a.ceiling, a.lastAvailable(v.configVersion).def.Instances))
 	}
 	return v.def.Instances
 }
