@@ -93,7 +93,7 @@ func TestWaits(t *testing.T) {
 			require.Equal(t, want, out)
 		}
 		_, err := f.Call(ctx, l, "", scene{Do: "reused wait"})
-		require.ErrorContains(t, err, "give each wait an ID of its own")
+		require.ErrorContains(t, err, `the wait "w" has ended`)
 		_, err = header.Wait(ctx, l, "sleep")
 		require.ErrorIs(t, err, task.ErrBadResult)
 		require.ErrorContains(t, err, `the job is a call of "flow"`)
