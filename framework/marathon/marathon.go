@@ -74,6 +74,7 @@ const (
 //
 // Its requests and views are for the leading instance and for simulations. A [Client] works anywhere.
 type Marathon struct {
+	//lint:ignore U1000 hosted.IsBundled looks for its method.
 	bundled
 
 	cfg               Config
