@@ -28,10 +28,11 @@ var pinnedCases = []struct {
 	{name: "srun-of-mpi-without-pmi", script: `use_open_mpi_5
 		submit -N2 -n2 -o out --wrap 'srun env ~/sum'
 		final_state
+		srun -n2 env ~/sum >wrapped 2>&1 || true
 		srun -n2 ~/sum >alone 2>&1 || true
-		grep -o -m1 -E 'use "mpirun"|0 of 1' out alone`,
-		meros: "FAILED\nout:use \"mpirun\"\nalone:use \"mpirun\"\n",
-		slurm: "COMPLETED\nout:0 of 1\nalone:0 of 1\n"},
+		grep -o -m1 -E 'use "mpirun"|meros run --mpi|0 of 1' out wrapped alone`,
+		meros: "FAILED\nout:use \"mpirun\"\nwrapped:use \"mpirun\"\nalone:meros run --mpi\n",
+		slurm: "COMPLETED\nout:0 of 1\nwrapped:0 of 1\nalone:0 of 1\n"},
 	{name: "out-of-memory", limitsMemory: true,
 		script: `submit --mem 100 -o out -e err --wrap "$overflow"
 		final_state
