@@ -96,13 +96,14 @@ func (e *hubElector) Run(ctx context.Context, env election.Env) error {
 	h.signal()
 	var err error
 	for ctx.Err() == nil && err == nil {
+		changed := h.changed // apply releases the lock, and no change in that time may be missed
 		if leads := h.queue[0] == e || h.fault == "two lead" && h.queue[min(1, len(h.queue)-1)] == e; leads && e.term == nil && !h.rest {
 			e.term = &hubTerm{e: e, ended: make(chan struct{})}
 			h.log = append(h.log, hubEntry{data: env.Opening(), by: e.term})
 			h.signal()
 		}
 		if err = e.apply(env.StateMachine); err == nil {
-			h.wait(ctx)
+			h.wait(ctx, changed)
 		}
 	}
 	e.end()
@@ -117,8 +118,7 @@ func (e *hubElector) Run(ctx context.Context, env election.Env) error {
 	return err
 }
 
-func (h *hub) wait(ctx context.Context) {
-	changed := h.changed
+func (h *hub) wait(ctx context.Context, changed <-chan struct{}) {
 	h.mu.Unlock()
 	defer h.mu.Lock()
 	select {
