@@ -6,7 +6,7 @@
 // A [Spec] describes a container: what runs in it and what it may use. An [Isolator] enforces one
 // part of a Spec, such as the memory limit or the mounts, and a [Chain] runs several in order. They
 // fill in a [Plan], which says exactly how to start the container's first process. A [Runner] starts
-// containers and reports how they end. Package supervisor has the Runner for real processes, and
+// containers and reports how they end. A slave has a Runner for real processes, and
 // package isolationtest has a scripted one.
 //
 // # Writing an isolator

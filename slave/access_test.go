@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
-	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/isolation/supervisor"
+	"github.com/meros-project/meros/internal/host/supervisor"
 )
 
 // program describes the host program's features, functions and build to the master.

@@ -13,12 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
 )
 

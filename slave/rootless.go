@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/host/supervisor"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
-	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/meros-project/meros/internal/host/services"
+	"github.com/meros-project/meros/internal/host/supervisor"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/image"
-	"github.com/meros-project/meros/isolation/supervisor"
 )
 
 // A Func is a task written in Go: func(ctx context.Context, task FuncTask) error. It runs in a

@@ -10,8 +10,8 @@ import (
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/taskdir"
+	"github.com/meros-project/meros/internal/host/supervisor"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/supervisor"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/workdir"

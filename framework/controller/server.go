@@ -15,7 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/host/hosted"
-	"github.com/meros-project/meros/isolation/supervisor"
+	"github.com/meros-project/meros/internal/host/supervisor"
 )
 
 // A server is the part of a Controller that does not depend on the kind's types.

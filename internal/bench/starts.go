@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/host/supervisor"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/process"
-	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"

@@ -9,7 +9,7 @@
 // Addresses are checked at every connection, so neither a redirect nor a name that changes its
 // address bypasses the check. Loopback, link-local, multicast and cloud metadata addresses are refused
 // unless [Config].Allow lists them. A redirect never leads from a public address to a private one, or
-// from https to http. See [Proxy] for downloads through a proxy. Package unpack extracts archives.
+// from https to http. See [Proxy] for downloads through a proxy.
 //
 // With a cache, tasks of one user that ask for the same URI share one download. The least recently
 // used entries are evicted first, and a file that does not fit is downloaded for the one task. The

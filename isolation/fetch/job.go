@@ -7,8 +7,8 @@ import (
 	"path"
 	"time"
 
+	"github.com/meros-project/meros/internal/storage/unpack"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/unpack"
 	"github.com/meros-project/meros/offer"
 )
 

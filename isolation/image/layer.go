@@ -17,7 +17,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/meros-project/meros/isolation/unpack"
+	"github.com/meros-project/meros/internal/storage/unpack"
 )
 
 // A layerInfo is what layer.json holds.

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/meros-project/meros/internal/storage/unpack"
 	"github.com/meros-project/meros/isolation/fetch"
-	"github.com/meros-project/meros/isolation/unpack"
 )
 
 // Main must be called early in main. It returns at once unless this process was started as a puller; then it ends the process with os.Exit.

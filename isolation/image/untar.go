@@ -10,7 +10,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/meros-project/meros/isolation/unpack"
+	"github.com/meros-project/meros/internal/storage/unpack"
 )
 
 // A sizedReader gives package unpack the size against which to judge the compression ratio.

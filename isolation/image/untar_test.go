@@ -12,8 +12,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/storage/unpack"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/unpack"
 )
 
 func TestLayer_RatioIsOfTheWholeLayer(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/meros-project/meros/isolation/stream"
+	"github.com/meros-project/meros/internal/proto/stream"
 )
 
 // keptInputBytes is more than can be on the way to a task: a window to its slave, and one from there.

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )

@@ -128,6 +128,6 @@
 //   - When the journal is compacted, journal damage, a full disk, and deleting sandboxes: package
 //     slave.
 //   - The default grace period: offer.DefaultKillGrace.
-//   - Which processes get a signal: isolation/supervisor/kill.go.
+//   - Which processes get a signal: internal/host/supervisor/kill.go.
 //   - Kills for too much memory or disk: isolation/cgroup and isolation/disk.
 package slavecore

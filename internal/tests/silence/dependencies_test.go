@@ -103,10 +103,10 @@ var withoutRow = map[string][]string{
 	"it is the node's own directory or key, without which the node cannot work": {
 		"meros.Dir", "meros.RestoreKeyFile", "meros.SecretFile", "election/raft.Dir", "election/zookeeper.Dir", "master.LocalFiles",
 		"master.ValueDir", "offer/access/pki.Dir", "slave.WorkDir", "slave.RuntimeDir", "isolation/disk.Dir", "isolation/gpu.Dir",
-		"isolation/image.Dir", "isolation/supervisor.Dir", "isolation/fetch.CAFile", "isolation/image.CAFile"},
+		"isolation/image.Dir", "isolation/fetch.CAFile", "isolation/image.CAFile"},
 	"it is a socket of the same node": {
 		"framework/executor/run.go", "framework/task/file.go", "internal/auth/taskcred/client.go", "internal/host/services/standby_linux.go",
-		"isolation/supervisor/monitor.go", "isolation/supervisor/self_inherit_linux.go", "isolation/supervisor/session_client.go"},
+		"internal/host/supervisor/monitor.go", "internal/host/supervisor/self_inherit_linux.go", "internal/host/supervisor/session_client.go"},
 	"it is a task, whose silence is the result of a check or is passed on to its client": {
 		"framework/marathon/probe.go", "slave/internal/probes/dial_linux.go", "slave/internal/probes/dial_other.go",
 		"slave/internal/probes/probes.go", "internal/host/services/filter.go", "internal/host/services/outlier.go",

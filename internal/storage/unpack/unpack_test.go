@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/isolation/unpack"
+	"github.com/meros-project/meros/internal/storage/unpack"
 )
 
 var when = time.Unix(1_700_000_000, 0)

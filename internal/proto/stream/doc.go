@@ -1,8 +1,5 @@
-// Package stream is an implementation detail; use package master/client to run a command in a task.
-// It keeps compiling, but its behavior may change.
-//
-// It carries a session inside a running container as frames on one connection, from the user to the
-// slave and from the slave to the container's supervisor.
+// Package stream carries a session inside a running container as frames on one connection, from
+// the user to the slave and from the slave to the container's supervisor.
 //
 // A frame is a byte that says what it is, the length of its body in four bytes with the highest first, and the body. The side that asks sends
 // Start, and is answered by Started or Refused. Then it sends Stdin, Resize and Signal, the other side Stdout, Stderr and at the end Exit. Who

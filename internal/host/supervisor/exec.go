@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/process"
-	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
 )
 

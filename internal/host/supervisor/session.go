@@ -9,8 +9,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/stream"
 )
 
 // maxSessions is how many exec and attach sessions a container may have at once.

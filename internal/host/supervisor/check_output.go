@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/meros-project/meros/isolation/stream"
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -1,8 +1,5 @@
-// Package unpack is an implementation detail; use the URIs and images of package offer instead. It
-// keeps compiling, but its behavior may change.
-//
-// It extracts untrusted archives into a directory and never writes outside it. It reads zip and tar,
-// plain or compressed with gzip, bzip2, xz or zstd.
+// Package unpack extracts untrusted archives into a directory and never writes outside it. It
+// reads zip and tar, plain or compressed with gzip, bzip2, xz or zstd.
 //
 // Every entry is written through an os.Root. The archive is refused if an entry's name is absolute
 // or contains "..", if its parent is not a real directory, or if it is a device, a fifo or a

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/isolation/unpack"
+	"github.com/meros-project/meros/internal/storage/unpack"
 )
 
 // manyFiles returns an archive of 3,000 files of up to 4 kB, ten in a directory, five levels down.

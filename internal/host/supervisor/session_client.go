@@ -15,9 +15,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
-	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
 )
 
