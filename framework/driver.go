@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -45,7 +44,7 @@ func NewDriver(ctx context.Context, cfg Config, scheduler Scheduler) (*Driver, e
 		s.log = slog.New(slog.DiscardHandler)
 	}
 	s.id.Store(cfg.ID)
-	nocopy.Bind(&s.nocopySlot, nocopy.Calls{Accept: s.accept, CommitStore: s.commitStore, MarkAnnounced: s.markAnnounced})
+	s.bindCalls()
 	s.calls = newHandlers(s)
 	s.calls.driven = ctx
 	return &Driver{s: s, h: s.calls, ctx: ctx}, nil

@@ -10,60 +10,52 @@ import (
 
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// CommitStore applies all changes to the framework's store in the masters' log, or none. Programs
-// use package framework/store instead.
+// commitStore applies all changes to the framework's store in the masters' log, or none. Admits marks
+// changes that add new work. Masters refuse those before the store is full, and while they are short
+// of memory or disk, so that accepted work has room to end.
 //
 // Done is called once, as a handler, in the order of the calls. If the session ends first, the
 // reason is ReasonShuttingDown, or ReasonFrameworkConflict after a takeover, and the changes may
 // have been applied.
-func (s *Session) CommitStore(changes []keyvalue.Change, done func(keyvalue.Outcome)) {
-	s.commitStore(plain.Clone(changes), false, done)
-}
-
-// AdmitToStore is CommitStore for changes that add new work. Masters refuse those before the store
-// is full, and while they are short of memory or disk, so that accepted work has room to end.
-func (s *Session) AdmitToStore(changes []keyvalue.Change, done func(keyvalue.Outcome)) {
-	s.commitStore(plain.Clone(changes), true, done)
-}
-
-func (s *Session) commitStore(changes []keyvalue.Change, admits bool, done func(keyvalue.Outcome)) {
+func (s *Session) commitStore(changes []keyvalue.Change, admits bool, done func(kvtable.Outcome)) {
 	s.callStore(func(token uint64) message.Message {
 		return &message.CommitStore{Seq: token, Last: true, Commits: [][]keyvalue.Change{changes}, Admits: admits}
 	}, func(m *message.StoreAnswer) {
 		if len(m.Outcomes) == 0 {
-			done(keyvalue.Outcome{Reason: m.Reason})
+			done(kvtable.Outcome{Reason: m.Reason})
 			return
 		}
 		done(m.Outcomes[0])
 	})
 }
 
-// ListStore reads the entries whose keys begin with prefix or, if one is set, the entry whose key is
-// prefix. Done is called as in CommitStore, with ReasonNone on success.
-func (s *Session) ListStore(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason)) {
+// listStore reads the entries whose keys begin with prefix or, if one is set, the entry whose key is
+// prefix. Done is called as in commitStore, with ReasonNone on success.
+func (s *Session) listStore(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason)) {
 	s.callStore(func(token uint64) message.Message {
 		return &message.ReadStore{Seq: token, Prefix: prefix, One: one}
 	}, func(m *message.StoreAnswer) { done(m.Entries, m.Reason) })
 }
 
-// ViewStore reads parts of values from the leading master, without its log. It sees each commit that
-// has been answered, if this session has used ListStore before. Done is called as in ListStore, but
+// viewStore reads parts of values from the leading master, without its log. It sees each commit that
+// has been answered, if this session has used listStore before. Done is called as in listStore, but
 // in no order with other calls.
-func (s *Session) ViewStore(q keyvalue.Query, done func(keyvalue.Excerpts, offer.Reason)) {
+func (s *Session) viewStore(q kvtable.Query, done func(kvtable.Excerpts, offer.Reason)) {
 	s.callStore(func(token uint64) message.Message {
 		return &message.ReadStore{Seq: token, View: plain.Clone(&q)}
 	}, func(m *message.StoreAnswer) { done(m.Excerpts, m.Reason) })
 }
 
-// AnswerStore calls f once, as a handler. If the session ends first, f is called on another
-// goroutine with the reason, as in CommitStore. It lets an in-process store answer like one in the
+// answerStore calls f once, as a handler. If the session ends first, f is called on another
+// goroutine with the reason, as in commitStore. It lets an in-process store answer like one in the
 // cluster.
-func (s *Session) AnswerStore(f func(offer.Reason)) {
+func (s *Session) answerStore(f func(offer.Reason)) {
 	token := s.store.add(func(m *message.StoreAnswer) { f(m.Reason) })
 	s.After(0, func(context.Context, *Session) error {
 		s.store.answer(&message.StoreAnswer{Seq: token})

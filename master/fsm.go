@@ -7,11 +7,11 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/internal/snapshots"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // An fsm is the registry as the elector's state machine. One goroutine at a time applies entries,
@@ -19,13 +19,13 @@ import (
 type fsm struct {
 	mu       sync.Mutex
 	state    *registry.State
-	applied  uint64           // index of the last entry that was applied here
-	maxLevel uint32           // the highest feature level that this program reads
-	values   keyvalue.Backing // nil keeps all in memory
+	applied  uint64          // index of the last entry that was applied here
+	maxLevel uint32          // the highest feature level that this program reads
+	values   kvtable.Backing // nil keeps all in memory
 	items    items.Feed
 }
 
-func newFSM(values keyvalue.Backing) *fsm {
+func newFSM(values kvtable.Backing) *fsm {
 	f := &fsm{state: registry.NewBacked(values), values: values, maxLevel: registry.NewestLevel}
 	f.items.Publish(f.state.Items())
 	return f

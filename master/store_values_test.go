@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/base/keptprefix"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/duty"
@@ -54,7 +55,7 @@ func (f *coldFSM) commit(c keyvalue.Change) error {
 func TestColdValues(t *testing.T) {
 	input := bytes.Repeat([]byte("input"), 1000)
 	keep := keyvalue.Change{Key: "k", Value: []byte("tail"), If: keyvalue.Condition(keptprefix.Condition(input))}
-	fetch := keyvalue.Query{Places: []keyvalue.Place{{Key: "k"}}}
+	fetch := kvtable.Query{Places: []kvtable.Place{{Key: "k"}}}
 
 	t.Run("Snapshot", func(t *testing.T) {
 		f, other := newColdFSM(t), newColdFSM(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/frameworktest"
 	placement "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -121,8 +122,8 @@ func (f *fleet) commit(changes []keyvalue.Change) {
 			delete(f.stored, change.Key)
 		}
 	}
-	require.LessOrEqual(f.t, len(changes), keyvalue.MaxChanges)
-	require.LessOrEqual(f.t, size, keyvalue.MaxCommit)
+	require.LessOrEqual(f.t, len(changes), kvtable.MaxChanges)
+	require.LessOrEqual(f.t, size, kvtable.MaxCommit)
 }
 
 func (f *fleet) run(d time.Duration) {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/internal/host/sessioncalls"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -117,7 +117,7 @@ func (h *holdSurvey) reportOutlook(o queue.Outlook) {
 		list = append(list, recovery.StartsOnResume("framework", string(h.session.ID()), text))
 	}
 	h.report(list)
-	nocopy.Of(h.session).MarkAnnounced()
+	sessioncalls.Of(h.session).MarkAnnounced()
 }
 
 func (h *holdSurvey) report(list []offer.Problem) {

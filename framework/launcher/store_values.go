@@ -8,9 +8,9 @@ import (
 	leadership "github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -23,9 +23,9 @@ const (
 // An excerptStore reads parts of values beside its commits, as store.InCluster does. With any other
 // store, all inputs and results stay in memory.
 type excerptStore interface {
-	Outline(prefix string, add func(keyvalue.Excerpt), done func(error))
-	Fetch(places []keyvalue.Place, done func([]keyvalue.Excerpt, error))
-	Limits(done func(keyvalue.Excerpts))
+	Outline(prefix string, add func(kvtable.Excerpt), done func(error))
+	Fetch(places []kvtable.Place, done func([]kvtable.Excerpt, error))
+	Limits(done func(kvtable.Excerpts))
 }
 
 // A storeReader reads an excerptStore for a leader. Launcher.mu guards it.
@@ -37,7 +37,7 @@ type storeReader struct {
 
 // load reads the store, and restores the queue. The limit comes first, so that it holds for the first request.
 func (r *storeReader) load() {
-	r.store.Limits(func(page keyvalue.Excerpts) {
+	r.store.Limits(func(page kvtable.Excerpts) {
 		r.ld.fromStore(func(error) { r.loadOutline(page.Limit) })(nil)
 	})
 }
@@ -55,7 +55,7 @@ func (r *storeReader) loadOutline(limit int64) {
 		case len(places) == 0:
 			r.ld.restore(outline, limit)
 		default:
-			r.store.Fetch(places, func(found []keyvalue.Excerpt, err error) {
+			r.store.Fetch(places, func(found []kvtable.Excerpt, err error) {
 				if err == nil {
 					err = outline.Complete(found)
 				}
@@ -67,7 +67,7 @@ func (r *storeReader) loadOutline(limit int64) {
 }
 
 func (r *storeReader) fetch(e queue.Fetch) {
-	r.store.Fetch(e.Places, func(found []keyvalue.Excerpt, err error) {
+	r.store.Fetch(e.Places, func(found []kvtable.Excerpt, err error) {
 		r.ld.fromStore(func(err error) {
 			if leadership.Classify(err) == leadership.Uncertain {
 				r.ld.fail("read stored tasks", hosted.Mark(hosted.StoreFails, err))
@@ -87,7 +87,7 @@ func (r *storeReader) refreshLimit() {
 
 func (r *storeReader) readLimit() {
 	r.askedAt = r.ld.session.Now()
-	r.store.Limits(func(page keyvalue.Excerpts) {
+	r.store.Limits(func(page kvtable.Excerpts) {
 		r.ld.fromStore(func(error) { r.ld.step(queue.Resized{Limit: page.Limit}) })(nil)
 	})
 }

@@ -5,11 +5,11 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/internal/nocopy"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/core/kvtable"
+	"github.com/meros-project/meros/internal/host/sessioncalls"
 	"github.com/meros-project/meros/internal/host/startwatch"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // cluster is the store in the masters' log, by way of a session.
@@ -71,19 +71,19 @@ func (c *cluster) CommitOwn(changes []Change, done func(uint64, error)) {
 }
 
 func (c *cluster) commit(changes []Change, done func(uint64, error)) {
-	c.call(func(s *framework.Session) { nocopy.Of(s).CommitStore(changes, false, c.committed(changes, done)) })
+	c.call(func(s *framework.Session) { sessioncalls.Of(s).CommitStore(changes, false, c.committed(changes, done)) })
 }
 
-// Admit is Commit for changes that add new work; see framework.Session.AdmitToStore. Only our own
-// frameworks call it, so it keeps the changes without a copy.
+// Admit is Commit for changes that add new work, which masters refuse before the store is full. Only
+// our own frameworks call it, so it keeps the changes without a copy.
 func (c *cluster) Admit(changes []Change, done func(uint64, error)) {
-	c.call(func(s *framework.Session) { nocopy.Of(s).CommitStore(changes, true, c.committed(changes, done)) })
+	c.call(func(s *framework.Session) { sessioncalls.Of(s).CommitStore(changes, true, c.committed(changes, done)) })
 }
 
-func (c *cluster) committed(changes []Change, done func(uint64, error)) func(keyvalue.Outcome) {
-	return func(o keyvalue.Outcome) {
+func (c *cluster) committed(changes []Change, done func(uint64, error)) func(kvtable.Outcome) {
+	return func(o kvtable.Outcome) {
 		if o.Revision == 0 {
-			done(0, failure(o, keyvalue.Check(changes)))
+			done(0, failure(o, kvtable.Check(changes)))
 			return
 		}
 		c.tell(o.Revision, changes)
@@ -98,6 +98,6 @@ func (c *cluster) get(key string, done func([]Entry, error)) { c.list(key, true,
 
 func (c *cluster) list(prefix string, one bool, done func([]Entry, error)) {
 	c.call(func(s *framework.Session) {
-		s.ListStore(prefix, one, func(entries []Entry, r offer.Reason) { done(entries, refusal(r)) })
+		sessioncalls.Of(s).ListStore(prefix, one, func(entries []Entry, r offer.Reason) { done(entries, refusal(r)) })
 	})
 }

@@ -12,20 +12,20 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // An excerptStore has the optional methods that the launcher asks for.
 type excerptStore interface {
 	store.Store
 	Admit([]store.Change, func(uint64, error))
-	Fetch([]keyvalue.Place, func([]keyvalue.Excerpt, error))
-	Outline(string, func(keyvalue.Excerpt), func(error))
-	Limits(func(keyvalue.Excerpts))
+	Fetch([]kvtable.Place, func([]kvtable.Excerpt, error))
+	Outline(string, func(kvtable.Excerpt), func(error))
+	Limits(func(kvtable.Excerpts))
 }
 
 // withMaster runs f in virtual time, with the configuration of a framework that reaches a master.
@@ -45,10 +45,10 @@ func TestInCluster_ReadsExcerptsInPages(t *testing.T) {
 		require.NoError(t, err)
 		done := make(chan error)
 		var keys []string
-		var places []keyvalue.Place
+		var places []kvtable.Place
 		for i := range store.MaxChanges + 1 { // more than one request may name
 			keys = append(keys, fmt.Sprintf("k/%0500d", i))
-			places = append(places, keyvalue.Place{Key: keys[i], Offset: 1})
+			places = append(places, kvtable.Place{Key: keys[i], Offset: 1})
 		}
 		for rest := keys; len(rest) > 0; {
 			var changes []store.Change
@@ -60,12 +60,12 @@ func TestInCluster_ReadsExcerptsInPages(t *testing.T) {
 		}
 
 		var outlined []string
-		s.Outline("k/", func(x keyvalue.Excerpt) { outlined = append(outlined, x.Key) }, func(err error) { done <- err })
+		s.Outline("k/", func(x kvtable.Excerpt) { outlined = append(outlined, x.Key) }, func(err error) { done <- err })
 		require.NoError(t, <-done)
 		require.Equal(t, keys, outlined)
 
-		var fetched []keyvalue.Excerpt
-		s.Fetch(append(places, keyvalue.Place{Key: "missing"}), func(found []keyvalue.Excerpt, err error) {
+		var fetched []kvtable.Excerpt
+		s.Fetch(append(places, kvtable.Place{Key: "missing"}), func(found []kvtable.Excerpt, err error) {
 			fetched = found
 			done <- err
 		})
@@ -77,7 +77,7 @@ func TestInCluster_ReadsExcerptsInPages(t *testing.T) {
 		require.True(t, fetched[len(keys)].Missing)
 
 		limit := make(chan int64)
-		s.Limits(func(page keyvalue.Excerpts) { limit <- page.Limit })
+		s.Limits(func(page kvtable.Excerpts) { limit <- page.Limit })
 		require.EqualValues(t, 32<<20, <-limit)
 	})
 }
@@ -106,7 +106,7 @@ func TestServe_StandsByAfterATakeover(t *testing.T) {
 		cancel()
 		require.NoError(t, <-served)
 		require.Equal(t, 2, ended)
-		s.(excerptStore).Fetch([]keyvalue.Place{{Key: "key"}}, func(_ []keyvalue.Excerpt, err error) { leads <- err })
+		s.(excerptStore).Fetch([]kvtable.Place{{Key: "key"}}, func(_ []kvtable.Excerpt, err error) { leads <- err })
 		require.ErrorIs(t, <-leads, store.ErrClosed)
 	})
 }

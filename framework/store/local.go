@@ -5,7 +5,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
-	"github.com/meros-project/meros/offer/keyvalue"
+	"github.com/meros-project/meros/internal/core/kvtable"
 )
 
 const (
@@ -36,7 +36,7 @@ type local struct {
 // A table is that of one local store, or of all that a Memory has for one session after the other.
 type table struct {
 	mu sync.Mutex
-	keyvalue.Table
+	kvtable.Table
 }
 
 // A call is one of Commit or List.
@@ -67,8 +67,8 @@ func newLocal() *local {
 // Commit implements Store.
 func (l *local) Commit(changes []Change, done func(uint64, error)) {
 	c := &call{changes: plain.Clone(changes), committed: done}
-	if bad := keyvalue.Check(changes); bad != nil {
-		c.err = failure(keyvalue.Outcome{Reason: bad.Reason}, bad)
+	if bad := kvtable.Check(changes); bad != nil {
+		c.err = failure(kvtable.Outcome{Reason: bad.Reason}, bad)
 	}
 	l.add(c)
 }

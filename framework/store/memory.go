@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/host/sessioncalls"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -29,7 +30,7 @@ func (m *memory) bind(s *framework.Session) {
 	next := newLocal()
 	next.table, next.save, next.limit = m.local.table, m.local.save, m.local.limit
 	next.start = func(work func()) {
-		s.AnswerStore(func(r offer.Reason) {
+		sessioncalls.Of(s).AnswerStore(func(r offer.Reason) {
 			if r != offer.ReasonNone {
 				next.broken = refusal(r)
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/host/hosted"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -14,10 +15,10 @@ import (
 
 // The limits of a store.
 const (
-	MaxKey     = keyvalue.MaxKey     // bytes of a key
-	MaxChanges = keyvalue.MaxChanges // changes of a commit
-	MaxCommit  = keyvalue.MaxCommit  // bytes of a commit: of the keys and values of its changes
-	MaxStore   = 256 << 20           // bytes of a store: of keys and values, and 64 for each entry. A cluster may have another limit; see master.Config.MaxStore
+	MaxKey     = kvtable.MaxKey     // bytes of a key
+	MaxChanges = kvtable.MaxChanges // changes of a commit
+	MaxCommit  = kvtable.MaxCommit  // bytes of a commit: of the keys and values of its changes
+	MaxStore   = 256 << 20          // bytes of a store: of keys and values, and 64 for each entry. A cluster may have another limit; see master.Config.MaxStore
 )
 
 // An Entry is a key with its value and the revision of the commit that wrote it.
@@ -38,7 +39,7 @@ const (
 
 // At is met if the key has this revision. At(0) is Absent, because Get reports revision 0 for a
 // missing key.
-func At(revision uint64) Condition { return keyvalue.At(revision) }
+func At(revision uint64) Condition { return kvtable.At(revision) }
 
 // A Store keeps a framework's own state. It is linearizable: a commit takes effect atomically
 // between its call and its done, and every later read sees it.
@@ -107,7 +108,7 @@ func refusal(r offer.Reason) error {
 }
 
 // failure is why a commit was not made; nil if it was. Bad is what was wrong with it from the start.
-func failure(o keyvalue.Outcome, bad *offer.Refusal) error {
+func failure(o kvtable.Outcome, bad *offer.Refusal) error {
 	switch {
 	case o.Revision != 0:
 		return nil

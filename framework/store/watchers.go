@@ -2,10 +2,10 @@ package store
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/meros-project/meros/internal/base/plain"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // watchers are those who are told of commits.
@@ -41,8 +41,19 @@ func (w *watchers) all() []*watcher {
 // tell tells a commit, but nobody who has stopped meanwhile.
 func (w *watchers) tell(revision uint64, changes []Change) {
 	for _, x := range w.all() {
-		if touched := keyvalue.Under(x.prefix, changes); len(touched) > 0 && slices.Contains(w.all(), x) {
+		if touched := under(x.prefix, changes); len(touched) > 0 && slices.Contains(w.all(), x) {
 			x.told(revision, plain.Clone(touched))
 		}
 	}
+}
+
+// under returns the changes of keys that begin with prefix.
+func under(prefix string, changes []Change) []Change {
+	var touched []Change
+	for i := range changes {
+		if strings.HasPrefix(changes[i].Key, prefix) {
+			touched = append(touched, changes[i])
+		}
+	}
+	return touched
 }

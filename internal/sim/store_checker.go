@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -51,21 +52,21 @@ const shelfKeys = "abc"
 const longValue = 250_000
 
 // commit is what a commit must come to.
-func (s shelf) commit(changes []keyvalue.Change) (shelf, keyvalue.Outcome) {
+func (s shelf) commit(changes []keyvalue.Change) (shelf, kvtable.Outcome) {
 	next := s
 	next.last++
 	for _, c := range changes {
 		i := slices.Index([]byte(shelfKeys), c.Key[0])
 		had := s.slots[i].revision
 		if c.If == keyvalue.Absent && had != 0 || c.If != keyvalue.Absent && c.If != keyvalue.Any && uint64(c.If) != had {
-			return s, keyvalue.Outcome{Reason: offer.ReasonConditionFailed, Key: c.Key, Has: had}
+			return s, kvtable.Outcome{Reason: offer.ReasonConditionFailed, Key: c.Key, Has: had}
 		}
 		next.slots[i] = slot{}
 		if !c.Delete {
 			next.slots[i] = slot{binary.BigEndian.Uint64(c.Value), uint64(len(c.Value)), next.last}
 		}
 	}
-	return next, keyvalue.Outcome{Revision: next.last}
+	return next, kvtable.Outcome{Revision: next.last}
 }
 
 // reads reports whether a list shows the shelf.
@@ -210,7 +211,7 @@ func (p *pair) draw() (changes []keyvalue.Change) {
 		case 0:
 			c.If = keyvalue.Condition(p.shelf.last)
 		case 1, 2:
-			c.If = keyvalue.At(p.shelf.slots[i].revision)
+			c.If = kvtable.At(p.shelf.slots[i].revision)
 		}
 		changes = append(changes, c)
 	}
@@ -296,7 +297,7 @@ func (k *keeper) takesOver(f *framework, entries []keyvalue.Entry) {
 	}
 	next, hidden := found, p.hidden
 	for i := n; i < len(p.open); i++ { // what leaves everything as it was may have been made too
-		var out keyvalue.Outcome
+		var out kvtable.Outcome
 		next, out = next.commit(p.open[i].changes)
 		if hidden += min(out.Revision, 1); next.reads(entries) {
 			for p.hidden = hidden; n <= i; n++ {

@@ -4,18 +4,18 @@ import (
 	"hash/crc32"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // newState returns an empty replica. Every second master keeps all large values cold, so that the
 // comparison of replicas (L5) shows a result that depends on where a value is.
 func (m *master) newState() *registry.State { return registry.NewBacked(m.backing()) }
 
-func (m *master) backing() keyvalue.Backing {
+func (m *master) backing() kvtable.Backing {
 	if m.number%2 == 1 {
 		return nil
 	}
@@ -24,8 +24,8 @@ func (m *master) backing() keyvalue.Backing {
 
 type coldValues struct{ m *master }
 
-func (c coldValues) Keep(value []byte) keyvalue.Cold { return &coldValue{m: c.m, value: value} }
-func (coldValues) Forget(int)                        {}
+func (c coldValues) Keep(value []byte) kvtable.Cold { return &coldValue{m: c.m, value: value} }
+func (coldValues) Forget(int)                       {}
 
 type coldValue struct {
 	m        *master
@@ -73,7 +73,7 @@ func (r *reign) serveRead(e mastercore.ServeRead) {
 			send()
 		})
 	case m.viewReads%5 == 0:
-		answer.Excerpts, answer.Reason = keyvalue.Excerpts{}, offer.ReasonRegistryUnavailable
+		answer.Excerpts, answer.Reason = kvtable.Excerpts{}, offer.ReasonRegistryUnavailable
 		send()
 	default:
 		w.after(time.Duration(m.viewReads%3)*time.Second, send)

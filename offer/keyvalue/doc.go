@@ -1,6 +1,6 @@
-// Package keyvalue is an implementation detail; use package framework/store instead. It keeps
-// compiling, but only the types that package store exposes are supported.
+// Package keyvalue defines the values of a framework's store: an [Entry] is what a read returns, a
+// [Change] is one write of a commit, and a [Condition] makes a commit a compare-and-swap.
 //
-// It has the rules that every store follows: what an entry, a change and a condition are, and the
-// [Table] that commits change.
+// Package framework/store has the stores themselves, and the same types under the same names, so a
+// program needs to import only that.
 package keyvalue

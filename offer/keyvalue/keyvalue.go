@@ -1,37 +1,24 @@
 package keyvalue
 
-import (
-	"fmt"
-	"math"
-
-	"github.com/meros-project/meros/offer"
-)
-
-// What a store takes at most. These are part of the meaning of the masters' log: changing one needs a new feature level.
-const (
-	MaxKey     = 512     // bytes of a key
-	MaxChanges = 4096    // changes of a commit
-	MaxCommit  = 4 << 20 // bytes of a commit: of the keys and values of its changes
-	Overhead   = 64      // bytes that an entry counts beside its key and value when it is asked how full a store is
-)
+import "math"
 
 // An Entry is a key with its value.
 type Entry struct {
-	Key      string // 1 to MaxKey bytes
+	Key      string // 1 to store.MaxKey bytes
 	Value    []byte // shared with the store: do not change it
 	Revision uint64 // of the commit that wrote it last, at least 1; revisions of a store only rise. 0 stands for a key that is not there
 }
 
 // A Change sets or deletes one key.
 type Change struct {
-	Key    string // 1 to MaxKey bytes, once in a commit
+	Key    string // 1 to store.MaxKey bytes, once in a commit
 	Value  []byte // the store may keep it: do not change it afterwards
 	Delete bool   // instead of setting it; a key that is not there may be deleted
 	// If is the condition under which the whole commit is made. The zero value asks nothing.
 	If Condition
 }
 
-// A Condition says what a key must have before a commit: Any, Absent, or At(revision).
+// A Condition says what a key must have before a commit: Any, Absent, or store.At(revision).
 type Condition uint64
 
 const (
@@ -40,14 +27,6 @@ const (
 	// Absent is met while the key is not there.
 	Absent Condition = math.MaxUint64
 )
-
-// At is met while the key has an entry of that revision. At(0) is Absent, since a key that is not there has revision 0.
-func At(revision uint64) Condition {
-	if revision == 0 {
-		return Absent
-	}
-	return Condition(revision)
-}
 
 // Met reports whether a key whose entry has that revision, 0 if there is none, is as c asks.
 func (c Condition) Met(revision uint64) bool {
@@ -58,40 +37,4 @@ func (c Condition) Met(revision uint64) bool {
 		return revision == 0
 	}
 	return uint64(c) == revision
-}
-
-// An Outcome is what came of a commit: its revision, or why nothing of it was made.
-type Outcome struct {
-	Revision uint64 // at least 1; 0: nothing was made
-	// Reason is offer.ReasonConditionFailed, with the key and the revision that it has; ReasonLimitReached where the store would become too
-	// full; or what Check and the store's surroundings refuse for.
-	Reason offer.Reason
-	Key    string
-	Has    uint64
-}
-
-// Check refuses a commit that no store takes, by ReasonInvalidField or, if it is too large, ReasonTooLarge.
-func Check(changes []Change) *offer.Refusal {
-	if len(changes) == 0 {
-		return offer.Refuse(offer.ReasonInvalidField, "store: commit: changes is empty, must have at least one")
-	}
-	if len(changes) > MaxChanges {
-		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("store: commit: %d changes are more than the allowed %d", len(changes), MaxChanges))
-	}
-	bytes := 0
-	seen := make(map[string]struct{}, len(changes))
-	for i := range changes {
-		c := &changes[i]
-		if len(c.Key) == 0 || len(c.Key) > MaxKey {
-			return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("store: commit: changes[%d].Key has %d bytes, must have 1 to %d", i, len(c.Key), MaxKey))
-		}
-		if _, twice := seen[c.Key]; twice {
-			return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("store: commit: changes[%d].Key %.80q must not repeat", i, c.Key))
-		}
-		seen[c.Key] = struct{}{}
-		if bytes += len(c.Key) + len(c.Value); bytes > MaxCommit {
-			return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("store: commit: more than the allowed %d bytes", MaxCommit))
-		}
-	}
-	return nil
 }

@@ -16,9 +16,9 @@ import (
 
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 var listSize = flag.Int("list-size", 8, "the length of the lists in TestListRequests")
@@ -195,6 +195,6 @@ func TestPutApps_UnchangedOnesDoNotCount(t *testing.T) {
 	testenv.Integration(t) // slow
 	w := newBareWorld(t)
 	w.do(PutAll, "", listOf(200, stoppedApp))
-	w.do(PutAll, "", listOf(keyvalue.MaxChanges+100, stoppedApp))
-	assert.Equal(t, keyvalue.MaxChanges+100, w.c.totals.apps)
+	w.do(PutAll, "", listOf(kvtable.MaxChanges+100, stoppedApp))
+	assert.Equal(t, kvtable.MaxChanges+100, w.c.totals.apps)
 }

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // request has a client ask, and returns what follows.
@@ -38,7 +38,7 @@ func TestInstancesCanBeKilledWhileAsManyDeploymentsRunAsMay(t *testing.T) {
 func TestAnyNumberOfInstancesCanBeKilledAtOnce(t *testing.T) {
 	w := newWorld(t, Config{Seed: 1, Work: 10_000})
 	w.begin()
-	n := keyvalue.MaxChanges + 1
+	n := kvtable.MaxChanges + 1
 	require.Contains(t, w.request(Request{Do: Create, Body: fmt.Appendf(nil, `{"id":"web","cmd":"x","instances":%d}`, n)}), "answer: done")
 	w.place(n)
 	require.Contains(t, w.request(Request{Do: KillInstances, ID: "/web", Scale: true, Force: true}),

@@ -3,7 +3,7 @@ package core
 import (
 	"slices"
 
-	"github.com/meros-project/meros/offer/keyvalue"
+	"github.com/meros-project/meros/internal/core/kvtable"
 )
 
 // maxExpired bounds how many deleted apps, and how many deleted groups, one request expires.
@@ -22,7 +22,7 @@ func (c *Core) expireVersions(f *draft) {
 	}
 	forgetGroup := func(id string, n int) {
 		all := c.groupVersions(id)
-		n = min(n, keyvalue.MaxChanges-len(changes))
+		n = min(n, kvtable.MaxChanges-len(changes))
 		for _, v := range all[:n] {
 			changes = append(changes, Change{Key: groupKey(id, v.at)})
 		}
@@ -65,7 +65,7 @@ func (c *Core) expireVersions(f *draft) {
 // dropVersions drops an app's n oldest versions, except those in use, and appends their deletions
 // to changes, up to the limit of one commit.
 func (c *Core) dropVersions(a *app, n int, changes []Change) []Change {
-	old := a.versions[:min(n, keyvalue.MaxChanges-len(changes))]
+	old := a.versions[:min(n, kvtable.MaxChanges-len(changes))]
 	needed := slices.Clone(a.succession.earned)
 	for _, rejected := range []rejections{nil, a.latest().rejected} { // a rejected version is still proof
 		fallback := a.lastGood(a.latest().at, rejected)
@@ -102,7 +102,7 @@ func (c *Core) makeRoom(then func()) bool {
 			n++
 		}
 		changes = c.dropVersions(a, n, changes)
-		return len(changes) < keyvalue.MaxChanges
+		return len(changes) < kvtable.MaxChanges
 	})
 	if len(changes) == 0 {
 		return false

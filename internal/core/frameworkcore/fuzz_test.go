@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -124,7 +125,7 @@ func (x *chaos) rare() {
 	case 12, 13, 14:
 		m := &message.StoreAnswer{Seq: x.core.store.seq - uint64(x.pick(8)/7), Reason: offer.Reason(x.pick(5) / 4)}
 		for range x.pick(3) {
-			m.Outcomes = append(m.Outcomes, keyvalue.Outcome{Revision: 1})
+			m.Outcomes = append(m.Outcomes, kvtable.Outcome{Revision: 1})
 		}
 		if x.pick(4) == 0 {
 			m.Next.Key = "k"

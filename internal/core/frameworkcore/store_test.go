@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -77,7 +78,7 @@ func (w *world) runStore(cmd string, a args) bool {
 			m.Reason = offer.ReasonLimitReached
 		}
 		for _, r := range a.list("revisions") {
-			var o keyvalue.Outcome
+			var o kvtable.Outcome
 			_, _ = fmt.Sscan(r, &o.Revision)
 			m.Outcomes = append(m.Outcomes, o)
 		}

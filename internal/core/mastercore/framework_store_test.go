@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -22,7 +23,7 @@ func (w *world) store(verb string, f []string) message.Message {
 			if p := strings.Split(word, "/"); p[0] == "from" {
 				offset, err := strconv.ParseUint(p[2], 10, 64)
 				require.NoError(w.t, err)
-				m.From = keyvalue.Place{Key: p[1], Offset: offset}
+				m.From = kvtable.Place{Key: p[1], Offset: offset}
 			} else {
 				m.Prefix = word
 			}
@@ -50,7 +51,7 @@ func (w *world) store(verb string, f []string) message.Message {
 		case has:
 			n, err := strconv.ParseUint(cond, 10, 64)
 			require.NoError(w.t, err)
-			c.If = keyvalue.At(n)
+			c.If = kvtable.At(n)
 		}
 		c.Key = key
 		if size, large := strings.CutPrefix(value, "bytes/"); large {
@@ -87,7 +88,7 @@ func showStored(m *message.StoreAnswer) string {
 		}
 		s += fmt.Sprintf(" %s=%s@%d", e.Key, value, e.Revision)
 	}
-	if m.Next != (keyvalue.Place{}) {
+	if m.Next != (kvtable.Place{}) {
 		s += fmt.Sprintf(" next %s/%d", m.Next.Key, m.Next.Offset)
 	}
 	return s

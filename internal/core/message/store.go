@@ -3,6 +3,7 @@ package message
 import (
 	"time"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -37,23 +38,23 @@ func (m *CommitStore) HasSeveralParts() bool { return !m.Last && len(m.Commits) 
 type ReadStore struct {
 	Seq    uint64
 	Prefix string
-	From   keyvalue.Place
+	From   kvtable.Place
 	One    bool
 	// View replaces the fields above, except Seq. The master answers it from a view, beside the calls
 	// that go through the log, whose numbers it does not share. It needs Subscribed.StoreViews.
-	View *keyvalue.Query
+	View *kvtable.Query
 }
 
 // StoreAnswer answers CommitStore and ReadStore once it is committed. With a Reason the call was refused as a whole.
 type StoreAnswer struct {
 	Seq      uint64
 	Reason   offer.Reason
-	Outcomes []keyvalue.Outcome // one for each commit; none for a part that is not the last
+	Outcomes []kvtable.Outcome // one for each commit; none for a part that is not the last
 	Entries  []keyvalue.Entry
-	Next     keyvalue.Place // where the next page begins; zero: nowhere
+	Next     kvtable.Place // where the next page begins; zero: nowhere
 
 	Viewed   bool // it answers a ReadStore with View, with Excerpts
-	Excerpts keyvalue.Excerpts
+	Excerpts kvtable.Excerpts
 }
 
 // StandBy tells a framework's instance that another one leads, and that it is subscribed as soon as its turn has come. Heartbeats follow as after

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/meros-project/meros/offer/keyvalue"
+	"github.com/meros-project/meros/internal/core/kvtable"
 )
 
 // Export streams the view one record at a time, so a snapshot of any size needs little memory. The
@@ -56,7 +56,7 @@ var ErrTorn = errors.New("registry: the snapshot ends before its trailer")
 func Import(records iter.Seq2[Record, error]) (*State, error) { return ImportBacked(records, nil) }
 
 // ImportBacked is Import into a state from NewBacked.
-func ImportBacked(records iter.Seq2[Record, error], b keyvalue.Backing) (*State, error) {
+func ImportBacked(records iter.Seq2[Record, error], b kvtable.Backing) (*State, error) {
 	im := importer{s: NewBacked(b)}
 	for r, err := range records {
 		if err != nil {

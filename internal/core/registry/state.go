@@ -2,8 +2,8 @@ package registry
 
 import (
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // State is the replicated state. It belongs to the one goroutine that applies the log; others read a View.
@@ -20,8 +20,8 @@ type State struct {
 	items      *Items
 	views      uint64 // counts the views made, for copy-on-write of stores
 
-	backing keyvalue.Backing // nil keeps all values in memory
-	failure error            // see Err
+	backing kvtable.Backing // nil keeps all values in memory
+	failure error           // see Err
 
 	view *View // the cached current view; nil after a change
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -15,8 +16,8 @@ import (
 const (
 	MaxStoreCall   = 96 << 10
 	changeOverhead = 32
-	storePage      = 512 << 10              // the approximate size of one ReadStore's answer
-	maxStaged      = keyvalue.MaxCommit * 2 // bytes of the parts of one commit, counted likewise
+	storePage      = 512 << 10             // the approximate size of one ReadStore's answer
+	maxStaged      = kvtable.MaxCommit * 2 // bytes of the parts of one commit, counted likewise
 )
 
 // LeadFramework makes an instance the framework's leader. From then on the store refuses the calls
@@ -49,15 +50,15 @@ type ReadStore struct {
 	Framework offer.FrameworkID
 	Instance  offer.UUID
 	Prefix    string
-	From      keyvalue.Place
+	From      kvtable.Place
 	One       bool // only the entry whose key is Prefix
 }
 
 // A StoreResult is the result of CommitStore or ReadStore. It is immutable.
 type StoreResult struct {
-	Outcomes []keyvalue.Outcome // one for each commit; none for a part that is not the last
+	Outcomes []kvtable.Outcome // one for each commit; none for a part that is not the last
 	Entries  []keyvalue.Entry
-	Next     keyvalue.Place // where the next page begins; zero after the last page
+	Next     kvtable.Place // where the next page begins; zero after the last page
 }
 
 // OpKind implements Op, here and below.
@@ -67,9 +68,9 @@ func (*ReadStore) OpKind() OpKind     { return OpReadStore }
 
 // A store holds a framework's entries, and the outcome of its last call for a repeat of that call.
 type store struct {
-	table       keyvalue.Table
+	table       kvtable.Table
 	seq         uint64 // of the last call
-	outcomes    []keyvalue.Outcome
+	outcomes    []kvtable.Outcome
 	staged      [][]keyvalue.Change // the parts of an incomplete commit
 	stagedBytes int64
 	views       uint64 // State.views at its creation; once that grows, a view shares it
@@ -82,7 +83,7 @@ func (s *State) mutableStore(n uint64) *store {
 	st, ok := s.stores.Get(n)
 	switch {
 	case !ok:
-		st = &store{table: *keyvalue.NewTable(s.backing), views: s.views}
+		st = &store{table: *kvtable.New(s.backing), views: s.views}
 	case st.views == s.views:
 		return st
 	default:
@@ -165,8 +166,8 @@ func storeCallBytes(commits [][]keyvalue.Change) (size int64) {
 
 // ValidateReadStore checks the lengths of a call's keys.
 func ValidateReadStore(op *ReadStore) *offer.Refusal {
-	if len(op.Prefix) > keyvalue.MaxKey || len(op.From.Key) > keyvalue.MaxKey {
-		return refuse(offer.ReasonInvalidField, "store: a prefix of %d bytes is longer than any key: the most is %d", max(len(op.Prefix), len(op.From.Key)), keyvalue.MaxKey)
+	if len(op.Prefix) > kvtable.MaxKey || len(op.From.Key) > kvtable.MaxKey {
+		return refuse(offer.ReasonInvalidField, "store: a prefix of %d bytes is longer than any key: the most is %d", max(len(op.Prefix), len(op.From.Key)), kvtable.MaxKey)
 	}
 	return nil
 }
@@ -191,12 +192,12 @@ func (s *State) commitStore(op *CommitStore) Result {
 }
 
 // applyStoreCall applies the commits of a call that is not a repeat, or stages its part.
-func (s *State) applyStoreCall(st *store, op *CommitStore) []keyvalue.Outcome {
+func (s *State) applyStoreCall(st *store, op *CommitStore) []kvtable.Outcome {
 	if op.Part == 0 {
 		s.unstage(st)
 	}
 	if op.Part == 0 && op.Last {
-		outcomes := make([]keyvalue.Outcome, len(op.Commits))
+		outcomes := make([]kvtable.Outcome, len(op.Commits))
 		for i, changes := range op.Commits {
 			outcomes[i] = s.commit(st, changes, op)
 		}
@@ -205,13 +206,13 @@ func (s *State) applyStoreCall(st *store, op *CommitStore) []keyvalue.Outcome {
 	size := storeCallBytes(op.Commits)
 	switch {
 	case int(op.Part) != len(st.staged): // an earlier part was refused, which the session knows
-		return []keyvalue.Outcome{{Reason: offer.ReasonInvalidField}}
+		return []kvtable.Outcome{{Reason: offer.ReasonInvalidField}}
 	case st.stagedBytes+size > maxStaged:
 		s.unstage(st)
-		return []keyvalue.Outcome{{Reason: offer.ReasonTooLarge}}
+		return []kvtable.Outcome{{Reason: offer.ReasonTooLarge}}
 	case s.storeBytes+size > op.Total:
 		s.unstage(st)
-		return []keyvalue.Outcome{{Reason: offer.ReasonLimitReached}}
+		return []kvtable.Outcome{{Reason: offer.ReasonLimitReached}}
 	}
 	st.staged = append(slices.Clip(st.staged), op.Commits[0]) // views may share it
 	st.stagedBytes += size
@@ -221,7 +222,7 @@ func (s *State) applyStoreCall(st *store, op *CommitStore) []keyvalue.Outcome {
 	}
 	changes := joinParts(st.staged)
 	s.unstage(st)
-	return []keyvalue.Outcome{s.commit(st, changes, op)}
+	return []kvtable.Outcome{s.commit(st, changes, op)}
 }
 
 func (s *State) unstage(st *store) {
@@ -229,16 +230,16 @@ func (s *State) unstage(st *store) {
 	st.staged, st.stagedBytes = nil, 0
 }
 
-func (s *State) commit(st *store, changes []keyvalue.Change, op *CommitStore) keyvalue.Outcome {
+func (s *State) commit(st *store, changes []keyvalue.Change, op *CommitStore) kvtable.Outcome {
 	if s.header.Level >= prefixLevel {
 		var err error
 		if changes, err = st.expandPrefixes(changes); err != nil {
 			s.fail(err)
-			return keyvalue.Outcome{Reason: offer.ReasonInternal}
+			return kvtable.Outcome{Reason: offer.ReasonInternal}
 		}
 	}
-	if bad := keyvalue.Check(changes); bad != nil {
-		return keyvalue.Outcome{Reason: bad.Reason}
+	if bad := kvtable.Check(changes); bad != nil {
+		return kvtable.Outcome{Reason: bad.Reason}
 	}
 	before := st.table.Bytes()
 	out := st.table.Commit(changes, min(op.Limit-before, op.Total-s.storeBytes))

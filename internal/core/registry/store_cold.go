@@ -3,8 +3,8 @@ package registry
 import (
 	"cmp"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 
 // NewBacked is New for a state whose stores keep large values in a backing, which may be nil. Where
 // a value is kept is local to each master, and changes no result.
-func NewBacked(b keyvalue.Backing) *State {
+func NewBacked(b kvtable.Backing) *State {
 	s := New()
 	s.backing = b
 	return s
@@ -62,29 +62,29 @@ func (*Unreadable) RecordKind() RecordKind { return 0 }
 // Excerpts reads from a framework's store without the log. Only the leading instance writes, so once
 // that has read through the log, each later view of the leader has all that the instance knows of.
 // The error is that of a cold value.
-func (v *View) Excerpts(id offer.FrameworkID, instance offer.UUID, q keyvalue.Query) (out keyvalue.Excerpts, refused offer.Reason, err error) {
+func (v *View) Excerpts(id offer.FrameworkID, instance offer.UUID, q kvtable.Query) (out kvtable.Excerpts, refused offer.Reason, err error) {
 	if v.failure != nil {
 		return out, offer.ReasonNone, v.failure
 	}
 	if r, found := v.Framework(id); !found || r.Instance != instance {
 		return out, offer.ReasonFrameworkConflict, nil
 	}
-	if len(q.Places) > keyvalue.MaxChanges {
+	if len(q.Places) > kvtable.MaxChanges {
 		return out, offer.ReasonInvalidField, nil
 	}
 	for _, p := range q.Places {
-		if len(p.Key) > keyvalue.MaxKey {
+		if len(p.Key) > kvtable.MaxKey {
 			return out, offer.ReasonInvalidField, nil
 		}
 	}
-	table := new(keyvalue.Table)
+	table := new(kvtable.Table)
 	n, _ := FrameworkNumber(id)
 	if st, found := v.stores.Get(n); found {
 		table = &st.table
 	}
 	out, err = table.Excerpts(q, excerptPage)
 	if len(out.List) > 0 && len(out.List[0].Head) > maxExcerpt {
-		return keyvalue.Excerpts{}, offer.ReasonTooLarge, nil
+		return kvtable.Excerpts{}, offer.ReasonTooLarge, nil
 	}
 	return out, offer.ReasonNone, err
 }

@@ -3,6 +3,7 @@ package registry
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -12,7 +13,7 @@ type StoreRecord struct {
 	Framework uint64
 	Revision  uint64 // of the last commit
 	Seq       uint64 // of the last call
-	Outcomes  []keyvalue.Outcome
+	Outcomes  []kvtable.Outcome
 }
 
 // A StagedRecord is a part of an incomplete commit.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/base/keptprefix"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -26,7 +27,7 @@ func (st *store) expandPrefixes(changes []keyvalue.Change) ([]keyvalue.Change, e
 			return nil, err
 		}
 		prefix, ok := keptprefix.Of(stored, uint64(c.If))
-		if !ok || copied > keyvalue.MaxCommit {
+		if !ok || copied > kvtable.MaxCommit {
 			break
 		}
 		copied += len(prefix)

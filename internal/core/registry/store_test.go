@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -33,7 +34,7 @@ func one(key, value string) []keyvalue.Change {
 }
 
 // stored makes calls in the name of an instance.
-func (l *log) stored(f offer.FrameworkID, instance byte, seq uint64, commits ...[]keyvalue.Change) []keyvalue.Outcome {
+func (l *log) stored(f offer.FrameworkID, instance byte, seq uint64, commits ...[]keyvalue.Change) []kvtable.Outcome {
 	l.t.Helper()
 	return l.ok(&CommitStore{Framework: f, Instance: offer.UUID{instance}, Seq: seq, Last: true, Commits: commits, Limit: 1 << 20, Total: 1 << 20}).Store.Outcomes
 }
@@ -51,7 +52,7 @@ func TestACallOfAStoreIsCarriedOutOnce(t *testing.T) {
 	l := newLog(t)
 	f := l.ok(&AdmitFramework{}).Framework
 	first := l.stored(f, 1, 1, one("a", "1"), one("b", "2"))
-	require.Equal(t, []keyvalue.Outcome{{Revision: 1}, {Revision: 2}}, first)
+	require.Equal(t, []kvtable.Outcome{{Revision: 1}, {Revision: 2}}, first)
 	require.Equal(t, first, l.stored(f, 1, 1, one("a", "1"), one("b", "2")), "it came again")
 	require.Equal(t, "a=1@1 b=2@2 ", l.listed(f, 1))
 	l.stored(f, 1, 5, one("a", "3"))
@@ -89,7 +90,7 @@ func TestALongCommitComesInParts(t *testing.T) {
 	before := whole(view)
 	restored, err := Import(stream(view))
 	require.NoError(t, err)
-	require.Equal(t, []keyvalue.Outcome{{Revision: 1}}, part(3, 2, true, change("long", "three"), change("z", "9")).Store.Outcomes)
+	require.Equal(t, []kvtable.Outcome{{Revision: 1}}, part(3, 2, true, change("long", "three"), change("z", "9")).Store.Outcomes)
 	require.Equal(t, "a=1@1 long=one two three@1 z=9@1 ", l.listed(f, 1))
 	restored.Apply(l.lastCommit())
 	require.Equal(t, whole(l.s.View()), whole(restored.View()))

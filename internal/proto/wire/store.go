@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -99,7 +100,7 @@ func (c *codec) storeEntry(v *keyvalue.Entry) {
 	c.shut(o)
 }
 
-func (c *codec) storeOutcome(v *keyvalue.Outcome) {
+func (c *codec) storeOutcome(v *kvtable.Outcome) {
 	o := c.open(4)
 	number(c, &v.Revision)
 	number(c, &v.Reason)
@@ -108,7 +109,7 @@ func (c *codec) storeOutcome(v *keyvalue.Outcome) {
 	c.shut(o)
 }
 
-func (c *codec) storePlace(v *keyvalue.Place) {
+func (c *codec) storePlace(v *kvtable.Place) {
 	o := c.open(2)
 	text(c, &v.Key)
 	number(c, &v.Offset)
@@ -123,7 +124,7 @@ func (c *codec) storeResult(v *registry.StoreResult) {
 	c.shut(o)
 }
 
-func (c *codec) storeQuery(v *keyvalue.Query) {
+func (c *codec) storeQuery(v *kvtable.Query) {
 	o := c.open(3)
 	list(c, &v.Places, (*codec).storePlace)
 	text(c, &v.Prefix)
@@ -131,7 +132,7 @@ func (c *codec) storeQuery(v *keyvalue.Query) {
 	c.shut(o)
 }
 
-func (c *codec) storeExcerpts(v *keyvalue.Excerpts) {
+func (c *codec) storeExcerpts(v *kvtable.Excerpts) {
 	o := c.open(5)
 	list(c, &v.List, (*codec).storeExcerpt)
 	text(c, &v.Next)
@@ -141,7 +142,7 @@ func (c *codec) storeExcerpts(v *keyvalue.Excerpts) {
 	c.shut(o)
 }
 
-func (c *codec) storeExcerpt(v *keyvalue.Excerpt) {
+func (c *codec) storeExcerpt(v *kvtable.Excerpt) {
 	o := c.open(6)
 	text(c, &v.Key)
 	c.flag(&v.Missing)

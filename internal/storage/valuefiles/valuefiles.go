@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/offer/keyvalue"
+	"github.com/meros-project/meros/internal/core/kvtable"
 )
 
 const (
@@ -43,7 +43,7 @@ type Config struct {
 	OnFailure func(error)
 }
 
-// Files is a keyvalue.Backing. It is safe for concurrent use.
+// Files is a kvtable.Backing. It is safe for concurrent use.
 type Files struct {
 	cfg          Config
 	segmentBytes int64
@@ -124,8 +124,8 @@ func (f *Files) recentFailure() error {
 	return f.writeErr
 }
 
-// Keep implements keyvalue.Backing. A value that cannot be written stays in memory.
-func (f *Files) Keep(value []byte) keyvalue.Cold {
+// Keep implements kvtable.Backing. A value that cannot be written stays in memory.
+func (f *Files) Keep(value []byte) kvtable.Cold {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.use.Hot+int64(len(value)) > f.cfg.HotBytes {
@@ -140,7 +140,7 @@ func (f *Files) Keep(value []byte) keyvalue.Cold {
 	return nil
 }
 
-// Forget implements keyvalue.Backing.
+// Forget implements kvtable.Backing.
 func (f *Files) Forget(bytes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -234,7 +234,7 @@ func (f *Files) compact() {
 	f.dropIfEmpty(g)
 }
 
-// Len implements keyvalue.Cold, as do the next three.
+// Len implements kvtable.Cold, as do the next three.
 func (s *span) Len() int    { return int(s.length) }
 func (s *span) Sum() uint32 { return s.sum }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -28,7 +29,7 @@ func (f *Files) names() []string {
 	return names
 }
 
-func contents(t *testing.T, table *keyvalue.Table) map[string][]byte {
+func contents(t *testing.T, table *kvtable.Table) map[string][]byte {
 	all := map[string][]byte{}
 	require.NoError(t, table.Read("", "", func(e keyvalue.Entry) bool {
 		all[e.Key] = e.Value
@@ -43,8 +44,8 @@ func TestFiles_RandomCommits(t *testing.T) {
 	f := newFiles(t, Config{HotBytes: 5000})
 	random := rand.NewChaCha8([32]byte{1})
 	draw := rand.New(random)
-	table, model := keyvalue.NewTable(f), new(keyvalue.Table)
-	var copies [][2]*keyvalue.Table
+	table, model := kvtable.New(f), new(kvtable.Table)
+	var copies [][2]*kvtable.Table
 	for step := range 3000 {
 		c := keyvalue.Change{Key: fmt.Sprint(draw.IntN(1 + draw.IntN(200))), Value: make([]byte, draw.IntN(2000)), Delete: draw.IntN(5) == 0}
 		_, _ = random.Read(c.Value)
@@ -55,14 +56,14 @@ func TestFiles_RandomCommits(t *testing.T) {
 		require.LessOrEqual(t, use.Hot, int64(5000))
 		require.LessOrEqual(t, use.Disk, 2*use.Cold+6*f.segmentBytes)
 		if step%500 == 0 {
-			copies = append(copies, [2]*keyvalue.Table{table.Copy(), model.Copy()})
+			copies = append(copies, [2]*kvtable.Table{table.Copy(), model.Copy()})
 			runtime.GC()
 		}
 	}
-	for _, pair := range append(copies, [2]*keyvalue.Table{table, model}) {
+	for _, pair := range append(copies, [2]*kvtable.Table{table, model}) {
 		require.Equal(t, contents(t, pair[1]), contents(t, pair[0]))
-		want, _ := pair[1].Excerpts(keyvalue.Query{}, 1<<20)
-		got, _ := pair[0].Excerpts(keyvalue.Query{}, 1<<20)
+		want, _ := pair[1].Excerpts(kvtable.Query{}, 1<<20)
+		got, _ := pair[0].Excerpts(kvtable.Query{}, 1<<20)
 		require.Equal(t, want, got)
 	}
 	table.Release()

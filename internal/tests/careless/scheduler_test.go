@@ -19,9 +19,9 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/host/sessioncalls"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -109,7 +109,7 @@ func (h *host) startSession(cfg framework.Config, c framework.Scheduler) session
 		s.Master()
 		s.OnHold()
 		s.After(time.Hour, nil)()
-		s.ListStore("", false, func([]store.Entry, offer.Reason) {})
+		sessioncalls.Of(s).ListStore("", false, func([]store.Entry, offer.Reason) {})
 		_ = s.SetProblems("host", nil)
 		_ = s.Reconcile()
 	})
@@ -172,12 +172,13 @@ func playInstances(h *host) {
 	const of = "framework.Session."
 	s.After(0, h.handler(of+"After"))
 	s.AfterResume(h.handler(of + "AfterResume"))
-	s.AnswerStore(func(offer.Reason) { h.at(of + "AnswerStore") })
 	_ = s.AfterReconcile(func(ctx context.Context, s session, _ bool) error { return h.handler(of+"AfterReconcile")(ctx, s) })
-	h.call(s.CommitStore, changes(), func(keyvalue.Outcome) { h.at(of + "CommitStore") })
-	h.call(s.AdmitToStore, changes(), func(keyvalue.Outcome) { h.at(of + "AdmitToStore") })
-	h.call(s.ListStore, "", false, func(list []store.Entry, _ offer.Reason) { h.at(of+"ListStore", list) })
-	h.call(s.ViewStore, keyvalue.Query{Places: []keyvalue.Place{{Key: "key"}}}, func(x keyvalue.Excerpts, _ offer.Reason) { h.at(of+"ViewStore", x) })
+	inMemory, inCluster := store.Memory(), store.InCluster() // their callbacks are handlers
+	store.Bind(inMemory, s)
+	store.Bind(inCluster, s)
+	inMemory.List("", func([]store.Entry, error) { h.at("store.Memory.List") })
+	inCluster.Commit(changes(), func(uint64, error) { h.at("store.InCluster.Commit") })
+	inCluster.List("", func(list []store.Entry, _ error) { h.at("store.InCluster.List", list) })
 	h.call(s.ListVolumes, offer.VolumeQuery{Roles: []string{"a"}}, func(list offer.VolumeList, _ error) { h.at(of+"ListVolumes", list) })
 	h.call(s.WatchSlaves, func([]offer.ListedSlave, error) { h.at(of + "WatchSlaves") }) // its comment says that the list is shared
 	h.await(of + "AfterReconcile")

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
@@ -80,7 +81,7 @@ type flakyBacking struct {
 	failed bool
 }
 
-func (b *flakyBacking) Keep(value []byte) keyvalue.Cold {
+func (b *flakyBacking) Keep(value []byte) kvtable.Cold {
 	b.value = value
 	return b
 }

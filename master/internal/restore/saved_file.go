@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/batchhost"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/snapshots"
@@ -42,7 +43,7 @@ func TakeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
 
 // readSavedState decodes the registry of a snapshot file or a backup, and compares it with the
 // cluster ID and the epoch that its header states.
-func readSavedState(r io.Reader, cluster string, reign uint64, values keyvalue.Backing) (*registry.State, error) {
+func readSavedState(r io.Reader, cluster string, reign uint64, values kvtable.Backing) (*registry.State, error) {
 	state, err := snapshots.Read(r, registry.NewestLevel, values)
 	if err != nil {
 		return nil, err

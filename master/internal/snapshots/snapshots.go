@@ -6,15 +6,15 @@ import (
 	"io"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master/internal/items"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // Read decodes a registry. It checks the header's feature level first, because later
 // records may be of kinds that this program does not know.
-func Read(r io.Reader, maxLevel uint32, values keyvalue.Backing) (*registry.State, error) {
+func Read(r io.Reader, maxLevel uint32, values kvtable.Backing) (*registry.State, error) {
 	return registry.ImportBacked(func(yield func(registry.Record, error) bool) {
 		for record, err := range wire.ReadSnapshot(r) {
 			if head, ok := record.(*registry.Header); ok && err == nil {

@@ -11,13 +11,13 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/host/memory"
 	"github.com/meros-project/meros/internal/storage/valuefiles"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -175,7 +175,7 @@ func (l *Limiter) compute(room masterhttp.Room, use registry.StoreUse) Limits {
 }
 
 // Describe tells a framework how much its store can hold, and what is short.
-func (l Limits) Describe(page *keyvalue.Excerpts) {
+func (l Limits) Describe(page *kvtable.Excerpts) {
 	page.Limit = min(l.each, l.all)
 	page.LowMemory, page.LowDisk = l.lowMemory, l.lowDisk
 }

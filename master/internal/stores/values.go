@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/host/memory"
 	"github.com/meros-project/meros/internal/storage/valuefiles"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // Values are a master's value files. It stops the master when one cannot be read, since a
@@ -31,7 +31,7 @@ func ScratchValues(dir string, budget int64) *valuefiles.Files {
 }
 
 // Backing returns nil without a directory.
-func (v *Values) Backing() keyvalue.Backing {
+func (v *Values) Backing() kvtable.Backing {
 	if v.Files == nil {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/storage/valuefiles"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -60,7 +61,7 @@ func liveHeap() int64 {
 func (w *world) heldBytes() int64 {
 	files := valuefiles.New(valuefiles.Config{Dir: w.t.TempDir()})
 	defer files.Close()
-	table := keyvalue.NewTable(files)
+	table := kvtable.New(files)
 	for _, e := range w.entries() {
 		table.Load(keyvalue.Entry{Key: strings.Clone(e.Key), Value: bytes.Clone(e.Value)})
 		w.store[e.Key] = bytes.Clone(e.Value)

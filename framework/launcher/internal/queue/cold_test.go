@@ -12,15 +12,15 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // largeValue is different for each job.
 func largeValue(id string) string { return `"` + strings.Repeat(id+",", 1+minCold/len(id)) + `"` }
 
-func (w *world) table() *keyvalue.Table {
-	table := new(keyvalue.Table)
+func (w *world) table() *kvtable.Table {
+	table := new(kvtable.Table)
 	for _, e := range w.entries() {
 		table.Load(e)
 	}
@@ -33,12 +33,12 @@ func (w *world) outline() *Outline {
 		return Whole(w.entries())
 	}
 	o, table := new(Outline), w.table()
-	page, _ := table.Excerpts(keyvalue.Query{}, 1<<30)
+	page, _ := table.Excerpts(kvtable.Query{}, 1<<30)
 	for _, x := range page.List {
 		o.Add(x)
 	}
 	for len(o.Missing()) > 0 {
-		page, _ = table.Excerpts(keyvalue.Query{Places: o.Missing()}, 1<<30)
+		page, _ = table.Excerpts(kvtable.Query{Places: o.Missing()}, 1<<30)
 		for _, x := range page.List {
 			w.read += len(x.Head)
 		}
@@ -50,7 +50,7 @@ func (w *world) outline() *Outline {
 func (w *world) finishFetch() {
 	f := w.fetching
 	w.fetching = nil
-	page, _ := w.table().Excerpts(keyvalue.Query{Places: f.Places}, 1<<30)
+	page, _ := w.table().Excerpts(kvtable.Query{Places: f.Places}, 1<<30)
 	switch w.readFault {
 	case "fail":
 		page.List = nil

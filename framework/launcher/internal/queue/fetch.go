@@ -7,8 +7,8 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -19,10 +19,10 @@ const (
 )
 
 // Fetch reads records from the store, beside commits. It is answered by Fetched.
-type Fetch struct{ Places []keyvalue.Place }
+type Fetch struct{ Places []kvtable.Place }
 
 // Fetched has the values of a Fetch in its order, or none if it has failed.
-type Fetched struct{ Values []keyvalue.Excerpt }
+type Fetched struct{ Values []kvtable.Excerpt }
 
 func (Fetch) effect()  {}
 func (Fetched) event() {}
@@ -105,13 +105,13 @@ func (q *Queue) startFetch() {
 	if len(v.wanted) == 0 || len(v.inFlight) > 0 || !v.retryAt.IsZero() {
 		return
 	}
-	var places []keyvalue.Place
+	var places []kvtable.Place
 	bytes := 0
 	for _, j := range v.wanted {
 		if len(places) == fetchRecords || bytes >= fetchBytes {
 			break
 		}
-		places = append(places, keyvalue.Place{Key: jobPrefix + j.id})
+		places = append(places, kvtable.Place{Key: jobPrefix + j.id})
 		bytes += len(j.id) + j.data.len() + recordOverhead
 		if j.hasColdResult() {
 			bytes += j.resultLen()
@@ -124,7 +124,7 @@ func (q *Queue) startFetch() {
 }
 
 // fetched never ends a job: what has not arrived is asked for again, behind the others.
-func (q *Queue) fetched(found []keyvalue.Excerpt) {
+func (q *Queue) fetched(found []kvtable.Excerpt) {
 	v := &q.values
 	asked := v.inFlight
 	v.inFlight = nil

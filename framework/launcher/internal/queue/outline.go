@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/keptprefix"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -34,12 +35,12 @@ type storedRecord struct {
 
 // A gap is a value of which the part from an offset on is needed.
 type gap struct {
-	outline keyvalue.Excerpt
+	outline kvtable.Excerpt
 	offset  int
 }
 
 // Add takes the outline of a value.
-func (o *Outline) Add(x keyvalue.Excerpt) {
+func (o *Outline) Add(x kvtable.Excerpt) {
 	o.noteTemplate(x)
 	if uint64(len(x.Head)) == x.Length {
 		o.addWhole(x)
@@ -58,7 +59,7 @@ func (o *Outline) Add(x keyvalue.Excerpt) {
 }
 
 // noteTemplate reads from the start of a template whether it is a function's.
-func (o *Outline) noteTemplate(x keyvalue.Excerpt) {
+func (o *Outline) noteTemplate(x kvtable.Excerpt) {
 	if digits, is := strings.CutPrefix(x.Key, templatePrefix); is {
 		var t template
 		_ = decode(x.Head, t.code) // it may be cut short, and LoadOutline reports any damage
@@ -72,7 +73,7 @@ func (o *Outline) noteTemplate(x keyvalue.Excerpt) {
 }
 
 // addWhole leaves records that it cannot decode to LoadOutline.
-func (o *Outline) addWhole(x keyvalue.Excerpt) {
+func (o *Outline) addWhole(x kvtable.Excerpt) {
 	if strings.HasPrefix(x.Key, jobPrefix) {
 		if s, err := decodeStored(x.Key, x.Head); err == nil {
 			o.addRecord(s)
@@ -102,14 +103,14 @@ func splitHead(head []byte) (lengthAt, inputAt, length int) {
 	new(record).codeHead(c, new(uint64))
 	lengthAt = len(head) - len(c.buf)
 	number(c, &length)
-	if c.bad || length < 0 || length > keyvalue.MaxCommit {
+	if c.bad || length < 0 || length > kvtable.MaxCommit {
 		return 0, 0, 0
 	}
 	return lengthAt, len(head) - len(c.buf), length
 }
 
 // addCold adds a record without its input, unless the job needs that at once.
-func (o *Outline) addCold(x keyvalue.Excerpt, tail []byte) {
+func (o *Outline) addCold(x kvtable.Excerpt, tail []byte) {
 	lengthAt, inputAt, length := splitHead(x.Head)
 	value := slices.Concat(x.Head[:lengthAt], []byte{0}, tail)
 	s, err := decodeStored(x.Key, value)
@@ -125,20 +126,20 @@ func (o *Outline) addCold(x keyvalue.Excerpt, tail []byte) {
 }
 
 // Missing returns the next places that have to be read.
-func (o *Outline) Missing() (places []keyvalue.Place) {
+func (o *Outline) Missing() (places []kvtable.Place) {
 	bytes := 0
 	for _, g := range o.missing {
 		if len(places) == fetchRecords || bytes >= outlinePage {
 			break
 		}
 		bytes += int(g.outline.Length) - g.offset
-		places = append(places, keyvalue.Place{Key: g.outline.Key, Offset: uint64(g.offset)})
+		places = append(places, kvtable.Place{Key: g.outline.Key, Offset: uint64(g.offset)})
 	}
 	return places
 }
 
 // Complete takes the values at the places of Missing.
-func (o *Outline) Complete(found []keyvalue.Excerpt) error {
+func (o *Outline) Complete(found []kvtable.Excerpt) error {
 	for _, x := range found {
 		if len(o.missing) == 0 || !o.missing[0].isFilledBy(x) {
 			return fmt.Errorf("entry %.80q has changed while the store was read", x.Key)
@@ -154,7 +155,7 @@ func (o *Outline) Complete(found []keyvalue.Excerpt) error {
 	return nil
 }
 
-func (g *gap) isFilledBy(x keyvalue.Excerpt) bool {
+func (g *gap) isFilledBy(x kvtable.Excerpt) bool {
 	same := x.Key == g.outline.Key && x.Length == g.outline.Length && x.Sum == g.outline.Sum
 	return same && g.offset+len(x.Head) == int(x.Length)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/base/keptprefix"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 	"github.com/meros-project/meros/offer/resource"
@@ -130,7 +131,7 @@ func (w *world) perform(effects []Effect) {
 			e.Request.Caller.(func(Answer, error))(e.Answer, e.Err)
 		case Commit:
 			require.Nil(w.t, w.inFlight)
-			require.Nil(w.t, keyvalue.Check(e.Changes))
+			require.Nil(w.t, kvtable.Check(e.Changes))
 			w.inFlight = &e
 		case Fetch:
 			require.Nil(w.t, w.fetching)

@@ -1,8 +1,10 @@
-package keyvalue
+package kvtable
 
 import (
 	"hash/crc32"
 	"slices"
+
+	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -59,11 +61,11 @@ func (v version) sum() uint32 {
 	return crc32.ChecksumIEEE(v.value)
 }
 
-// NewTable returns an empty table with a backing, which may be nil. Of such a table and its copies,
+// New returns an empty table with a backing, which may be nil. Of such a table and its copies,
 // only the newest may be changed.
-func NewTable(b Backing) *Table { return &Table{backing: b} }
+func New(b Backing) *Table { return &Table{backing: b} }
 
-func (t *Table) keep(e Entry) version {
+func (t *Table) keep(e keyvalue.Entry) version {
 	v := version{value: e.Value, revision: e.Revision}
 	if t.backing == nil || len(e.Value) < minCold {
 		return v

@@ -1,4 +1,4 @@
-package keyvalue_test
+package kvtable_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -17,7 +18,7 @@ import (
 // TestATableIsLikeAMap compares with a map that is written anew with each commit, and looks at a copy that must not change.
 func TestATableIsLikeAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var table keyvalue.Table
+		var table kvtable.Table
 		model := map[string]keyvalue.Entry{}
 		room := int64(rapid.IntRange(0, 1000).Draw(t, "limit"))
 		limit := room
@@ -29,11 +30,11 @@ func TestATableIsLikeAMap(t *testing.T) {
 			}
 			before, was := table.Copy(), fmt.Sprint(all(&table))
 			next, bytes := maps.Clone(model), int64(0)
-			want := keyvalue.Outcome{Revision: table.Revision() + 1}
+			want := kvtable.Outcome{Revision: table.Revision() + 1}
 			for _, c := range changes {
 				has := model[c.Key].Revision
 				if met := c.If == keyvalue.Any || c.If == keyvalue.Absent && has == 0 || uint64(c.If) == has; !met {
-					want = keyvalue.Outcome{Reason: offer.ReasonConditionFailed, Key: c.Key, Has: has}
+					want = kvtable.Outcome{Reason: offer.ReasonConditionFailed, Key: c.Key, Has: has}
 					break
 				}
 				delete(next, c.Key)
@@ -42,10 +43,10 @@ func TestATableIsLikeAMap(t *testing.T) {
 				}
 			}
 			for _, e := range next {
-				bytes += int64(len(e.Key) + len(e.Value) + keyvalue.Overhead)
+				bytes += int64(len(e.Key) + len(e.Value) + kvtable.Overhead)
 			}
 			if want.Revision != 0 && bytes > limit && bytes > table.Bytes() {
-				want = keyvalue.Outcome{Reason: offer.ReasonLimitReached}
+				want = kvtable.Outcome{Reason: offer.ReasonLimitReached}
 			}
 			require.Equal(t, want, table.Commit(changes, limit-table.Bytes()))
 			if want.Revision != 0 {
@@ -62,7 +63,7 @@ func TestATableIsLikeAMap(t *testing.T) {
 	})
 }
 
-func all(t *keyvalue.Table) (list []keyvalue.Entry) {
+func all(t *kvtable.Table) (list []keyvalue.Entry) {
 	t.Scan("", "", func(e keyvalue.Entry) bool {
 		list = append(list, e)
 		return true
@@ -71,18 +72,18 @@ func all(t *keyvalue.Table) (list []keyvalue.Entry) {
 }
 
 func TestPagesMakeTheWhole(t *testing.T) {
-	var table keyvalue.Table
+	var table kvtable.Table
 	for _, key := range []string{"a", "job/", "job/1", "job/2", "job/3", "jobs"} {
 		table.Commit([]keyvalue.Change{{Key: key, Value: []byte(strings.Repeat(key, 50))}}, 1<<20)
 	}
 	for _, bytes := range []int{1, 64, 100, 300, 10000} {
 		var list []keyvalue.Entry
 		pages := 0
-		for from := (keyvalue.Place{}); pages == 0 || from != (keyvalue.Place{}); pages++ {
+		for from := (kvtable.Place{}); pages == 0 || from != (kvtable.Place{}); pages++ {
 			var page []keyvalue.Entry
 			page, from = table.Page("job/", from, false, bytes)
 			require.NotEmpty(t, page)
-			list = keyvalue.Join(list, page)
+			list = kvtable.Join(list, page)
 		}
 		require.Len(t, list, 4)
 		for _, e := range list {
@@ -90,9 +91,9 @@ func TestPagesMakeTheWhole(t *testing.T) {
 		}
 		require.Equal(t, bytes == 10000, pages == 1)
 	}
-	one, next := table.Page("job/1", keyvalue.Place{}, true, 10000)
+	one, next := table.Page("job/1", kvtable.Place{}, true, 10000)
 	require.Len(t, one, 1)
 	require.Zero(t, next)
-	none, _ := table.Page("jo", keyvalue.Place{}, true, 10000)
+	none, _ := table.Page("jo", kvtable.Place{}, true, 10000)
 	require.Empty(t, none)
 }

@@ -1,10 +1,11 @@
-package keyvalue
+package kvtable
 
 import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // A Table is the contents of a store. The zero value is empty. It belongs to one goroutine; copies are independent of each other and cost
@@ -52,7 +53,7 @@ func charge(key string, value int) int64 { return int64(len(key) + value + Overh
 
 // Commit makes all changes, which Check has passed, or none. The table may have room bytes more afterwards; a commit that makes it no fuller is
 // always made. It keeps the values.
-func (t *Table) Commit(changes []Change, room int64) Outcome {
+func (t *Table) Commit(changes []keyvalue.Change, room int64) Outcome {
 	t.prepareWrite()
 	if mayFail(changes, room) {
 		if refused := t.judge(changes, room); refused.Reason != offer.ReasonNone {
@@ -62,7 +63,7 @@ func (t *Table) Commit(changes []Change, room int64) Outcome {
 	t.revision++
 	for i := range changes {
 		if c := &changes[i]; !c.Delete {
-			t.Load(Entry{Key: strings.Clone(c.Key), Value: c.Value, Revision: t.revision}) // the key may be cut from something longer
+			t.Load(keyvalue.Entry{Key: strings.Clone(c.Key), Value: c.Value, Revision: t.revision}) // the key may be cut from something longer
 		} else if old, there := t.entries.Delete(c.Key); there {
 			t.bytes -= charge(c.Key, old.len())
 			t.release(old)
@@ -73,10 +74,10 @@ func (t *Table) Commit(changes []Change, room int64) Outcome {
 
 // mayFail reports whether a commit's outcome depends on the present entries. Few do, and the others
 // need one search for each change instead of two.
-func mayFail(changes []Change, room int64) bool {
+func mayFail(changes []keyvalue.Change, room int64) bool {
 	for i := range changes {
 		c := &changes[i]
-		if c.If != Any {
+		if c.If != keyvalue.Any {
 			return true
 		}
 		if !c.Delete {
@@ -87,7 +88,7 @@ func mayFail(changes []Change, room int64) bool {
 }
 
 // judge returns why a commit is refused, or the zero Outcome.
-func (t *Table) judge(changes []Change, room int64) Outcome {
+func (t *Table) judge(changes []keyvalue.Change, room int64) Outcome {
 	grows := int64(0)
 	for i := range changes {
 		c := &changes[i]
@@ -112,7 +113,7 @@ func (t *Table) judge(changes []Change, room int64) Outcome {
 func (t *Table) Resume(revision uint64) { t.revision = revision }
 
 // Load puts an entry back as it was.
-func (t *Table) Load(e Entry) {
+func (t *Table) Load(e keyvalue.Entry) {
 	t.prepareWrite()
 	if old, there := t.entries.Set(e.Key, t.keep(e)); there {
 		t.bytes -= charge(e.Key, old.len())
@@ -123,18 +124,18 @@ func (t *Table) Load(e Entry) {
 
 // Scan calls f for the entries whose keys begin with prefix, from the key from on, in order, until it returns false.
 // A table with a backing needs Read instead.
-func (t *Table) Scan(prefix, from string, f func(Entry) bool) {
+func (t *Table) Scan(prefix, from string, f func(keyvalue.Entry) bool) {
 	if err := t.Read(prefix, from, f); err != nil {
 		panic(err)
 	}
 }
 
 // Read is Scan that ends with the error of a cold value.
-func (t *Table) Read(prefix, from string, f func(Entry) bool) (err error) {
+func (t *Table) Read(prefix, from string, f func(keyvalue.Entry) bool) (err error) {
 	t.ascend(prefix, from, func(key string, v version) bool {
 		var value []byte
 		value, err = v.read()
-		return err == nil && f(Entry{Key: key, Value: value, Revision: v.revision})
+		return err == nil && f(keyvalue.Entry{Key: key, Value: value, Revision: v.revision})
 	})
 	return err
 }
@@ -167,7 +168,7 @@ type Place struct {
 // Page returns entries whose keys begin with prefix, from a place on, about bytes bytes of them, and where the next page begins: the zero Place if
 // there is none. A value that does not fit is cut, and its entry comes again with the rest. With one set, only the entry whose key is prefix is read.
 // A table with a backing needs ReadPage instead.
-func (t *Table) Page(prefix string, from Place, one bool, bytes int) (entries []Entry, next Place) {
+func (t *Table) Page(prefix string, from Place, one bool, bytes int) (entries []keyvalue.Entry, next Place) {
 	entries, next, err := t.ReadPage(prefix, from, one, bytes)
 	if err != nil {
 		panic(err)
@@ -176,7 +177,7 @@ func (t *Table) Page(prefix string, from Place, one bool, bytes int) (entries []
 }
 
 // ReadPage is Page that returns the error of a cold value.
-func (t *Table) ReadPage(prefix string, from Place, one bool, bytes int) (entries []Entry, next Place, err error) {
+func (t *Table) ReadPage(prefix string, from Place, one bool, bytes int) (entries []keyvalue.Entry, next Place, err error) {
 	t.ascend(prefix, from.Key, func(key string, v version) bool {
 		if one && key != prefix {
 			return false
@@ -185,7 +186,7 @@ func (t *Table) ReadPage(prefix string, from Place, one bool, bytes int) (entrie
 			next = Place{Key: key}
 			return false
 		}
-		e := Entry{Key: key, Revision: v.revision}
+		e := keyvalue.Entry{Key: key, Revision: v.revision}
 		if e.Value, err = v.read(); err != nil {
 			return false
 		}
@@ -207,21 +208,10 @@ func (t *Table) ReadPage(prefix string, from Place, one bool, bytes int) (entrie
 }
 
 // Join appends a page to those before it: an entry that comes again has the rest of its value. The first page's value is copied when it grows.
-func Join(list, page []Entry) []Entry {
+func Join(list, page []keyvalue.Entry) []keyvalue.Entry {
 	if n := len(list); n > 0 && len(page) > 0 && list[n-1].Key == page[0].Key {
 		list[n-1].Value = append(list[n-1].Value, page[0].Value...)
 		page = page[1:]
 	}
 	return append(list, page...)
-}
-
-// Under returns the changes of keys that begin with prefix.
-func Under(prefix string, changes []Change) []Change {
-	var touched []Change
-	for i := range changes {
-		if strings.HasPrefix(changes[i].Key, prefix) {
-			touched = append(touched, changes[i])
-		}
-	}
-	return touched
 }

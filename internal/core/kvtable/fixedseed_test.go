@@ -1,3 +1,3 @@
-package keyvalue_test
+package kvtable_test
 
 import _ "github.com/meros-project/meros/internal/testutil/fixedseed"
