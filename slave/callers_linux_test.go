@@ -15,10 +15,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/bridge"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -60,7 +60,7 @@ func TestATaskCannotReachOtherTasksThroughTheSlave(t *testing.T) {
 	m.state("t-1", offer.Running)
 	ask("t-2", "")
 	ask("t-3", fmt.Sprint(another))
-	nobody, err := process.Lookup("nobody")
+	nobody, err := privilege.Lookup("nobody")
 	require.NoError(t, err)
 	require.Equal(t, refused, askAs(t, uint32(nobody.UID), base))
 	ask("t-4", fmt.Sprint(one))

@@ -17,11 +17,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/disk"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -110,12 +110,12 @@ func TestTheSlaveIsKilledAndNothingIsLost(t *testing.T) {
 		require.Equal(t, offer.Running, st.State)
 		pids[st.TaskID] = st.Container.PID
 	}
-	before, err := process.Identify(pids["t-1"])
+	before, err := proctree.Identify(pids["t-1"])
 	require.NoError(t, err)
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
 	// One ends while nobody watches, the other goes on.
-	second, err := process.Identify(pids["t-2"])
+	second, err := proctree.Identify(pids["t-2"])
 	require.NoError(t, err)
 	sandbox := func(task string) string { return filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks", task) }
 	require.NoError(t, os.WriteFile(filepath.Join(sandbox("t-2"), "stop"), nil, 0o644))
@@ -132,7 +132,7 @@ func TestTheSlaveIsKilledAndNothingIsLost(t *testing.T) {
 	re := take(t, "a re-registration", m.register).(*message.SlaveReregister)
 	require.Len(t, re.Tasks, 2)
 	require.Equal(t, &offer.Exit{}, m.state("t-2", offer.Finished).Exit)
-	after, err := process.Identify(pids["t-1"])
+	after, err := proctree.Identify(pids["t-1"])
 	require.NoError(t, err)
 	require.Equal(t, before, after, "the same process with the same start time")
 	require.NoError(t, os.WriteFile(filepath.Join(sandbox("t-1"), "stop"), nil, 0o644))
@@ -217,7 +217,7 @@ func TestTasksOfAFrameworkWithoutCheckpointsEndWithTheSlave(t *testing.T) {
 	l := launch(command("t-1", "exec sleep 1000"))
 	l.Framework.NoCheckpoint = true
 	m.send(l)
-	first, err := process.Identify(m.state("t-1", offer.Running).Container.PID)
+	first, err := proctree.Identify(m.state("t-1", offer.Running).Container.PID)
 	require.NoError(t, err)
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()

@@ -11,8 +11,8 @@ import (
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/base/taskdir"
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -29,7 +29,7 @@ func closedDirs(user *isolation.User, dirs ...string) (closed []string) {
 // watchClosedDirs reports the directories that keep the default user of tasks from its sandboxes or
 // from the slave's socket. It returns once there are none.
 func (s *Slave) watchClosedDirs(ctx context.Context) {
-	user, err := process.Lookup(cmp.Or(s.cfg.Process.User, "nobody"))
+	user, err := privilege.Lookup(cmp.Or(s.cfg.Process.User, "nobody"))
 	if err != nil || os.Geteuid() != 0 || s.cfg.Runner != nil {
 		return
 	}

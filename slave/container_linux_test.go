@@ -10,11 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/cgroup"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -121,9 +121,9 @@ func TestInContainer_PinnedNameFixture(t *testing.T) {
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "meta"), 0o700))
 	require.Equal(t, "8a5edab28263", workdir.PathName("/"), "as in release 4")
 	for line, pinned := range map[string]bool{
-		process.BootID() + " " + workdir.PathName(dir) + " 0123456789ab\n": true,
-		process.BootID() + " 8a5edab28263 0123456789ab\n":                  false,
-		"another-boot " + workdir.PathName(dir) + " 0123456789ab\n":        false,
+		proctree.BootID() + " " + workdir.PathName(dir) + " 0123456789ab\n": true,
+		proctree.BootID() + " 8a5edab28263 0123456789ab\n":                  false,
+		"another-boot " + workdir.PathName(dir) + " 0123456789ab\n":         false,
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "meta/instance"), []byte(line), 0o600))
 		workdir.PinInstanceName(dir)

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
@@ -123,7 +123,7 @@ func (p *preparer) handOver(sandbox string, owner *isolation.User) error {
 	if owner == nil {
 		return nil
 	}
-	return process.Own(sandbox, owner)
+	return privilege.Own(sandbox, owner)
 }
 
 // recover restores what prepare has recorded in memory for a container of the previous run.

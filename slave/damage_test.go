@@ -10,22 +10,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/journal"
 )
 
 // keepRunning runs a slave until a task of it runs, and stops it.
-func keepRunning(t *testing.T, m *scriptedMaster, cfg Config) process.ID {
+func keepRunning(t *testing.T, m *scriptedMaster, cfg Config) proctree.ID {
 	s := startSlave(t, cfg)
 	take(t, "a registration", m.register)
 	m.send(launch(command("t-1", "exec sleep 1000")))
-	first, err := process.Identify(m.state("t-1", offer.Running).Container.PID)
+	first, err := proctree.Identify(m.state("t-1", offer.Running).Container.PID)
 	require.NoError(t, err)
 	s.stop()
 	return first
@@ -115,7 +115,7 @@ func TestASlaveWithOtherResourcesAndAttributesIsTheSameSlave(t *testing.T) {
 	s := startSlave(t, cfg)
 	take(t, "a registration", m.register)
 	m.send(launch(sized(command("t-1", "exec sleep 1000"), "cpus:1;mem:256")))
-	first, err := process.Identify(m.state("t-1", offer.Running).Container.PID)
+	first, err := proctree.Identify(m.state("t-1", offer.Running).Container.PID)
 	require.NoError(t, err)
 	s.stop()
 	for _, text := range []string{"cpus:8;mem:2048;disk:100", "cpus:2;mem:512", "cpus:1;mem:256"} {

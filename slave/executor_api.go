@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation/ports"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/reply"
 )
@@ -153,11 +153,11 @@ func sentBy(r *http.Request, pid int) bool {
 		return false
 	}
 	return ports.HeldBy(client, server.AddrPort(), func() []int {
-		first, err := process.Identify(pid)
+		first, err := proctree.Identify(pid)
 		if err != nil {
 			return nil
 		}
-		pids, all := []int{pid}, process.Processes()
+		pids, all := []int{pid}, proctree.Processes()
 		for _, p := range append(all.Descendants(first), all.Namespace(first)...) {
 			pids = append(pids, p.PID)
 		}

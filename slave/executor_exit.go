@@ -8,8 +8,8 @@ import (
 
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/slave/internal/duty"
 )
 
@@ -44,7 +44,7 @@ func (s *Slave) lastErrorOutput(spec *isolation.Spec) string {
 
 // whyUnreachable says why a user cannot reach the socket, or returns "".
 func (x *executorServer) whyUnreachable(uid int) string {
-	user, err := process.Lookup(strconv.Itoa(uid))
+	user, err := privilege.Lookup(strconv.Itoa(uid))
 	if err != nil || x.dir == "" {
 		return ""
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/executor"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -147,7 +148,7 @@ func TestAnExecutorThatDiesTakesItsTasksWithIt(t *testing.T) {
 	take(t, "a registration", m.register)
 	m.send(executorLaunch(executorTask("t-1", "one")))
 	st := m.state("t-1", offer.Running)
-	first, err := process.Identify(take(t, "a process", pids))
+	first, err := proctree.Identify(take(t, "a process", pids))
 	require.NoError(t, err)
 	require.NoError(t, first.Signal(9))
 	st = m.state("t-1", offer.Failed)
@@ -194,7 +195,7 @@ func TestAnExecutorThatDoesNotEndATaskInTimeIsEnded(t *testing.T) {
 	}
 	m.send(executorLaunch(watched("other")))
 	m.state("other", offer.Running)
-	first, err := process.Identify(take(t, "a process", pids))
+	first, err := proctree.Identify(take(t, "a process", pids))
 	require.NoError(t, err)
 	deaf := watched("deaf")
 	deaf.MaxCompletion = time.Millisecond

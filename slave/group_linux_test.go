@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -26,9 +26,9 @@ func member(id offer.TaskID, trap string, grace time.Duration) offer.Task {
 }
 
 // offspringOf waits for the process that a member has in another session.
-func offspringOf(t *testing.T, first process.ID) (found process.ID) {
+func offspringOf(t *testing.T, first proctree.ID) (found proctree.ID) {
 	testenv.Eventually(t, "its offspring runs", func() bool { // under a number that the task does not know where it has processes of its own
-		for _, id := range process.Processes().Descendants(first) {
+		for _, id := range proctree.Processes().Descendants(first) {
 			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", id.PID))
 			if found = id; string(line) == "sleep\x001000\x00" {
 				return true
@@ -57,13 +57,13 @@ func TestAGroupStandsAndFallsTogetherAcrossARestart(t *testing.T) {
 		return string(text)
 	}
 	containers := map[string]bool{}
-	var processes []process.ID
+	var processes []proctree.ID
 	for range group.Tasks {
 		st := take(t, "running", m.updates).Status
 		require.Equal(t, offer.Running, st.State, "%+v", st)
 		require.Equal(t, offer.ExecutorID("pod"), st.ExecutorID)
 		containers[st.Container.ID] = true
-		first, err := process.Identify(st.Container.PID)
+		first, err := proctree.Identify(st.Container.PID)
 		require.NoError(t, err)
 		offspring := offspringOf(t, first)
 		processes = append(processes, first, offspring)

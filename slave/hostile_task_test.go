@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -168,7 +169,7 @@ func TestAnUpgradeOfTheProgramDoesNotTouchWhatRuns(t *testing.T) {
 	take(t, "a registration", m.register)
 	m.send(launch(command("t-1", "while [ ! -e stop ]; do sleep 0.02; done; exit 9")))
 	pid := m.state("t-1", offer.Running).Container.PID
-	before, err := process.Identify(pid)
+	before, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(binary+".new", []byte("not a program"), 0o644))
 	require.NoError(t, os.Rename(binary+".new", binary))
@@ -177,7 +178,7 @@ func TestAnUpgradeOfTheProgramDoesNotTouchWhatRuns(t *testing.T) {
 	_ = cmd.Wait()
 	startChild(t, dir, m.address)
 	take(t, "a re-registration", m.register)
-	after, err := process.Identify(pid)
+	after, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	require.Equal(t, before, after)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/t-1/stop"), nil, 0o644))

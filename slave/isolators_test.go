@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -31,7 +32,6 @@ import (
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -205,7 +205,7 @@ func TestWhatRunsOutOfMemoryWhileTheSlaveIsDownIsReported(t *testing.T) {
 	child := startChild(t, dir, m.address)
 	take(t, "a registration", m.register)
 	m.send(launch(sized(command("t-1", "while [ ! -e stop ]; do sleep 0.02; done; "+eater+"; exit 5"), "cpus:1;mem:128")))
-	first, err := process.Identify(m.state("t-1", offer.Running).Container.PID)
+	first, err := proctree.Identify(m.state("t-1", offer.Running).Container.PID)
 	require.NoError(t, err)
 	m.send(launch(sized(command("t-2", "trap '' TERM; while :; do sleep 1000; done"), "cpus:0.1;mem:32")))
 	other := m.state("t-2", offer.Running).Container

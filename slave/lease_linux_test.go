@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/process"
@@ -24,8 +25,8 @@ type leasedRun struct {
 	t      *testing.T
 	dir    string
 	child  *exec.Cmd
-	first  process.ID
-	second process.ID
+	first  proctree.ID
+	second proctree.ID
 }
 
 func runLeased(t *testing.T, lease time.Duration) *leasedRun {
@@ -37,10 +38,10 @@ func runLeased(t *testing.T, lease time.Duration) *leasedRun {
 	task.Lease = lease
 	m.send(launch(task))
 	var err error
-	r.first, err = process.Identify(m.state("t-1", offer.Running).Container.PID)
+	r.first, err = proctree.Identify(m.state("t-1", offer.Running).Container.PID)
 	require.NoError(t, err)
 	testenv.Eventually(t, "its offspring runs", func() bool { // under a number that the task does not know where it has processes of its own
-		for _, id := range append(process.Processes().Descendants(r.first), process.ID{}) {
+		for _, id := range append(proctree.Processes().Descendants(r.first), proctree.ID{}) {
 			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", id.PID))
 			if string(line) == "sleep\x001000\x00" {
 				r.second = id

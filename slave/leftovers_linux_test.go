@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -49,9 +49,9 @@ func takeCensus(t *testing.T, dir string, slave int) census {
 			c.Zombies++
 		}
 	}
-	me, err := process.Identify(os.Getpid())
+	me, err := proctree.Identify(os.Getpid())
 	require.NoError(t, err)
-	for _, id := range process.Processes().Descendants(me) {
+	for _, id := range proctree.Processes().Descendants(me) {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", id.PID))
 		switch {
 		case strings.HasPrefix(string(name), "meros-supervi"): // it has a container only if there are strangers
@@ -78,7 +78,7 @@ func namespacesOf(pid string) []string {
 
 // becomeReaper makes the test the parent of whatever loses its own, until the test ends: so nothing of a slave that is killed gets out of sight.
 func becomeReaper(t *testing.T) {
-	require.NoError(t, process.BecomeReaper())
+	require.NoError(t, proctree.BecomeReaper())
 	t.Cleanup(func() {
 		require.NoError(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0))
 		var ws syscall.WaitStatus
@@ -179,7 +179,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 	settled(&before)
 
 	// The slave is killed while tasks are there, and what becomes of them before it is back is part of it.
-	pids := map[offer.TaskID]process.ID{}
+	pids := map[offer.TaskID]proctree.ID{}
 	launchAndKillSlave := func(lines map[offer.TaskID]string) {
 		var tasks []offer.Task
 		for id, line := range lines {
@@ -189,7 +189,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 		for len(lines) > 0 {
 			st := take(t, "running", m.updates).Status
 			require.Equal(t, offer.Running, st.State, "%+v", st)
-			id, err := process.Identify(st.Container.PID)
+			id, err := proctree.Identify(st.Container.PID)
 			require.NoError(t, err)
 			pids[st.TaskID] = id
 			delete(lines, st.TaskID)
@@ -212,7 +212,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 	}
 	stop("ends-meanwhile")
 	testenv.Eventually(t, "it has ended", func() bool { return !pids["ends-meanwhile"].Alive() })
-	supervisor, err := process.Parent(pids["loses-supervisor"].PID)
+	supervisor, err := proctree.Parent(pids["loses-supervisor"].PID)
 	require.NoError(t, err)
 	require.NoError(t, supervisor.Signal(syscall.SIGKILL))
 
@@ -250,7 +250,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
-	me, err := process.Identify(os.Getpid())
+	me, err := proctree.Identify(os.Getpid())
 	require.NoError(t, err)
-	testenv.Eventually(t, "what was ready has ended with the slave", func() bool { return len(process.Processes().Descendants(me)) == 0 })
+	testenv.Eventually(t, "what was ready has ended with the slave", func() bool { return len(proctree.Processes().Descendants(me)) == 0 })
 }

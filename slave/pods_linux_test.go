@@ -10,11 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -32,12 +32,12 @@ func shared(task offer.Task) offer.Task {
 }
 
 // running takes the first updates of so many tasks.
-func (m *scriptedMaster) running(n int) map[offer.TaskID]process.ID {
-	found := map[offer.TaskID]process.ID{}
+func (m *scriptedMaster) running(n int) map[offer.TaskID]proctree.ID {
+	found := map[offer.TaskID]proctree.ID{}
 	for range n {
 		st := take(m.t, "running", m.updates).Status
 		require.Equal(m.t, offer.Running, st.State, "%+v", st)
-		first, err := process.Identify(st.Container.PID)
+		first, err := proctree.Identify(st.Container.PID)
 		require.NoError(m.t, err)
 		found[st.TaskID] = first
 	}

@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -32,7 +32,7 @@ func TestRestart_SupervisorsShareOneCopyOfTheProgram(t *testing.T) {
 			st = take(t, "running", m.updates).Status
 		}
 		require.Equal(t, offer.Running, st.State)
-		supervisor, err := process.Parent(st.Container.PID)
+		supervisor, err := proctree.Parent(st.Container.PID)
 		require.NoError(t, err)
 		program, err := os.Stat(fmt.Sprintf("/proc/%d/exe", supervisor.PID))
 		require.NoError(t, err)

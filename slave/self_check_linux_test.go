@@ -16,10 +16,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
@@ -96,7 +96,7 @@ func TestSelfCheck_APausedOrKilledSupervisorIsReported(t *testing.T) {
 	t.Parallel()
 	m, _ := startChecked(t, workDir(t))
 	m.send(launch(command("a", "exec sleep 1000")))
-	supervisor, err := process.Parent(m.state("a", offer.Running).Container.PID)
+	supervisor, err := proctree.Parent(m.state("a", offer.Running).Container.PID)
 	require.NoError(t, err)
 	require.NoError(t, supervisor.Signal(syscall.SIGSTOP))
 	m.awaitProblem("slave-supervisor-paused")

@@ -12,8 +12,8 @@ import (
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -40,7 +40,7 @@ func TestStart_TasksEndWithTheBinary(t *testing.T) {
 	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), "TEST_DIES=1", "TMPDIR="+dir)
 	out, _ := child.Output()
-	var task process.ID
+	var task proctree.ID
 	require.NoError(t, json.Unmarshal(out, &task), "%s", out)
 	defer task.Signal(syscall.SIGKILL)
 
@@ -50,7 +50,7 @@ func TestStart_TasksEndWithTheBinary(t *testing.T) {
 func dieWithATask(t *testing.T) {
 	c := clustertest.Start(t, clustertest.Config{Configure: func(_ int, cfg *meros.Config) {
 		cfg.Slave.Observer.Started = func(_ string, pid int) {
-			id, _ := process.Identify(pid)
+			id, _ := proctree.Identify(pid)
 			_ = json.NewEncoder(os.Stdout).Encode(id)
 			os.Exit(2)
 		}

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/meros-project/meros/internal/base/procgroup"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // reaperName is the whole command line of the copy of the test binary that is a reaper.
@@ -28,9 +28,9 @@ func init() {
 // reap reads the first processes of tasks until the test closes the pipe or dies, and then kills them.
 // Their supervisors kill the rest, and exit. An ID has a start time, so a reused PID is safe.
 func reap(pipe io.Reader) {
-	var tasks []process.ID
+	var tasks []proctree.ID
 	for ids := json.NewDecoder(pipe); ; {
-		var id process.ID
+		var id proctree.ID
 		if ids.Decode(&id) != nil {
 			break
 		}
@@ -73,7 +73,7 @@ func (reaper) Prepare(context.Context, *isolation.Spec, *isolation.Plan) error {
 func (reaper) Cleanup(context.Context, string) error                           { return nil }
 
 func (r reaper) Attach(_ context.Context, _ string, pid int) error {
-	if id, err := process.Identify(pid); err == nil && id.Start != 0 {
+	if id, err := proctree.Identify(pid); err == nil && id.Start != 0 {
 		_ = json.NewEncoder(r.pipe).Encode(id) // the task may run without a reaper
 	}
 	return nil

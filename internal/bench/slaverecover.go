@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
@@ -201,9 +201,9 @@ func (o *slaveRecoverOptions) run(ctx context.Context, r *report) (err error) {
 
 // rounded kills the slave again and again.
 func (o *slaveRecoverOptions) rounded(ctx context.Context, r *report, spec slaveSpec, child **slaveChild, pids map[string]int) error {
-	before := map[string]process.ID{}
+	before := map[string]proctree.ID{}
 	for container, pid := range pids {
-		id, err := process.Identify(pid)
+		id, err := proctree.Identify(pid)
 		if err != nil {
 			return fmt.Errorf("container %s: process %d: %w", container, pid, err)
 		}
@@ -227,7 +227,7 @@ func (o *slaveRecoverOptions) rounded(ctx context.Context, r *report, spec slave
 		}
 		recovered := 0
 		for container, pid := range after {
-			if id, err := process.Identify(pid); err == nil && id == before[container] {
+			if id, err := proctree.Identify(pid); err == nil && id == before[container] {
 				recovered++
 			}
 		}

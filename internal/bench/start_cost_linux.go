@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/harness"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // startCostBenchmark compares the processor time of confined starts, in alternating arrays.
@@ -103,8 +103,8 @@ func childrenCPU() time.Duration {
 	_ = unix.Getrusage(unix.RUSAGE_CHILDREN, &usage) // it fails only for wrong arguments
 	total := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 
-	self, _ := process.Identify(os.Getpid())
-	for _, p := range process.Processes().Descendants(self) {
+	self, _ := proctree.Identify(os.Getpid())
+	for _, p := range proctree.Processes().Descendants(self) {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID))
 		if err != nil {
 			continue // it has ended

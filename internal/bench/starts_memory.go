@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -85,15 +85,15 @@ func kernelMemory() (bytes float64) {
 // memory returns the proportional set size, in bytes, of the supervisors with everything below
 // them, and of the supervisors alone.
 func (rig *startsRig) memory() (all, supervisors float64, err error) {
-	parents := map[process.ID]bool{}
+	parents := map[proctree.ID]bool{}
 	for _, pid := range rig.pids.Range {
-		parent, err := process.Parent(pid.(int))
+		parent, err := proctree.Parent(pid.(int))
 		if err != nil {
 			return 0, 0, err
 		}
 		parents[parent] = true
 	}
-	table := process.Processes()
+	table := proctree.Processes()
 	for parent := range parents {
 		for _, p := range append(table.Descendants(parent), parent) {
 			use, err := memoryOf(p.PID)

@@ -7,8 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/procfs"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -45,7 +46,7 @@ func (i *Isolator) setOOMScore(g group, pid int) error {
 
 // oomScoreOf returns zero for a process that has ended.
 func oomScoreOf(proc string, pid int) int {
-	text, _ := process.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "oom_score_adj"))
+	text, _ := procfs.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "oom_score_adj"))
 	score, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	return score
 }
@@ -62,7 +63,7 @@ func inheritBorrowerScore(proc string, pid, like int) {
 }
 
 func isRunning(pid int) bool {
-	id, err := process.Identify(pid)
+	id, err := proctree.Identify(pid)
 	return err == nil && id.Alive()
 }
 

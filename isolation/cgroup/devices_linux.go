@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/procfs"
 )
 
 // An instruction is the kernel's struct bpf_insn.
@@ -96,7 +96,7 @@ func (realKernel) filter(allowed []permit) (hold func(dir string) error, err err
 // attach adds a program to those of a cgroup. With this flag, what the cgroups above have must allow a device as well, and what a task that runs
 // containers itself attaches below cannot allow more.
 func attach(dir string, program int) error {
-	fd, err := process.OpenFile(dir, syscall.O_RDONLY|syscall.O_DIRECTORY)
+	fd, err := procfs.OpenFile(dir, syscall.O_RDONLY|syscall.O_DIRECTORY)
 	if err != nil {
 		return err
 	}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // moves counts the processes that are moved.
@@ -78,7 +78,7 @@ func TestAFileIsWrittenValueByValueAndTheOneThatIsRefusedIsNamed(t *testing.T) {
 	dir, _ := i.group("c").dir(devices)
 	list := filepath.Join(dir, "devices.list")
 	require.NoError(t, writeAll(i.kernel, filepath.Join(dir, "devices.deny"), "c 1:3 rwm", "c 1:5 rwm"))
-	b, err := process.ReadFile(list)
+	b, err := procfs.ReadFile(list)
 	require.NoError(t, err)
 	require.NotContains(t, string(b), "c 1:3 ")
 	require.NotContains(t, string(b), "c 1:5 ")
@@ -86,7 +86,7 @@ func TestAFileIsWrittenValueByValueAndTheOneThatIsRefusedIsNamed(t *testing.T) {
 	err = writeAll(i.kernel, filepath.Join(dir, "devices.deny"), "c 1:7 rwm", "nonsense", "c 1:8 rwm")
 	require.ErrorIs(t, err, syscall.EINVAL)
 	require.ErrorContains(t, err, strconv.Quote("nonsense"))
-	b, err = process.ReadFile(list)
+	b, err = procfs.ReadFile(list)
 	require.NoError(t, err)
 	require.NotContains(t, string(b), "c 1:7 ")
 	require.True(t, strings.Contains(string(b), "c 1:8 "), "what follows is not written")

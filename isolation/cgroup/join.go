@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // Join moves a process to where another one is, in every hierarchy of the machine in which they are apart: it is held by whatever holds the
@@ -123,7 +123,7 @@ func (h *hierarchy) pathIn(membership map[string]string) string {
 
 // membership is where a process is, by the list of controllers, which is empty for version 2.
 func membership(proc string, pid int) (map[string]string, error) {
-	b, err := process.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "cgroup"))
+	b, err := procfs.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "cgroup"))
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/meros-project/meros/internal/base/osfile"
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/procfs"
 )
 
 // A kernel is how cgroups are made, removed and written to. Tests have one that only looks like it.
@@ -65,7 +65,7 @@ func writeAll(k kernel, path string, values ...string) error {
 
 // readNumber reads a file with one number; "max" is the highest there is.
 func readNumber(path string) (uint64, error) {
-	b, err := process.ReadFile(path)
+	b, err := procfs.ReadFile(path)
 	if err != nil {
 		return 0, err
 	}
@@ -82,7 +82,7 @@ func readNumber(path string) (uint64, error) {
 
 // readTable reads a file whose lines are a name and a number.
 func readTable(path string) (map[string]uint64, error) {
-	b, err := process.ReadFile(path)
+	b, err := procfs.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func readTable(path string) (map[string]uint64, error) {
 
 // readProcesses returns the processes in a cgroup and in those below it. One that is gone has none.
 func readProcesses(dir string) ([]int, error) {
-	b, err := process.ReadFile(filepath.Join(dir, "cgroup.procs"))
+	b, err := procfs.ReadFile(filepath.Join(dir, "cgroup.procs"))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV) {
 		return nil, nil
 	}

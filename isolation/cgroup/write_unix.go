@@ -7,13 +7,13 @@ import (
 	"io/fs"
 	"syscall"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/procfs"
 )
 
 // writeAll writes values to one file, one after the other. An os.File would cost each start several
 // times as much as what is done with it.
 func (realKernel) writeAll(path string, values ...string) error {
-	fd, err := process.OpenFile(path, syscall.O_WRONLY)
+	fd, err := procfs.OpenFile(path, syscall.O_WRONLY)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 	"kernel.org/pub/linux/libs/security/libcap/psx"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/host/privilege"
 )
 
 const (
@@ -61,7 +61,7 @@ func confine(c Confinement) error {
 	if c.Owners {
 		return nil
 	}
-	return process.Become(c.User) // last: the way to the sandbox may be closed to the task's user
+	return privilege.Become(c.User) // last: the way to the sandbox may be closed to the task's user
 }
 
 // onlyOwners leaves root the rights that files of other owners take, in all threads.

@@ -8,7 +8,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/host/privilege"
 )
 
 // confine does what Confine says, as far as the system can.
@@ -25,7 +25,7 @@ func confine(c Confinement) error {
 			return fmt.Errorf("limit %s: %w", l.name, err)
 		}
 	}
-	return process.Become(c.User)
+	return privilege.Become(c.User)
 }
 
 // self is the host program.

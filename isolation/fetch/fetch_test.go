@@ -23,10 +23,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -436,9 +436,9 @@ func TestARedirectToPlainTextIsRefused(t *testing.T) {
 
 // children are the fetchers that this process has. It starts nothing else.
 func children(t *testing.T) (pids []int) {
-	own, err := process.Identify(os.Getpid())
+	own, err := proctree.Identify(os.Getpid())
 	require.NoError(t, err)
-	for _, id := range process.Processes().Descendants(own) {
+	for _, id := range proctree.Processes().Descendants(own) {
 		pids = append(pids, id.PID)
 	}
 	return pids

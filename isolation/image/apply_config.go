@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -46,7 +46,7 @@ func (i *Isolator) applySettings(spec *isolation.Spec, plan *isolation.Plan, s *
 		plan.User = u
 	}
 	if u != nil {
-		if err := process.Own(spec.Sandbox, plan.User); err != nil {
+		if err := privilege.Own(spec.Sandbox, plan.User); err != nil {
 			return err
 		}
 		setDefault(spec, plan, "USER", u.Name)

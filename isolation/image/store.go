@@ -17,8 +17,8 @@ import (
 
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/base/streak"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -64,7 +64,7 @@ func NewStore(cfg StoreConfig) (*Store, error) {
 			return nil, fmt.Errorf("image: %w", err)
 		}
 	}
-	_, disk := process.Machine(cfg.Dir)
+	_, disk := procfs.Machine(cfg.Dir)
 	s.cfg = cfg.withDefaults(int64(disk))
 	return s, nil
 }

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -88,7 +88,7 @@ func number(text string) (int, bool) {
 
 // hostUser looks a user up on the host. The image gives it only its home directory.
 func hostUser(root *os.File, name string) (*isolation.User, error) {
-	u, err := process.Lookup(name)
+	u, err := privilege.Lookup(name)
 	if err != nil {
 		return nil, errors.New("is not known on this machine (allowed: a user of the host or a number; without a user, the task runs as the image's)")
 	}
@@ -131,7 +131,7 @@ func findUser(root *os.File, name string) (*isolation.User, error) {
 	case numeric: // in group 0, as with Docker
 		return &isolation.User{UID: id, Name: name}, nil
 	}
-	u, err := process.Lookup(name)
+	u, err := privilege.Lookup(name)
 	if err != nil {
 		return nil, errors.New("is known neither in the image nor on this machine")
 	}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // Lacks implements isolation.Lacker.
@@ -31,7 +31,7 @@ func (i *Isolator) idMap(plan *isolation.Plan) *isolation.IDMap {
 	}
 	// A capability that the operator grants over the host would be void in a user namespace.
 	for _, c := range plan.Capabilities {
-		if !slices.Contains(process.ContainerCapabilities(), c) || c == "net_bind_service" && !plan.Namespaces.Network {
+		if !slices.Contains(privilege.ContainerCapabilities(), c) || c == "net_bind_service" && !plan.Namespaces.Network {
 			return nil
 		}
 	}

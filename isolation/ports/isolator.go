@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -23,7 +23,7 @@ type Isolator struct {
 	held  isolation.Held[held]
 
 	mu    sync.Mutex
-	roots map[string][]process.ID // by container: what all its processes descend from, or are
+	roots map[string][]proctree.ID // by container: what all its processes descend from, or are
 }
 
 var (
@@ -41,13 +41,13 @@ func New(cfg Config) (*Isolator, error) {
 	if err := supported(); err != nil {
 		return nil, fmt.Errorf("ports: %w", err)
 	}
-	return &Isolator{cfg: cfg.withDefaults(), begin: time.Now(), roots: map[string][]process.ID{}}, nil
+	return &Isolator{cfg: cfg.withDefaults(), begin: time.Now(), roots: map[string][]proctree.ID{}}, nil
 }
 
 // held is a container.
 type held struct {
 	given  resource.Ranges
-	roots  []process.ID // what all its processes descend from, or are
+	roots  []proctree.ID // what all its processes descend from, or are
 	rounds int
 	told   map[uint16]bool
 	broken *isolation.Limitation // found, and perhaps not told yet
@@ -134,7 +134,7 @@ func (i *Isolator) found(container string) (l *isolation.Limitation) {
 // lookAt looks at one container, and tells what it finds or notes it to be told.
 func (i *Isolator) lookAt(container string) {
 	var given resource.Ranges
-	var roots []process.ID
+	var roots []proctree.ID
 	round := 0
 	i.held.With(container, func(h *held) {
 		if len(h.roots) > 0 {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/base/procnet"
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -28,13 +28,13 @@ func supported() error {
 
 // rootsOf returns a container's first process and then its supervisor, which inherits the container's
 // orphans. The caller itself is no supervisor.
-func rootsOf(pid int) []process.ID {
-	first, err := process.Identify(pid)
+func rootsOf(pid int) []proctree.ID {
+	first, err := proctree.Identify(pid)
 	if err != nil {
 		return nil // it has ended already
 	}
-	roots := []process.ID{first}
-	if parent, err := process.Parent(pid); err == nil && parent.PID > 1 && parent.PID != os.Getpid() {
+	roots := []proctree.ID{first}
+	if parent, err := proctree.Parent(pid); err == nil && parent.PID > 1 && parent.PID != os.Getpid() {
 		roots = append(roots, parent)
 	}
 	return roots
@@ -44,19 +44,19 @@ func rootsOf(pid int) []process.ID {
 type machine struct {
 	mu        sync.Mutex
 	at        time.Time
-	processes process.Table
+	processes proctree.Table
 	sockets   map[uint64]uint16 // ports that somebody listens on, by inode
 	namespace string
 }
 
-func (m *machine) see(fresh time.Duration) (process.Table, map[uint64]uint16, string) {
+func (m *machine) see(fresh time.Duration) (proctree.Table, map[uint64]uint16, string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.at.IsZero() || time.Since(m.at) > fresh {
 		m.sockets = map[uint64]uint16{}
 		procnet.EachTable(func(r io.Reader) { readListening(r, m.sockets) })
 		m.namespace, _ = os.Readlink("/proc/self/ns/net")
-		m.processes = process.Processes()
+		m.processes = proctree.Processes()
 		m.at = time.Now()
 	}
 	return m.processes, m.sockets, m.namespace
@@ -74,7 +74,7 @@ func readListening(r io.Reader, into map[uint64]uint16) {
 }
 
 // listeners finds who of a container listens on ports that are not given, each port once.
-func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []process.ID, round int) []listener {
+func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []proctree.ID, round int) []listener {
 	table, sockets, namespace := m.see(fresh)
 	if len(sockets) == 0 {
 		return nil
@@ -106,12 +106,12 @@ func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []
 	return all
 }
 
-func holders(sockets map[uint64]uint16, roots map[string][]process.ID) map[uint64]string {
+func holders(sockets map[uint64]uint16, roots map[string][]proctree.ID) map[uint64]string {
 	found := map[uint64]string{}
 	if len(roots) == 0 {
 		return found
 	}
-	table := process.Processes()
+	table := proctree.Processes()
 	for container, ids := range roots {
 		left := mostDescriptors
 		for _, pid := range members(table, ids) {
@@ -129,7 +129,7 @@ func holders(sockets map[uint64]uint16, roots map[string][]process.ID) map[uint6
 }
 
 // members are a container's processes, in a fixed order. Its supervisor is none of them.
-func members(table process.Table, roots []process.ID) []int {
+func members(table proctree.Table, roots []proctree.ID) []int {
 	seen := map[int]bool{}
 	if len(roots) == 0 {
 		return nil

@@ -18,11 +18,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -205,19 +205,19 @@ func TestWhatHasLeftItsParentIsStillTheContainers(t *testing.T) {
 	ownSession := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 	pid, _, listener := listening(t, "fork", "tcp", "127.0.0.1:0", ownSession)
 	listening(t, "listen", "tcp", "127.0.0.1:0", ownSession) // a neighbour
-	first, err := process.Identify(pid)
+	first, err := proctree.Identify(pid)
 	require.NoError(t, err)
-	me, err := process.Identify(os.Getpid())
+	me, err := proctree.Identify(os.Getpid())
 	require.NoError(t, err)
-	gone := process.ID{PID: first.PID, Start: first.Start + 1, Boot: first.Boot}
-	table := process.Processes()
-	require.Equal(t, []int{pid, listener}, sorted(members(table, []process.ID{first})))
-	require.Equal(t, []int{pid, listener}, sorted(members(table, []process.ID{gone, me})), "by way of the supervisor")
-	require.Empty(t, members(table, []process.ID{gone}), "its number is another's now")
-	parent, err := process.Parent(listener)
+	gone := proctree.ID{PID: first.PID, Start: first.Start + 1, Boot: first.Boot}
+	table := proctree.Processes()
+	require.Equal(t, []int{pid, listener}, sorted(members(table, []proctree.ID{first})))
+	require.Equal(t, []int{pid, listener}, sorted(members(table, []proctree.ID{gone, me})), "by way of the supervisor")
+	require.Empty(t, members(table, []proctree.ID{gone}), "its number is another's now")
+	parent, err := proctree.Parent(listener)
 	require.NoError(t, err)
 	require.Equal(t, first, parent)
-	require.Equal(t, []process.ID{first}, rootsOf(pid), "a slave is not its own container")
+	require.Equal(t, []proctree.ID{first}, rootsOf(pid), "a slave is not its own container")
 	require.Len(t, rootsOf(listener), 2)
 }
 

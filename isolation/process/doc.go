@@ -4,7 +4,4 @@
 // calls answers what no ordinary program asks for ([DeniedCalls]) with "operation not permitted"; a program for another architecture is ended
 // by SIGSYS. A slave that is not root cannot keep tasks from what it can do itself to its own user's files and processes. Nor does another user keep
 // tasks of one user from each other's files: package namespace does, by showing each its own sandbox only.
-//
-// It also holds what it takes to deal with the processes of others safely: an [ID] that a reused process number does not match,
-// and the killing of a whole tree of processes.
 package process

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/core/taskcheck"
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -58,10 +60,14 @@ type Config struct {
 // AllCalls in Config.AllowCalls lets every system call through.
 const AllCalls = "all"
 
+// DeniedCalls names the system calls that tasks may not make by default. Some are denied only with
+// arguments that ordinary programs do not use. It is empty where there is no filter.
+func DeniedCalls() []string { return privilege.DeniedCalls() }
+
 // Validate reports the first field that cannot be used.
 func (c Config) Validate() error {
 	for i, name := range c.Capabilities {
-		if !knownCapability(capabilityName(name)) {
+		if !privilege.KnownCapability(privilege.CapabilityName(name)) {
 			return fmt.Errorf("process: config: Capabilities[%d] is %q (allowed: a capability's name, as in net_bind_service)", i, name)
 		}
 	}
@@ -116,15 +122,15 @@ func New(cfg Config) *Isolator {
 	p := &Isolator{cfg: cfg, invalid: cfg.Validate()}
 	p.cfg.Capabilities = nil
 	for _, name := range cfg.Capabilities {
-		p.cfg.Capabilities = append(p.cfg.Capabilities, capabilityName(name))
+		p.cfg.Capabilities = append(p.cfg.Capabilities, privilege.CapabilityName(name))
 	}
 	p.detectUserSwitch()
-	switch why := filterLacks(cfg.AllowPrivileges); {
+	switch why := privilege.FilterLacks(cfg.AllowPrivileges); {
 	case len(cfg.AllowCalls) == 1 && cfg.AllowCalls[0] == AllCalls:
 	case why != "":
 		p.lacks = append(p.lacks, why)
 	default:
-		p.filter = &isolation.Seccomp{Allow: append(callsOf(p.cfg.Capabilities), cfg.AllowCalls...)}
+		p.filter = &isolation.Seccomp{Allow: append(privilege.CallsOf(p.cfg.Capabilities), cfg.AllowCalls...)}
 	}
 	return p
 }
@@ -164,27 +170,7 @@ func (p *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	if p.switches {
 		plan.User = u
 	}
-	return Own(spec.Sandbox, plan.User)
-}
-
-// Own hands a sandbox to a user and closes it to others; nil means that it stays whose it is.
-func Own(sandbox string, u *isolation.User) error {
-	// Not by its name from here on: what the name leads to could have been changed by whoever may write beside it.
-	dir, err := openFolder(sandbox)
-	if err != nil {
-		return fmt.Errorf("sandbox: %w", err)
-	}
-	defer dir.Close()
-	if err := dir.Chmod(0o700); err != nil {
-		return fmt.Errorf("sandbox: %w", err)
-	}
-	if u == nil {
-		return nil
-	}
-	if err := dir.Chown(u.UID, u.GID); err != nil {
-		return fmt.Errorf("sandbox: %w", err)
-	}
-	return nil
+	return privilege.Own(spec.Sandbox, plan.User)
 }
 
 // limits lets tasks raise what only they themselves would suffer from.
@@ -240,4 +226,19 @@ func (p *Isolator) environment(spec *isolation.Spec, plan *isolation.Plan, u *is
 	if spec.Command != nil {
 		set(spec.Command.Environment)
 	}
+}
+
+// checkSpec says in words what the operating system would refuse with a number, or misunderstand.
+func checkSpec(spec *isolation.Spec) error {
+	c := spec.Command
+	switch {
+	case c == nil && spec.Function == "":
+		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("container %q: has neither command nor function", spec.Container))
+	case c == nil:
+		return taskcheck.Variables("environment", spec.Environment)
+	}
+	if err := taskcheck.Variables("environment", spec.Environment); err != nil {
+		return err
+	}
+	return taskcheck.Command(c, spec.Image != nil)
 }

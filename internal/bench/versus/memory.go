@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // A memoryWatch samples the memory of this process and its descendants: a system's clients, servers
@@ -41,12 +41,12 @@ func (w *memoryWatch) stop() float64 {
 }
 
 // ownProcesses returns this process and its descendants.
-func ownProcesses() []process.ID {
-	self, err := process.Identify(os.Getpid())
+func ownProcesses() []proctree.ID {
+	self, err := proctree.Identify(os.Getpid())
 	if err != nil {
 		return nil
 	}
-	return append(process.Processes().Descendants(self), self)
+	return append(proctree.Processes().Descendants(self), self)
 }
 
 func memoryInUse() float64 {

@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation/fetch"
 	processes "github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -270,7 +271,7 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	if cfg.Domain = f.domain; f.domain.Zone != "" && f.domain.Region == "" {
 		return cfg, cmdutil.BadFlag("zone", f.domain.Zone, "needs --region")
 	}
-	if _, err := processes.Lookup(f.taskUser); err != nil {
+	if _, err := privilege.Lookup(f.taskUser); err != nil {
 		return cfg, cmdutil.BadFlag("task-user", f.taskUser, "must be a user of this machine")
 	}
 	cfg.Process = processes.Config{User: f.taskUser, AllowRoot: f.allowRoot, Capabilities: f.grants, AllowCalls: f.calls}

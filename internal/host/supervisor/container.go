@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -41,7 +41,7 @@ type container struct {
 	attachErr  error              // why the isolators could not take its first process
 	wake       chan struct{}      // signals a change of kill or leaseUntil
 
-	earlierSupervisor atomic.Pointer[process.ID] // of a recovered container
+	earlierSupervisor atomic.Pointer[proctree.ID] // of a recovered container
 
 	mu            sync.Mutex
 	kill          killLevel

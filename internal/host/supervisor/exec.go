@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
@@ -252,8 +253,8 @@ func (x *execCommand) kill() {
 	for end := time.Now().Add(leftoverTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		found := killTrees(roots)
 		x.s.reaper.kill(x.proc)
-		if !process.Reaps {
-			found += process.KillTree(0, x.proc.pid)
+		if !proctree.Reaps {
+			found += proctree.KillTree(0, x.proc.pid)
 		}
 		if found == 0 {
 			return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
@@ -181,7 +182,7 @@ func TestASignalReachesTheCommandAndNotTheTask(t *testing.T) {
 
 // alive reports whether a process with that number runs.
 func alive(pid int) bool {
-	_, err := process.Identify(pid)
+	_, err := proctree.Identify(pid)
 	return err == nil
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -23,7 +23,7 @@ func TestShutdown_LosesTasksWhateverTheirExit(t *testing.T) {
 			b.r.Start(b.spec("a", trap+"echo up; "+untilStopped), false)
 			pid := b.started("a")
 			b.printed("a", "up\n")
-			supervisor, err := process.Identify(b.supervisorOf(pid))
+			supervisor, err := proctree.Identify(b.supervisorOf(pid))
 			require.NoError(t, err)
 			ended := supervisor.Ending()
 			require.NoError(t, b.r.Close())
@@ -43,7 +43,7 @@ func TestResumePaused_LetsAKillThrough(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		b := newBench(t)
-		supervisor, err := process.Identify(b.supervisorOf(b.running("a")))
+		supervisor, err := proctree.Identify(b.supervisorOf(b.running("a")))
 		require.NoError(t, err)
 		if restart {
 			b.restart("a")

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -85,7 +85,7 @@ func TestGraceHoldsBehindAShellAtAShutdown(t *testing.T) {
 	b.r.Adopt("a")
 	for b.next().Kind != isolation.Exited { // the slave's return ends the grace
 	}
-	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))))
+	require.Zero(t, proctree.KillMarked(mark(b.r.dir("a"))))
 }
 
 func TestGraceEndsWithSIGKILLAlsoAfterASlaveRestart(t *testing.T) {
@@ -99,7 +99,7 @@ func TestGraceEndsWithSIGKILLAlsoAfterASlaveRestart(t *testing.T) {
 		b.r.Kill("a", true)
 		require.True(t, b.exited("a").Known)
 		require.Equal(t, "up\nterm\n", b.output("a", "stdout"))
-		require.Zero(t, process.KillMarked(mark(b.r.dir("a"))))
+		require.Zero(t, proctree.KillMarked(mark(b.r.dir("a"))))
 	})
 }
 
@@ -123,7 +123,7 @@ func TestGraceContinuesStoppedProcesses(t *testing.T) {
 	task := b.started("a")
 	b.printed("a", "up\n")
 	testenv.Eventually(t, "both are stopped", func() bool {
-		return !slices.ContainsFunc(processTrees([]int{task}), func(id process.ID) bool {
+		return !slices.ContainsFunc(processTrees([]int{task}), func(id proctree.ID) bool {
 			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", id.PID))
 			return !strings.Contains(string(status), "T (stopped)")
 		})

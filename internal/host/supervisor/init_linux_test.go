@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
@@ -35,9 +36,9 @@ func init() {
 
 // initOf returns the PID, as the host sees it, of init in a task's PID namespace.
 func (b *bench) initOf(pid int) int {
-	task, err := process.Identify(pid)
+	task, err := proctree.Identify(pid)
 	require.NoError(b.t, err)
-	for _, id := range process.Processes().Namespace(task) {
+	for _, id := range proctree.Processes().Namespace(task) {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", id.PID))
 		if regexp.MustCompile(`(?m)^NSpid:.*\s1$`).Match(status) {
 			return id.PID
@@ -296,7 +297,7 @@ func (b *bench) inNamespace(of string) int {
 	links, _ := filepath.Glob("/proc/[0-9]*/ns/pid")
 	for _, l := range links {
 		pid, _ := strconv.Atoi(strings.Split(l, "/")[2])
-		if _, gone := process.Identify(pid); gone != nil {
+		if _, gone := proctree.Identify(pid); gone != nil {
 			continue
 		}
 		if env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)); !strings.Contains(string(env), b.base) {
@@ -322,7 +323,7 @@ func TestTheEndOfTheFirstProcessIsTheEndOfAll(t *testing.T) {
 		id := strconv.Itoa(i)
 		b.r.Start(b.spec(id, line), false)
 		pid := b.started(id)
-		first, err := process.Identify(pid)
+		first, err := proctree.Identify(pid)
 		require.NoError(t, err)
 		ns, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
 		require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
@@ -188,7 +189,7 @@ func TestJobSetup_OnADeadFileSystemCanBeKilled(t *testing.T) {
 	for _, b := range []*bench{plain, newApart(t, namespace.Config{})} {
 		b.r.Start(b.job("hung", "", dead+"/out", "", "true"), false)
 		testenv.Eventually(t, "the child waits in its open", func() bool {
-			var first process.ID
+			var first proctree.ID
 			if readRecord(b.r.dir("hung"), processKind, &first) != nil {
 				return false
 			}

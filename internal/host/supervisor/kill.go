@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // gracePoll is how often the processes that outlive a stopping task are counted.
@@ -72,7 +72,7 @@ func (s *supervised) continueProcesses() {
 }
 
 // processes returns those of a task whose first process has not been reaped, without exec commands.
-func (s *supervised) processes() []process.ID { return processTrees(append(s.orphans(), s.first.PID)) }
+func (s *supervised) processes() []proctree.ID { return processTrees(append(s.orphans(), s.first.PID)) }
 
 // kill kills every process of the container, and keeps its gate shut.
 func (s *supervised) kill() {
@@ -117,7 +117,7 @@ func (s *supervised) killProcesses() bool {
 			left = true
 		}
 	})
-	return left || !process.Reaps && process.KillTree(0, s.first.PID) > 0
+	return left || !proctree.Reaps && proctree.KillTree(0, s.first.PID) > 0
 }
 
 // killNamespace stops the task before it kills init. Forks fail as soon as init exits, and a task
@@ -199,7 +199,7 @@ func (s *supervised) awaitGrace() {
 			s.reaper.signalGroup(p, syscall.SIGKILL)
 		}
 		orphans := s.orphans()
-		if len(orphans) == 0 && (process.Reaps || process.SignalTree(0, s.first.PID, 0) == 0) {
+		if len(orphans) == 0 && (proctree.Reaps || proctree.SignalTree(0, s.first.PID, 0) == 0) {
 			return
 		}
 		if signalled || syscall.Kill(-s.first.PID, 0) != syscall.ESRCH {
@@ -209,8 +209,8 @@ func (s *supervised) awaitGrace() {
 		for _, id := range processTrees(orphans) {
 			_ = id.Signal(s.stopSignal())
 		}
-		if !process.Reaps {
-			process.SignalTree(0, s.first.PID, s.stopSignal())
+		if !proctree.Reaps {
+			proctree.SignalTree(0, s.first.PID, s.stopSignal())
 		}
 	}
 }

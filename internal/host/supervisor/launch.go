@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -111,7 +111,7 @@ func (c *container) prepare() (*isolation.Plan, error) {
 	}
 	c.markPrepared()
 	plan.Setenv(markName, c.dir)
-	o := launchRecord{Spec: c.spec, Boot: process.BootID(), LeaseUntil: c.leaseDeadline()}
+	o := launchRecord{Spec: c.spec, Boot: proctree.BootID(), LeaseUntil: c.leaseDeadline()}
 	o.OutputBytes, o.OutputFiles = c.r.cfg.outputLimits(c.spec)
 	return plan, writeLaunchRecord(c.dir, o.withoutSecrets())
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
@@ -22,7 +23,7 @@ import (
 )
 
 // leased starts a container with a lease and returns its first process. A machine that is too slow for it is given a longer one.
-func (b *bench) leased(id, line string, lease time.Duration) (process.ID, *isolation.Spec) {
+func (b *bench) leased(id, line string, lease time.Duration) (proctree.ID, *isolation.Spec) {
 	b.t.Helper()
 	for ; ; lease *= 2 {
 		s := b.spec(id, line)
@@ -30,7 +31,7 @@ func (b *bench) leased(id, line string, lease time.Duration) (process.ID, *isola
 		b.r.Start(s, false)
 		ev := b.next()
 		if ev.Kind == isolation.Started {
-			first, err := process.Identify(ev.PID)
+			first, err := proctree.Identify(ev.PID)
 			if err == nil {
 				return first, s
 			}
@@ -56,7 +57,7 @@ func TestALeaseThatRunsOutEndsTheWholeContainer(t *testing.T) {
 	require.Equal(t, "its lease of "+s.Lease.String()+" was not renewed in time", ev.Message)
 	require.Equal(t, offer.Exit{Signal: 9}, ev.Exit)
 	require.False(t, first.Alive())
-	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))), "nothing of it runs, wherever it has moved")
+	require.Zero(t, proctree.KillMarked(mark(b.r.dir("a"))), "nothing of it runs, wherever it has moved")
 }
 
 func TestALeaseRunsOutWithoutTheSlave(t *testing.T) {
@@ -67,7 +68,7 @@ func TestALeaseRunsOutWithoutTheSlave(t *testing.T) {
 	require.NoError(t, b.r.Close())
 	testenv.Eventually(t, "the task is ended", func() bool { return !first.Alive() })
 	testenv.Eventually(t, "its exit is recorded", func() bool { return readRecord(b.r.dir("a"), exitKind, &exitReport{}) == nil })
-	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))), "nothing of it runs, wherever it has moved")
+	require.Zero(t, proctree.KillMarked(mark(b.r.dir("a"))), "nothing of it runs, wherever it has moved")
 	b.open([]string{"a"})
 	b.r.Adopt("a")
 	b.r.Renew("a", process.Clock()+time.Hour)

@@ -3,8 +3,8 @@ package supervisor
 import (
 	"encoding/json"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,12 +24,12 @@ func (c *container) parseState(line []byte, st *state) error {
 		st.Started = true
 		return nil
 	}
-	first, err := process.IdentifyBy(line)
+	first, err := proctree.IdentifyBy(line)
 	if err != nil {
 		return err
 	}
 	st.Process = first
-	if readRecord(c.dir, processKind, &process.ID{}) == nil {
+	if readRecord(c.dir, processKind, &proctree.ID{}) == nil {
 		return nil
 	}
 	if err = appendRecord(c.dir, processKind, first); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // The monitor attaches the isolators, and watches the limits, only after a line that it can parse.
@@ -26,7 +26,7 @@ func TestParseState_SupervisorWithoutJSON(t *testing.T) {
 	require.NoError(t, c.parseState([]byte("started\n"), &st))
 	require.True(t, st.Started)
 
-	var recorded process.ID
+	var recorded proctree.ID
 	require.NoError(t, readRecord(c.dir, processKind, &recorded))
 	require.Equal(t, st.Process, recorded)
 }

@@ -18,10 +18,10 @@ import (
 
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/taskdir"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -135,7 +135,7 @@ func (c *container) monitor(conn net.Conn) (answered bool) {
 
 // retryAttach repeats a failed Attach of a recovered container. A running task has been under
 // control since its start, so it is not killed for an error that may pass.
-func (c *container) retryAttach(ctx context.Context, first process.ID, started *atomic.Bool, err error) {
+func (c *container) retryAttach(ctx context.Context, first proctree.ID, started *atomic.Bool, err error) {
 	backoff := retry.Backoff{First: time.Second, Max: time.Minute}
 	for backoff.Wait(ctx) {
 		if !first.Alive() {

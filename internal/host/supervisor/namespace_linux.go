@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/namespace"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // createNamespaces moves the calling thread into the container's new namespaces, starts their init
@@ -209,14 +209,14 @@ const (
 )
 
 var taskOOMScore = sync.OnceValue(func() string {
-	text, _ := process.ReadFile("/proc/self/oom_score_adj")
+	text, _ := procfs.ReadFile("/proc/self/oom_score_adj")
 	own, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	return strconv.Itoa(min(own+extraOOMScore, maxOOMScore))
 })
 
 // raiseOOMScore gives a task's process its score, where the supervisor may.
 func raiseOOMScore(pid int) {
-	if fd, err := process.OpenFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", unix.O_WRONLY); err == nil {
+	if fd, err := procfs.OpenFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", unix.O_WRONLY); err == nil {
 		_, _ = unix.Write(fd, []byte(taskOOMScore()))
 		_ = unix.Close(fd)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // A slave that is process 1 inherits the children of a supervisor that ends before them. It cannot
@@ -22,7 +22,7 @@ const orphanPoll = time.Second
 // tagForReaping tags a new supervisor, so that its children have a tag before they get their
 // container's. The supervisor itself may then be reaped before the pool waits for it, which does
 // not use its exit status.
-func tagForReaping(supervisor process.ID) {
+func tagForReaping(supervisor proctree.ID) {
 	if os.Getpid() == 1 && supervisor.PID != 0 {
 		supervisor.Tag(supervisor.PID)
 	}
@@ -50,7 +50,7 @@ func reapTaggedChildren() {
 	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
-		if err == nil && process.HasOtherTag(pid) {
+		if err == nil && proctree.HasOtherTag(pid) {
 			_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // no effect if it runs, or has another parent
 		}
 	}

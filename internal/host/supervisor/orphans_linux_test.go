@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/namespace"
@@ -75,13 +76,13 @@ func TestProcessOneReapsOrphansButNotTheProgramsChildren(t *testing.T) {
 			cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 			require.NoError(t, cmd.Start())
 			testenv.Eventually(t, "the child is a zombie", func() bool {
-				_, err := process.Identify(cmd.Process.Pid)
+				_, err := proctree.Identify(cmd.Process.Pid)
 				return err != nil
 			})
 			return cmd
 		}
 		own := []*exec.Cmd{exitedChild()}
-		process.ID{PID: 1}.Tag(1) // as if the program ran in a task
+		proctree.ID{PID: 1}.Tag(1) // as if the program ran in a task
 		own = append(own, exitedChild())
 
 		b := newBench(t)

@@ -5,11 +5,11 @@ package supervisor
 import (
 	"context"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // Outside Linux a slave is never process 1.
 
-func tagForReaping(process.ID) {}
+func tagForReaping(proctree.ID) {}
 
 func reapOrphans(context.Context) {}

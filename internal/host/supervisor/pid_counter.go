@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/procfs"
 )
 
 const (
@@ -30,7 +30,7 @@ func newPIDCounter() *pidCounter {
 	c := &pidCounter{pidMax: defaultPIDMax}
 	c.position.Store(rand.Uint32()) // so that slaves, and the runs of one slave, are not in step
 
-	text, _ := process.ReadFile("/proc/sys/kernel/pid_max")
+	text, _ := procfs.ReadFile("/proc/sys/kernel/pid_max")
 	if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32); err == nil {
 		c.pidMax = n
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // maxContainers is how many containers share one supervisor, and so how many are lost if it dies.
@@ -42,7 +42,7 @@ type pool struct {
 // A supervisorProcess is the slave's handle on a supervisor.
 type supervisorProcess struct {
 	process       *os.Process
-	id            process.ID
+	id            proctree.ID
 	control       *net.UnixConn
 	handover      handover
 	userNamespace bool
@@ -194,7 +194,7 @@ func (p *pool) start() (*supervisorProcess, error) {
 		closeFiles(log)
 		return nil, errors.Join(err, control.Close())
 	}
-	s.id, _ = process.Identify(s.process.Pid) // watch handles one that has ended
+	s.id, _ = proctree.Identify(s.process.Pid) // watch handles one that has ended
 	tagForReaping(s.id)
 	s.idle = time.AfterFunc(p.idleTimeout, func() { p.endIfIdle(s) })
 	p.all, p.watched[s] = append(p.all, s), true

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/namespace"
@@ -32,11 +33,11 @@ func (b *bench) openPool(capacity, ready int) {
 }
 
 // supervisors returns those that take containers.
-func (b *bench) supervisors() (ids []process.ID) {
+func (b *bench) supervisors() (ids []proctree.ID) {
 	b.r.pool.mu.Lock()
 	defer b.r.pool.mu.Unlock()
 	for _, s := range b.r.pool.all {
-		id, err := process.Identify(s.process.Pid)
+		id, err := proctree.Identify(s.process.Pid)
 		require.NoError(b.t, err)
 		ids = append(ids, id)
 	}
@@ -44,7 +45,7 @@ func (b *bench) supervisors() (ids []process.ID) {
 }
 
 // freeze stops a process.
-func (b *bench) freeze(id process.ID) {
+func (b *bench) freeze(id proctree.ID) {
 	require.NoError(b.t, id.Signal(syscall.SIGSTOP))
 	testenv.Eventually(b.t, "it has stopped", func() bool { return stopped(id.PID) })
 }
@@ -245,7 +246,7 @@ func TestATaskWhoseMainThreadHasExitedCanBeEntered(t *testing.T) {
 	spec.Function = "exit-main-thread"
 	b.r.Start(spec, false)
 	pid := b.started("a")
-	testenv.Eventually(t, "its main thread has exited", func() bool { _, err := process.Identify(pid); return err != nil })
+	testenv.Eventually(t, "its main thread has exited", func() bool { _, err := proctree.Identify(pid); return err != nil })
 	out, _, _ := b.exec("a", shell("echo inside"))
 	require.Equal(t, "inside\n", out)
 	b.r.Kill("a", true)
@@ -278,13 +279,13 @@ func TestOutputIsReadToItsEndAfterTheDeadline(t *testing.T) {
 }
 
 // startDaemon starts a container whose task leaves an orphan, in a session of its own.
-func (b *bench) startDaemon(id, wrapper string) process.ID {
+func (b *bench) startDaemon(id, wrapper string) proctree.ID {
 	b.r.Start(b.spec(id, "("+wrapper+" setsid sh -c 'echo $$; exec sleep 1000 >/dev/null 2>&1' &); "+untilStopped), false)
 	b.started(id)
 	testenv.Eventually(b.t, "the daemon runs", func() bool { return strings.HasSuffix(b.output(id, "stdout"), "\n") })
 	pid, err := strconv.Atoi(strings.TrimSpace(b.output(id, "stdout")))
 	require.NoError(b.t, err)
-	daemon, err := process.Identify(pid)
+	daemon, err := proctree.Identify(pid)
 	require.NoError(b.t, err)
 	return daemon
 }
@@ -292,7 +293,7 @@ func (b *bench) startDaemon(id, wrapper string) process.ID {
 func TestEachContainerKillsOnlyItsOwnOrphans(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	daemons := map[string]process.ID{"a": b.startDaemon("a", "env -i"), "b": b.startDaemon("b", "env -i"), "c": b.startDaemon("c", "env -i")}
+	daemons := map[string]proctree.ID{"a": b.startDaemon("a", "env -i"), "b": b.startDaemon("b", "env -i"), "c": b.startDaemon("c", "env -i")}
 	b.stop("a")
 	require.True(t, b.exited("a").Exit.Success())
 	require.False(t, daemons["a"].Alive())

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // dropPrivileges gives the child the plan's user, capabilities and system call filter. users is the
@@ -26,7 +26,7 @@ func (s *script) dropPrivileges(p *isolation.Plan, users uintptr, protect bool) 
 		}
 		// The other namespaces belong to the supervisor's, so capabilities in this one do not reach them.
 		s.add(required, unix.SYS_SETNS, "enter the user namespace", users, unix.CLONE_NEWUSER)
-		user, bound = p.ContainerUser, append(process.ContainerCapabilities(), p.Capabilities...)
+		user, bound = p.ContainerUser, append(privilege.ContainerCapabilities(), p.Capabilities...)
 		if filter != nil {
 			filter = &isolation.Seccomp{Allow: append([]string{"chroot"}, filter.Allow...)}
 		}
@@ -35,18 +35,18 @@ func (s *script) dropPrivileges(p *isolation.Plan, users uintptr, protect bool) 
 		s.add(required, unix.SYS_PRCTL, "set no_new_privs", unix.PR_SET_NO_NEW_PRIVS, 1)
 	}
 	if filter != nil {
-		prog, err := process.CompileFilter(*filter)
+		prog, err := privilege.CompileFilter(*filter)
 		if err != nil {
 			return err
 		}
 		s.pinner.Pin(prog.Filter)
 		s.add(required, unix.SYS_SECCOMP, "seccomp filter", unix.SECCOMP_SET_MODE_FILTER, 0, pin(s, prog))
 	}
-	caps, err := process.CapabilityBits(p.Capabilities)
+	caps, err := privilege.CapabilityBits(p.Capabilities)
 	if err != nil {
 		return err
 	}
-	bounding, err := process.CapabilityBits(bound)
+	bounding, err := privilege.CapabilityBits(bound)
 	if err != nil {
 		return err
 	}

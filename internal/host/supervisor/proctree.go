@@ -5,7 +5,7 @@ package supervisor
 import (
 	"syscall"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // maxStopRounds bounds the search for processes that fork while they are being stopped.
@@ -14,8 +14,8 @@ const maxStopRounds = 20
 // killTrees kills the processes that roots returns, and their descendants. It stops them all first,
 // so that they cannot fork faster than they are killed. It returns how many it found.
 func killTrees(roots func() []int) int {
-	seen := map[process.ID]bool{}
-	var all []process.ID // parents first: a thread that has not stopped yet must not see a child die
+	seen := map[proctree.ID]bool{}
+	var all []proctree.ID // parents first: a thread that has not stopped yet must not see a child die
 	for range maxStopRounds {
 		before := len(all)
 		for _, id := range processTrees(roots()) {
@@ -37,13 +37,13 @@ func killTrees(roots func() []int) int {
 
 // scanProcessTrees returns the living processes among roots, and their descendants. It reads the
 // machine's whole process table.
-func scanProcessTrees(roots []int) (ids []process.ID) {
+func scanProcessTrees(roots []int) (ids []proctree.ID) {
 	if len(roots) == 0 {
 		return nil
 	}
-	table := process.Processes()
+	table := proctree.Processes()
 	for _, pid := range roots {
-		if id, err := process.Identify(pid); err == nil {
+		if id, err := proctree.Identify(pid); err == nil {
 			ids = append(append(ids, id), table.Descendants(id)...)
 		}
 	}

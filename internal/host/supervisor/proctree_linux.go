@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/internal/base/procfs"
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // listsChildren reports whether the kernel has CONFIG_PROC_CHILDREN, as most do.
@@ -25,7 +25,7 @@ func inheritedChildren(pid int) (pids []int) {
 		return childrenOfThread(pid, strconv.Itoa(pid))
 	}
 	for _, id := range scanProcessTrees([]int{pid}) {
-		if parent, err := process.Parent(id.PID); err == nil && parent.PID == pid {
+		if parent, err := proctree.Parent(id.PID); err == nil && parent.PID == pid {
 			pids = append(pids, id.PID)
 		}
 	}
@@ -33,7 +33,7 @@ func inheritedChildren(pid int) (pids []int) {
 }
 
 func childrenOfThread(pid int, thread string) (pids []int) {
-	list, _ := process.ReadFile("/proc/" + strconv.Itoa(pid) + "/task/" + thread + "/children")
+	list, _ := procfs.ReadFile("/proc/" + strconv.Itoa(pid) + "/task/" + thread + "/children")
 	for field := range strings.FieldsSeq(string(list)) {
 		if child, err := strconv.Atoi(field); err == nil {
 			pids = append(pids, child)
@@ -43,7 +43,7 @@ func childrenOfThread(pid int, thread string) (pids []int) {
 }
 
 // processTrees returns the living processes among roots, and their descendants.
-func processTrees(roots []int) (ids []process.ID) {
+func processTrees(roots []int) (ids []proctree.ID) {
 	if !listsChildren() {
 		return scanProcessTrees(roots)
 	}
@@ -54,7 +54,7 @@ func processTrees(roots []int) (ids []process.ID) {
 			continue
 		}
 		seen[pid] = true
-		if id, err := process.Identify(pid); err == nil {
+		if id, err := proctree.Identify(pid); err == nil {
 			ids = append(ids, id)
 		}
 		threads, _ := os.ReadDir("/proc/" + strconv.Itoa(pid) + "/task")
@@ -68,19 +68,19 @@ func processTrees(roots []int) (ids []process.ID) {
 // hasVariable reports whether a process was started with the environment entry NAME=value.
 func hasVariable(pid int, entry string) bool {
 	var environment []byte
-	procfs.AsOwner(pid, func() { environment, _ = process.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ") })
+	procfs.AsOwner(pid, func() { environment, _ = procfs.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ") })
 	return bytes.Contains(append([]byte{0}, environment...), []byte("\x00"+entry+"\x00"))
 }
 
 // livingThread returns a thread of a process: its main thread, unless that has exited alone.
-func livingThread(of process.ID) process.ID {
+func livingThread(of proctree.ID) proctree.ID {
 	if of.Alive() {
 		return of
 	}
 	threads, _ := os.ReadDir("/proc/" + strconv.Itoa(of.PID) + "/task")
 	for _, thread := range threads {
 		tid, _ := strconv.Atoi(thread.Name())
-		if id, err := process.Identify(tid); err == nil {
+		if id, err := proctree.Identify(tid); err == nil {
 			return id
 		}
 	}

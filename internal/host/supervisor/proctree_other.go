@@ -2,13 +2,13 @@
 
 package supervisor
 
-import "github.com/meros-project/meros/isolation/process"
+import "github.com/meros-project/meros/internal/base/proctree"
 
 // inheritedChildren returns nothing: outside Linux, orphans go to the machine's init.
 func inheritedChildren(int) []int { return nil }
 
-func processTrees(roots []int) []process.ID { return scanProcessTrees(roots) }
+func processTrees(roots []int) []proctree.ID { return scanProcessTrees(roots) }
 
 func hasVariable(int, string) bool { return false }
 
-func livingThread(of process.ID) process.ID { return of }
+func livingThread(of proctree.ID) proctree.ID { return of }

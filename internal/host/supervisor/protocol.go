@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -57,8 +57,8 @@ const (
 
 // A state is what a supervisor sends on each new connection, and after each change: a line of JSON.
 type state struct {
-	Process process.ID // the first process
-	Started bool       // false while it waits at the gate
+	Process proctree.ID // the first process
+	Started bool        // false while it waits at the gate
 }
 
 // socketPair returns the two ends of a connection. The second is for another process.

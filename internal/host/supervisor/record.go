@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -47,7 +47,7 @@ type launchRecord struct {
 
 // ofEarlierBoot reports whether the machine was rebooted since, so that nothing of the container
 // runs. It is false for an unreadable launch record.
-func (o launchRecord) ofEarlierBoot() bool { return o.Boot != "" && o.Boot != process.BootID() }
+func (o launchRecord) ofEarlierBoot() bool { return o.Boot != "" && o.Boot != proctree.BootID() }
 
 // An exitReport says how a container ended.
 type exitReport struct {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,7 +24,7 @@ func TestNoDamageToARunsFileChangesWhatItSays(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	o := launchRecord{Spec: &isolation.Spec{Container: "a", Sandbox: "/s"}, Boot: "b"}
-	first, rep := process.ID{PID: 7, Start: 8, Boot: "b"}, exitReport{Exit: offer.Exit{Code: 1}}
+	first, rep := proctree.ID{PID: 7, Start: 8, Boot: "b"}, exitReport{Exit: offer.Exit{Code: 1}}
 	require.NoError(t, writeLaunchRecord(dir, &o))
 	require.NoError(t, appendRecord(dir, processKind, first))
 	require.NoError(t, appendRecord(dir, exitKind, rep))
@@ -33,7 +33,7 @@ func TestNoDamageToARunsFileChangesWhatItSays(t *testing.T) {
 	require.NoError(t, err)
 	check := func(damaged []byte, what string, place int) {
 		var gotOrder launchRecord
-		var gotFirst process.ID
+		var gotFirst proctree.ID
 		var gotReport exitReport
 		for kind, errs := range map[string]error{
 			launchKind:  findRecord(path, damaged, launchKind, &gotOrder),
@@ -49,7 +49,7 @@ func TestNoDamageToARunsFileChangesWhatItSays(t *testing.T) {
 		if gotOrder.Spec != nil {
 			require.Equal(t, o, gotOrder, "%s %d", what, place)
 		}
-		if gotFirst != (process.ID{}) {
+		if gotFirst != (proctree.ID{}) {
 			require.Equal(t, first, gotFirst, "%s %d", what, place)
 		}
 		if gotReport != (exitReport{}) {
@@ -119,9 +119,9 @@ func TestAContainerIsEndedThoughItsFirstProcessCannotBeReadAnyMore(t *testing.T)
 		b.r.Start(b.spec("a", "(setsid sleep 1000 &); echo up; exec sleep 1000"), false)
 		pid := b.started("a")
 		testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
-		first, err := process.Identify(pid)
+		first, err := proctree.Identify(pid)
 		require.NoError(t, err)
-		supervisor, err := process.Identify(b.supervisorOf(pid))
+		supervisor, err := proctree.Identify(b.supervisorOf(pid))
 		require.NoError(t, err)
 		require.NoError(t, b.r.Close())
 		b.damage("a", `"pid"`)
@@ -134,7 +134,7 @@ func TestAContainerIsEndedThoughItsFirstProcessCannotBeReadAnyMore(t *testing.T)
 		} else {
 			b.open(nil)
 		}
-		testenv.Eventually(t, "nothing of it runs", func() bool { return !first.Alive() && process.KillMarked(mark(dir)) == 0 })
+		testenv.Eventually(t, "nothing of it runs", func() bool { return !first.Alive() && proctree.KillMarked(mark(dir)) == 0 })
 	}
 }
 
@@ -147,14 +147,14 @@ func TestAProcessOfAnotherBootIsNotMistakenForTheContainers(t *testing.T) {
 		_ = innocent.Process.Kill()
 		_ = innocent.Wait()
 	}()
-	id, err := process.Identify(innocent.Process.Pid)
+	id, err := proctree.Identify(innocent.Process.Pid)
 	require.NoError(t, err)
 	for _, c := range []struct {
-		first process.ID
+		first proctree.ID
 		lives bool
 	}{
-		{process.ID{PID: id.PID, Start: id.Start, Boot: "another boot"}, true},
-		{process.ID{PID: id.PID, Start: id.Start + 1, Boot: id.Boot}, true},
+		{proctree.ID{PID: id.PID, Start: id.Start, Boot: "another boot"}, true},
+		{proctree.ID{PID: id.PID, Start: id.Start + 1, Boot: id.Boot}, true},
 		{id, false},
 	} {
 		dir := t.TempDir()

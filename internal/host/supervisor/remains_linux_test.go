@@ -9,16 +9,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // After a restart of the slave's container the boot ID is the same, and a recorded PID may name the
 // session of an unrelated daemon. Its leader has exited, so there is no start time to compare.
 func TestKillRemains_SparesASessionWithAReusedPID(t *testing.T) {
 	t.Parallel()
-	pid1, err := process.Identify(1)
+	pid1, err := proctree.Identify(1)
 	if err != nil || pid1.Start < 2 {
 		t.Skip("needs a visible process 1 that started after the boot")
 	}
@@ -28,13 +28,13 @@ func TestKillRemains_SparesASessionWithAReusedPID(t *testing.T) {
 	require.NoError(t, err)
 	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
 	require.NoError(t, err)
-	daemon, err := process.Identify(pid)
+	daemon, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	defer func() { _ = daemon.Signal(syscall.SIGKILL) }()
 	killTaskStartedAt := func(start uint64) {
 		dir := t.TempDir()
 		require.NoError(t, writeLaunchRecord(dir, &launchRecord{Spec: &isolation.Spec{Container: "a"}}))
-		require.NoError(t, appendRecord(dir, processKind, process.ID{PID: leader.Process.Pid, Start: start, Boot: daemon.Boot}))
+		require.NoError(t, appendRecord(dir, processKind, proctree.ID{PID: leader.Process.Pid, Start: start, Boot: daemon.Boot}))
 		killRemains(dir)
 	}
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -122,7 +123,7 @@ func (r *Runner) recoverContainers(known []string) error {
 		if spec == nil { // its launch record is unreadable, but it may be running
 			spec = &isolation.Spec{Container: id}
 		}
-		var first process.ID
+		var first proctree.ID
 		_ = readRecord(dir, processKind, &first)
 		running = append(running, isolation.Recovered{Spec: spec, PID: first.PID})
 		kept = append(kept, dir)

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // memoryParent is the parent of all slaves' directories on a file system in memory.
@@ -158,7 +158,7 @@ func anyNeeded(dir string) bool {
 		if info, err := os.Stat(runPath(dir)); err == nil && time.Since(info.ModTime()) < keepOwnerless {
 			return true
 		}
-		var first process.ID
+		var first proctree.ID
 		if err := readRecord(dir, processKind, &first); err == nil && first.Alive() || errors.Is(err, errDamaged) {
 			return true
 		}

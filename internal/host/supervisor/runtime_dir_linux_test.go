@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
@@ -75,7 +76,7 @@ func TestAContainerThatASlaveDoesNotKnowIsEndedWhereverItsFilesAre(t *testing.T)
 	b.openIn(memory)
 	for _, dir := range dirs {
 		testenv.Eventually(t, "its files are gone", func() bool { _, err := os.Lstat(dir); return os.IsNotExist(err) })
-		require.Zero(t, process.KillMarked(mark(dir)), "nothing of it runs")
+		require.Zero(t, proctree.KillMarked(mark(dir)), "nothing of it runs")
 	}
 }
 
@@ -207,7 +208,7 @@ func TestADirectoryInMemoryGoesWhenItsOwnerIsGoneAndNothingOfItRuns(t *testing.T
 		return memory, b.started(name)
 	}
 	ended, pid := left("ended")
-	first, err := process.Identify(pid)
+	first, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	running, _ := left("running")
 	stays, _ := left("stays")

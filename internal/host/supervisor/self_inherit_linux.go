@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // A supervisor may be stopped, or of a release that does not answer. askTimeout bounds the wait for
@@ -21,14 +21,14 @@ const askTimeout, inheritTimeout = 250 * time.Millisecond, time.Second
 // inheritProgram returns a descriptor of a sealed copy of this process's program, if the supervisor
 // of one of the containers runs from one.
 func inheritProgram(dirs []string) (fd int, ok bool) {
-	asked := map[process.ID]bool{}
+	asked := map[proctree.ID]bool{}
 	began := time.Now()
 	for _, dir := range dirs {
-		var first process.ID
+		var first proctree.ID
 		if readRecord(dir, processKind, &first) != nil {
 			continue
 		}
-		supervisor, err := process.Parent(first.PID)
+		supervisor, err := proctree.Parent(first.PID)
 		if err != nil || asked[supervisor] || time.Since(began) > inheritTimeout {
 			continue
 		}

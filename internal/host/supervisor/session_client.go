@@ -15,9 +15,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -48,7 +48,7 @@ func checkExec(spec *isolation.ExecSpec) error {
 	case len(c.URIs) > 0:
 		return bad(fmt.Sprintf("command.uris: has %d (allowed: none in a session)", len(c.URIs)))
 	}
-	return process.CheckCommand(&spec.Command)
+	return taskcheck.Command(&spec.Command, false)
 }
 
 // startSession starts a session with a container's supervisor.

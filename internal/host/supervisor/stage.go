@@ -14,8 +14,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // A stage's descriptors after its streams.
@@ -132,7 +132,7 @@ func become(sp *stagePlan) (program string, argv []string, err error) {
 			return "", nil, fmt.Errorf("limit %s: %w", l.Name, err)
 		}
 	}
-	if err := process.Become(p.User); err != nil {
+	if err := privilege.Become(p.User); err != nil {
 		return "", nil, err
 	}
 	if program, argv, err = programOf(p, sp.Function); err != nil {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -33,7 +34,7 @@ type supervised struct {
 
 	// These fields belong to run until forkDone is set, and then do not change.
 	task  *proc        // nil if it could not be forked
-	first process.ID   // of task
+	first proctree.ID  // of task
 	init  *initProcess // nil without a PID namespace
 	users *os.File     // the container's user namespace, kept for exec; nil without one
 
@@ -123,8 +124,8 @@ func (s *supervised) forkTask() (c *child, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.first, err = process.Identify(s.task.pid); err != nil { // it has ended already
-		s.first = process.ID{PID: s.task.pid, Boot: process.BootID()}
+	if s.first, err = proctree.Identify(s.task.pid); err != nil { // it has ended already
+		s.first = proctree.ID{PID: s.task.pid, Boot: proctree.BootID()}
 	} else {
 		s.first.Tag(s.task.pid)
 		raiseOOMScore(s.task.pid)

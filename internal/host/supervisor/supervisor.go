@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // A supervisor is the state of a supervisor process. It lives until the slave that started it has
@@ -34,7 +34,7 @@ type supervisor struct {
 func runSupervisor() int {
 	file := os.NewFile(controlDescriptor, "slave")
 	control, err := net.FileConn(file)
-	if err = errors.Join(err, file.Close(), process.BecomeReaper()); err != nil {
+	if err = errors.Join(err, file.Close(), proctree.BecomeReaper()); err != nil {
 		fmt.Fprintf(os.Stderr, "supervisor: %v\n", err)
 		return 1
 	}
@@ -135,10 +135,10 @@ func (sv *supervisor) remove(s *supervised) {
 	for other := range sv.containers {
 		oldest = min(oldest, other.began)
 	}
-	const tick = 10 * time.Millisecond // the unit of process.ID.Start on Linux
+	const tick = 10 * time.Millisecond // the unit of proctree.ID.Start on Linux
 	killTrees(func() (pids []int) {
 		sv.reaper.eachOrphan(func(pid int) {
-			if id, err := process.Identify(pid); err == nil && time.Duration(id.Start+1)*tick <= oldest {
+			if id, err := proctree.Identify(pid); err == nil && time.Duration(id.Start+1)*tick <= oldest {
 				pids = append(pids, pid)
 			}
 		})

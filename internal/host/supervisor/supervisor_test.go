@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
@@ -187,7 +188,7 @@ func (b *bench) output(id, name string) string {
 }
 
 func (b *bench) supervisorOf(pid int) int {
-	parent, err := process.Parent(pid)
+	parent, err := proctree.Parent(pid)
 	require.NoError(b.t, err)
 	return parent.PID
 }
@@ -279,12 +280,12 @@ func TestARestartedSlaveFindsTheSameProcessAndItsExitStatus(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "while [ ! -e stop ]; do sleep 0.02; done; exit 7"), false)
 	pid := b.started("a")
-	before, err := process.Identify(pid)
+	before, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	b.restart("a")
 	b.r.Adopt("a")
 	require.Equal(t, pid, b.started("a"))
-	after, err := process.Identify(pid)
+	after, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	require.Equal(t, before, after, "the same start time too")
 	require.NoError(t, os.WriteFile(filepath.Join(b.base, "sandbox-a", "stop"), nil, 0o644))
@@ -300,7 +301,7 @@ func TestATaskThatEndsWhileTheSlaveIsAwayIsToldOnItsReturn(t *testing.T) {
 	pid := b.started("a")
 	require.NoError(t, b.r.Close())
 	require.NoError(t, os.WriteFile(filepath.Join(b.base, "sandbox-a", "stop"), nil, 0o644))
-	testenv.Eventually(t, "the task has ended", func() bool { _, err := process.Identify(pid); return err != nil })
+	testenv.Eventually(t, "the task has ended", func() bool { _, err := proctree.Identify(pid); return err != nil })
 	testenv.Eventually(t, "its end is written down", func() bool {
 		err := readRecord(b.r.dir("a"), exitKind, &exitReport{})
 		return err == nil
@@ -376,13 +377,13 @@ func TestAKilledSupervisorIsNoticedAndItsTaskIsEnded(t *testing.T) {
 	b.r.Start(b.spec("a", "trap '' TERM; (setsid sleep 1000 &) ; echo up; while :; do sleep 0.05; done"), false)
 	pid := b.started("a")
 	testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
-	first, err := process.Identify(pid)
+	first, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(b.supervisorOf(pid), syscall.SIGKILL))
 	ev := b.exited("a")
 	require.False(t, ev.Known, "nobody has seen how it ended")
 	require.False(t, first.Alive())
-	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))), "nothing of it runs, wherever it has moved")
+	require.Zero(t, proctree.KillMarked(mark(b.r.dir("a"))), "nothing of it runs, wherever it has moved")
 }
 
 func TestASupervisorKilledWhileTheSlaveIsAwayIsNoticedToo(t *testing.T) {
@@ -390,7 +391,7 @@ func TestASupervisorKilledWhileTheSlaveIsAwayIsNoticedToo(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "exec sleep 1000"), false)
 	pid := b.started("a")
-	first, err := process.Identify(pid)
+	first, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	super := b.supervisorOf(pid)
 	require.NoError(t, b.r.Close())
@@ -416,7 +417,7 @@ func TestAPoliteKillIsSIGTERMAndASureOneReachesEverything(t *testing.T) {
 	b.r.Kill("b", false)
 	b.r.Kill("b", true)
 	require.Equal(t, offer.Exit{Signal: 9}, b.exited("b").Exit)
-	require.Zero(t, process.KillMarked(mark(b.r.dir("b"))), "nothing is left")
+	require.Zero(t, proctree.KillMarked(mark(b.r.dir("b"))), "nothing is left")
 }
 
 func TestWhatATaskLeavesBehindEndsWithIt(t *testing.T) {
@@ -425,7 +426,7 @@ func TestWhatATaskLeavesBehindEndsWithIt(t *testing.T) {
 	b.r.Start(b.spec("a", "(setsid sleep 1000 &); exit 0"), false)
 	b.started("a")
 	require.True(t, b.exited("a").Exit.Success())
-	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))))
+	require.Zero(t, proctree.KillMarked(mark(b.r.dir("a"))))
 }
 
 func TestAForkBombIsEnded(t *testing.T) {
@@ -436,14 +437,14 @@ func TestAForkBombIsEnded(t *testing.T) {
 	testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
 	b.r.Kill("a", true)
 	b.exited("a")
-	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))))
+	require.Zero(t, proctree.KillMarked(mark(b.r.dir("a"))))
 }
 
 func TestAnOrphanIsEnded(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "exec sleep 1000"), false)
-	first, err := process.Identify(b.started("a"))
+	first, err := proctree.Identify(b.started("a"))
 	require.NoError(t, err)
 	b.restart()
 	testenv.Eventually(t, "it is ended", func() bool { return !first.Alive() })
@@ -454,7 +455,7 @@ func TestAnOrphanIsEnded(t *testing.T) {
 func TestAContainerOfAnotherBootIsNotTakenForOneThatRuns(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	for id, boot := range map[string]string{"now": process.BootID(), "before": "another boot", "unreadable": ""} {
+	for id, boot := range map[string]string{"now": proctree.BootID(), "before": "another boot", "unreadable": ""} {
 		require.NoError(t, os.MkdirAll(b.r.dir(id), 0o700))
 		require.NoError(t, writeLaunchRecord(b.r.dir(id), &launchRecord{Spec: b.spec(id, "true"), Boot: boot}))
 	}
@@ -470,7 +471,7 @@ func TestATiedTaskEndsWithItsSlave(t *testing.T) {
 	s := b.spec("a", "exec sleep 1000")
 	s.Tied = true
 	b.r.Start(s, false)
-	first, err := process.Identify(b.started("a"))
+	first, err := proctree.Identify(b.started("a"))
 	require.NoError(t, err)
 	require.NoError(t, b.r.Close())
 	testenv.Eventually(t, "it is ended", func() bool { return !first.Alive() })
@@ -612,7 +613,7 @@ func TestATaskThatRunsIsNotEndedBecauseItsSlaveCannotTakeItOverAtOnce(t *testing
 
 			b.openWith(&taker{attach: func(pid int) error { // it ends while it is taken over
 				stop()
-				testenv.Eventually(t, "it has ended", func() bool { _, err := process.Identify(pid); return err != nil })
+				testenv.Eventually(t, "it has ended", func() bool { _, err := proctree.Identify(pid); return err != nil })
 				return errors.New("no such process")
 			}}, "a")
 			b.r.Adopt("a")
@@ -698,7 +699,7 @@ func TestAStartIsAbandonedOnlyWithoutASlave(t *testing.T) {
 	b.r.gateTimeout = time.Millisecond
 	b.r.Start(b.spec("a", "echo ran"), false)
 	dir := b.r.dir("a")
-	var first process.ID
+	var first proctree.ID
 	testenv.Eventually(t, "it waits at the gate", func() bool { return readRecord(dir, processKind, &first) == nil })
 	require.Never(t, func() bool { return !first.Alive() }, 50*time.Millisecond, 10*time.Millisecond)
 	require.NoError(t, b.r.Close())

@@ -15,12 +15,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -43,7 +43,7 @@ func withImageUser(t *testing.T, user isolation.User, programs ...string) (*benc
 			if err := plan.SetContainerUser(&user); err != nil {
 				return err
 			}
-			return process.Own(spec.Sandbox, plan.User)
+			return privilege.Own(spec.Sandbox, plan.User)
 		}}
 	return newApart(t, namespace.Config{}, image), volume
 }

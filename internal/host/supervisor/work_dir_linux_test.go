@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // Other packages' tests rely on this when they stop a slave at an arbitrary moment.
@@ -16,7 +16,7 @@ func TestWorkDir_EndsALaunchThatItsSlaveLeft(t *testing.T) {
 	b := newBench(t)
 	b.openWith(&stalling{})
 
-	var first process.ID
+	var first proctree.ID
 	t.Run("the slave stops", func(t *testing.T) {
 		spec := b.spec("a", "true")
 		spec.Sandbox = testenv.WorkDir(t)

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/harness"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -31,7 +31,7 @@ func TestRun_TaskEndsDuringABreakAfterARotation(t *testing.T) {
 	testenv.Eventually(t, "the first part is here", func() bool { return len(x.read("output")) == shown })
 	pid, err := strconv.Atoi(strings.TrimSpace(x.read("supervisor")))
 	require.NoError(t, err)
-	supervisor, err := process.Identify(pid)
+	supervisor, err := proctree.Identify(pid)
 	require.NoError(t, err)
 	tasks, err := x.client.Tasks(t.Context(), client.TaskFilter{})
 	require.NoError(t, err)

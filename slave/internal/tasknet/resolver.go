@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -30,7 +30,7 @@ type resolver struct {
 }
 
 type resolvMount struct {
-	id      process.ID
+	id      proctree.ID
 	covered os.FileInfo // the host's file when the container was last checked; nil before that
 }
 
@@ -65,7 +65,7 @@ func (r *resolver) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 }
 
 func (r *resolver) Attach(_ context.Context, container string, pid int) error {
-	if id, err := process.Identify(pid); err == nil {
+	if id, err := proctree.Identify(pid); err == nil {
 		r.watched.CompareAndSwap(container, nil, &resolvMount{id: id})
 	}
 	return nil
@@ -80,7 +80,7 @@ func (r *resolver) Recover(_ context.Context, running []isolation.Recovered) err
 	target, _ := filepath.EvalSymlinks(resolvConf)
 	for _, c := range running {
 		own := slices.ContainsFunc(c.Spec.Volumes, func(v offer.Volume) bool { return v.ContainerPath == target || v.ContainerPath == path.Dir(target) })
-		if id, err := process.Identify(c.PID); err == nil && !own && c.Spec.Image == nil && c.Spec.Network != offer.NetworkNone {
+		if id, err := proctree.Identify(c.PID); err == nil && !own && c.Spec.Image == nil && c.Spec.Network != offer.NetworkNone {
 			r.watched.Store(c.Spec.Container, &resolvMount{id: id})
 		}
 	}

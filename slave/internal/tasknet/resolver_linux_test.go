@@ -14,13 +14,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // An echo is a child process that repeats its input.
 type echo struct {
-	id  process.ID
+	id  proctree.ID
 	in  io.Writer
 	out io.Reader
 }
@@ -38,7 +38,7 @@ func startEcho(t *testing.T, attr syscall.SysProcAttr) echo {
 		_ = cmd.Wait()
 	})
 
-	id, err := process.Identify(cmd.Process.Pid)
+	id, err := proctree.Identify(cmd.Process.Pid)
 	require.NoError(t, err)
 	return echo{id, in, out}
 }

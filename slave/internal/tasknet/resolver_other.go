@@ -6,7 +6,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
-func coverHostFile(process.ID, string, string, os.FileInfo) error { return errors.ErrUnsupported }
+func coverHostFile(proctree.ID, string, string, os.FileInfo) error { return errors.ErrUnsupported }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/internal/base/proctree"
 )
 
 // hostPIDNamespace is the kernel's fixed name for the initial PID namespace.
@@ -23,7 +23,7 @@ func PathName(dir string) string { return shortHash(ResolveLinks(dir)) }
 // emptied still finds and kills its old tasks.
 func InstanceName(dir string) string {
 	dir = ResolveLinks(dir)
-	if name, ok := pinnedName(dir, process.BootID()); ok {
+	if name, ok := pinnedName(dir, proctree.BootID()); ok {
 		return name
 	}
 	own, _ := os.ReadFile("/proc/self/mountinfo")
@@ -56,8 +56,8 @@ func instanceFile(dir string) string { return filepath.Join(dir, "meta", "instan
 // PinInstanceName keeps the name for as long as tasks can live, even if the mounts change. If the
 // write fails, as on a full disk, the next run computes the name again.
 func PinInstanceName(dir string) {
-	if _, ok := pinnedName(dir, process.BootID()); !ok {
-		line := process.BootID() + " " + PathName(dir) + " " + InstanceName(dir) + "\n"
+	if _, ok := pinnedName(dir, proctree.BootID()); !ok {
+		line := proctree.BootID() + " " + PathName(dir) + " " + InstanceName(dir) + "\n"
 		_ = os.WriteFile(instanceFile(dir), []byte(line), 0o600)
 	}
 }

@@ -20,9 +20,9 @@ import (
 
 	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/taskdir"
-	"github.com/meros-project/meros/isolation/process"
 )
 
 // A Dir is the slave's WorkDir while this process holds its lock:
@@ -128,7 +128,7 @@ func takeLock(ctx context.Context, f *os.File) error {
 		b := make([]byte, 32)
 		n, _ := f.ReadAt(b, 0)
 		pid, _ := strconv.Atoi(strings.TrimSpace(string(b[:n])))
-		if _, err := process.Identify(pid); pid > 0 && err == nil {
+		if _, err := proctree.Identify(pid); pid > 0 && err == nil {
 			return osfile.ErrLocked
 		}
 		retry.Sleep(ctx, 5*time.Millisecond)

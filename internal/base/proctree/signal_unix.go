@@ -1,0 +1,7 @@
+//go:build unix
+
+package proctree
+
+import "syscall"
+
+const sigStop = syscall.SIGSTOP

@@ -1,7 +1,0 @@
-//go:build unix && !linux && !darwin
-
-package process
-
-import "syscall"
-
-func kill(pid int, sig syscall.Signal) error { return syscall.Kill(pid, sig) }
