@@ -3,7 +3,7 @@ package chronos
 import (
 	"time"
 
-	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/chronos/internal/core"
 	"github.com/meros-project/meros/internal/base/lazy"
 )
 

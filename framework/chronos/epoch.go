@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/chronos/internal/core"
 	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/store"

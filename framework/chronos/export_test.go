@@ -3,7 +3,7 @@ package chronos
 import (
 	"bytes"
 
-	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/chronos/internal/core"
 )
 
 // Routes returns the handlers by pattern.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/chronos/internal/core"
 )
 
 // A long lease lets a run outlast a restart of its slave or of the masters. A short one lets the next

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sosodev/duration"
 
-	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/chronos/internal/core"
 	"github.com/meros-project/meros/framework/internal/calendar"
 	"github.com/meros-project/meros/internal/base/lazy"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/chronos/internal/core"
 )
 
 func TestSchedulesAreReadAsTheirZoneHasThem(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
@@ -32,7 +33,7 @@ func (l *Launcher) Avoided() []Avoided {
 	return l.core.Avoided()
 }
 
-func (l *Launcher) reportAvoided(e core.Avoiding) {
+func (l *Launcher) reportAvoided(e launchercore.Avoiding) {
 	var problems []offer.Problem
 	for _, a := range e.Slaves {
 		problems = append(problems, offer.Problem{Code: "slave-avoided", Severity: offer.SeverityWarning,

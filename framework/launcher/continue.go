@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/plain"
@@ -37,7 +38,7 @@ func (l *Launcher) Continue(epoch uint64) error {
 	}
 	t.exact = true
 	t.rolledBack = l.session.OnHold() || recovery.RolledBack(epoch, l.session.LeaderEpoch())
-	return l.askLocked(core.Continued{RolledBack: t.rolledBack})
+	return l.askLocked(launchercore.Continued{RolledBack: t.rolledBack})
 }
 
 // Restore submits a task or a whole group, and continues its attempts, counts and retry delay. It needs
@@ -48,12 +49,12 @@ func (l *Launcher) Restore(s Saved) error {
 	switch {
 	case l.durable != nil || !l.takeover.exact:
 		return invalid("Restore is allowed only after Continue")
-	case s.Task != nil && s.Task.QueueField() != "":
-		return fmt.Errorf("task %.60q has %s: %w", s.Task.Task.ID, s.Task.QueueField(), ErrNoStore)
-	case s.Group != nil && s.Group.QueueField() != "":
-		return fmt.Errorf("group %.60q has %s: %w", s.Group.ID, s.Group.QueueField(), ErrNoStore)
+	case s.Task != nil && launchercore.QueueFieldOfTask(s.Task) != "":
+		return fmt.Errorf("task %.60q has %s: %w", s.Task.Task.ID, launchercore.QueueFieldOfTask(s.Task), ErrNoStore)
+	case s.Group != nil && launchercore.QueueFieldOfGroup(s.Group) != "":
+		return fmt.Errorf("group %.60q has %s: %w", s.Group.ID, launchercore.QueueFieldOfGroup(s.Group), ErrNoStore)
 	}
-	return l.askLocked(plain.Clone(s))
+	return l.askLocked(launchercore.Saved(plain.Clone(s)))
 }
 
 // endsKept returns core.Subscribed.EndsKept.
@@ -88,7 +89,7 @@ func (l *Launcher) awaitReports(_ context.Context, s *framework.Session) error {
 	s.After(recovery.SlaveReturn, func(context.Context, *framework.Session) error { return s.Reconcile() })
 	s.After(recovery.SlaveReturn+reportWait, func(ctx context.Context, s *framework.Session) error {
 		l.mu.Lock()
-		l.step(core.Recovered{Statuses: l.takeover.reported()})
+		l.step(launchercore.Recovered{Statuses: l.takeover.reported()})
 		l.mu.Unlock()
 		return l.loaded(ctx, s)
 	})

@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/offer"
 )
 
 // Preempted reports whether a status says that the task was ended to make room for other work.
-func Preempted(st offer.Status) bool { return core.Preempted(st) }
+func Preempted(st offer.Status) bool { return launchercore.Preempted(st) }
 
 // SetBudget changes the disruption budget of the tasks whose Task.Budget has b.Name, including
 // those that run already. A MinRunning of zero lifts it. The Launcher keeps the budget for later
@@ -51,7 +51,7 @@ func (l *Launcher) sendBudgets() {
 
 // declare sends changed demands. One that the session refuses, such as a group that is too large
 // for a gang, is reported to the core, which then uses plain offers for it.
-func (l *Launcher) declare(e core.Declare) {
+func (l *Launcher) declare(e launchercore.Declare) {
 	l.note("withdraw", l.session.Withdraw(e.Withdraw...))
 	var refusal *offer.Refusal
 	if err := l.session.Declare(e.Demands...); !errors.As(err, &refusal) {
@@ -64,7 +64,7 @@ func (l *Launcher) declare(e core.Declare) {
 			refused = append(refused, offer.DemandStatus{ID: d.ID, State: offer.DemandRefused, Reason: refusal.Reason, Message: refusal.Message})
 		}
 	}
-	l.step(core.Explained{Statuses: refused})
+	l.step(launchercore.Explained{Statuses: refused})
 }
 
 // demandWatcher receives demand statuses straight from the session, so that a scheduler that
@@ -72,6 +72,6 @@ func (l *Launcher) declare(e core.Declare) {
 type demandWatcher struct{ l *Launcher }
 
 func (w demandWatcher) DemandStatuses(ctx context.Context, s *framework.Session, statuses []offer.DemandStatus) {
-	_, err := w.l.handle(ctx, s, core.Explained{Statuses: statuses})
+	_, err := w.l.handle(ctx, s, launchercore.Explained{Statuses: statuses})
 	w.l.note("demand statuses", err)
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/calendar"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/sparse"
-	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/host/hosted"
@@ -140,7 +140,7 @@ func (d *durable) onLetters(ctx context.Context, s *framework.Session) error {
 	if !leading {
 		return nil
 	}
-	_, err := l.handle(ctx, s, core.Tick{})
+	_, err := l.handle(ctx, s, launchercore.Tick{})
 	return err
 }
 

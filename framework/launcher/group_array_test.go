@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	jobs "github.com/meros-project/meros/framework/launcher/job"
@@ -58,7 +59,7 @@ func TestGroupArray_ChecksTaskIDs(t *testing.T) {
 
 	g := groupArray(launcher.Array{Last: 1}).Groups[0]
 	g.Tasks[1].Set = strings.Repeat("s", offer.MaxID)
-	require.ErrorContains(t, g.Validate(launcher.Config{}.Core), "Group.Tasks[1].Set")
+	require.ErrorContains(t, launchercore.ValidateGroup(&g, launcher.Config{}.Core), "Group.Tasks[1].Set")
 }
 
 var writeGroupArrayFixture = flag.String("write-group-array-fixture", "", "write the records of TestGroupArray_StoredFormat to this new file")

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
@@ -14,7 +15,7 @@ import (
 
 // setKeys gives the tasks that ask for it the key of their group's attempt, as an inline secret. The
 // key is derived, so that members on different slaves get the same and nothing is stored.
-func (l *Launcher) setKeys(e core.Accept) {
+func (l *Launcher) setKeys(e launchercore.Accept) {
 	for _, r := range e.Keys {
 		if l.ledger.keySeed == "" {
 			l.ledger.keySeed = rand.Text()

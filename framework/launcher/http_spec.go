@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
@@ -68,7 +69,7 @@ func taskOf(s *job.Spec) (Task, error) {
 	return t, setFunction(&t.Task, s)
 }
 
-// specFields translates the fields that Task.Validate names into those of a job.Spec.
+// specFields translates the fields that ValidateTask names into those of a job.Spec.
 var specFields = strings.NewReplacer("Task.Task.ID", "id", "Task.Task.MaxCompletion", "timeout", "Task.Task.Resources", "resources",
 	"Task.Task.Data", "input", "Task.Task.Files", "files", "Task.Retry.Failures", "retries", "Task.Role", "role", "Task.Priority", "priority",
 	"Task.Retry.MaxMemory", "max_memory", "Task.Retry.MemoryFactor", "memory_factor",
@@ -79,7 +80,7 @@ var specFields = strings.NewReplacer("Task.Task.ID", "id", "Task.Task.MaxComplet
 
 // validateJob checks what taskOf has made, and reports a fault in the terms of a job.Spec.
 func (a *api) validateJob(t *Task) error {
-	err := t.Validate(*a.l.placement.Load())
+	err := launchercore.ValidateTask(t, *a.l.placement.Load())
 	if err == nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/internal/base/plain"
@@ -37,8 +38,8 @@ type ledger struct {
 // A deferred waits until the outcomes up to a number are persisted.
 type deferred struct {
 	after  uint64
-	effect core.Effect // if nil, update is acknowledged
-	update core.Event  // the core.Updated of a status that the session holds
+	effect launchercore.Effect // if nil, update is acknowledged
+	update launchercore.Event  // the core.Updated of a status that the session holds
 }
 
 // last returns the number of the newest outcome.
@@ -56,7 +57,7 @@ func (b *ledger) postpone(d deferred) bool {
 }
 
 // count adds n to the counts of deferred effects that later ones must not overtake.
-func (b *ledger) count(e core.Effect, n int) {
+func (b *ledger) count(e launchercore.Effect, n int) {
 	add := func(id offer.DemandID) {
 		b.demands[id] += n
 		if b.demands[id] == 0 {
@@ -64,15 +65,15 @@ func (b *ledger) count(e core.Effect, n int) {
 		}
 	}
 	switch e := e.(type) {
-	case core.Suppress, core.Revive, core.Join:
+	case launchercore.Suppress, launchercore.Revive, launchercore.Join:
 		b.plain += n
-	case core.Accept:
+	case launchercore.Accept:
 		if e.Demand == "" {
 			b.plain += n
 		} else {
 			add(e.Demand)
 		}
-	case core.Declare:
+	case launchercore.Declare:
 		for i := range e.Demands {
 			add(e.Demands[i].ID)
 		}
@@ -83,8 +84,8 @@ func (b *ledger) count(e core.Effect, n int) {
 }
 
 // split separates the changes of demands that have a deferred effect from the others.
-func (b *ledger) split(e core.Declare) (now, later core.Declare) {
-	part := func(id offer.DemandID) *core.Declare {
+func (b *ledger) split(e launchercore.Declare) (now, later launchercore.Declare) {
+	part := func(id offer.DemandID) *launchercore.Declare {
 		if b.demands[id] > 0 {
 			return &later
 		}
@@ -189,7 +190,7 @@ func (l *Launcher) performDeferred() {
 		b.behind = b.behind[1:]
 		b.count(d.effect, -1)
 		if d.effect == nil {
-			l.note("acknowledge", l.session.Acknowledge(d.update.(core.Updated).Status))
+			l.note("acknowledge", l.session.Acknowledge(d.update.(launchercore.Updated).Status))
 		} else {
 			l.do(d.effect)
 		}

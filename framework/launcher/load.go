@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/recovery"
-	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -175,7 +175,7 @@ func (l *Launcher) awaitResult(s *framework.Session, st offer.Status) {
 		delete(t.awaited, st.TaskID)
 		l.mu.Unlock()
 		st.Message = "the task has ended, but its slave was lost before it delivered the result"
-		_, err := l.handle(ctx, s, core.Updated{Status: st})
+		_, err := l.handle(ctx, s, launchercore.Updated{Status: st})
 		return err
 	})
 }
@@ -198,7 +198,7 @@ func (t *takeover) keepUnclaimed(o *Outcome) {
 func (l *Launcher) claim(attempt offer.TaskID) {
 	if st, ended := l.takeover.unclaimed[attempt]; ended {
 		delete(l.takeover.unclaimed, attempt)
-		l.step(core.Updated{Status: st})
+		l.step(launchercore.Updated{Status: st})
 		l.schedule()
 	}
 }

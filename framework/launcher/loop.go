@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 )
 
 // The core is stepped on any goroutine, with Launcher.mu held. Its effects are performed only on the
@@ -31,13 +31,13 @@ func (l *Launcher) attach(s *framework.Session) {
 }
 
 // ask steps the core with a user's event, and returns the core's refusal if there is one.
-func (l *Launcher) ask(ev core.Event) error {
+func (l *Launcher) ask(ev launchercore.Event) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.askLocked(ev)
 }
 
-func (l *Launcher) askLocked(ev core.Event) error {
+func (l *Launcher) askLocked(ev launchercore.Event) error {
 	err := l.stepCore(l.now(), ev)
 	if err == nil && l.session == nil && l.durable == nil {
 		l.early = append(l.early, ev)
@@ -47,11 +47,11 @@ func (l *Launcher) askLocked(ev core.Event) error {
 }
 
 // stepCore adds the effects of an event to todo, except for a refusal, which it returns.
-func (l *Launcher) stepCore(now time.Time, ev core.Event) error {
+func (l *Launcher) stepCore(now time.Time, ev launchercore.Event) error {
 	first := len(l.todo)
 	l.todo = l.core.Step(now, ev, l.todo)
 	if len(l.todo) > first {
-		if r, is := l.todo[first].(core.Refused); is {
+		if r, is := l.todo[first].(launchercore.Refused); is {
 			l.todo = slices.Delete(l.todo, first, first+1)
 			return r.Refusal
 		}
@@ -59,7 +59,7 @@ func (l *Launcher) stepCore(now time.Time, ev core.Event) error {
 	return nil
 }
 
-func (l *Launcher) step(ev core.Event) { l.todo = l.core.Step(l.now(), ev, l.todo) }
+func (l *Launcher) step(ev launchercore.Event) { l.todo = l.core.Step(l.now(), ev, l.todo) }
 
 // now is the session's time, except that it never goes back. It is zero before there is a session.
 func (l *Launcher) now() time.Time {
@@ -124,14 +124,14 @@ func (l *Launcher) setTimer(at time.Time) {
 		}
 		l.timerAt = time.Time{}
 		l.mu.Unlock()
-		_, err := l.handle(ctx, s, core.Tick{})
+		_, err := l.handle(ctx, s, launchercore.Tick{})
 		return err
 	})
 }
 
 // handle steps the core, and does what follows until nothing is left or an answer is needed. It runs
 // on the handlers' goroutine. Last is the number of the last outcome up to those of the event.
-func (l *Launcher) handle(ctx context.Context, s *framework.Session, ev core.Event) (last uint64, err error) {
+func (l *Launcher) handle(ctx context.Context, s *framework.Session, ev launchercore.Event) (last uint64, err error) {
 	l.mu.Lock()
 	defer l.unlock()
 	l.attach(s)
@@ -140,7 +140,7 @@ func (l *Launcher) handle(ctx context.Context, s *framework.Session, ev core.Eve
 		l.busy = false
 		l.schedule()
 	}()
-	if _, due := ev.(core.Tick); due {
+	if _, due := ev.(launchercore.Tick); due {
 		l.leader().tick()
 	}
 	l.step(ev)

@@ -3,6 +3,7 @@ package launcher
 import (
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -12,7 +13,7 @@ import (
 // stateMachine is a *core.Core. The interface keeps the core's types, and the cost of
 // compiling them, out of the packages that import this one.
 type stateMachine interface {
-	Step(now time.Time, ev core.Event, out []core.Effect) []core.Effect
+	Step(now time.Time, ev launchercore.Event, out []launchercore.Effect) []launchercore.Effect
 	Deadline() time.Time
 	Live(id offer.TaskID) bool
 	Waiting(limit int) []core.Waiting
@@ -27,7 +28,7 @@ type queueStateMachine interface {
 	Step(now time.Time, ev queue.Event, out []queue.Effect) []queue.Effect
 	Deadline() time.Time
 	TakesOutcomes(now time.Time) bool
-	GivenUp() (refs []core.Ref)
+	GivenUp() (refs []launchercore.Ref)
 	Stats(now time.Time) queue.Stats
 	Why(id string) (why string, state job.State)
 	WhyOrTask(id string) (why string, task offer.TaskID)

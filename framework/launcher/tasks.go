@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/internal/base/plain"
@@ -18,15 +19,19 @@ func (l *Launcher) Submit(tasks ...Task) error {
 		return needsAnswer("Submit", "Enqueue")
 	}
 	for _, t := range tasks {
-		if field := t.QueueField(); field != "" {
+		if field := launchercore.QueueFieldOfTask(&t); field != "" {
 			return fmt.Errorf("task %.60q has %s: %w", t.Task.ID, field, ErrNoStore)
 		}
-		if err := l.ask(core.Submitted{Task: plain.Clone(t)}); err != nil {
+		if err := l.ask(launchercore.Submitted{Task: plain.Clone(t)}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// ValidateTask returns the error with which a launcher whose Config.Core is cfg would refuse a task,
+// or nil. It names the field, the value and what is allowed.
+func ValidateTask(t *Task, cfg core.Config) error { return launchercore.ValidateTask(t, cfg) }
 
 // needsAnswer refuses a method that would return before the store has accepted its request.
 func needsAnswer(method, replacement string) error {
@@ -40,10 +45,10 @@ func (l *Launcher) SubmitGroup(g Group) error {
 	switch {
 	case l.durable != nil:
 		return needsAnswer("SubmitGroup", "Call with Request.Groups")
-	case g.QueueField() != "":
-		return fmt.Errorf("group %.60q has %s: %w", g.ID, g.QueueField(), ErrNoStore)
+	case launchercore.QueueFieldOfGroup(&g) != "":
+		return fmt.Errorf("group %.60q has %s: %w", g.ID, launchercore.QueueFieldOfGroup(&g), ErrNoStore)
 	}
-	return l.ask(core.SubmittedGroup{Group: plain.Clone(g)})
+	return l.ask(launchercore.SubmittedGroup{Group: plain.Clone(g)})
 }
 
 // Adopt takes over a task that an earlier process launched; call it from Config.Load. At is the
@@ -56,7 +61,7 @@ func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.askLocked(core.Adopted{Task: plain.Clone(t), At: plain.Clone(at), State: state}); err != nil {
+	if err := l.askLocked(launchercore.Adopted{Task: plain.Clone(t), At: plain.Clone(at), State: state}); err != nil {
 		return err
 	}
 	l.claim(at.Task)
@@ -70,7 +75,7 @@ func (l *Launcher) Kill(id string, policy *offer.KillPolicy) error {
 	if l.durable != nil {
 		return needsAnswer("Kill", "Cancel")
 	}
-	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy)})
+	return l.ask(launchercore.Killed{ID: id, Policy: plain.Clone(policy)})
 }
 
 // GiveUp is Kill without waiting for a slave that is silent, unless the task has a lease or a volume.
@@ -80,7 +85,7 @@ func (l *Launcher) GiveUp(id string, policy *offer.KillPolicy) error {
 	if l.durable != nil {
 		return needsAnswer("GiveUp", "Cancel")
 	}
-	return l.ask(core.Killed{ID: id, Policy: plain.Clone(policy), Release: true})
+	return l.ask(launchercore.Killed{ID: id, Policy: plain.Clone(policy), Release: true})
 }
 
 // Discount has the constraints with these operators ignore a task's current attempt when others of
@@ -90,7 +95,7 @@ func (l *Launcher) Discount(task offer.TaskID, operators ...Operator) error {
 	if l.durable != nil {
 		return invalid("Discount is not allowed with Config.Store")
 	}
-	return l.ask(core.Discounted{Task: task, Operators: slices.Clone(operators)})
+	return l.ask(launchercore.Discounted{Task: task, Operators: slices.Clone(operators)})
 }
 
 // Regroup tells GROUP_BY how many values of each field a set is to use, such as {"zone": 2}. Without a
@@ -101,7 +106,7 @@ func (l *Launcher) Regroup(set string, groups map[string]int) error {
 	if l.durable != nil {
 		return invalid("Regroup is not allowed with Config.Store")
 	}
-	return l.ask(core.Regrouped{Set: set, Groups: maps.Clone(groups)})
+	return l.ask(launchercore.Regrouped{Set: set, Groups: maps.Clone(groups)})
 }
 
 // KeepHome changes the Saved.KeepHome with which a task was restored. Config.Store does not allow it.
@@ -109,7 +114,7 @@ func (l *Launcher) KeepHome(task offer.TaskID, keep bool) error {
 	if l.durable != nil {
 		return invalid("KeepHome is not allowed with Config.Store, whose tasks have no persistent volumes")
 	}
-	return l.ask(core.HomeKept{Task: task, Keep: keep})
+	return l.ask(launchercore.HomeKept{Task: task, Keep: keep})
 }
 
 // Wipe destroys a task's persistent volumes and releases its reservations, once the task has ended
@@ -120,7 +125,7 @@ func (l *Launcher) Wipe(task offer.TaskID, role string) error {
 	if l.durable != nil {
 		return invalid("Wipe is not allowed with Config.Store, whose tasks have no persistent volumes")
 	}
-	return l.ask(core.Abandoned{Task: task, Role: role})
+	return l.ask(launchercore.Abandoned{Task: task, Role: role})
 }
 
 // WipeIfEmpty is Wipe for the volumes of an ended task that has probably never run. If any holds data,
@@ -129,14 +134,14 @@ func (l *Launcher) WipeIfEmpty(task offer.TaskID, role string) error {
 	if l.durable != nil {
 		return invalid("WipeIfEmpty is not allowed with Config.Store, whose tasks have no persistent volumes")
 	}
-	return l.ask(core.Abandoned{Task: task, Role: role, IfEmpty: true})
+	return l.ask(launchercore.Abandoned{Task: task, Role: role, IfEmpty: true})
 }
 
 // Forgive resets the retry delay of the tasks with this Task.Backoff.
 func (l *Launcher) Forgive(backoff string) error {
 	l.mu.Lock()
 	defer l.unlock()
-	err := l.askLocked(core.Forgiven{Backoff: backoff})
+	err := l.askLocked(launchercore.Forgiven{Backoff: backoff})
 	l.leader().step(queue.Forgiven{Backoff: backoff})
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
 	"github.com/meros-project/meros/offer/access"
@@ -57,18 +58,18 @@ func (c *call) appID(path string) (string, *spec.Error) {
 }
 
 // visibleApps returns the apps and pods of a group that the caller may view.
-func (c *call) visibleApps(k *core.Core, group string, tasks bool) []App {
+func (c *call) visibleApps(k *marathoncore.Core, group string, tasks bool) []App {
 	return slices.DeleteFunc(k.Apps(group, tasks), func(a App) bool { return !c.sees(a.ID) })
 }
 
 // prune removes from a group what the caller may not view, and reports whether anything is left.
-func (c *call) prune(g *core.Group) bool {
+func (c *call) prune(g *marathoncore.Group) bool {
 	g.Apps = slices.DeleteFunc(g.Apps, func(a App) bool { return !c.sees(a.ID) })
 	g.Pods = slices.DeleteFunc(g.Pods, func(p any) bool {
 		pod, ok := p.(*spec.Pod)
 		return !ok || !c.sees(pod.ID)
 	})
-	g.Groups = slices.DeleteFunc(g.Groups, func(sub *core.Group) bool { return !c.prune(sub) })
+	g.Groups = slices.DeleteFunc(g.Groups, func(sub *marathoncore.Group) bool { return !c.prune(sub) })
 	return g.ID == "/" || len(g.Apps)+len(g.Pods)+len(g.Groups) > 0 || c.sees(g.ID)
 }
 

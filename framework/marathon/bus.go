@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -70,7 +70,7 @@ func (b *bus) cut(l *listener) {
 }
 
 // publish tells an event. It does not block.
-func (b *bus) publish(n core.Notice) {
+func (b *bus) publish(n marathoncore.Notice) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var e event

@@ -9,7 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/store"
 )
 
@@ -41,7 +41,7 @@ func TestAListenerThatDoesNotKeepUpIsCutAndAnAddressMissesEvents(t *testing.T) {
 	require.ErrorContains(t, bad, "Too many event listeners")
 	b.add("http://somewhere")
 	for range maxUnheard + 10 {
-		b.publish(core.Notice{Type: "some"})
+		b.publish(marathoncore.Notice{Type: "some"})
 	}
 	require.Len(t, posted.events, maxUnheard)
 	n := 0

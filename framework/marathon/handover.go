@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 )
 
 // A leader that cannot reach some slaves hands over to a standby that can. Standbys poll the leader,
@@ -62,7 +62,7 @@ func (m *Marathon) InstanceMessage(_ context.Context, s *framework.Session, from
 
 func (h *handover) answerStandby(r *reign, from framework.Instance, message string) {
 	var probes []Probe
-	r.view(func(c *core.Core) { probes = c.CutOffProbes() })
+	r.view(func(c *marathoncore.Core) { probes = c.CutOffProbes() })
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(probes) == 0 || r.session.Now().Sub(h.last).Abs() < handoverPause {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -80,7 +81,7 @@ func (c *call) groups(path string) *spec.Error {
 
 func (c *call) hasGroup(path string) (has bool) {
 	if id, err := c.id(path); err == nil {
-		c.view(func(k *core.Core) { has = k.Group(id, 0, false) != nil })
+		c.view(func(k *marathoncore.Core) { has = k.Group(id, 0, false) != nil })
 	}
 	return has
 }
@@ -97,9 +98,9 @@ func noGroup(id string) *spec.Error { return spec.Errorf(404, "Group '%s' does n
 
 func (c *call) showGroup(id string, at spec.Time) *spec.Error {
 	q := c.r.URL.Query()
-	var g *core.Group
+	var g *marathoncore.Group
 	embed := embedded(q)
-	c.view(func(k *core.Core) {
+	c.view(func(k *marathoncore.Core) {
 		if g = k.Group(id, at, slices.Contains(embed, "tasks")); g != nil {
 			detail(k, g, embed)
 		}
@@ -123,7 +124,7 @@ func (c *call) showGroup(id string, at spec.Time) *spec.Error {
 }
 
 // detail adds to the apps in a group what is only shown on request.
-func detail(k *core.Core, g *core.Group, embed []string) {
+func detail(k *marathoncore.Core, g *marathoncore.Group, embed []string) {
 	show(k, g.Apps, embed)
 	for _, sub := range g.Groups {
 		detail(k, sub, embed)
@@ -131,7 +132,7 @@ func detail(k *core.Core, g *core.Group, embed []string) {
 }
 
 // keep leaves out of a group what was not asked for.
-func keep(g *core.Group, embed []string) {
+func keep(g *marathoncore.Group, embed []string) {
 	wants := func(what string) bool {
 		return slices.ContainsFunc(embed, func(e string) bool { return strings.HasPrefix(e, "group."+what) })
 	}
@@ -142,7 +143,7 @@ func keep(g *core.Group, embed []string) {
 		g.Pods = []any{}
 	}
 	if !wants("groups") {
-		g.Groups = []*core.Group{}
+		g.Groups = []*marathoncore.Group{}
 	}
 	for _, sub := range g.Groups {
 		keep(sub, embed)
@@ -164,7 +165,7 @@ func (c *call) groupVersions(id, version string) *spec.Error {
 		return err
 	}
 	var all []spec.Time
-	c.view(func(k *core.Core) { all = k.GroupVersions(id) })
+	c.view(func(k *marathoncore.Core) { all = k.GroupVersions(id) })
 	if all == nil {
 		return noGroup(id)
 	}
@@ -190,7 +191,7 @@ func (c *call) pods(path string) *spec.Error {
 		if err := c.method(http.MethodGet); err != nil {
 			return err
 		}
-		return c.showPod(id, func(s core.PodStatus) any { return s })
+		return c.showPod(id, func(s marathoncore.PodStatus) any { return s })
 	case "versions":
 		return c.podVersions(id, rest)
 	case "instances":
@@ -200,7 +201,7 @@ func (c *call) pods(path string) *spec.Error {
 	}
 	switch c.r.Method {
 	case http.MethodGet:
-		return c.showPod(id, func(s core.PodStatus) any { return s.Spec })
+		return c.showPod(id, func(s marathoncore.PodStatus) any { return s.Spec })
 	case http.MethodPut:
 		keepScale, err := c.flag("keepScale", false)
 		if err != nil {
@@ -230,7 +231,7 @@ func (c *call) allPods(part string) *spec.Error {
 		return err
 	}
 	all, id := []any{}, c.r.URL.Query().Get("id")
-	c.view(func(k *core.Core) {
+	c.view(func(k *marathoncore.Core) {
 		for _, a := range c.visibleApps(k, "/", false) {
 			if a.Pod == nil || !like(a.ID, id) {
 				continue
@@ -259,10 +260,10 @@ func (c *call) putPod(status int, r Request) *spec.Error {
 	return nil
 }
 
-func (c *call) showPod(id string, show func(core.PodStatus) any) *spec.Error {
-	var s core.PodStatus
+func (c *call) showPod(id string, show func(marathoncore.PodStatus) any) *spec.Error {
+	var s marathoncore.PodStatus
 	ok := false
-	c.view(func(k *core.Core) { s, ok = k.Pod(id) })
+	c.view(func(k *marathoncore.Core) { s, ok = k.Pod(id) })
 	if !ok {
 		return noPod(id)
 	}
@@ -292,7 +293,7 @@ func (c *call) podVersions(id, version string) *spec.Error {
 		return spec.Errorf(400, "The version %v", bad)
 	}
 	var a *spec.App
-	c.view(func(k *core.Core) { a = k.Version(id, at) })
+	c.view(func(k *marathoncore.Core) { a = k.Version(id, at) })
 	if a == nil || a.Pod == nil {
 		return spec.Errorf(404, "Pod '%s' does not exist in version %s", id, at)
 	}
@@ -318,8 +319,8 @@ func (c *call) killPod(id, instance string) *spec.Error {
 	wipe, _ := c.flag("wipe", false) // kill reports a bad value
 	skipsEnded := instance == "" && !wipe
 
-	r, killed := Request{ID: id, Host: noHost}, []core.KilledInstance{}
-	c.view(func(k *core.Core) {
+	r, killed := Request{ID: id, Host: noHost}, []marathoncore.KilledInstance{}
+	c.view(func(k *marathoncore.Core) {
 		for _, id := range ids {
 			i, known := k.KilledInstance(id)
 			if known {

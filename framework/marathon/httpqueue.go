@@ -8,7 +8,7 @@ import (
 	"time"
 
 	launcher "github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -129,8 +129,8 @@ func (c *call) queue(path string) *spec.Error {
 	if err := c.method(http.MethodGet); err != nil {
 		return err
 	}
-	var all []core.Queued
-	c.view(func(k *core.Core) { all = k.Queue() })
+	var all []marathoncore.Queued
+	c.view(func(k *marathoncore.Core) { all = k.Queue() })
 	examples := slices.Contains(c.r.URL.Query()["embed"], "lastUnusedOffers")
 	items, id := []queued{}, c.r.URL.Query().Get("id")
 	for _, q := range all {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -20,9 +21,9 @@ func (c *call) volumes(rest string) *spec.Error {
 		if err := c.method(http.MethodGet); err != nil {
 			return err
 		}
-		var all []core.Volumes
-		c.l.view(func(k *core.Core) { all = k.Volumes() })
-		c.reply(200, map[string]any{"volumes": slices.DeleteFunc(all, func(v core.Volumes) bool { return !c.sees(v.App) }), "complete": c.sees("")})
+		var all []marathoncore.Volumes
+		c.l.view(func(k *marathoncore.Core) { all = k.Volumes() })
+		c.reply(200, map[string]any{"volumes": slices.DeleteFunc(all, func(v marathoncore.Volumes) bool { return !c.sees(v.App) }), "complete": c.sees("")})
 		return nil
 	}
 	if err := c.method(http.MethodPost); err != nil {

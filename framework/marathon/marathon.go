@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
@@ -229,7 +230,7 @@ func (m *Marathon) Subscribed(ctx context.Context, s *framework.Session) error {
 		m.reign = r
 		m.mu.Unlock()
 	case r.ready.Load():
-		r.step(core.Apart{Now: false})
+		r.step(marathoncore.Apart{Now: false})
 		r.publish("scheduler_reregistered_event", map[string]any{"master": r.master()})
 	}
 	return r.launcher.Subscribed(ctx, s)
@@ -268,7 +269,7 @@ func (m *Marathon) Rescinded(ctx context.Context, s *framework.Session, offers [
 // Disconnected implements framework.Disconnecter.
 func (m *Marathon) Disconnected(ctx context.Context, s *framework.Session) {
 	if r := m.leading(); r != nil {
-		r.step(core.Apart{Now: true})
+		r.step(marathoncore.Apart{Now: true})
 		r.publish("scheduler_disconnected_event", nil)
 	}
 	if r := m.current(); r != nil {
@@ -279,7 +280,7 @@ func (m *Marathon) Disconnected(ctx context.Context, s *framework.Session) {
 // Draining implements framework.DrainReceiver.
 func (m *Marathon) Draining(_ context.Context, _ *framework.Session, notice offer.DrainNotice) {
 	if r := m.current(); r != nil {
-		r.step(core.Draining(notice))
+		r.step(marathoncore.Draining(notice))
 	}
 }
 
@@ -401,7 +402,7 @@ func (m *Marathon) Confirm(done func(error)) {
 // while another instance leads.
 func (m *Marathon) Apps(tasks bool) (apps []App) {
 	if r := m.leading(); r != nil {
-		r.view(func(c *core.Core) { apps = plain.Clone(c.Apps("/", tasks)) })
+		r.view(func(c *marathoncore.Core) { apps = plain.Clone(c.Apps("/", tasks)) })
 	}
 	for i := range apps {
 		apps[i].App = cloneSpec(apps[i].App)
@@ -412,7 +413,7 @@ func (m *Marathon) Apps(tasks bool) (apps []App) {
 // App returns an app with its instances; false if there is none, or another instance leads.
 func (m *Marathon) App(id string) (app App, ok bool) {
 	if r := m.leading(); r != nil {
-		r.view(func(c *core.Core) {
+		r.view(func(c *marathoncore.Core) {
 			app, ok = c.App(withSlash(id), true)
 			app = plain.Clone(app)
 		})
@@ -432,7 +433,7 @@ func cloneSpec(a *spec.App) *spec.App {
 // Deployments returns the deployments in progress.
 func (m *Marathon) Deployments() (all []Deployment) {
 	if r := m.leading(); r != nil {
-		r.view(func(c *core.Core) { all = plain.Clone(c.Deployments()) })
+		r.view(func(c *marathoncore.Core) { all = plain.Clone(c.Deployments()) })
 	}
 	return all
 }
@@ -441,7 +442,7 @@ func (m *Marathon) Deployments() (all []Deployment) {
 func (m *Marathon) Describe() string {
 	text := "another instance leads\n"
 	if r := m.leading(); r != nil {
-		r.view(func(c *core.Core) { text = c.Describe() })
+		r.view(func(c *marathoncore.Core) { text = c.Describe() })
 	}
 	return text
 }

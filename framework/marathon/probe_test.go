@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -115,7 +115,7 @@ func TestProber_LackOfDescriptorsIsNoResult(t *testing.T) {
 				})
 
 				var results []Probed
-				for _, check := range []int{core.Readiness, 0} {
+				for _, check := range []int{marathoncore.Readiness, 0} {
 					q := Probe{Check: check, Host: "host", Protocol: protocol, Timeout: time.Second}
 					p.run(t.Context(), q, func(result Probed) { results = append(results, result) })
 				}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -29,7 +29,7 @@ func (m *Marathon) watchSecrets(ctx context.Context) {
 		if r == nil {
 			continue
 		}
-		r.view(func(c *core.Core) { uses = c.UsesStoredSecrets() })
+		r.view(func(c *marathoncore.Core) { uses = c.UsesStoredSecrets() })
 		master, connected := r.session.Master()
 		if !uses || !connected {
 			continue
@@ -39,7 +39,7 @@ func (m *Marathon) watchSecrets(ctx context.Context) {
 		err := m.relay.Get(limited, master.Address, "/secrets", &list)
 		cancel()
 		if err == nil {
-			r.step(core.SecretsListed{Secrets: list.Secrets})
+			r.step(marathoncore.SecretsListed{Secrets: list.Secrets})
 		} else if !failing && ctx.Err() == nil {
 			m.log.Warn("failed to list the stored secrets; their changes go unnoticed meanwhile", "err", err)
 		}

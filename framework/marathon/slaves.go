@@ -8,7 +8,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/slavefield"
 	"github.com/meros-project/meros/framework/launcher"
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -35,7 +35,7 @@ func (r *reign) watchSlaves() {
 }
 
 func (r *reign) handleSlaves(slaves []offer.ListedSlave, err error) {
-	r.step(core.SlavesListed{Slaves: slaves})
+	r.step(marathoncore.SlavesListed{Slaves: slaves})
 	if err == nil {
 		r.slavesRefused = false
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 )
 
 const marathonKeysFile = "testdata/marathon-keys.txt"
@@ -74,9 +75,9 @@ func TestStrictCompat_LeavesOnlyMarathonsKeys(t *testing.T) {
 	}
 
 	var answers struct {
-		App        core.App        `json:"app"`
-		Pod        core.PodStatus  `json:"pod"`
-		Deployment core.Deployment `json:"deployment"`
+		App        core.App               `json:"app"`
+		Pod        marathoncore.PodStatus `json:"pod"`
+		Deployment core.Deployment        `json:"deployment"`
 	}
 	setEveryField(reflect.ValueOf(&answers).Elem())
 	_, err = json.Marshal(answers)

@@ -3,7 +3,7 @@ package marathon
 import (
 	"slices"
 
-	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -17,7 +17,7 @@ func (c *call) scrapeTargets(wanted func(*App) bool) (targets []App) {
 		return nil
 	}
 	var apps []App
-	c.view(func(k *core.Core) { apps = k.Apps("/", true) })
+	c.view(func(k *marathoncore.Core) { apps = k.Apps("/", true) })
 	for _, a := range apps {
 		if a.Pod != nil || len(a.Tasks) == 0 || c.sees(a.ID) {
 			continue
@@ -26,7 +26,7 @@ func (c *call) scrapeTargets(wanted func(*App) bool) (targets []App) {
 		if a.Container != nil {
 			def.Container = &spec.Container{Type: a.Container.Type, PortMappings: a.Container.PortMappings}
 		}
-		target := core.NewApp(def)
+		target := marathoncore.NewApp(def)
 		target.TasksRunning = a.TasksRunning
 		for _, t := range a.Tasks {
 			target.Tasks = append(target.Tasks, Task{ID: t.ID, AppID: t.AppID, Host: t.Host, Ports: t.Ports, SlaveID: t.SlaveID, State: t.State,

@@ -38,6 +38,6 @@
 //   - dials for each slave after all masters restart: TestLink_RestartStaysWithinItsBudgetOfDials
 //     in internal/proto/transport/uplink
 //   - bytes that a burst of new objects writes: TestBurst_StaysWithinItsBudget in framework/controller
-//   - growth of Marathon's requests with their lists: framework/marathon/core/growth_test.go, to
+//   - growth of Marathon's requests with their lists: framework/marathon/internal/marathoncore/growth_test.go, to
 //     which each new request is added
 package main

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -70,7 +70,7 @@ func (p *Pod) volumesOf(k *PodContainer, held []Mount) []Volume {
 		v := p.mount(m)
 		n := slices.IndexFunc(held, func(h Mount) bool { return h.Name == m.Name })
 		if n >= 0 && (k != owner || m != held[n]) {
-			v.Persistent, v.borrowed = nil, core.VolumeID(offer.TaskID(owner.Name), n)
+			v.Persistent, v.borrowed = nil, launchercore.VolumeID(offer.TaskID(owner.Name), n)
 		}
 		out = append(out, v)
 	}

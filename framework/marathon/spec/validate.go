@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -49,7 +50,7 @@ func (a *App) Validate() *Error {
 		return Invalid("/check", "%v", err)
 	}
 	t := a.Task("check", nil)
-	if err := t.Validate(core.Config{Roles: []string{cmp.Or(a.Role, "any")}}); err != nil {
+	if err := launchercore.ValidateTask(&t, core.Config{Roles: []string{cmp.Or(a.Role, "any")}}); err != nil {
 		return Invalid("/", "%v", err)
 	}
 	return nil

@@ -33,3 +33,11 @@ func In(list string, index int, err error) error {
 	}
 	return &Error{element, err, ": "}
 }
+
+// Quote quotes a user's text for a message, cut to 40 bytes.
+func Quote(text string) string {
+	if len(text) > 40 {
+		text = text[:40] + "..."
+	}
+	return fmt.Sprintf("%q", text)
+}

@@ -1,12 +1,11 @@
 package work
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/framework/chronos/core"
 )
 
 func FuzzParseRunDemand(f *testing.F) {
@@ -15,7 +14,7 @@ func FuzzParseRunDemand(f *testing.F) {
 	f.Add(int64(-1), "a:b#c")
 	f.Fuzz(func(t *testing.T, ms int64, name string) {
 		parseRunDemand(name)
-		job, due, ok := parseRunDemand(core.TaskID(ms, 0, name) + "#1")
+		job, due, ok := parseRunDemand(fmt.Sprintf("ct:%d:0:%s#1", ms, name))
 		if !strings.Contains(name, ":") {
 			require.True(t, ok)
 			require.Equal(t, name, job)

@@ -108,7 +108,7 @@ func absolutePath(name string) (string, error) {
 	return filepath.ToSlash(name), err
 }
 
-// processFlags translates the fields that Task.Validate names.
+// processFlags translates the fields that ValidateTask names.
 var processFlags = strings.NewReplacer("launcher: Task.Process.Directory", "--chdir", "launcher: Task.Process.Stdout", "--stdout",
 	"launcher: Task.Process.Stderr", "--stderr")
 
@@ -117,7 +117,7 @@ func checkProcess(spec *launcher.Task) error {
 		return cmdutil.Usagef("--chdir, --stdout and --stderr need a command after --; they do not apply to the entry point of --image")
 	}
 	probe := launcher.Task{Task: offer.Task{ID: "probe", Resources: spec.Task.Resources, Command: &offer.Command{Value: "probe"}}, Process: spec.Process}
-	if err := probe.Validate(core.Config{}); err != nil {
+	if err := launcher.ValidateTask(&probe, core.Config{}); err != nil {
 		return cmdutil.Usagef("%s", processFlags.Replace(err.Error()))
 	}
 	return nil

@@ -29,7 +29,7 @@ var storedKinds = map[string]map[string]string{
 	"marathon": {
 		"callback/": nobodys, // only operators subscribe
 	},
-	"marathon/core": {
+	"marathon/internal/marathoncore": {
 		"app": "app", "instance/": "app", "failure": "app", "lost": "app", "deployment/": "app", "home/": "volume", "target/": "volume",
 		"group": nobodys, // runs nothing without an app
 	},

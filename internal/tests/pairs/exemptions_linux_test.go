@@ -42,9 +42,9 @@ func TestExemptions_AreRefusedByName(t *testing.T) {
 		{"Heartbeat", command, func(t *launcher.Task) { t.Heartbeat = time.Minute }},
 		{"VolumesOnly", command, func(t *launcher.Task) { t.VolumesOnly = true }},
 	} {
-		require.NoError(t, tc.work.Validate(launcher.Config{}.Core))
+		require.NoError(t, launcher.ValidateTask(&tc.work, launcher.Config{}.Core))
 		tc.edit(&tc.work)
-		assert.Regexp(t, "(?i)"+tc.field, tc.work.Validate(launcher.Config{}.Core))
+		assert.Regexp(t, "(?i)"+tc.field, launcher.ValidateTask(&tc.work, launcher.Config{}.Core))
 		assert.Regexp(t, "(?i)"+tc.field, controller.CheckTask(tc.work))
 	}
 

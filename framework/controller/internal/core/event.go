@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -122,7 +123,7 @@ type (
 		KeepRoom     bool // a later pass may start a replacement
 	}
 	// KeepHome changes Saved.KeepHome for a task of the launcher.
-	KeepHome launcher.HomeKept
+	KeepHome launchercore.HomeKept
 	// KillUnknown ends a task that has no record.
 	KillUnknown struct {
 		Task  offer.TaskID

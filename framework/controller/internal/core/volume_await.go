@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
@@ -27,7 +28,7 @@ func (o *object) hasItsData() bool { return len(o.volumes()) > 0 && len(o.emptyV
 func (o *object) emptyVolumes() (ids []string) {
 	for _, t := range o.tasks.Values() {
 		for _, n := range t.Empty {
-			ids = append(ids, launcher.VolumeID(t.ID, n))
+			ids = append(ids, launchercore.VolumeID(t.ID, n))
 		}
 	}
 	return ids
@@ -120,7 +121,7 @@ func (c *Core) serveFilled(o *object, ask Asked) {
 func (t *task) awaitedProblem() offer.Problem {
 	p := offer.Problem{Code: "volume-missing", Severity: offer.SeverityCritical,
 		Message: "has a task, " + t.key + ", that does not start: it waits for the data of its volumes",
-		Advice:  recoverAdvice(launcher.VolumeID(t.ID, t.Empty[0]))}
+		Advice:  recoverAdvice(launchercore.VolumeID(t.ID, t.Empty[0]))}
 	if t.Progress.Home == "" {
 		p.Message += ", which are not created yet"
 		p.Advice = "See what they wait for with meros queue. Then bring the data back with meros volumes restore VOLUME FILE, " +

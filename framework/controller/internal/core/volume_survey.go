@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/offer"
@@ -334,7 +335,7 @@ func (o *object) volumeProblems() (list []offer.Problem) {
 	}
 	for _, t := range tasks {
 		if rival := o.newestRival(t); rival != nil && !t.Ended && !t.Stopping {
-			return append(list, rival.Conflict(launcher.VolumeID(t.ID, 0), !t.Live))
+			return append(list, rival.Conflict(launchercore.VolumeID(t.ID, 0), !t.Live))
 		}
 		if orphans := o.orphansOf(t); t.parked && t.Progress.Home == "" && len(orphans) > 0 {
 			return append(list, orphans[0].Problem(true))

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
@@ -195,7 +195,7 @@ func (q *Queue) enterCore(j *record) {
 		q.values.entering = append(q.values.entering, j)
 	case j.entering:
 	case j.placed:
-		q.place(core.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j), Avoid: q.stalls.avoidedBy(j)})
+		q.place(launchercore.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j), Avoid: q.stalls.avoidedBy(j)})
 	default:
 		q.handOver(j)
 	}
@@ -301,6 +301,6 @@ func (q *Queue) unloadIfIdle(j *record) {
 func (q *Queue) unload(j *record) {
 	if j.placed {
 		j.placed = false
-		q.place(core.Evicted{ID: j.id})
+		q.place(launchercore.Evicted{ID: j.id})
 	}
 }

@@ -3,7 +3,7 @@ package queue
 import (
 	"strings"
 
-	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -12,10 +12,10 @@ const maxGivenUp = 10_000
 
 // GivenUp returns the attempts of the newest jobs that were replaced or cancelled without a word from
 // their slave, and so may still run. Of a group's earlier attempt, only one slave is known.
-func (q *Queue) GivenUp() (refs []core.Ref) {
+func (q *Queue) GivenUp() (refs []launchercore.Ref) {
 	add := func(id string, attempt int, slave offer.SlaveID) {
 		if slave != "" {
-			refs = append(refs, core.Ref{Task: offer.TaskID(attemptID(id, attempt)), Slave: slave})
+			refs = append(refs, launchercore.Ref{Task: offer.TaskID(attemptID(id, attempt)), Slave: slave})
 		}
 	}
 	q.index.all.scan(&selector{states: allStates}, 0, false, func(j *record) bool {

@@ -3,8 +3,8 @@ package queue
 import (
 	"slices"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/recovery"
-	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -17,10 +17,10 @@ type Surveyed struct{ Statuses []offer.Status }
 
 // Outlook says what the queue will do when its hold ends.
 type Outlook struct {
-	Waiting  int            // jobs that have not started, as far as the store knows
-	Vanished []string       // jobs whose attempts their slaves no longer have
-	Surplus  []offer.TaskID // attempts that run, although their jobs have ended
-	Ask      []core.Ref     // attempts that may run, and that nothing is known of
+	Waiting  int                // jobs that have not started, as far as the store knows
+	Vanished []string           // jobs whose attempts their slaves no longer have
+	Surplus  []offer.TaskID     // attempts that run, although their jobs have ended
+	Ask      []launchercore.Ref // attempts that may run, and that nothing is known of
 }
 
 func (Surveyed) event() {}
@@ -78,7 +78,7 @@ func (q *Queue) surveyAttempt(j *record, seen map[offer.TaskID]*offer.Status, la
 	for _, at := range j.run.at {
 		switch st := seen[at.Task]; {
 		case st == nil:
-			out.Ask = append(out.Ask, core.Ref{Task: at.Task, Slave: at.Slave})
+			out.Ask = append(out.Ask, launchercore.Ref{Task: at.Task, Slave: at.Slave})
 			runs = true
 		case mayRun(st.State):
 			runs = true

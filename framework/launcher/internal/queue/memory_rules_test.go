@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -545,7 +546,7 @@ func TestMemory_AnAttemptThatMayStillRunIsRemembered(t *testing.T) {
 	task.Retry = &core.Retry{Failures: 3, First: time.Second, Max: time.Second}
 	require.NoError(t, w.submitAs("a", task))
 	w.report("lost", offer.Lost, nil)
-	want := []core.Ref{{Task: "lost", Slave: "s"}}
+	want := []launchercore.Ref{{Task: "lost", Slave: "s"}}
 
 	w.setPaused("g", Pause)
 	_, err := w.fill(Action{}, func(id string) core.Task { return function(id, "g", "") })

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -38,7 +38,7 @@ func TestRestore_ReportsTasksWithoutJobsUntilTheyEnd(t *testing.T) {
 	require.Empty(t, sweep())
 	w.report("a", offer.Finished, nil)
 	require.Equal(t, "jobless: [b.2]\n", sweep())
-	w.stepCore(core.Updated{Status: offer.Status{TaskID: "b.2", State: offer.Gone}}) // from the master
+	w.stepCore(launchercore.Updated{Status: offer.Status{TaskID: "b.2", State: offer.Gone}}) // from the master
 	require.Equal(t, "jobless: []\n", sweep())
 }
 

@@ -3,7 +3,7 @@ package queue
 import (
 	"time"
 
-	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 )
 
 // placeBits is what a priority leaves of a heap's rank. It lasts for a thousand years of restores.
@@ -31,10 +31,10 @@ func (t jobTable) linkToWorkflow(j *record) {
 }
 
 // seniority tells the placement core about the workflow that a job's next attempt continues, if any.
-func (q *Queue) seniority(j *record) core.Seniority {
+func (q *Queue) seniority(j *record) launchercore.Seniority {
 	w := j.workflow()
 	if w == j && !j.resumes() {
-		return core.Seniority{}
+		return launchercore.Seniority{}
 	}
-	return core.Seniority{Place: w.seq, Age: time.Duration(max(q.now-w.submitted, 0))}
+	return launchercore.Seniority{Place: w.seq, Age: time.Duration(max(q.now-w.submitted, 0))}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/internal/calendar"
+	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -72,7 +73,7 @@ type world struct {
 	terse      bool   // out lacks what attempts are given, which is slow to decode
 
 	q        *Queue
-	c        *core.Core
+	c        *launchercore.Core
 	todo     []func()
 	outcomes []core.Outcome // that the queue has not seen
 	deferred []func()       // wait for those outcomes
@@ -105,7 +106,7 @@ func (w *world) lead() {
 	w.inFlight, w.todo, w.outcomes, w.deferred, w.observed, w.revoked = nil, nil, nil, nil, nil, map[offer.TaskID]bool{}
 	w.fetching = nil
 	w.q, w.cpus = New(w.cfg), w.total-len(w.running)
-	w.c, _ = core.New(core.Config{Gather: -1, RetryUnstarted: true})
+	w.c, _ = launchercore.New(core.Config{Gather: -1, RetryUnstarted: true})
 	effects, err := w.q.LoadOutline(w.now, w.outline(), w.epoch, nil)
 	require.NoError(w.t, err)
 	w.perform(effects)
@@ -151,7 +152,7 @@ func (w *world) perform(effects []Effect) {
 		case Confirm:
 			w.later(func() { w.step(Confirmed{}) })
 		case Place:
-			if ev, is := e.Event.(core.Restored); is && ev.Task != nil {
+			if ev, is := e.Event.(launchercore.Restored); is && ev.Task != nil {
 				ev.Task.Role = "" // the slave is offered to one role
 				if id := string(ev.Task.Task.ID); id == w.disallowed {
 					defer w.step(Rejected{ID: id, Why: "its role is gone"})
@@ -171,9 +172,9 @@ func (w *world) perform(effects []Effect) {
 			for _, st := range slices.Clone(w.unacked) {
 				w.deliver(st)
 			}
-			w.stepCore(core.Subscribed{EndsKept: true})
+			w.stepCore(launchercore.Subscribed{EndsKept: true})
 			for _, id := range slices.Sorted(maps.Keys(w.running)) {
-				w.stepCore(core.Updated{Status: offer.Status{TaskID: id, SlaveID: "s", State: offer.Running}})
+				w.stepCore(launchercore.Updated{Status: offer.Status{TaskID: id, SlaveID: "s", State: offer.Running}})
 			}
 		case Authorize:
 			w.later(func() {
@@ -209,20 +210,20 @@ func (w *world) checkUnplaced(id offer.TaskID) {
 	}
 }
 
-func (w *world) stepCore(ev core.Event) {
+func (w *world) stepCore(ev launchercore.Event) {
 	for _, e := range w.c.Step(w.now, ev, nil) {
 		switch e := e.(type) {
-		case core.Tell:
+		case launchercore.Tell:
 			w.outcomes = append(w.outcomes, e.Outcome)
-		case core.Accept:
+		case launchercore.Accept:
 			w.cpus -= len(e.Tasks)
 			w.deferred = append(w.deferred, func() { w.launch(e.Tasks) })
-		case core.Kill:
+		case launchercore.Kill:
 			w.deferred = append(w.deferred, func() { w.kill(e.Task) })
-		case core.Reconcile:
+		case launchercore.Reconcile:
 			w.deferred = append(w.deferred, func() { w.reconcile(e.Tasks) })
-		case core.Refused:
-			_, restored := ev.(core.Restored)
+		case launchercore.Refused:
+			_, restored := ev.(launchercore.Restored)
 			require.False(w.t, restored, e.Refusal)
 		}
 	}
@@ -232,7 +233,7 @@ func (w *world) launch(tasks []offer.Task) {
 	for _, t := range tasks {
 		if w.revoked[t.ID] {
 			w.cpus++
-			w.stepCore(core.NotLaunched{Tasks: []offer.Task{t}})
+			w.stepCore(launchercore.NotLaunched{Tasks: []offer.Task{t}})
 			continue
 		}
 		require.NotContains(w.t, w.running, t.ID)
@@ -275,10 +276,10 @@ func describeAttempt(data []byte) string {
 	return strings.Join(append(parts, describeAnswers(&a)...), " ")
 }
 
-func (w *world) reconcile(refs []core.Ref) {
+func (w *world) reconcile(refs []launchercore.Ref) {
 	for _, ref := range refs {
 		if _, runs := w.running[ref.Task]; !runs && w.c.Live(ref.Task) {
-			w.stepCore(core.Updated{Status: offer.Status{TaskID: ref.Task, State: offer.Gone, Reason: offer.ReasonReconciliation}})
+			w.stepCore(launchercore.Updated{Status: offer.Status{TaskID: ref.Task, State: offer.Gone, Reason: offer.ReasonReconciliation}})
 		}
 	}
 }
@@ -310,7 +311,7 @@ func (w *world) report(id offer.TaskID, state offer.State, data []byte) {
 }
 
 func (w *world) deliver(st offer.Status) {
-	w.stepCore(core.Updated{Status: st})
+	w.stepCore(launchercore.Updated{Status: st})
 	w.deferred = append(w.deferred, func() {
 		w.unacked = slices.DeleteFunc(w.unacked, func(other offer.Status) bool { return other.UUID == st.UUID })
 	})
@@ -386,7 +387,7 @@ func (w *world) settle() {
 		case !w.q.Deadline().After(w.now):
 			w.step(Tick{})
 		case !w.c.Deadline().IsZero() && !w.c.Deadline().After(w.now):
-			w.stepCore(core.Tick{})
+			w.stepCore(launchercore.Tick{})
 		case !offered && w.cpus > 0:
 			w.offer()
 			offered = true
@@ -401,7 +402,7 @@ func (w *world) settle() {
 // offer gives the placement core the free cpus.
 func (w *world) offer() {
 	w.statuses++
-	w.stepCore(core.Offered{Offers: []offer.Offer{{ID: offer.OfferID(fmt.Sprint(w.statuses)), SlaveID: "s", Hostname: "host",
+	w.stepCore(launchercore.Offered{Offers: []offer.Offer{{ID: offer.OfferID(fmt.Sprint(w.statuses)), SlaveID: "s", Hostname: "host",
 		Role: "*", Build: cmp.Or(w.build, "0123456789ab") + envelope.BuildSuffix, Resources: resource.Must(fmt.Sprint("cpus:", w.cpus))}}})
 }
 

@@ -1,0 +1,101 @@
+package launchercore
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+func preferring(id string, preferences ...Constraint) Task {
+	return Task{Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "work"}}, Preferences: preferences}
+}
+
+func TestPreferences_ChooseAmongPlainOffers(t *testing.T) {
+	ssd, rackA := Constraint{Field: "disk", Op: Is, Value: "ssd"}, Constraint{Field: "rack", Op: Like, Value: "a.*"}
+	for _, policy := range []Policy{Spread, BestFit, Pack} {
+		c, err := New(Config{Gather: -1, Policy: policy})
+		require.NoError(t, err)
+		now := time.Unix(1_000_000, 0)
+		out := c.Step(now, Subscribed{}, nil)
+		for _, id := range []string{"1", "2", "3", "4"} {
+			out = c.Step(now, Submitted{Task: preferring(id, ssd, rackA)}, out)
+		}
+		var offers []offer.Offer
+		for _, text := range []string{"rack:b", "rack:a1", "disk:ssd", "disk:ssd;rack:a2"} {
+			attributes, err := offer.ParseAttributes(text)
+			require.NoError(t, err)
+			offers = append(offers, offer.Offer{ID: offer.OfferID(text), SlaveID: offer.SlaveID(text), Role: "*", Resources: resource.Must("cpus:1"), Attributes: attributes})
+		}
+		out = c.Step(now, Tick{}, c.Step(now, Offered{Offers: offers}, out))
+		got := map[offer.TaskID]offer.OfferID{}
+		for _, e := range out {
+			if accept, ok := e.(Accept); ok {
+				got[accept.Tasks[0].ID] = accept.Offers[0]
+			}
+		}
+		require.Equal(t, map[offer.TaskID]offer.OfferID{"1": "disk:ssd;rack:a2", "2": "disk:ssd", "3": "rack:a1", "4": "rack:b"}, got, policy)
+	}
+}
+
+// placeOnTiers offers one CPU of each slave, whose name is its attributes, and returns where the tasks go.
+func placeOnTiers(t *testing.T, policy Policy, slaves []string, tiers []uint8, work ...Event) map[offer.TaskID]string {
+	c, err := New(Config{Gather: -1, Policy: policy})
+	require.NoError(t, err)
+	now := time.Unix(1_000_000, 0)
+	out := c.Step(now, Subscribed{}, nil)
+	for _, e := range work {
+		out = c.Step(now, e, out)
+	}
+	var offers []offer.Offer
+	for i, text := range slaves {
+		attributes, err := offer.ParseAttributes(text)
+		require.NoError(t, err)
+		offers = append(offers, offer.Offer{ID: offer.OfferID(text), SlaveID: offer.SlaveID(text), Role: "*",
+			Resources: resource.Must("cpus:1"), Attributes: attributes, Tier: tiers[i]})
+	}
+	got := map[offer.TaskID]string{}
+	for _, e := range c.Step(now, Tick{}, c.Step(now, Offered{Offers: offers}, out)) {
+		if accept, ok := e.(Accept); ok {
+			got[accept.Tasks[0].ID] = string(accept.Offers[0])
+		}
+	}
+	return got
+}
+
+func TestTiers_ChooseAmongPlainOffers(t *testing.T) {
+	ssd := Constraint{Field: "disk", Op: Is, Value: "ssd"}
+	slaves, tiers := []string{"rack:a", "rack:b", "disk:ssd", "rack:c"}, []uint8{5, 2, 7, 1}
+	want := map[offer.TaskID]string{"1": "disk:ssd", "2": "rack:c", "3": "rack:b"}
+	tasks := []Task{preferring("1", ssd), preferring("2"), preferring("3")}
+	for _, policy := range []Policy{Spread, BestFit, Pack} {
+		got := placeOnTiers(t, policy, slaves, tiers, Submitted{tasks[0]}, Submitted{tasks[1]}, Submitted{tasks[2]})
+		require.Equal(t, want, got, policy)
+		require.Equal(t, want, placeOnTiers(t, policy, slaves, tiers, SubmittedGroup{Group{ID: "g", Tasks: tasks}}), policy)
+	}
+}
+
+func TestTiers_DoNotKeepAGroupWaiting(t *testing.T) {
+	bound := preferring("bound")
+	bound.Constraints = []Constraint{{Field: "rack", Op: Is, Value: "b"}}
+	group := SubmittedGroup{Group{ID: "g", Tasks: []Task{preferring("free"), bound}}}
+	got := placeOnTiers(t, BestFit, []string{"rack:a", "rack:b"}, []uint8{3, 0}, group)
+	require.Equal(t, map[offer.TaskID]string{"free": "rack:a", "bound": "rack:b"}, got)
+}
+
+func TestPreferences_AreValidated(t *testing.T) {
+	valid := Constraint{Field: "disk", Op: Is, Value: "ssd"}
+	for says, list := range map[string][]Constraint{
+		"Preferences[1].Op UNIQUE: must be IS": {valid, {Field: "rack", Op: Unique}},
+		"Preferences[0].Field @cpus":           {{Field: FieldCPUs, Op: Is, Value: "4"}},
+		"must be a regular expression":         {{Field: "rack", Op: Like, Value: "("}},
+		"must be at most 4":                    slices.Repeat([]Constraint{valid}, 5),
+	} {
+		task := preferring("t", list...)
+		require.ErrorContains(t, validatePreferences(&task, "Task", nil), says)
+	}
+}

@@ -1,0 +1,25 @@
+package marathoncore
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDependencies_WarnOfOneThatNamesNothing(t *testing.T) {
+	w := newWorld(t, Config{Seed: 1})
+	w.begin()
+	warnings := func(dependency string) []string {
+		body := `{"groups":[{"id":"db","apps":[{"id":"main","cmd":"x"}]},{"id":"web","dependencies":["` + dependency + `"],"apps":[{"id":"main","cmd":"x"}]}]}`
+		effects := w.c.Step(w.now, Asked{Request: Request{Do: PutGroup, ID: "/shop", Body: []byte(body), DryRun: true}}, nil)
+		answer := effects[len(effects)-1].(Answer)
+		require.Nil(t, answer.Err)
+		return answer.Result.Warnings
+	}
+
+	require.Empty(t, warnings("db"))
+	require.Empty(t, warnings("../db/main"))
+	found := warnings("./db")
+	require.Len(t, found, 1)
+	require.Contains(t, found[0], "group /shop/web depends on /shop/web/db, which has no app or pod")
+}

@@ -1,0 +1,242 @@
+package marathoncore
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+)
+
+// putApp replaces an app as a whole, as meros apply does, while slaves serve names.
+func (w *world) putApp(tenant *Tenant, id, fields string) string {
+	return w.request(Request{Do: Put, ID: id, Force: true, Replace: true, CheckServices: true, Tenant: tenant, Body: fmt.Appendf(nil, `{"cmd":"serve",%s}`, fields)})
+}
+
+// completed returns the task of an app's newest definition.
+func (w *world) completed(id string) offer.Task { return w.c.latest(id).def.FinishedTasks()[0] }
+
+func privateWorld(t *testing.T) *world {
+	w := newWorld(t, Config{Seed: 1, Roles: []string{"apps"}})
+	w.begin()
+	return w
+}
+
+func TestPrivate_AppsShareAPortNumber(t *testing.T) {
+	w := privateWorld(t)
+	const port = `"portDefinitions":[{"port":5432}]`
+	require.Contains(t, w.putApp(nil, "/a/db", `"access":"Tenant",`+port), "launch ")
+	require.Contains(t, w.putApp(nil, "/b/db", `"access":"cluster",`+port), "launch ")
+	require.Contains(t, w.putApp(nil, "/open", port), "launch ")
+	require.True(t, w.waits[0].Task.Private(), "the launcher must know before it places the task")
+	d := w.completed("/a/db").Discovery
+	require.Equal(t, "tenant 5432 0", fmt.Sprint(d.Access, " ", d.Ports[0].VirtualPort, d.Ports[0].ServicePort))
+
+	require.NotContains(t, w.putApp(nil, "/a/db", port), "launch ")
+	require.Equal(t, offer.AccessTenant, w.c.latest("/a/db").def.Access, "leaving the field out opens nothing")
+	require.Contains(t, w.putApp(nil, "/a/db", `"access":"anyone",`+port), "must be a service port that no other app has")
+}
+
+func TestPrivate_AnOpenedAppGetsAFreePort(t *testing.T) {
+	w := privateWorld(t)
+	w.putApp(nil, "/db", `"access":"cluster"`)
+	w.putApp(nil, "/web", `"instances":1`)
+	require.Equal(t, []int{10000}, w.c.latest("/web").def.ServicePorts())
+	require.NotContains(t, w.putApp(nil, "/db", `"access":"cluster"`), "launch ")
+	w.putApp(nil, "/db", `"access":"anyone"`)
+	require.Equal(t, []int{10001}, w.c.latest("/db").def.ServicePorts())
+}
+
+func TestPrivate_Refusals(t *testing.T) {
+	w := newWorld(t, Config{Seed: 1})
+	w.begin()
+	for fields, want := range map[string]string{
+		`"access":"friends"`: "must be anyone, cluster or tenant",
+		`"access":2`:         "must be anyone, cluster or tenant",
+		`"access":"tenant"`:  "in the role *",
+		`"access":"cluster","healthChecks":[{"protocol":"TCP"},{}]`:                        "at most one with the access cluster",
+		`"access":"cluster","check":{"tcp":{}},"readinessChecks":[{"portName":"default"}]`: "must be one of them with the access cluster",
+	} {
+		require.Contains(t, w.putApp(nil, "/db", fields), want)
+	}
+}
+
+func TestPrivate_TenantsDefault(t *testing.T) {
+	w := privateWorld(t)
+	tenant := tenantWith(1024, 100)
+	const checked = `"healthChecks":[{"protocol":"HTTP"}]`
+	w.putApp(tenant, "/t/old", checked)
+	tenant.Access = offer.AccessTenant
+	access := func(id, fields string) offer.ServiceAccess {
+		require.NotContains(t, w.putApp(tenant, id, fields), "must")
+		return w.completed(id).Discovery.Access
+	}
+	require.Equal(t, offer.AccessDefault, access("/t/old", checked+`,"instances":2`), "it is only scaled")
+	require.Equal(t, offer.AccessTenant, access("/t/old", checked+`,"mem":64`))
+	require.Equal(t, offer.CheckHTTP, w.completed("/t/old").Health.Check.Kind, "the slave checks it")
+	require.NotContains(t, w.putApp(tenant, "/t/old", checked+`,"mem":64`), "launch ")
+	require.Equal(t, offer.AccessTenant, access("/t/low", `"portDefinitions":[{"port":80}]`))
+	require.Equal(t, offer.AccessAnyone, access("/t/open", `"access":"anyone"`))
+	require.Equal(t, offer.AccessDefault, access("/t/worker", `"portDefinitions":[]`))
+
+	require.Contains(t, w.request(Request{Do: CreatePod, Tenant: tenant, Body: []byte(podWithServicePort)}), "launch ")
+	d := w.c.latest("/p").def.FinishedTasks()[1].Discovery
+	require.Equal(t, "tenant 10000 0", fmt.Sprint(d.Access, " ", d.Ports[1].VirtualPort, d.Ports[1].ServicePort))
+}
+
+func TestPrivate_ACommandThatUsesTheDefaultPortServes(t *testing.T) {
+	const refusal = "is not set, but /t/new serves clients"
+	w := privateWorld(t)
+	tenant := tenantWith(1024, 100)
+	put := func(id, fields string) string {
+		return w.request(Request{Do: Put, ID: id, Force: true, Replace: true, CheckServices: true, Tenant: tenant, Body: []byte("{" + fields + "}")})
+	}
+	require.Contains(t, put("/t/old", `"cmd":"serve $PORT0"`), "launch ")
+
+	tenant.NeedsAccess = true
+	for _, fields := range []string{`"cmd":"serve $PORT"`, `"cmd":"serve $HOST:$PORT0 -v"`, `"cmd":"serve ${PORT0:-80}"`, `"args":["sh","-c","serve ${PORT}"]`} {
+		require.Contains(t, put("/t/new", fields), refusal, fields)
+	}
+	require.Contains(t, put("/t/old", `"cmd":"serve -v $PORT0"`), "launch ")
+	require.Contains(t, put("/t/client", `"cmd":"PORT=1 fetch $PORTAL $DB_PORT $"`), "launch ")
+	require.Contains(t, put("/t/portless", `"cmd":"fetch $PORT","portDefinitions":[]`), "launch ")
+	require.Contains(t, put("/t/new", `"cmd":"serve $PORT0","access":"anyone"`), "launch ")
+}
+
+func TestPrivate_ATenantsNewAppSaysWhoCanConnect(t *testing.T) {
+	const refusal, port = "service_access: anyone", `"portDefinitions":[{"name":"http"}]`
+	w := privateWorld(t)
+	tenant := tenantWith(1024, 100)
+	require.Contains(t, w.putApp(tenant, "/t/old", port), "launch ")
+
+	tenant.NeedsAccess = true
+	require.Contains(t, w.putApp(tenant, "/t/new", port), refusal)
+	const pod = `{"id":"/t/p","containers":[{"name":"web","exec":{"command":{"shell":"serve"}},"endpoints":[{"name":"http","hostPort":0}]}]}`
+	require.Contains(t, w.request(Request{Do: CreatePod, Tenant: tenant, Body: []byte(pod)}), refusal)
+	require.Contains(t, w.putApp(tenant, "/t/old", port+`,"mem":64`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/worker", `"instances":1`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/worker", port), refusal, "it begins to serve")
+	require.Contains(t, w.putApp(tenant, "/t/worker", `"mem":64`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/worker", port+`,"access":"anyone"`), "launch ")
+	require.Contains(t, w.putApp(tenant, "/t/open", port+`,"access":"anyone"`), "launch ")
+	require.Contains(t, w.putApp(nil, "/operators", port), "launch ")
+
+	tenant.Access = offer.AccessAnyone
+	require.Contains(t, w.putApp(tenant, "/t/new", port), "launch ")
+}
+
+func TestPrivate_ARollbackOpensNothing(t *testing.T) {
+	const refusal = "would open /db"
+	// The app has run without access, and the deployment that makes it private has begun.
+	closing := func(t *testing.T) (w *world, back []byte) {
+		w = privateWorld(t)
+		w.putApp(nil, "/db", `"instances":1`)
+		runWaiting(w)
+		w.pass(time.Hour)
+		back = fmt.Appendf(nil, `{"version":%q}`, w.c.latest("/db").at)
+		w.putApp(nil, "/db", `"access":"cluster"`)
+		return w, back
+	}
+	cancel := func(w *world) { w.request(Request{Do: Cancel, ID: w.c.Deployments()[0].ID}) }
+
+	t.Run("Finished", func(t *testing.T) {
+		w, back := closing(t)
+		runWaiting(w)
+		w.pass(time.Hour)
+		w.status(w.id("db1"), offer.Killed)
+		require.Empty(t, w.c.Deployments())
+		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Body: back}), refusal)
+		require.Contains(t, w.request(Request{Do: PutGroup, ID: "/", Body: back}), refusal)
+
+		w.putApp(nil, "/db", `"mem":64`)
+		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}), refusal)
+		cancel(w)
+		require.Equal(t, offer.AccessCluster, w.c.latest("/db").def.Access)
+	})
+	t.Run("FinishedWhileStopped", func(t *testing.T) {
+		w, back := closing(t)
+		w.putApp(nil, "/db", `"instances":0`)
+		w.putApp(nil, "/db", `"instances":1`)
+		w.putApp(nil, "/db", `"mem":64`)
+		require.Contains(t, w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}), refusal)
+	})
+	for name, backOut := range map[string]func(w *world, back []byte){
+		"Cancel":   func(w *world, _ []byte) { cancel(w) },
+		"Rollback": func(w *world, back []byte) { w.request(Request{Do: Put, ID: "/db", Force: true, Body: back}) },
+		"SecondTry": func(w *world, _ []byte) {
+			w.putApp(nil, "/db", `"mem":64`)
+			cancel(w)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, back := closing(t)
+			backOut(w, back)
+			require.Equal(t, offer.AccessDefault, w.c.latest("/db").def.Access)
+		})
+	}
+}
+
+func TestPrivate_TheSlaveChecksReadiness(t *testing.T) {
+	w := privateWorld(t)
+	w.putApp(nil, "/web", `"access":"cluster","readinessChecks":[{"portName":"default","path":"/ready","httpStatusCodesForReady":[204]}]`)
+	require.Equal(t, "/ready", w.completed("/web").Check.Path)
+	w.place(1)
+	available := func(status int) int {
+		id := offer.TaskID(w.id("web1"))
+		result := &offer.CheckResult{Kind: offer.CheckHTTP, Known: true, Status: status}
+		w.tell(launcher.Outcome{Kind: launcher.Changed, Task: id, Status: offer.Status{TaskID: id, State: offer.Running, Check: result}})
+		w.pass(time.Minute)
+		require.Empty(t, w.probes)
+		app, _ := w.c.App("/web", false)
+		return app.TasksAvailable
+	}
+	require.Zero(t, available(200))
+	require.Equal(t, 1, available(204))
+}
+
+// The fixture is a store as this package first wrote it for an app and a pod with an access.
+func TestPrivate_Fixture(t *testing.T) {
+	w := loadFixture(t, "store-private.json")
+	require.Len(t, w.waits, 3)
+	for _, waiting := range w.waits {
+		require.Equal(t, offer.AccessCluster, waiting.Task.Discovery.Access)
+	}
+}
+
+// Releases 1 to 3 decode each version into a struct, and stop if that fails.
+func TestPrivate_OlderReleasesCannotLoadIt(t *testing.T) {
+	w := privateWorld(t)
+	w.putApp(nil, "/open", `"access":"anyone"`)
+	w.putApp(nil, "/db", `"access":"cluster"`)
+	for id, loads := range map[string]bool{"/open": true, "/db": false} {
+		stored := w.store[versionKey(id, w.c.latest(id).at)]
+		require.NotEmpty(t, stored)
+		require.Equal(t, loads, json.Unmarshal(stored, new(struct{})) == nil, id)
+	}
+	w.begin()
+	require.Equal(t, offer.AccessCluster, w.c.latest("/db").def.Access)
+}
+
+func TestServiceName_OneAppHasIt(t *testing.T) {
+	w := privateWorld(t)
+	const refusal = "must not have the same service name as /"
+	both := `[{"id":"/shop/db","cmd":"serve"},{"id":"/db.shop","cmd":"serve"}]`
+	require.Contains(t, w.request(Request{Do: PutAll, CheckServices: true, Body: []byte(both)}), refusal)
+	w.putApp(nil, "/shop/db", `"instances":0`)
+	require.Contains(t, w.putApp(nil, "/db.shop", `"instances":0`), refusal+"shop/db: db.shop.meros")
+
+	// A pair from before keeps running, can be changed, and is a problem.
+	w.request(Request{Do: Create, Body: []byte(`{"id":"/db.shop","cmd":"serve","instances":0}`)})
+	w.begin()
+	require.NotContains(t, w.putApp(nil, "/db.shop", `"instances":0,"mem":64`), refusal)
+	w.pass(problemInterval)
+	require.Len(t, w.c.problems, 2)
+	require.Equal(t, "service-name-shared", w.c.problems[0].Code)
+	w.request(Request{Do: Delete, ID: "/db.shop", Force: true})
+	w.pass(problemInterval)
+	require.Empty(t, w.c.problems)
+}

@@ -1,0 +1,67 @@
+package marathoncore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// TaskStats returns the statistics of an app's instances, or nil for an unknown app.
+func (c *Core) TaskStats(id string) *TaskStats {
+	a, ok := c.apps.Get(id)
+	if !ok || a.latest().def == nil {
+		return nil
+	}
+	out := &TaskStats{}
+	ran := map[*Stats][]time.Duration{} // looked up
+	latest := a.latest()
+	a.instances.Scan(func(_ uint64, i *instance) bool {
+		c.count(&out.TotalSummary, i, ran)
+		if i.version.configVersion == latest.configVersion {
+			c.count(&out.WithLatestConfig, i, ran)
+		} else {
+			c.count(&out.WithOutdatedConfig, i, ran)
+		}
+		if i.version.at >= latest.def.VersionInfo.LastScalingAt {
+			c.count(&out.StartedAfterLastScaling, i, ran)
+		}
+		return true
+	})
+	for _, s := range []*Stats{out.TotalSummary, out.WithLatestConfig, out.WithOutdatedConfig, out.StartedAfterLastScaling} {
+		if s == nil || len(ran[s]) == 0 {
+			continue
+		}
+		slices.Sort(ran[s])
+		sum, n := time.Duration(0), len(ran[s])
+		for _, d := range ran[s] {
+			sum += d
+		}
+		s.Stats.LifeTime = &LifeTime{(sum / time.Duration(n)).Seconds(), ((ran[s][(n-1)/2] + ran[s][n/2]) / 2).Seconds()}
+	}
+	return out
+}
+
+func (c *Core) count(to **Stats, i *instance, ran map[*Stats][]time.Duration) {
+	if !i.staged() && i.state != offer.Running {
+		return
+	}
+	if *to == nil {
+		*to = &Stats{}
+	}
+	s := *to
+	n := &s.Stats.Counts
+	switch {
+	case i.state != offer.Running:
+		n.Staged++
+		return
+	case i.healthKnown() && i.healthy():
+		n.Healthy++
+	case i.unhealthy():
+		n.Unhealthy++
+	}
+	n.Running++
+	if !i.started.IsZero() {
+		ran[s] = append(ran[s], max(0, c.now.Sub(i.started)))
+	}
+}
