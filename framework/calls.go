@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -130,7 +131,7 @@ func (s *Session) Reconcile(tasks ...TaskRef) error {
 		if err := validateID(fmt.Sprintf("reconcile: tasks[%d]", i), string(t.Task)); err != nil {
 			return s.invalid(err)
 		}
-		if err := offer.ValidateLease(t.Lease); err != nil {
+		if err := offercheck.ValidateLease(t.Lease); err != nil {
 			return s.invalid(fmt.Errorf("framework: reconcile: tasks[%d]: %w", i, err))
 		}
 		refs[i] = message.TaskRef{Task: t.Task, Slave: t.Slave, Lease: t.Lease}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -34,7 +35,7 @@ func (s *Session) Declare(demands ...offer.Demand) error {
 	seen := make(map[offer.DemandID]bool, len(demands))
 	for i := range demands {
 		d := &demands[i]
-		if r := offer.ValidateDemand(d); r != nil {
+		if r := offercheck.ValidateDemand(d); r != nil {
 			return s.invalid(offer.Refuse(r.Reason, fmt.Sprintf("declare: demands[%d].%s", i, r.Message)))
 		}
 		if seen[d.ID] {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -69,7 +70,7 @@ func RestartOnPanic(ctx context.Context, log *slog.Logger, run func(context.Cont
 		if reason == "" {
 			return err
 		}
-		if time.Since(began) > offer.ProblemEventTime {
+		if time.Since(began) > message.ProblemEventTime {
 			backoff.Reset()
 		}
 		if log != nil {
@@ -119,7 +120,7 @@ func (s *Session) receivePanic(data []byte) bool {
 
 // showPanic lists the latest panic until it is old, and reports whether p is recent. Handlers only.
 func (s *Session) showPanic(p lastPanic) (recent bool) {
-	left := offer.ProblemEventTime - s.Now().Sub(p.At)
+	left := message.ProblemEventTime - s.Now().Sub(p.At)
 	if left <= 0 || !p.At.After(s.shownPanic) {
 		return left > 0
 	}

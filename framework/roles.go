@@ -6,7 +6,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -33,7 +33,7 @@ func (s *Session) JoinRoles(roles, suppressed []string) error {
 			f.Roles = append(f.Roles, role)
 		}
 	}
-	if bad := offer.ValidateRoles(f.Roles); bad != nil {
+	if bad := offercheck.ValidateRoles(f.Roles); bad != nil {
 		return s.invalid(bad)
 	}
 	return s.call(&message.UpdateFramework{Framework: f, Suppressed: plain.Clone(suppressed)})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/internal/host/unitcheck"
 	"github.com/meros-project/meros/offer"
@@ -63,7 +64,7 @@ func validateOperation(path string, op *offer.Operation) error {
 				return offer.Refuse(offer.ReasonDuplicateID, fmt.Sprintf("%s.tasks[%d].id %q is named twice", path, i, t.ID))
 			}
 			seen[t.ID] = true
-			if err := offer.ValidateSize(t); err != nil {
+			if err := offercheck.ValidateSize(t); err != nil {
 				return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("%s.tasks[%d] %q: %v", path, i, t.ID, err))
 			}
 		}
@@ -71,7 +72,7 @@ func validateOperation(path string, op *offer.Operation) error {
 			if err := taskcheck.Executor(op.Executor); err != nil {
 				return offer.Refuse(offer.ReasonInvalidField, path+"."+err.Error())
 			}
-			if n := offer.SizeOfOperation(op); n > offer.MaxGroupBytes {
+			if n := offercheck.SizeOfOperation(op); n > offer.MaxGroupBytes {
 				return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("%s: the group has %d bytes (allowed: at most %d)", path, n, offer.MaxGroupBytes))
 			}
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -172,7 +173,7 @@ func (p *peer) register(ctx context.Context, msg message.Message) error {
 
 // enterRoles checks the roles that a framework asks for, and remembers them for stillAdmitted.
 func (p *peer) enterRoles(ctx context.Context, roles []string) error {
-	if bad := offer.ValidateRoles(roles); bad != nil && !access.Can(ctx, access.Subscribe, access.Object{}) {
+	if bad := offercheck.ValidateRoles(roles); bad != nil && !access.Can(ctx, access.Subscribe, access.Object{}) {
 		return bad // before a long list is checked and logged
 	}
 	p.mu.Lock()

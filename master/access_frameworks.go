@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -33,7 +34,7 @@ func (p *peer) admitFramework(ctx context.Context, f offer.Framework) (offer.Fra
 		return f, err
 	}
 	var withheld []string
-	if required := requiredRoles(&f); required < len(f.Roles) && offer.ValidateRoles(f.Roles) == nil {
+	if required := requiredRoles(&f); required < len(f.Roles) && offercheck.ValidateRoles(f.Roles) == nil {
 		kept := slices.Clone(f.Roles[:required])
 		for _, role := range f.Roles[required:] {
 			o := access.Object{Role: role}

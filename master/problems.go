@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -36,7 +37,7 @@ func (m *Master) reportElection(reign uint64) {
 	}
 	s := &m.problems
 	s.mu.Lock()
-	s.wins = append(slices.DeleteFunc(s.wins, func(at time.Time) bool { return time.Since(at) >= offer.ProblemEventTime }), time.Now())
+	s.wins = append(slices.DeleteFunc(s.wins, func(at time.Time) bool { return time.Since(at) >= message.ProblemEventTime }), time.Now())
 	wins := len(s.wins)
 	s.mu.Unlock()
 	m.reportEvent(offer.Problem{Code: "leader-changed", Severity: offer.SeverityInfo, Kind: "master",
@@ -78,7 +79,7 @@ func (m *Master) recordLeaderChange() {
 	m.problems.leaderChanged = time.Now()
 }
 
-// reportEvent lists a problem for offer.ProblemEventTime.
+// reportEvent lists a problem for message.ProblemEventTime.
 func (m *Master) reportEvent(p offer.Problem) {
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
@@ -102,6 +103,6 @@ func (m *Master) ownProblems() (list []offer.Problem) {
 	}
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
-	m.problems.events = slices.DeleteFunc(m.problems.events, func(p offer.Problem) bool { return time.Since(p.Since) >= offer.ProblemEventTime })
+	m.problems.events = slices.DeleteFunc(m.problems.events, func(p offer.Problem) bool { return time.Since(p.Since) >= message.ProblemEventTime })
 	return append(list, m.problems.events...)
 }

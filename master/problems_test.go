@@ -82,7 +82,7 @@ func TestProblems_AppearOnEveryMasterAndClear(t *testing.T) {
 
 		c.network.Heal(synccluster.Host(first), synccluster.Host(a))
 		c.network.Heal(synccluster.Host(first), synccluster.Host(b))
-		time.Sleep(offer.ProblemEventTime - time.Minute)
+		time.Sleep(message.ProblemEventTime - time.Minute)
 		require.Equal(t, []string{"leader-changed " + at[second]}, c.problems(first))
 		time.Sleep(time.Minute)
 		require.Empty(t, c.problems(first))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/textcheck"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -118,8 +119,8 @@ func ValidateAttributes(list []Attribute) error {
 		if len(a.Text) > 4096 {
 			return fmt.Errorf("attribute %q: text has %d bytes (allowed: at most 4096)", a.Name, len(a.Text))
 		}
-		if bad := ValidateText("attribute "+a.Name, a.Text, MaxText); bad != nil {
-			return bad
+		if why := textcheck.Readable("attribute "+a.Name, a.Text, MaxText); why != "" {
+			return Refuse(ReasonInvalidField, why)
 		}
 	}
 	return nil

@@ -1,8 +1,6 @@
 package offer
 
 import (
-	"fmt"
-	"strings"
 	"time"
 )
 
@@ -152,107 +150,4 @@ func (r CheckResult) String() string {
 		return "connected"
 	}
 	return "no connection"
-}
-
-// ValidateChecks validates a task's checks. The error names the field, the value and what is
-// allowed.
-func ValidateChecks(t *Task) error {
-	if t.Check != nil {
-		if err := t.Check.validate(); err != nil {
-			return fmt.Errorf("check.%w", err)
-		}
-	}
-	h := t.Health
-	if h == nil {
-		return nil
-	}
-	if err := h.validate(); err != nil {
-		return fmt.Errorf("health.%w", err)
-	}
-	switch {
-	case h.Grace > MaxCheckTime:
-		return fmt.Errorf("health.grace %v: is too long (allowed: at most %v)", h.Grace, MaxCheckTime)
-	case h.Failures < 0 || h.Failures > MaxFailures:
-		return fmt.Errorf("health.failures %d: is not a number of failures (allowed: 1 to %d, or 0 for %d)", h.Failures, MaxFailures, DefaultFailures)
-	}
-	return nil
-}
-
-func (c *Check) validate() error {
-	var err error
-	switch c.Kind {
-	case CheckCommand:
-		err = c.validateCommand()
-	case CheckHTTP:
-		err = c.validateHTTP()
-	case CheckTCP:
-		if c.Path != "" || c.Scheme != "" {
-			return fmt.Errorf("path %.80q: is set for a TCP check (allowed: path and scheme for HTTP checks)", c.Path+c.Scheme)
-		}
-	default:
-		return fmt.Errorf("kind %d: is not a kind of check (allowed: %d for a command, %d for HTTP, %d for TCP)", c.Kind, CheckCommand, CheckHTTP, CheckTCP)
-	}
-	switch {
-	case err != nil:
-		return err
-	case c.Kind != CheckCommand && c.Port == 0:
-		return fmt.Errorf("port 0: is not a port (allowed: 1 to 65535)")
-	case c.Kind != CheckCommand && c.Command != nil:
-		return fmt.Errorf("command %.80q: is set for a check of kind %v (allowed: for command checks)", c.Command.Value, c.Kind)
-	case c.Delay > MaxCheckTime:
-		return fmt.Errorf("delay %v: is too long (allowed: at most %v)", c.Delay, MaxCheckTime)
-	case c.Interval != 0 && (c.Interval < MinCheckInterval || c.Interval > MaxCheckTime):
-		return fmt.Errorf("interval %v: is out of bounds (allowed: %v to %v, or 0 for %v)", c.Interval, MinCheckInterval, MaxCheckTime, DefaultCheckInterval)
-	case c.Timeout != 0 && (c.Timeout < MinCheckTimeout || c.Timeout > MaxCheckTimeout):
-		return fmt.Errorf("timeout %v: is out of bounds (allowed: %v to %v, or 0 for %v)", c.Timeout, MinCheckTimeout, MaxCheckTimeout, DefaultCheckTimeout)
-	}
-	return nil
-}
-
-func (c *Check) validateHTTP() error {
-	switch {
-	case len(c.Path) > MaxCheckPath:
-		return fmt.Errorf("path %.80q: has %d bytes (allowed: at most %d)", c.Path, len(c.Path), MaxCheckPath)
-	case c.Path != "" && c.Path[0] != '/':
-		return fmt.Errorf("path %.80q: is not absolute (allowed: a path that begins with /)", c.Path)
-	case hasControl(c.Path) || strings.ContainsAny(c.Path, " #"):
-		return fmt.Errorf("path %.80q: contains a space, a # or a control character (allowed: written as %%20 and the like)", c.Path)
-	case c.Scheme != "" && c.Scheme != "http" && c.Scheme != "https":
-		return fmt.Errorf("scheme %.80q: is not known (allowed: http, https, or none for http)", c.Scheme)
-	}
-	return nil
-}
-
-func (c *Check) validateCommand() error {
-	cmd := c.Command
-	switch {
-	case cmd == nil:
-		return fmt.Errorf("command: is not set (allowed: a command for a command check)")
-	case c.Port != 0 || c.Path != "" || c.Scheme != "":
-		return fmt.Errorf("port %d: is set for a command check (allowed: port, path and scheme for HTTP checks, port for TCP checks)", c.Port)
-	case cmd.Value == "":
-		return fmt.Errorf("command.value: is empty (allowed: a program, or a line for the shell)")
-	case cmd.User != "":
-		return fmt.Errorf("command.user %.80q: is set (allowed: none, it runs as the task's)", cmd.User)
-	case len(cmd.URIs) > 0:
-		return fmt.Errorf("command.uris: %d of them (allowed: none, they are the task's to fetch)", len(cmd.URIs))
-	}
-	n := len(cmd.Value)
-	nul := strings.IndexByte(cmd.Value, 0) >= 0
-	for _, a := range cmd.Arguments {
-		n, nul = n+len(a)+1, nul || strings.IndexByte(a, 0) >= 0
-	}
-	for _, v := range cmd.Environment {
-		if v.Name == "" || strings.ContainsAny(v.Name, "=\x00") {
-			return fmt.Errorf("command.environment %.80q: is not a name (allowed: no = and no zero byte)", v.Name)
-		}
-		n, nul = n+len(v.Name)+len(v.Value)+2, nul || strings.IndexByte(v.Value, 0) >= 0
-	}
-	switch {
-	case nul:
-		return fmt.Errorf("command.value %.80q: value, arguments or environment contain a zero byte", cmd.Value)
-	case n > MaxCheckCommand:
-		return fmt.Errorf("command.value %.80q: has %d bytes with its arguments and environment (allowed: at most %d)", cmd.Value, n, MaxCheckCommand)
-	}
-	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"regexp/syntax"
 	"slices"
 
+	"github.com/meros-project/meros/internal/base/textcheck"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -147,7 +148,7 @@ func (c *Constraint) compile() (*regexp.Regexp, int, error) {
 		return bad("value", c.Value, err.Error())
 	}
 	// Compiling what nested repetitions blow up is what must be bounded, so their size is estimated before.
-	size := patternSize(tree)
+	size := textcheck.PatternSize(tree)
 	if size <= 4*MaxPatternSize {
 		prog, err := syntax.Compile(tree.Simplify())
 		if err != nil {
@@ -185,21 +186,6 @@ func countClassRanges(t *syntax.Regexp) (n int) {
 		n += countClassRanges(sub)
 	}
 	return n
-}
-
-// patternSize is about how many instructions a pattern compiles to.
-func patternSize(t *syntax.Regexp) int {
-	size := 1
-	for _, sub := range t.Sub {
-		size += patternSize(sub)
-	}
-	switch t.Op {
-	case syntax.OpLiteral:
-		size += len(t.Rune)
-	case syntax.OpRepeat:
-		size *= max(t.Min, t.Max, 1)
-	}
-	return min(size, 1<<20)
 }
 
 // Constraints are the groups of a role, compiled. It is immutable.
@@ -307,31 +293,6 @@ func (c *compiled) accepts(text string, exists, isText bool) bool {
 		return exists && c.pattern.MatchString(text)
 	}
 	return !exists || !c.pattern.MatchString(text)
-}
-
-// ValidateConstraints checks the constraints of each role, and that roles has it.
-func ValidateConstraints(byRole map[string][]ConstraintGroup, roles []string) error {
-	known := 0
-	for i, role := range roles {
-		groups, ok := byRole[role]
-		if !ok || slices.Contains(roles[:i], role) {
-			continue
-		}
-		known++
-		if _, err := CompileConstraints(groups); err != nil {
-			return fmt.Errorf("role %q: %w", role, err)
-		}
-	}
-	if known == len(byRole) {
-		return nil
-	}
-	first := ""
-	for role := range byRole {
-		if !slices.Contains(roles, role) && (first == "" || role < first) {
-			first = role
-		}
-	}
-	return fmt.Errorf("constraints: role %.64q is not among the framework's (allowed: %.255q)", first, roles)
 }
 
 // A Miss explains why a slave fails a role's constraints.

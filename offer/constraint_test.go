@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -99,10 +100,10 @@ func TestConstraintsThatAreRefused(t *testing.T) {
 	require.ErrorContains(t, big.Validate(), "(allowed: at most 20000)")
 
 	groups := map[string][]offer.ConstraintGroup{"b": {{rack(offer.Exists, "")}}, "a": nil}
-	require.NoError(t, offer.ValidateConstraints(groups, []string{"a", "b", "c"}))
-	require.ErrorContains(t, offer.ValidateConstraints(groups, []string{"c", "d"}), `role "a" is not among the framework's (allowed: ["c" "d"])`)
+	require.NoError(t, offercheck.ValidateConstraints(groups, []string{"a", "b", "c"}))
+	require.ErrorContains(t, offercheck.ValidateConstraints(groups, []string{"c", "d"}), `role "a" is not among the framework's (allowed: ["c" "d"])`)
 	groups["b"] = []offer.ConstraintGroup{{rack(offer.Exists, "x")}}
-	require.ErrorContains(t, offer.ValidateConstraints(groups, []string{"a", "b"}), `role "b": group 0: constraint value "x"`)
+	require.ErrorContains(t, offercheck.ValidateConstraints(groups, []string{"a", "b"}), `role "b": group 0: constraint value "x"`)
 }
 
 // FuzzConstraintPattern compiles any pattern within bounded time and memory, or refuses it.

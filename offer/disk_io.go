@@ -24,10 +24,3 @@ func (d DiskIO) Validate() error {
 	}
 	return nil
 }
-
-func validateDiskIO(t *Task) error {
-	if t.DiskIO != (DiskIO{}) && t.Executor != nil {
-		return fmt.Errorf("disk limits: are set for a task of executor %.80q (allowed: for a command or a function with its own process)", t.Executor.ID)
-	}
-	return t.DiskIO.Validate()
-}

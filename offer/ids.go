@@ -74,25 +74,15 @@ func (u UUID) String() string {
 	return string(b[:])
 }
 
-// ParseUUID reads the form that String writes, and the same without dashes.
-func ParseUUID(s string) (UUID, error) {
-	var u UUID
-	b, err := hex.DecodeString(strings.ReplaceAll(s, "-", ""))
-	if err != nil || len(b) != len(u) {
-		return u, fmt.Errorf("uuid %.40q: want 32 hexadecimal digits", s)
-	}
-	copy(u[:], b)
-	return u, nil
-}
-
 // MarshalText makes a UUID a JSON string.
 func (u UUID) MarshalText() ([]byte, error) { return []byte(u.String()), nil }
 
-// UnmarshalText reads what MarshalText writes.
-func (u *UUID) UnmarshalText(b []byte) error {
-	v, err := ParseUUID(string(b))
-	if err == nil {
-		*u = v
+// UnmarshalText reads what MarshalText writes, and the same without dashes.
+func (u *UUID) UnmarshalText(text []byte) error {
+	b, err := hex.DecodeString(strings.ReplaceAll(string(text), "-", ""))
+	if err != nil || len(b) != len(u) {
+		return fmt.Errorf("uuid %.40q: want 32 hexadecimal digits", text)
 	}
-	return err
+	copy(u[:], b)
+	return nil
 }

@@ -41,11 +41,12 @@ func TestUUIDsReadWhatTheyWrite(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var u offer.UUID
 		copy(u[:], rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "bytes"))
-		back, err := offer.ParseUUID(u.String())
+		var back offer.UUID
+		err := back.UnmarshalText([]byte(u.String()))
 		require.NoError(t, err)
 		require.Equal(t, u, back)
 	})
-	_, err := offer.ParseUUID("42")
+	err := new(offer.UUID).UnmarshalText([]byte("42"))
 	require.Error(t, err)
 }
 

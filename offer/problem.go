@@ -10,9 +10,6 @@ const (
 	MaxProblemText = 512
 )
 
-// ProblemEventTime is how long an event, such as an election, stays in the list of problems.
-const ProblemEventTime = 10 * time.Minute
-
 // Severity says how urgent a Problem is.
 type Severity string
 

@@ -14,20 +14,11 @@ const (
 	MaxRunnerName = 32
 )
 
-// ValidateRunner checks the name of a runner.
-func ValidateRunner(name string) error {
-	const letters = "abcdefghijklmnopqrstuvwxyz0123456789-"
-	if name == "" || len(name) > MaxRunnerName || strings.Trim(name, letters) != "" {
-		return fmt.Errorf("runner %.40q: is not a valid name (allowed: 1 to %d lower-case letters, digits and -)", name, MaxRunnerName)
-	}
-	return nil
-}
-
 // Runners lists a slave's named runners, each with the abilities that it lacks. It is a string so that
 // Support is comparable. Build it with With, and ask Support.Missing.
 type Runners string
 
-// With returns the list with one more runner, whose name must pass ValidateRunner.
+// With returns the list with one more runner, whose name has lower-case letters, digits and dashes.
 func (r Runners) With(name string, lacks Abilities) Runners {
 	return r + Runners(fmt.Sprintf("%s:%x;", name, uint32(lacks)))
 }

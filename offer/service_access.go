@@ -3,8 +3,6 @@ package offer
 import (
 	"fmt"
 	"strings"
-
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // A ServiceAccess says who can connect to the ports of a task. Slaves enforce it in the kernel.
@@ -48,24 +46,3 @@ func (a ServiceAccess) Private() bool { return a > AccessAnyone }
 
 // Private reports whether the task's discovery info restricts who can connect.
 func (t *Task) Private() bool { return t.Discovery != nil && t.Discovery.Access.Private() }
-
-func validatePrivate(t *Task) error {
-	if !t.Private() {
-		return nil
-	}
-	d := t.Discovery
-	switch ports := t.Resources.Quantities().Get(resource.Ports); {
-	case d.Access > AccessTenant:
-		return fmt.Errorf("discovery: access is %v (allowed: anyone, cluster, tenant)", d.Access)
-	case t.Executor != nil:
-		return fmt.Errorf("discovery: access is %v in a task of a custom executor (allowed: in a command or a function)", d.Access)
-	case ports > resource.Units(MaxServicePorts):
-		return fmt.Errorf("discovery: access is %v with %v ports (allowed: at most %d)", d.Access, ports, MaxServicePorts)
-	}
-	for i, p := range d.Ports {
-		if p.ServicePort != 0 {
-			return fmt.Errorf("discovery: ports[%d] has the service port %d (allowed: none, because access is %v)", i, p.ServicePort, d.Access)
-		}
-	}
-	return nil
-}

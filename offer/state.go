@@ -10,7 +10,7 @@ func itoa(n int) string { return strconv.Itoa(n) }
 // State is where a task stands. The numbers are Mesos' TaskState.
 type State uint8
 
-// The states. Which of them are final is said by Terminal; which may follow which, by CanFollow.
+// The states. Terminal says which of them are final.
 const (
 	Starting       State = 0  // the slave has begun to start it
 	Running        State = 1  // it runs
@@ -65,32 +65,6 @@ func (s State) Terminal() bool {
 		return true
 	}
 	return false
-}
-
-func set(s ...State) (m uint16) {
-	for _, x := range s {
-		m |= 1 << x
-	}
-	return m
-}
-
-var ended = set(Finished, Failed, Killed, Lost, Error, Dropped, Gone, GoneByOperator)
-
-// follows is the one transition table: follows[from] is the set of states that may come next (invariant T2). A repeat of the same
-// state is a fresh report about it (health, for instance) and is allowed outside terminal states.
-var follows = [states]uint16{
-	Staging:     ended | set(Staging, Starting, Running, Killing, Unreachable),
-	Starting:    ended&^set(Dropped, Error) | set(Starting, Running, Killing, Unreachable),
-	Running:     ended&^set(Dropped, Error) | set(Running, Killing, Unreachable),
-	Killing:     ended&^set(Dropped, Error) | set(Killing, Unreachable),
-	Unreachable: ended | set(Unreachable, Staging, Starting, Running, Killing),
-	Unknown:     ended | set(Unknown, Unreachable, Staging, Starting, Running, Killing),
-}
-
-// CanFollow reports whether a task may go from state from to state to. Nothing follows a terminal
-// state.
-func CanFollow(from, to State) bool {
-	return from.Valid() && to.Valid() && follows[from]&(1<<to) != 0
 }
 
 // ForFramework translates a state for a framework's capabilities. Without PartitionAware the states

@@ -11,26 +11,6 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-func TestNothingFollowsATerminalState(t *testing.T) {
-	for from := offer.State(0); from.Valid(); from++ {
-		for to := offer.State(0); to.Valid(); to++ {
-			if from.Terminal() {
-				require.False(t, offer.CanFollow(from, to), "%s -> %s", from, to)
-			}
-		}
-		if !from.Terminal() {
-			require.True(t, offer.CanFollow(from, offer.GoneByOperator), "an operator may vouch for the end of %s", from)
-		}
-	}
-	require.False(t, offer.CanFollow(offer.Running, offer.Staging))
-	require.False(t, offer.CanFollow(offer.Running, offer.Dropped), "what ran was not dropped")
-	require.False(t, offer.CanFollow(offer.Killing, offer.Running))
-	require.True(t, offer.CanFollow(offer.Staging, offer.Finished), "updates between may have been compacted away")
-	require.True(t, offer.CanFollow(offer.Unreachable, offer.Running), "a partition may heal")
-	require.False(t, offer.CanFollow(offer.State(200), offer.Running))
-	require.False(t, offer.CanFollow(offer.Running, offer.State(200)))
-}
-
 func TestStatesAreToldAsTheFrameworkUnderstandsThem(t *testing.T) {
 	require.Equal(t, offer.Lost, offer.Unreachable.ForFramework(0))
 	require.Equal(t, offer.Unreachable, offer.Unreachable.ForFramework(offer.PartitionAware))

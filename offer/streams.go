@@ -1,7 +1,5 @@
 package offer
 
-import "github.com/meros-project/meros/internal/base/fielderr"
-
 // Streams configures a task's standard input, output and error.
 type Streams struct {
 	// Stdin keeps the task's standard input open for clients that attach; otherwise it is empty.
@@ -25,15 +23,3 @@ const (
 	MaxOutputBytes = 1 << 40
 	MaxOutputFiles = 100
 )
-
-// ValidateStreams checks Task.Streams, which may be nil.
-func ValidateStreams(s *Streams) error {
-	switch {
-	case s == nil:
-	case s.OutputBytes != 0 && (s.OutputBytes < MinOutputBytes || s.OutputBytes > MaxOutputBytes):
-		return fielderr.Value("streams.outputBytes", "%d: must be zero or from %d to %d", s.OutputBytes, MinOutputBytes, MaxOutputBytes)
-	case s.OutputFiles > MaxOutputFiles:
-		return fielderr.Value("streams.outputFiles", "%d: must be at most %d", s.OutputFiles, MaxOutputFiles)
-	}
-	return nil
-}

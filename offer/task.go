@@ -27,7 +27,7 @@ type Task struct {
 	Check         *Check       // a check whose results are only reported; nil means none
 	Health        *HealthCheck // a check whose failure kills the task; nil means none
 	// Lease kills the task when its slave has had no contact with a leading master for this long;
-	// see ValidateLease. Zero means never.
+	// see Leases in the package comment. Zero means never.
 	Lease   time.Duration
 	Network Network
 	Volumes []Volume // mounts for a command or a function
@@ -37,8 +37,8 @@ type Task struct {
 	// their memory runs out, the one that uses most is killed. Each is still measured and killed
 	// separately. Mesos: LinuxInfo.share_cgroups, where it is the default.
 	ShareCgroups bool
-	Hostname     string        // of a command or a function; see ValidateHostname. Empty means the machine's. Mesos: ContainerInfo.hostname
-	Ports        []PortMapping // with NetworkBridge; see ValidatePorts
+	Hostname     string        // of a command or a function, as in RFC 1123. Empty means the machine's. Mesos: ContainerInfo.hostname
+	Ports        []PortMapping // with NetworkBridge; the host ports must be among Resources
 	Discovery    *Discovery    // nil means that service discovery uses the name, labels and ports
 
 	// Priority decides which tasks are preempted: a Demand with Preempt displaces only lower ones

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/base/textcheck"
 )
 
 // A URI is a file that the slave fetches into the sandbox, as the task's user, before the command
@@ -57,7 +57,7 @@ func (u *URI) validate() error {
 	switch {
 	case len(u.Value) > MaxURI:
 		return bad("value", u.Value, fmt.Sprintf("has %d bytes (allowed: at most %d)", len(u.Value), MaxURI))
-	case hasControl(u.Value) || strings.Contains(u.Value, " "):
+	case textcheck.HasControl(u.Value) || strings.Contains(u.Value, " "):
 		return bad("value", u.Value, "contains a space or a control character (allowed: written as %20 and the like)")
 	case !found:
 		return bad("value", u.Value, "has no scheme (allowed: http://, https:// or file://)")
@@ -79,37 +79,10 @@ func (u *URI) validate() error {
 		}
 		return nil
 	}
-	if why := checkSandboxName(u.OutputFile); why != "" {
+	if why := textcheck.SandboxName(u.OutputFile, MaxURI); why != "" {
 		return bad("output file", u.OutputFile, why)
 	}
 	return nil
-}
-
-// checkSandboxName says what is wrong with a file's name in a sandbox.
-func checkSandboxName(name string) string {
-	switch {
-	case len(name) > MaxURI:
-		return fmt.Sprintf("has %d bytes (allowed: at most %d)", len(name), MaxURI)
-	case hasControl(name) || strings.Contains(name, `\`):
-		return "contains a control character or a backslash"
-	case name == "stdout" || name == "stderr":
-		return "is the task's own output"
-	}
-	for part := range strings.SplitSeq(name, "/") {
-		if part == "" || part == "." || part == ".." || len(part) > 255 {
-			return "is not a path inside the sandbox (allowed: names of at most 255 bytes with single slashes between them, none of them '.' or '..')"
-		}
-	}
-	return ""
-}
-
-func hasControl(s string) bool {
-	for i := 0; i < len(s); i++ {
-		if s[i] < 0x20 || s[i] == 0x7f {
-			return true
-		}
-	}
-	return false
 }
 
 // An Image is a container's root file system.
@@ -123,37 +96,5 @@ type Image struct {
 	Pull PullPolicy `json:",omitzero"`
 }
 
-// DockerReference expands a name as Docker does: nginx becomes docker.io/library/nginx.
-func DockerReference(image string) string {
-	host, _, found := strings.Cut(image, "/")
-	switch {
-	case image == "" || strings.HasPrefix(image, "layout:") || strings.HasPrefix(image, "archive:"):
-		return image
-	case !found:
-		return "docker.io/library/" + image
-	case !strings.ContainsAny(host, ".:") && host != "localhost":
-		return "docker.io/" + image
-	}
-	return image
-}
-
 // MaxReference is the longest Reference, in bytes.
 const MaxReference = 1024
-
-// ValidateImage checks the form of an untrusted image reference; nil is valid. It does not check
-// that the image exists.
-func ValidateImage(i *Image) error {
-	switch {
-	case i == nil:
-		return nil
-	case i.Reference == "":
-		return fielderr.New("image.reference", "is empty (allowed: HOST/NAME:TAG, layout:/DIRECTORY or archive:/FILE)")
-	case len(i.Reference) > MaxReference:
-		return fielderr.New("image.reference", "has %d bytes (allowed: at most %d)", len(i.Reference), MaxReference)
-	case hasControl(i.Reference) || strings.Contains(i.Reference, " "):
-		return fielderr.Value("image.reference", "%q: contains a space or a control character", i.Reference)
-	case i.Pull > PullNever:
-		return fielderr.Value("image.pull", "%d: is not a pull policy (allowed: %s)", i.Pull, strings.Join(pullPolicies, ", "))
-	}
-	return nil
-}

@@ -46,25 +46,10 @@ func TestURIsOfStrangersAreChecked(t *testing.T) {
 	require.ErrorContains(t, offer.ValidateURIs(make([]offer.URI, offer.MaxURIs+1)), "129 of them (allowed: at most 128)")
 }
 
-func TestImagesOfStrangersAreChecked(t *testing.T) {
-	require.NoError(t, offer.ValidateImage(nil))
-	require.NoError(t, offer.ValidateImage(&offer.Image{Reference: "docker.io/library/busybox:1"}))
-	require.ErrorContains(t, offer.ValidateImage(&offer.Image{}), "is empty")
-	require.ErrorContains(t, offer.ValidateImage(&offer.Image{Reference: "a\nb"}), "control character")
-	require.ErrorContains(t, offer.ValidateImage(&offer.Image{Reference: strings.Repeat("a", 1025)}), "1025 bytes")
-}
-
 func ExampleURI() {
 	c := offer.Command{Value: "./serve", URIs: []offer.URI{{Value: "https://example.org/app.tar.gz", Extract: true, Cache: true}}}
 	b, _ := json.Marshal(c.URIs)
 	fmt.Println(string(b), offer.ValidateURIs(c.URIs))
 	// Output:
 	// [{"Value":"https://example.org/app.tar.gz","Extract":true,"Executable":false,"Cache":true,"OutputFile":""}] <nil>
-}
-
-func TestImagesOfDockersUsersHaveDockersRegistry(t *testing.T) {
-	for image, want := range map[string]string{"nginx": "docker.io/library/nginx", "me/app:1": "docker.io/me/app:1", "quay.io/me/app": "quay.io/me/app",
-		"localhost:5000/x": "localhost:5000/x", "layout:/images/x": "layout:/images/x", "": ""} {
-		require.Equal(t, want, offer.DockerReference(image))
-	}
 }

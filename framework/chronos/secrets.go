@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -22,7 +23,7 @@ func addSecrets(t *offer.Task, secrets []Secret) *Error {
 		mode, err := lenient.SecretMode(s.Mode)
 		if err == nil {
 			t.Secrets = append(t.Secrets, offer.SecretRef{Name: s.Name, Variable: s.Variable, Path: s.Path, Owner: s.Owner, Mode: mode})
-			err = offer.ValidateSecrets(t)
+			err = offercheck.ValidateSecrets(t)
 		}
 		if err != nil {
 			return wrong(fmt.Sprintf("secrets[%d]", i), s.Name, err.Error())

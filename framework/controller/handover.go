@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -58,7 +59,7 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	h.blockedLeft = max(h.blockedLeft-announceEvery, 0)
 	h.slowLeft = max(h.slowLeft-announceEvery, 0)
 	if in.watchdog.wasSlow() {
-		h.slowLeft = offer.ProblemEventTime
+		h.slowLeft = message.ProblemEventTime
 	}
 	l := in.leading()
 	if l == nil {

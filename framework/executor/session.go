@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/executorhost"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
@@ -88,8 +89,8 @@ func (s *Session) Update(st offer.Status) error {
 	case message.PayloadSize(&st) > message.MaxUpdateBytes:
 		return fmt.Errorf("executor: update of task %q: Message, Data and Labels have %d bytes together (allowed: at most %d)", st.TaskID,
 			message.PayloadSize(&st), message.MaxUpdateBytes)
-	case offer.SizeOfResources(st.Limitation) > message.MaxUpdateBytes:
-		return fmt.Errorf("executor: update of task %q: Limitation has %d bytes (allowed: at most %d)", st.TaskID, offer.SizeOfResources(st.Limitation),
+	case offercheck.SizeOfResources(st.Limitation) > message.MaxUpdateBytes:
+		return fmt.Errorf("executor: update of task %q: Limitation has %d bytes (allowed: at most %d)", st.TaskID, offercheck.SizeOfResources(st.Limitation),
 			message.MaxUpdateBytes)
 	}
 
@@ -143,7 +144,7 @@ func (s *Session) flush() *transport.Conn {
 const maxFlight = 1 << 20
 
 func sizeOf(st *offer.Status) int {
-	return 256 + len(st.TaskID) + message.PayloadSize(st) + offer.SizeOfResources(st.Limitation)
+	return 256 + len(st.TaskID) + message.PayloadSize(st) + offercheck.SizeOfResources(st.Limitation)
 }
 
 // next takes what may be sent now of what waits. The result is valid while the lock is held.

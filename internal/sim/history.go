@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
@@ -166,7 +167,7 @@ func (h *history) updated(s *slave, rec *slavecore.Updated) {
 		return
 	}
 	next := rec.Status.State
-	if len(r.log) > 0 && !offer.CanFollow(r.state, next) { // T2: legal transitions
+	if len(r.log) > 0 && !offercheck.CanFollow(r.state, next) { // T2: legal transitions
 		h.w.violate("T2", "%s on %s: %s after %s", r.key, s.id, next, r.state)
 	}
 	if next == offer.Finished && (!r.exited || !r.exit.Success()) { // T9: finished means exit status 0

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -157,7 +158,7 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, _ *isolation
 	if spec.Image == nil {
 		return nil
 	}
-	if err := offer.ValidateImage(spec.Image); err != nil {
+	if err := offercheck.ValidateImage(spec.Image); err != nil {
 		return offer.Refuse(offer.ReasonInvalidField, err.Error())
 	}
 	_, err := parse(i.store.cfg, spec.Image.Reference)

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/offer"
 )
 
 // secret makes a secret's file. By default only the task's user can read it.
 func (r *room) secret(m *isolation.Mount) (int, error) {
 	to := r.owner()
 	if m.Owner != "" {
-		uid, gid, err := offer.ParseOwner(m.Owner)
+		uid, gid, err := offercheck.ParseOwner(m.Owner)
 		if err != nil {
 			return -1, err
 		}

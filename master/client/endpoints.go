@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -35,10 +36,10 @@ func (c *Client) Services(ctx context.Context) ([]Service, error) {
 // Endpoints returns the instances of a name such as "db.shop" or "db.shop.meros". A name that no task
 // has is no error: it has no instances.
 func (c *Client) Endpoints(ctx context.Context, name string) (s Service, err error) {
-	if err := offer.ValidateServiceName(name); err != nil {
+	if err := servicename.Validate(name); err != nil {
 		return s, err
 	}
-	err = c.Do(ctx, http.MethodGet, "/services/"+offer.ServiceName(name), nil, &s)
+	err = c.Do(ctx, http.MethodGet, "/services/"+servicename.Canonical(name), nil, &s)
 	return s, err
 }
 
@@ -47,7 +48,7 @@ func (c *Client) Endpoints(ctx context.Context, name string) (s Service, err err
 // as one. Once connected, it reconnects for as long as it takes to elect a new leader. While that
 // leader waits for slaves, the endpoints from before the failover stay in the list.
 func (c *Client) WatchEndpoints(ctx context.Context, name string, handle func(Service) error) error {
-	if err := offer.ValidateServiceName(name); err != nil {
+	if err := servicename.Validate(name); err != nil {
 		return err
 	}
 	var last *Service
@@ -57,7 +58,7 @@ func (c *Client) WatchEndpoints(ctx context.Context, name string, handle func(Se
 		if last != nil {
 			earlier = slices.Clone(last.Endpoints)
 		}
-		err := c.Stream(ctx, http.MethodGet, "/services/"+offer.ServiceName(name)+"?follow=true", nil, func(r io.Reader) error {
+		err := c.Stream(ctx, http.MethodGet, "/services/"+servicename.Canonical(name)+"?follow=true", nil, func(r io.Reader) error {
 			for lines := json.NewDecoder(r); stopped == nil; {
 				var s Service
 				if err := lines.Decode(&s); err != nil {

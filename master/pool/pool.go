@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/internal/base/strictjson"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -240,7 +241,7 @@ func (t Type) validate() error {
 			return fmt.Errorf("attributes: %s is set by the pool (allowed: other names)", a.Name)
 		}
 	}
-	if bad := cmp.Or(offer.ValidateText("region", t.Region, offer.MaxID), offer.ValidateText("zone", t.Zone, offer.MaxID)); bad != nil {
+	if bad := cmp.Or(offercheck.ValidateText("region", t.Region, offer.MaxID), offercheck.ValidateText("zone", t.Zone, offer.MaxID)); bad != nil {
 		return errors.New(bad.Message)
 	}
 	return cmp.Or(checkPrice("price", t.Price), checkSettings(t.Settings))

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -61,7 +62,7 @@ func (a Admission) validate(where string) error {
 	}
 	for _, text := range a.Images {
 		prefix := strings.TrimSuffix(text, "*")
-		full := prefix == "" || offer.DockerReference(prefix+"/x") == prefix+"/x"
+		full := prefix == "" || offercheck.DockerReference(prefix+"/x") == prefix+"/x"
 		if !plainText(text) || strings.Contains(prefix, "*") || !full {
 			return invalid(where+"images", text, "a name with its registry, such as docker.io/library/nginx; a prefix that ends in *; or :none")
 		}
@@ -85,7 +86,7 @@ func (a Admission) validate(where string) error {
 		}
 	}
 	for _, name := range a.Runners {
-		if offer.ValidateRunner(name) != nil {
+		if offercheck.ValidateRunner(name) != nil {
 			return invalid(where+"runners", name, "the name of a slave's runner, in lower-case letters, digits and -")
 		}
 	}
@@ -251,7 +252,7 @@ func (a *Admission) refusesContainer(t *offer.Task, runs bool) string {
 	}
 	switch {
 	case a.Images == nil:
-	case t.Image != nil && !a.allowsImage(offer.DockerReference(t.Image.Reference)):
+	case t.Image != nil && !a.allowsImage(offercheck.DockerReference(t.Image.Reference)):
 		return refusal("image", t.Image.Reference, a.Images)
 	case t.Image == nil && runs && !slices.Contains(a.Images, noImage):
 		return refusal("image", noImage, a.Images)

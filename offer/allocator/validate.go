@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -71,7 +72,7 @@ func validateFramework(f *offer.Framework) error {
 			}
 		}
 	}
-	if err := offer.ValidateConstraints(f.Constraints, effectiveRoles(f.Roles)); err != nil {
+	if err := offercheck.ValidateConstraints(f.Constraints, effectiveRoles(f.Roles)); err != nil {
 		return fmt.Errorf("framework %.64q: %w", f.ID, err)
 	}
 	return nil

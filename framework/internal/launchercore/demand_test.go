@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -58,7 +59,7 @@ func (m *model) declared(e Declare) {
 		delete(m.demands, id)
 	}
 	for _, d := range e.Demands {
-		require.Nil(m.t, offer.ValidateDemand(&d))
+		require.Nil(m.t, offercheck.ValidateDemand(&d))
 		m.demands[d.ID] = d
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -79,7 +80,7 @@ func ValidateTask(t *Task, cfg Config) error {
 
 // validateSize checks the size of a task, leaving room for what its placement adds.
 func validateSize(t *Task, path string) error {
-	if n := offer.SizeOfTask(&t.Task); n > MaxTaskBytes {
+	if n := offercheck.SizeOfTask(&t.Task); n > MaxTaskBytes {
 		return offer.Refuse(offer.ReasonInvalidField,
 			fmt.Sprintf("launcher: %s.Task.Data: the task has %d bytes with all that describes it (allowed: at most %d)", path, n, MaxTaskBytes))
 	}
@@ -90,7 +91,7 @@ func validateSize(t *Task, path string) error {
 // a later attempt may be longer than MaxTaskID.
 func ValidatePrepared(t offer.Task) error {
 	t.ID = "prepared"
-	return cmp.Or(validateRun("Task", &t, 0, taskcheck.New), offer.ValidateSize(&t))
+	return cmp.Or(validateRun("Task", &t, 0, taskcheck.New), offercheck.ValidateSize(&t))
 }
 
 // validateTask checks a task. Constraints that are known are valid.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -60,7 +61,7 @@ func (m *member) unreachableTimeout(c *Core) time.Duration {
 		replace = m.defaultTimeout(c)
 	}
 	if lease > 0 {
-		return max(replace, lease+offer.LeaseMargin(lease))
+		return max(replace, lease+offercheck.LeaseMargin(lease))
 	}
 	return replace
 }

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/meros-project/meros/internal/base/dockerparam"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -52,7 +53,7 @@ func (d *Docker) Set(key, value string) error {
 		}
 		d.Env = append(d.Env, [2]string{name, rest})
 	case "hostname":
-		if offer.ValidateHostname(value) != nil {
+		if offercheck.ValidateHostname(value) != nil {
 			return bad("a host name")
 		}
 		d.Hostname = value
@@ -62,7 +63,7 @@ func (d *Docker) Set(key, value string) error {
 		}
 		d.User = value
 	case "workdir":
-		if !path.IsAbs(value) || offer.ValidateProcess(&offer.Task{WorkingDir: value}) != nil {
+		if !path.IsAbs(value) || offercheck.ValidateProcess(&offer.Task{WorkingDir: value}) != nil {
 			return bad("an absolute path")
 		}
 		d.WorkingDir = path.Clean(value)
@@ -112,7 +113,7 @@ func (d *Docker) Set(key, value string) error {
 }
 
 func validResolver(r offer.Resolver) bool {
-	return offer.ValidateProcess(&offer.Task{Image: &offer.Image{}, Resolver: &r}) == nil
+	return offercheck.ValidateProcess(&offer.Task{Image: &offer.Image{}, Resolver: &r}) == nil
 }
 
 // parseVolume reads a bind mount. Named and anonymous volumes have no equivalent.
@@ -125,7 +126,7 @@ func parseVolume(text string) (v offer.Volume, ok bool) {
 		return v, false
 	}
 	v = offer.Volume{HostPath: path.Clean(parts[0]), ContainerPath: path.Clean(parts[1]), ReadOnly: strings.EqualFold(parts[2], "ro")}
-	return v, (v.ReadOnly || strings.EqualFold(parts[2], "rw")) && offer.ValidateContainer(nil, offer.NetworkHost, []offer.Volume{v}) == nil
+	return v, (v.ReadOnly || strings.EqualFold(parts[2], "rw")) && offercheck.ValidateContainer(nil, offer.NetworkHost, []offer.Volume{v}) == nil
 }
 
 func parseLimit(text string) (uint64, bool) {

@@ -7,7 +7,7 @@ const (
 	// MaxTaskID is the longest ID of a task, in bytes. It leaves room for the suffix of later
 	// attempts.
 	MaxTaskID = 240
-	// MaxTaskBytes is the largest task, as offer.SizeOfTask counts. A session accepts 64 KiB more,
+	// MaxTaskBytes is the largest estimated size of a task. A session accepts 64 KiB more,
 	// for the fields that placement adds.
 	MaxTaskBytes = offer.MaxTaskBytes - 64<<10
 	// MaxPriority is the highest priority; its negative is the lowest.

@@ -46,7 +46,7 @@ type App struct {
 	TaskKillGracePeriodSeconds *int                      `json:"taskKillGracePeriodSeconds,omitempty"` // nil: the cluster's default
 	StopSignal                 string                    `json:"stopSignal,omitempty"`                 // see offer.ParseSignal; empty: the image's, or SIGTERM
 	UnreachableStrategy        Unreachable               `json:"unreachableStrategy"`
-	LeaseSeconds               int                       `json:"leaseSeconds,omitempty"` // see offer.ValidateLease; 0: none
+	LeaseSeconds               int                       `json:"leaseSeconds,omitempty"` // see offer.Task.Lease; 0: none
 	Priority                   int                       `json:"priority,omitempty"`     // among the work of its role
 	Preempt                    bool                      `json:"preempt,omitempty"`      // it may displace lower priorities
 	DiskIO                     offer.DiskIO              `json:"diskIO,omitzero"`

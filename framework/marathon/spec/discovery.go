@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -63,7 +64,7 @@ func (a *App) discovery(ports []int) *offer.Discovery {
 	if a.ServesClients() { // also without built-in discovery, for proxies that poll
 		out.StopDelay = offer.DefaultStopDelay
 	}
-	published := offer.ValidateServiceName(out.Name) == nil && 2*len(ports) <= offer.MaxServicePorts
+	published := servicename.Validate(out.Name) == nil && 2*len(ports) <= offer.MaxServicePorts
 	for i, p := range a.Served()[:len(ports)] {
 		for protocol := range strings.SplitSeq(p.Protocol, ",") {
 			port := offer.DiscoveryPort{Number: uint16(ports[i]), Name: p.Name, Protocol: protocol}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -294,7 +295,7 @@ func (c *checker) health(a *App) {
 
 func (c *checker) path(path, value string) {
 	h := offer.HealthCheck{Check: offer.Check{Kind: offer.CheckHTTP, Port: 1, Path: value}}
-	if err := offer.ValidateChecks(&offer.Task{Health: &h}); err != nil {
+	if err := offercheck.ValidateChecks(&offer.Task{Health: &h}); err != nil {
 		c.add(path, "%v", err)
 	}
 }

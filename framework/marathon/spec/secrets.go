@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -78,7 +79,7 @@ func (c *checker) secrets(path string, secrets map[string]Secret) {
 			err = offer.ValidateSecretName(name)
 		}
 		if s.Owner != "" && err == nil {
-			_, _, err = offer.ParseOwner(s.Owner)
+			_, _, err = offercheck.ParseOwner(s.Owner)
 		}
 		c.need(err == nil, path+"/"+key, "%v", err)
 		_, stored := s.Stored()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -235,7 +236,7 @@ func TestATaskFindsItsPortsAndItsAppInTheEnvironment(t *testing.T) {
 	}
 	require.Equal(t, uint16(8080), task.Task.Health.Port)
 	require.Zero(t, task.Task.Health.EffectiveGrace())
-	require.NoError(t, offer.ValidateChecks(&task.Task))
+	require.NoError(t, offercheck.ValidateChecks(&task.Task))
 }
 
 // So an image finds a persistent volume where it looks for its data.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -43,10 +44,10 @@ func (a *App) Validate() *Error {
 	}
 	// What is left is what launcher and slave ask of every task.
 	ports := slices.Repeat([]int{1}, len(a.Served())) // whatever they will be
-	if err := offer.ValidateChecks(&offer.Task{Health: slaveHealth(a.HealthChecks, ports)}); err != nil {
+	if err := offercheck.ValidateChecks(&offer.Task{Health: slaveHealth(a.HealthChecks, ports)}); err != nil {
 		return Invalid("/healthChecks", "%v", err)
 	}
-	if err := offer.ValidateChecks(&offer.Task{Check: a.slaveCheck(ports)}); err != nil {
+	if err := offercheck.ValidateChecks(&offer.Task{Check: a.slaveCheck(ports)}); err != nil {
 		return Invalid("/check", "%v", err)
 	}
 	t := a.Task("check", nil)
@@ -186,7 +187,7 @@ func (c *checker) placement(a *App) {
 	c.constraints("/constraints", a.Constraints, core.MaxConstraints, core.Constraint.Validate)
 	c.constraints("/preferences", a.Preferences, offer.MaxPreferences, core.Constraint.ValidatePreference)
 	if a.Runner != "" {
-		err := offer.ValidateRunner(a.Runner)
+		err := offercheck.ValidateRunner(a.Runner)
 		c.need(err == nil, "/runner", "%v", err)
 	}
 	c.need(len(a.Dependencies) <= maxList, "/dependencies", "has %d, must have at most %d", len(a.Dependencies), maxList)
@@ -245,7 +246,7 @@ func (c *checker) container(a *App) {
 	}
 	c.need(k.Type == "DOCKER" || k.Type == "MESOS", "/container/type", "is %s, must be DOCKER or MESOS", clip(k.Type))
 	c.need(k.Type != "DOCKER" || k.Docker != nil && k.Docker.Image != "", "/container/docker/image", "is missing")
-	if err := offer.ValidateImage(a.taskImage()); err != nil {
+	if err := offercheck.ValidateImage(a.taskImage()); err != nil {
 		c.add("/container/docker/image", "%v", err)
 	}
 	var volumes []offer.Volume
@@ -266,7 +267,7 @@ func (c *checker) container(a *App) {
 			c.need(v.Mode == "RW" || v.Mode == "RO", path+"/mode", "is %s, must be RW or RO", clip(v.Mode))
 		}
 		volumes = append(volumes, v.task("", []byte("secret")))
-		if err := offer.ValidateContainer(nil, offer.NetworkHost, volumes); err != nil {
+		if err := offercheck.ValidateContainer(nil, offer.NetworkHost, volumes); err != nil {
 			c.add(path, "%v", err)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -74,7 +75,7 @@ func serviceNameOf(app string) string {
 	labels := strings.Split(strings.TrimPrefix(app, "/"), "/")
 	slices.Reverse(labels)
 	name := strings.Join(labels, ".")
-	if offer.ValidateServiceName(name) != nil {
+	if servicename.Validate(name) != nil {
 		return ""
 	}
 	return name

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -25,7 +26,7 @@ type refusal struct {
 	last time.Time
 }
 
-// recordRefusal completes p and lists it for offer.ProblemEventTime. The caller holds mu.
+// recordRefusal completes p and lists it for message.ProblemEventTime. The caller holds mu.
 func (s *Server) recordRefusal(c caller, p offer.Problem, limit string, bytes int64) {
 	p.Kind = PrincipalKind
 	p.Subject = cmp.Or(c.owner, "(operators)")
@@ -44,7 +45,7 @@ func (s *Server) recordRefusal(c caller, p offer.Problem, limit string, bytes in
 }
 
 func (s *Server) expireRefusals() {
-	s.refusals = slices.DeleteFunc(s.refusals, func(r refusal) bool { return time.Since(r.last) > offer.ProblemEventTime })
+	s.refusals = slices.DeleteFunc(s.refusals, func(r refusal) bool { return time.Since(r.last) > message.ProblemEventTime })
 }
 
 // refusalProblems needs mu to be held.

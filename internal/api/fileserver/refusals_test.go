@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 )
@@ -27,7 +28,7 @@ func TestServer_RefusedUploadIsItsOwnersProblem(t *testing.T) {
 			require.Error(t, r.server.checkRoom(caller{owner: fmt.Sprint(i)}, 1<<40, 0))
 		}
 		require.Len(t, r.server.Problems(), offer.MaxProblems)
-		time.Sleep(offer.ProblemEventTime + time.Second)
+		time.Sleep(message.ProblemEventTime + time.Second)
 		require.Empty(t, r.server.Problems())
 	})
 }

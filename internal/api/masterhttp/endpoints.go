@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -45,11 +46,11 @@ func (h *handler) services(w http.ResponseWriter, _ *http.Request, v *mastercore
 // endpoints serves the endpoints of one name. With follow=true it sends them again, as a line, after
 // each change, until this master stops leading. An empty line is a heartbeat.
 func (h *handler) endpoints(w http.ResponseWriter, r *http.Request) {
-	if err := offer.ValidateServiceName(r.PathValue("name")); err != nil {
+	if err := servicename.Validate(r.PathValue("name")); err != nil {
 		fail(w, http.StatusBadRequest, offer.Refuse(offer.ReasonInvalidField, err.Error()))
 		return
 	}
-	name := offer.ServiceName(r.PathValue("name"))
+	name := servicename.Canonical(r.PathValue("name"))
 	if r.URL.Query().Get("follow") != "true" {
 		h.view(func(w http.ResponseWriter, _ *http.Request, v *mastercore.View) { reply(w, servicesOf(v, name)[0]) })(w, r)
 		return

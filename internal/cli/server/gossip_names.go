@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/election/discovery"
-	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/internal/base/servicename"
 )
 
 // memberNames returns the IPv4 addresses of the live members by role and by node name. A node's name
@@ -15,7 +15,7 @@ import (
 func memberNames(members []discovery.Member) map[string][]netip.Addr {
 	roles, nodes := map[string][]netip.Addr{}, map[string][]netip.Addr{}
 	add := func(to map[string][]netip.Addr, name string, ip netip.Addr) {
-		if name = strings.ToLower(name); offer.ValidateServiceName(name+".serf") == nil {
+		if name = strings.ToLower(name); servicename.Validate(name+".serf") == nil {
 			to[name] = append(to[name], ip)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -77,7 +78,7 @@ func (f *checkFlags) check() (*offer.Check, error) {
 	if err != nil || c == nil {
 		return nil, err
 	}
-	if err := offer.ValidateChecks(&offer.Task{Check: c}); err != nil {
+	if err := offercheck.ValidateChecks(&offer.Task{Check: c}); err != nil {
 		return nil, cmdutil.BadFlag(name, value, strings.TrimPrefix(err.Error(), "check."))
 	}
 	return c, nil
@@ -110,7 +111,7 @@ func (f *healthFlags) check() (*offer.HealthCheck, error) {
 		return nil, cmdutil.BadFlag("health-failures", strconv.Itoa(f.failures), "must be at least 1")
 	}
 	h := &offer.HealthCheck{Check: *c, Grace: zeroIsNone(f.grace), Failures: f.failures}
-	if err := offer.ValidateChecks(&offer.Task{Health: h}); err != nil {
+	if err := offercheck.ValidateChecks(&offer.Task{Health: h}); err != nil {
 		return nil, cmdutil.BadFlag(name, value, strings.TrimPrefix(err.Error(), "health."))
 	}
 	return h, nil

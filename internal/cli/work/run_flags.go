@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
@@ -194,7 +195,7 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 	}
 	if f.image != "" {
 		task.Image = &offer.Image{Reference: f.image}
-		if err := offer.ValidateImage(task.Image); err != nil {
+		if err := offercheck.ValidateImage(task.Image); err != nil {
 			return offer.Task{}, cmdutil.BadFlag("image", f.image, strings.TrimPrefix(err.Error(), "image.reference"))
 		}
 		if err := image.ValidateReference(f.image); err != nil && f.runner == "" { // a runner may have names of its own
@@ -244,7 +245,7 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 		return offer.Task{}, err
 	}
 	task.Lease = f.lease
-	if err := offer.ValidateLease(f.lease); err != nil {
+	if err := offercheck.ValidateLease(f.lease); err != nil {
 		return offer.Task{}, cmdutil.BadFlag("lease", f.lease.String(), fmt.Sprintf("must be from %v to %v, or 0 for none", offer.MinLease, offer.MaxLease))
 	}
 	return task, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -68,7 +69,7 @@ func (f *runFlags) describeProcess(cmd *cobra.Command, spec *launcher.Task) erro
 		return cmdutil.Usagef("%s", strings.Replace(err.Error(), "disk ", "--disk-", 1))
 	}
 	t.DiskIO = f.diskIO
-	if err := offer.ValidateRunner(f.runner); f.runner != "" && err != nil {
+	if err := offercheck.ValidateRunner(f.runner); f.runner != "" && err != nil {
 		return cmdutil.Usagef("--%v", err)
 	}
 	t.Runner = f.runner

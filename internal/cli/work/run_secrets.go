@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -51,7 +52,7 @@ func addSecrets(task *offer.Task, flags []string) error {
 		ref, err := parseSecretRef(text)
 		if err == nil {
 			task.Secrets = append(task.Secrets, ref)
-			err = offer.ValidateSecrets(task)
+			err = offercheck.ValidateSecrets(task)
 		}
 		if err != nil {
 			return cmdutil.BadFlag("secret", text, strings.TrimPrefix(err.Error(), fmt.Sprintf("secrets[%d].", i)))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -55,7 +56,7 @@ func listServices(cmd *cobra.Command, c *client.Client, args []string) error {
 }
 
 func listEndpoints(cmd *cobra.Command, c *client.Client, name string) error {
-	if err := offer.ValidateServiceName(name); err != nil {
+	if err := servicename.Validate(name); err != nil {
 		return &cmdutil.UsageError{Err: err}
 	}
 	s, err := c.Endpoints(cmd.Context(), name)

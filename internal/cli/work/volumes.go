@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -67,7 +68,7 @@ func (f *runFlags) room(task *offer.Task) error {
 	default:
 		return cmdutil.BadFlag("network", f.network, "must be host, none or bridge")
 	}
-	if err := offer.ValidateHostname(f.hostname); err != nil {
+	if err := offercheck.ValidateHostname(f.hostname); err != nil {
 		return cmdutil.BadFlag("hostname", f.hostname, "must be labels of 1 to 63 letters, digits and inner dashes with dots between them, of at most 64 bytes together")
 	}
 	task.Hostname = f.hostname
@@ -77,7 +78,7 @@ func (f *runFlags) room(task *offer.Task) error {
 			return err
 		}
 		task.Volumes = append(task.Volumes, v)
-		if err := offer.ValidateContainer(nil, task.Network, task.Volumes); err != nil {
+		if err := offercheck.ValidateContainer(nil, task.Network, task.Volumes); err != nil {
 			why := err.Error()
 			if at := fmt.Sprintf("volumes[%d].", len(task.Volumes)-1); strings.HasPrefix(why, at) {
 				why = why[len(at):]

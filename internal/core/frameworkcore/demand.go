@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -70,7 +71,7 @@ func (c *Core) changeDemands(m *message.Demands) {
 // declareDemand stores a demand, or returns the limit that it would exceed.
 func (c *Core) declareDemand(in *offer.Demand) (*demand, string) {
 	all := &c.demands
-	d, size := all.byID[in.ID], offer.SizeOfDemand(in)
+	d, size := all.byID[in.ID], offercheck.SizeOfDemand(in)
 	total := all.bytes + size
 	if d != nil {
 		total -= d.bytes

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/taskcheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -107,7 +108,7 @@ func (c *Core) applyOperation(accept *acceptState, op *offer.Operation) {
 func (c *Core) launch(accept *acceptState, op *offer.Operation) {
 	for i := range op.Tasks {
 		task := &op.Tasks[i]
-		size := offer.SizeOfTask(task)
+		size := offercheck.SizeOfTask(task)
 		left, refusal := c.checkLaunch(accept, task, size)
 		if refusal != nil {
 			c.sendLaunchRefused(accept.framework, task, offer.Error, refusal.Reason, refusal.Message)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -47,7 +48,7 @@ func (c *Core) accept(frameworkNum uint32, framework *framework, peer *conn, par
 	request.next++
 	for i := range part.Operations {
 		request.tasks += len(part.Operations[i].Tasks) + 1
-		request.bytes += offer.SizeOfOperation(&part.Operations[i])
+		request.bytes += offercheck.SizeOfOperation(&part.Operations[i])
 	}
 	if request.tasks > c.cfg.MaxAcceptTasks || int(request.next) > c.cfg.MaxParts || request.bytes > c.cfg.MaxPartBytes {
 		// Reject the parts so far now, and later parts as they arrive, without keeping any.
@@ -166,7 +167,7 @@ func (c *Core) checkGroup(accept *acceptState, op *offer.Operation) (resource.Re
 	seen := make(map[offer.TaskID]bool, len(op.Tasks))
 	for i := range op.Tasks {
 		task := &op.Tasks[i]
-		if refusal := c.validateTask(accept, task, offer.SizeOfTask(task), op); refusal != nil {
+		if refusal := c.validateTask(accept, task, offercheck.SizeOfTask(task), op); refusal != nil {
 			return nil, refusal
 		}
 		if seen[task.ID] {
@@ -184,7 +185,7 @@ func (c *Core) checkGroup(accept *acceptState, op *offer.Operation) (resource.Re
 			return nil, refusal
 		}
 	}
-	if size := offer.SizeOfOperation(op); size > c.cfg.MaxLaunchBytes {
+	if size := offercheck.SizeOfOperation(op); size > c.cfg.MaxLaunchBytes {
 		return nil, offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("the group has %d bytes (allowed: at most %d)", size, c.cfg.MaxLaunchBytes))
 	}
 	return accept.subtractExecutor(left, op.Executor)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -26,7 +27,7 @@ func (c *Core) deferEarlyDemands(f *framework, m *message.Demands) (withdraw []o
 	for _, d := range m.Declare {
 		f.earlyDemands = slices.DeleteFunc(f.earlyDemands, func(old offer.Demand) bool { return old.ID == d.ID })
 		if slices.Contains(f.info.Roles, d.Role) || !c.isJoining(f, d.Role) ||
-			len(f.earlyDemands) == maxEarlyDemands || offer.SizeOfDemand(&d) > offer.MaxDemandBytes {
+			len(f.earlyDemands) == maxEarlyDemands || offercheck.SizeOfDemand(&d) > offer.MaxDemandBytes {
 			declare = append(declare, d)
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -43,7 +44,7 @@ func (c *Core) markLeasesRenewed(n uint32, s *slave) {
 // leaseExpiry returns when a lease has certainly expired on the slave. This reign granted none
 // after s.leasedAt, and earlier reigns none after moment 0.
 func (s *slave) leaseExpiry(lease time.Duration) moment {
-	return s.leasedAt + moment(lease+offer.LeaseMargin(lease))
+	return s.leasedAt + moment(lease+offercheck.LeaseMargin(lease))
 }
 
 // firstLeaseExpiry returns the earliest expiry among the slave's tasks and deferred queries, or
@@ -132,7 +133,7 @@ func (c *Core) expireTask(slot uint32, s *slave) {
 // supplies the task's lease.
 func (c *Core) deferReconcile(f uint32, n uint32, s *slave, ref message.TaskRef) {
 	q := deferredQuery{framework: f, task: ref.Task, lease: time.Duration(leaseSeconds(ref.Lease)) * time.Second}
-	if offer.ValidateLease(ref.Lease) != nil || offer.ValidateID("task id", string(ref.Task)) != nil {
+	if offercheck.ValidateLease(ref.Lease) != nil || offer.ValidateID("task id", string(ref.Task)) != nil {
 		return
 	}
 	if !c.deferQuery(s, q, nil) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -46,10 +47,10 @@ func (c *Core) slaveReregister(id ConnID, cn *conn, m *message.SlaveReregister) 
 	}
 	for i := range m.Tasks {
 		t := &m.Tasks[i]
-		data.bytes += offer.SizeOfTask(&t.Task) + len(t.Status.Message) + len(t.Status.Data)
+		data.bytes += offercheck.SizeOfTask(&t.Task) + len(t.Status.Message) + len(t.Status.Data)
 	}
 	for i := range m.Executors {
-		data.bytes += offer.SizeOfExecutor(&m.Executors[i].Executor)
+		data.bytes += offercheck.SizeOfExecutor(&m.Executors[i].Executor)
 	}
 	if data.bytes > c.cfg.MaxPartBytes {
 		c.refuseSlave(id, offer.ReasonTooLarge, fmt.Sprintf("a registration of more than %d bytes", c.cfg.MaxPartBytes), false)
@@ -405,7 +406,7 @@ func (c *Core) mergeTask(s *slave, st *message.SlaveTask, b *registrationDiff) {
 		slot = c.tasks.pack(fn, b.n, st.Role, &st.Task, exec)
 		c.tasks.pushSlave(&s.tasks, slot)
 		c.tasks.pushOwner(&f.tasks, slot)
-		if offer.ValidateScheduling(&st.Task) == nil {
+		if offercheck.ValidateScheduling(&st.Task) == nil {
 			c.recordPlanInfo(slot, c.withoutLapsedBudget(st), st.Task.Gang, st.Elapsed)
 		}
 		if st.Latest == offer.Killing && st.Status.Reason == offer.ReasonContainerPreempted {

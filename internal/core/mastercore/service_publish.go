@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -162,7 +162,7 @@ func (c *Core) followServices(id ConnID, m *message.FollowServices) {
 	}
 	var answers []message.ServiceUpdate
 	for _, name := range m.Follow {
-		if f.names.Contains(name) || f.names.Len() >= message.MaxFollowed || offer.ValidateServiceName(name) != nil {
+		if f.names.Contains(name) || f.names.Len() >= message.MaxFollowed || servicename.Validate(name) != nil {
 			continue
 		}
 		name = strings.Clone(name)

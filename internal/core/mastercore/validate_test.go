@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/testutil/taskcases"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -102,7 +103,7 @@ func TestEachFaultOfATaskIsNamed(t *testing.T) {
 	} {
 		task := offer.Task{ID: "new", Command: command, Resources: resource.Must("cpus:1;mem:64")}
 		tc.change(&task)
-		bad := c.validateTask(r, &task, offer.SizeOfTask(&task), tc.group)
+		bad := c.validateTask(r, &task, offercheck.SizeOfTask(&task), tc.group)
 		if tc.text == "" {
 			require.Nil(t, bad, name)
 			continue
@@ -160,7 +161,7 @@ func TestTaskCases(t *testing.T) {
 	c := f.core
 	taskcases.Run(t, func(task offer.Task) string {
 		r := &acceptState{frameworkNum: 1, framework: c.frameworks.mut(1), slaveNum: 1, slave: c.slaves.mut(1), role: "*"}
-		if bad := c.validateTask(r, &task, offer.SizeOfTask(&task), nil); bad != nil {
+		if bad := c.validateTask(r, &task, offercheck.SizeOfTask(&task), nil); bad != nil {
 			return bad.Message
 		}
 		return ""

@@ -3,7 +3,7 @@ package message
 import "github.com/meros-project/meros/offer"
 
 // Demands changes what a framework waits for; see offer.Demand. Withdraw is applied first. Keep one
-// message under offer.MaxGroupBytes, as offer.SizeOfDemand counts.
+// message under offer.MaxGroupBytes, as offercheck.SizeOfDemand counts.
 type Demands struct {
 	Declare  []offer.Demand
 	Withdraw []offer.DemandID // unknown ones are ignored; grants stay valid until they are answered

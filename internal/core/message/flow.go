@@ -1,20 +1,23 @@
 package message
 
-import "github.com/meros-project/meros/offer"
+import (
+	"github.com/meros-project/meros/internal/core/offercheck"
+	"github.com/meros-project/meros/offer"
+)
 
 // ordinaryTask is the size up to which the number of launches bounds their bytes well enough.
 const ordinaryTask = 2 << 10
 
 // LaunchWeight is what a task counts against a window of launches: its bytes beyond those of an
 // ordinary task, which therefore never fills one.
-func LaunchWeight(t *offer.Task) int { return max(offer.SizeOfTask(t)-ordinaryTask, 0) }
+func LaunchWeight(t *offer.Task) int { return max(offercheck.SizeOfTask(t)-ordinaryTask, 0) }
 
 // ordinaryStatus is ordinaryTask for the payload of a status.
 const ordinaryStatus = 512
 
 // StatusWeight is LaunchWeight for a status.
 func StatusWeight(st *offer.Status) int {
-	return max(PayloadSize(st)+offer.SizeOfResources(st.Limitation)-ordinaryStatus, 0)
+	return max(PayloadSize(st)+offercheck.SizeOfResources(st.Limitation)-ordinaryStatus, 0)
 }
 
 // BestEffort reports whether a message is a user's own, whose delivery nobody has promised.

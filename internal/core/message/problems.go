@@ -2,9 +2,13 @@ package message
 
 import (
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/offer"
 )
+
+// ProblemEventTime is how long an event, such as an election, stays in the list of problems.
+const ProblemEventTime = 10 * time.Minute
 
 // Problems replaces the problems that a framework reports.
 type Problems struct {

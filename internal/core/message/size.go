@@ -1,13 +1,16 @@
 package message
 
-import "github.com/meros-project/meros/offer"
+import (
+	"github.com/meros-project/meros/internal/core/offercheck"
+	"github.com/meros-project/meros/offer"
+)
 
-// The sizes below, like offer.SizeOfTask, are estimates of the encoded length in bytes, for cutting what is long into parts. They are generous: a part
+// The sizes below, like offercheck.SizeOfTask, are estimates of the encoded length in bytes, for cutting what is long into parts. They are generous: a part
 // may be smaller than it could be, never larger than a frame.
 
 // SizeOfStatus estimates a status.
 func SizeOfStatus(s *offer.Status) int {
-	n := 192 + len(s.TaskID) + len(s.SlaveID) + len(s.ExecutorID) + PayloadSize(s) + offer.SizeOfResources(s.Limitation)
+	n := 192 + len(s.TaskID) + len(s.SlaveID) + len(s.ExecutorID) + PayloadSize(s) + offercheck.SizeOfResources(s.Limitation)
 	if s.Check != nil {
 		n += 48
 	}
@@ -31,12 +34,12 @@ func SizeOfTaskRef(r *TaskRef) int { return 32 + len(r.Framework) + len(r.Task) 
 
 // SizeOfSlave estimates a slave.
 func SizeOfSlave(s *offer.Slave) int {
-	return 256 + len(s.ID) + len(s.Hostname) + len(s.Address) + offer.SizeOfResources(s.Resources) + sizeOfAttributes(s.Attributes)
+	return 256 + len(s.ID) + len(s.Hostname) + len(s.Address) + offercheck.SizeOfResources(s.Resources) + sizeOfAttributes(s.Attributes)
 }
 
 // SizeOfOffer estimates an offer.
 func SizeOfOffer(o *offer.Offer) int {
-	n := 256 + len(o.ID) + len(o.FrameworkID) + len(o.SlaveID) + len(o.Hostname) + len(o.Address) + len(o.Role) + offer.SizeOfResources(o.Resources) +
+	n := 256 + len(o.ID) + len(o.FrameworkID) + len(o.SlaveID) + len(o.Hostname) + len(o.Address) + len(o.Role) + offercheck.SizeOfResources(o.Resources) +
 		sizeOfAttributes(o.Attributes) + len(o.Demand) + 4*len(o.Units)
 	for _, id := range o.Executors {
 		n += 8 + len(id)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -90,7 +91,7 @@ func (s *State) openReign(op *Open) Result {
 			return resultOf(refuse(offer.ReasonInvalidField, "%v", err))
 		}
 	}
-	if bad := offer.ValidateText("master", op.Master, maxName); bad != nil {
+	if bad := offercheck.ValidateText("master", op.Master, maxName); bad != nil {
 		return resultOf(bad)
 	}
 	if s.header.Cluster == "" {
@@ -392,13 +393,13 @@ func ValidateRole(op *SetRole, old *RoleRecord) (RoleRecord, *offer.Refusal) {
 		next.Weight = *op.Weight
 	}
 	if op.Guarantee != nil {
-		if bad := offer.ValidateQuantities("guarantee of role "+op.Role, *op.Guarantee); bad != nil {
+		if bad := offercheck.ValidateQuantities("guarantee of role "+op.Role, *op.Guarantee); bad != nil {
 			return next, bad
 		}
 		next.Guarantee = *op.Guarantee
 	}
 	if op.Limit != nil {
-		if bad := offer.ValidateQuantities("limit of role "+op.Role, *op.Limit); bad != nil {
+		if bad := offercheck.ValidateQuantities("limit of role "+op.Role, *op.Limit); bad != nil {
 			return next, bad
 		}
 		next.Limit = *op.Limit

@@ -3,6 +3,7 @@ package registry
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -44,7 +45,7 @@ func ValidateSlave(s *offer.Slave) *offer.Refusal {
 		limit       int
 	}{{"hostname", s.Hostname, maxName}, {"address", s.Address, maxText}, {"version", s.Version, maxName},
 		{"domain.region", s.Domain.Region, maxName}, {"domain.zone", s.Domain.Zone, maxName}} {
-		if bad := offer.ValidateText(f.name, f.value, f.limit); bad != nil {
+		if bad := offercheck.ValidateText(f.name, f.value, f.limit); bad != nil {
 			return bad
 		}
 	}
@@ -72,10 +73,10 @@ func checkAttribute(a *offer.Attribute) *offer.Refusal {
 	if a.Name == "" {
 		return invalid("attribute.name", "", "must not be empty")
 	}
-	if bad := offer.ValidateText("attribute.name", a.Name, maxName); bad != nil {
+	if bad := offercheck.ValidateText("attribute.name", a.Name, maxName); bad != nil {
 		return bad
 	}
-	if bad := offer.ValidateText("attribute "+a.Name, a.Text, maxText); bad != nil {
+	if bad := offercheck.ValidateText("attribute "+a.Name, a.Text, maxText); bad != nil {
 		return bad
 	}
 	if a.Scalar != nil && (a.Text != "" || a.Ranges != nil) || a.Text != "" && a.Ranges != nil {
@@ -85,7 +86,7 @@ func checkAttribute(a *offer.Attribute) *offer.Refusal {
 }
 
 // ValidateFramework returns why the registry would refuse a framework's description, or nil.
-func ValidateFramework(f *offer.Framework) *offer.Refusal { return offer.ValidateFramework(f) }
+func ValidateFramework(f *offer.Framework) *offer.Refusal { return offercheck.ValidateFramework(f) }
 
 // ValidateRoles checks the names of roles and that none is listed twice.
-func ValidateRoles(roles []string) *offer.Refusal { return offer.ValidateRoles(roles) }
+func ValidateRoles(roles []string) *offer.Refusal { return offercheck.ValidateRoles(roles) }

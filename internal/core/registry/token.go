@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -59,7 +60,7 @@ func (s *State) addToken(op *AddToken) *offer.Refusal {
 }
 
 func (s *State) useToken(op *UseToken) *offer.Refusal {
-	if bad := offer.ValidateText("member", op.Member, maxName); bad != nil {
+	if bad := offercheck.ValidateText("member", op.Member, maxName); bad != nil {
 		return bad
 	}
 	i := slices.IndexFunc(s.header.Tokens, func(t Token) bool { return t.Hash == op.Hash })

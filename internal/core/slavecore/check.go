@@ -3,7 +3,7 @@ package slavecore
 import (
 	"fmt"
 
-	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/internal/core/offercheck"
 )
 
 // Check verifies the invariants that hold after every Step. It visits all state, so it is for
@@ -125,7 +125,7 @@ func (c *Core) verifyTask(t *task) error {
 		if i > 0 && e.durable && !s.entries[i-1].durable {
 			return fmt.Errorf("T3: update %d is on disk before the one that precedes it", i)
 		}
-		if i > 0 && !offer.CanFollow(s.entries[i-1].value.State, e.value.State) {
+		if i > 0 && !offercheck.CanFollow(s.entries[i-1].value.State, e.value.State) {
 			return fmt.Errorf("T2: %v follows %v", e.value.State, s.entries[i-1].value.State)
 		}
 	}

@@ -70,7 +70,7 @@ type Config struct {
 	// re-registration. Defaults to 25,000.
 	MaxTasks int
 	// MaxDescribed bounds the size of the tasks and executors in a re-registration, as
-	// offer.SizeOfTask counts it. If a master refused it, the slave and its tasks would be lost.
+	// offercheck.SizeOfTask counts it. If a master refused it, the slave and its tasks would be lost.
 	// Defaults to 64 MiB, half of a master's limit.
 	MaxDescribed int
 	// MaxUpdates bounds the updates that wait in one task's stream. Defaults to 1,000.

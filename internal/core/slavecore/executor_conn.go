@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -177,9 +178,9 @@ func (c *Core) executorUpdate(e *executor, st offer.Status) {
 		c.disconnectExecutor(e, offer.ReasonTooLarge, fmt.Sprintf("slave: update of task %.60q: message, data and labels have %d bytes (allowed: %d)", st.TaskID,
 			message.PayloadSize(&st), c.cfg.MaxUpdateBytes))
 		return
-	case offer.SizeOfResources(st.Limitation) > c.cfg.MaxUpdateBytes:
+	case offercheck.SizeOfResources(st.Limitation) > c.cfg.MaxUpdateBytes:
 		c.disconnectExecutor(e, offer.ReasonTooLarge, fmt.Sprintf("slave: update of task %.60q: limitation has %d bytes (allowed: %d)", st.TaskID,
-			offer.SizeOfResources(st.Limitation), c.cfg.MaxUpdateBytes))
+			offercheck.SizeOfResources(st.Limitation), c.cfg.MaxUpdateBytes))
 		return
 	case t != nil && t.exec != e:
 		c.disconnectExecutor(e, offer.ReasonInvalidField, fmt.Sprintf("slave: update of task %.60q, which is not this executor's", st.TaskID))
@@ -195,7 +196,7 @@ func (c *Core) executorUpdate(e *executor, st offer.Status) {
 	case t.seen.has(st.UUID):
 		c.ackExecutor(e, &st)
 		return
-	case !offer.CanFollow(t.state, st.State):
+	case !offercheck.CanFollow(t.state, st.State):
 		c.note("illegal transition", e.fw.id, st.TaskID, offer.ReasonInvalidField, fmt.Sprintf("%v after %v", st.State, t.state))
 		c.ackExecutor(e, &st)
 		return

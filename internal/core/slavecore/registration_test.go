@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -30,10 +31,10 @@ func (w *world) again() (tasks []message.SlaveTask, bytes int) {
 			m := s.Message.(*message.SlaveReregister)
 			tasks = append(tasks, m.Tasks...)
 			for i := range m.Tasks {
-				bytes += offer.SizeOfTask(&m.Tasks[i].Task) + message.SizeOfStatus(&m.Tasks[i].Status)
+				bytes += offercheck.SizeOfTask(&m.Tasks[i].Task) + message.SizeOfStatus(&m.Tasks[i].Status)
 			}
 			for i := range m.Executors {
-				bytes += offer.SizeOfExecutor(&m.Executors[i].Executor)
+				bytes += offercheck.SizeOfExecutor(&m.Executors[i].Executor)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ type Checked struct {
 // Without a Message it clears that one.
 type SetProblem struct {
 	Problem offer.Problem
-	Event   bool // it clears itself after offer.ProblemEventTime
+	Event   bool // it clears itself after message.ProblemEventTime
 }
 
 func (Checked) event()    {}
@@ -128,7 +128,7 @@ func (c *Core) setProblem(ev SetProblem) {
 	case ev.Problem.Message == "":
 		c.removeFinding(ev.Problem.Code)
 	case ev.Event:
-		c.addFinding(finding{Problem: ev.Problem, until: c.now.Add(offer.ProblemEventTime)})
+		c.addFinding(finding{Problem: ev.Problem, until: c.now.Add(message.ProblemEventTime)})
 	default:
 		c.addFinding(finding{Problem: ev.Problem})
 	}

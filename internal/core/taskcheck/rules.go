@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -29,9 +30,9 @@ func (c *Checker) checkPlacement(t *offer.Task, g Group) *Fault {
 		invalid("Command", checkKind(t, g)),
 		invalid("Resources", c.checkResources(t.Resources)),
 		invalid("MaxCompletion", checkMaxCompletion(t)),
-		invalid("Lease", offer.ValidateLease(t.Lease)),
+		invalid("Lease", offercheck.ValidateLease(t.Lease)),
 		invalid("Budget", t.Budget.Validate()),
-		invalid("Gang", offer.ValidateScheduling(&offer.Task{Gang: t.Gang})),
+		invalid("Gang", offercheck.ValidateScheduling(&offer.Task{Gang: t.Gang})),
 	)
 }
 
@@ -41,7 +42,7 @@ func (c *Checker) checkPlacement(t *offer.Task, g Group) *Fault {
 func checkRun(t *offer.Task, g Group) *Fault {
 	return cmp.Or(
 		needsProcess(processField(t, g)),
-		invalid("Priority", offer.ValidateScheduling(&offer.Task{Priority: t.Priority})),
+		invalid("Priority", offercheck.ValidateScheduling(&offer.Task{Priority: t.Priority})),
 		invalid("Resources", checkRevocable(t.Resources)),
 		invalid("Resources", checkGPUShare(t.Resources)),
 		invalid("Limits", checkLimits(t)),
@@ -49,15 +50,15 @@ func checkRun(t *offer.Task, g Group) *Fault {
 		invalid("Command.URIs", checkURIs(t.Command)),
 		invalid("Executor", checkOwnExecutor(t.Executor)),
 		invalid("ShareCgroups", checkShareCgroups(t, g)),
-		invalid("Image", offer.ValidateImage(t.Image)),
-		invalid("Network", offer.ValidateContainer(nil, t.Network, nil)),
-		invalid("Volumes", offer.ValidateContainer(nil, t.Network, t.Volumes)),
-		invalid("Hostname", offer.ValidateHostname(t.Hostname)),
-		invalid("Ports", offer.ValidatePorts(t)),
-		invalid("Discovery", offer.ValidateDiscovery(t)),
-		invalid("Streams", offer.ValidateStreams(t.Streams)),
-		invalid("Secrets", offer.ValidateSecrets(t)),
-		invalid("Files", offer.ValidateFiles(t)),
+		invalid("Image", offercheck.ValidateImage(t.Image)),
+		invalid("Network", offercheck.ValidateContainer(nil, t.Network, nil)),
+		invalid("Volumes", offercheck.ValidateContainer(nil, t.Network, t.Volumes)),
+		invalid("Hostname", offercheck.ValidateHostname(t.Hostname)),
+		invalid("Ports", offercheck.ValidatePorts(t)),
+		invalid("Discovery", offercheck.ValidateDiscovery(t)),
+		invalid("Streams", offercheck.ValidateStreams(t.Streams)),
+		invalid("Secrets", offercheck.ValidateSecrets(t)),
+		invalid("Files", offercheck.ValidateFiles(t)),
 		invalid("Runner", checkRunner(t)),
 		invalid("Principal", t.Principal.Validate()),
 		checkProcess(t),
@@ -71,7 +72,7 @@ func checkRunner(t *offer.Task) error {
 	case t.Command == nil:
 		return fielderr.New("runner", "is set without a command (allowed: in a command; functions and executors use the slave's own)")
 	}
-	return offer.ValidateRunner(t.Runner)
+	return offercheck.ValidateRunner(t.Runner)
 }
 
 // checkProcess adds one field at a time to a single copy. A copy for each field would make the frame
@@ -79,19 +80,19 @@ func checkRunner(t *offer.Task) error {
 func checkProcess(t *offer.Task) *Fault {
 	var part offer.Task
 	part.Check = t.Check
-	check := invalid("Check", offer.ValidateChecks(&part))
+	check := invalid("Check", offercheck.ValidateChecks(&part))
 	part.Health = t.Health
-	health := invalid("Health", offer.ValidateChecks(&part))
+	health := invalid("Health", offercheck.ValidateChecks(&part))
 	warning := invalid("Warning", t.Warning.Validate())
 	diskIO := invalid("DiskIO", t.DiskIO.Validate())
 	part.StopSignal = t.StopSignal
-	stopSignal := invalid("StopSignal", offer.ValidateProcess(&part))
+	stopSignal := invalid("StopSignal", offercheck.ValidateProcess(&part))
 	part.WorkingDir = t.WorkingDir
-	workingDir := invalid("WorkingDir", offer.ValidateProcess(&part))
+	workingDir := invalid("WorkingDir", offercheck.ValidateProcess(&part))
 	part.Rlimits = t.Rlimits
-	rlimits := invalid("Rlimits", offer.ValidateProcess(&part))
+	rlimits := invalid("Rlimits", offercheck.ValidateProcess(&part))
 	part.Resolver, part.Image = t.Resolver, t.Image
-	resolver := invalid("Resolver", offer.ValidateProcess(&part))
+	resolver := invalid("Resolver", offercheck.ValidateProcess(&part))
 	return cmp.Or(check, health, warning, diskIO, stopSignal, workingDir, rlimits, resolver)
 }
 
@@ -261,7 +262,7 @@ func checkShareCgroups(t *offer.Task, g Group) error {
 }
 
 func checkLabels(t *offer.Task) *Fault {
-	err := offer.ValidateLabelSize(t)
+	err := offercheck.ValidateLabelSize(t)
 	if len(t.Labels) > MaxLabels {
 		err = fielderr.New("labels", "%d of them (allowed: at most %d)", len(t.Labels), MaxLabels)
 	}
@@ -289,9 +290,9 @@ func Executor(e *offer.Executor) error {
 	err := cmp.Or(
 		e.Resources.Validate(resource.Limits{}),
 		checkExecutorSettings(e),
-		offer.ValidateHostname(e.Hostname),
+		offercheck.ValidateHostname(e.Hostname),
 		checkURIs(e.Command),
-		offer.ValidateContainer(e.Image, e.Network, e.Volumes),
+		offercheck.ValidateContainer(e.Image, e.Network, e.Volumes),
 	)
 	if err != nil {
 		return fielderr.New("executor", "%w", err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -98,7 +99,7 @@ func (c *catalog) update(m *message.Services, now time.Time) bool {
 func (c *catalog) updateService(u message.ServiceUpdate) {
 	s := c.Services[u.Name]
 	if s == nil {
-		if !c.All || offer.ValidateServiceName(u.Name) != nil { // not followed any more
+		if !c.All || servicename.Validate(u.Name) != nil { // not followed any more
 			return
 		}
 		s = &service{}

@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
 
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -211,7 +212,7 @@ func parseQuestion(name string) (q question, ok bool) {
 		}
 	}
 	q.service, q.peers = strings.CutPrefix(q.service, peersLabel)
-	return q, offer.ValidateServiceName(q.service) == nil
+	return q, servicename.Validate(q.service) == nil
 }
 
 // answerCluster adds the records of a cluster name, and returns the response code. Negative answers

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -269,7 +270,7 @@ func readGroup(op *offer.Operation, g *Offer_Operation_LaunchGroup) (err error) 
 		}
 		op.Tasks = append(op.Tasks, task)
 	}
-	if n := offer.SizeOfOperation(op); n > offer.MaxGroupBytes {
+	if n := offercheck.SizeOfOperation(op); n > offer.MaxGroupBytes {
 		return fmt.Errorf("tasks: the group has %d bytes (allowed: at most %d)", n, offer.MaxGroupBytes)
 	}
 	return nil

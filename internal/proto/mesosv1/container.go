@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/dockerparam"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -81,7 +82,7 @@ func (out *container) readDocker(d *ContainerInfo_DockerInfo, networks []*Networ
 			return fmt.Errorf("docker.parameters[%d] %.80q: slaves do not use Docker (allowed: %s)", i, p.GetKey()+"="+p.GetValue(), dockerparam.Defaults)
 		}
 	}
-	out.image = &offer.Image{Reference: offer.DockerReference(d.GetImage())}
+	out.image = &offer.Image{Reference: offercheck.DockerReference(d.GetImage())}
 	out.network = map[ContainerInfo_DockerInfo_Network]offer.Network{ContainerInfo_DockerInfo_BRIDGE: offer.NetworkBridge,
 		ContainerInfo_DockerInfo_USER: offer.NetworkBridge, ContainerInfo_DockerInfo_NONE: offer.NetworkNone}[d.GetNetwork()]
 	for i, p := range d.GetPortMappings() {
@@ -101,7 +102,7 @@ func (out *container) readImage(i *Image) error {
 	case i.GetDocker().GetConfig() != nil:
 		return errors.New("mesos.image.docker.config: is set (allowed: none, slaves have their own credentials for registries)")
 	}
-	out.image = &offer.Image{Reference: offer.DockerReference(i.GetDocker().GetName())}
+	out.image = &offer.Image{Reference: offercheck.DockerReference(i.GetDocker().GetName())}
 	return nil
 }
 

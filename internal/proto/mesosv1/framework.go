@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -72,7 +73,7 @@ func readFramework(f *FrameworkInfo, suppressed []string, constraints *OfferCons
 	if out.Constraints, err = readConstraints(constraints); err != nil {
 		return out, nil, err
 	}
-	if bad := offer.ValidateFramework(&out); bad != nil {
+	if bad := offercheck.ValidateFramework(&out); bad != nil {
 		return out, nil, fmt.Errorf("framework_info: %s", bad.Message)
 	}
 	for _, r := range suppressed {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -52,7 +53,7 @@ func (r *Call_Request) messages(f *offer.Framework) (out, answers []message.Mess
 			continue
 		}
 		d := offer.Demand{ID: requestID(role), Role: role, Units: units[at]}
-		if bad := offer.ValidateDemand(&d); bad != nil {
+		if bad := offercheck.ValidateDemand(&d); bad != nil {
 			return nil, nil, fmt.Errorf("request.requests: %s", bad.Message)
 		}
 		demands.Declare = append(demands.Declare, d)

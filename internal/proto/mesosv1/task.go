@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -52,7 +53,7 @@ func readTask(t *TaskInfo, group string) (out offer.Task, err error) {
 	if err = readChecks(t, &out); err != nil {
 		return out, err
 	}
-	return out, offer.ValidateSize(&out)
+	return out, offercheck.ValidateSize(&out)
 }
 
 // budgetLabel gives a task a disruption budget, for which Mesos has no field.

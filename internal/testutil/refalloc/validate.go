@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
@@ -76,7 +77,7 @@ func validateFramework(f offer.Framework) error {
 			}
 		}
 	}
-	return offer.ValidateConstraints(f.Constraints, rolesOf(f))
+	return offercheck.ValidateConstraints(f.Constraints, rolesOf(f))
 }
 
 // rolesOf returns the roles of a framework that names some, or none.

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
-	"github.com/meros-project/meros/offer"
 )
 
 func TestSchedule_OutlastsItsLeaderAndPrunes(t *testing.T) {
@@ -216,7 +216,7 @@ func TestSeries_AnotherPlaceOrNoneIsANotice(t *testing.T) {
 		r.place.Dir = filestore.Dir(t.TempDir())
 		r.lead()
 		r.requireProblems("backup-place-changed")
-		r.pass(offer.ProblemEventTime)
+		r.pass(message.ProblemEventTime)
 		r.requireProblems()
 
 		r.elect()

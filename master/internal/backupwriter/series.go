@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/internal/items"
@@ -141,7 +142,7 @@ func (w *backupWriter) seriesProblems() (list []offer.Problem) {
 			Advice: "Check that the place is mounted, and that all masters share it. This ends when the backup is back. " +
 				"If the place is right and the backup is gone for good, run: meros backup create --forget-missing"})
 	}
-	if moved := w.moved.Load(); moved != nil && time.Since(moved.Since) < offer.ProblemEventTime {
+	if moved := w.moved.Load(); moved != nil && time.Since(moved.Since) < message.ProblemEventTime {
 		list = append(list, *moved)
 	}
 	return list

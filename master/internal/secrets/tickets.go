@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/offer"
 )
@@ -65,7 +66,7 @@ type Issuer struct {
 
 // Issue gives a task a ticket for each of its secrets.
 func (s Issuer) Issue(t *offer.Task) error {
-	if err := offer.ValidateSecrets(t); err != nil {
+	if err := offercheck.ValidateSecrets(t); err != nil {
 		return err
 	}
 	t.Secrets = slices.Clone(t.Secrets)

@@ -19,7 +19,7 @@ func (report Reporter) SetProblem(p offer.Problem) { report(slavecore.SetProblem
 // ClearProblem ends the problem with a code.
 func (report Reporter) ClearProblem(code string) { report.SetProblem(offer.Problem{Code: code}) }
 
-// PassingProblem is SetProblem for a problem that clears itself after offer.ProblemEventTime.
+// PassingProblem is SetProblem for a problem that clears itself after message.ProblemEventTime.
 func (report Reporter) PassingProblem(p offer.Problem) {
 	report(slavecore.SetProblem{Problem: p, Event: true})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -20,7 +21,7 @@ const (
 )
 
 // fullVolumes reports the volumes that the disk isolator has found nearly full. A finding outlasts its
-// task by offer.ProblemEventTime, so that it still shows while the task is killed again and again.
+// task by message.ProblemEventTime, so that it still shows while the task is killed again and again.
 type fullVolumes struct {
 	mu     sync.Mutex
 	byDir  map[string]fullVolume
@@ -65,7 +66,7 @@ func (f *fullVolumes) forget(now time.Time, dir string) {
 }
 
 func (f *fullVolumes) publish(now time.Time) {
-	maps.DeleteFunc(f.byDir, func(_ string, v fullVolume) bool { return now.Sub(v.measured) > offer.ProblemEventTime })
+	maps.DeleteFunc(f.byDir, func(_ string, v fullVolume) bool { return now.Sub(v.measured) > message.ProblemEventTime })
 	all := slices.SortedFunc(maps.Values(f.byDir), func(a, b fullVolume) int {
 		return cmp.Or(b.percent-a.percent, cmp.Compare(a.id, b.id))
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -226,7 +227,7 @@ func TestTrash_WarningSaysThatTheEntriesAreGone(t *testing.T) {
 	x.endTrashWarning()
 	require.Contains(t, last.Advice, "The trash is empty now")
 
-	for age, want := range map[time.Duration]string{time.Minute: "The trash is empty now", offer.ProblemEventTime: "meros volumes save"} {
+	for age, want := range map[time.Duration]string{time.Minute: "The trash is empty now", message.ProblemEventTime: "meros volumes save"} {
 		x.WarnOfTrash("ended", 300<<20, 250<<20)
 		x.Ended("ended")
 		x.now = x.now.Add(age)

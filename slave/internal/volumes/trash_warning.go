@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -18,7 +19,7 @@ type crowdedTasks struct {
 }
 
 // WarnOfTrash reports that the trash holds space that a container has been promised. The problem lasts
-// until offer.ProblemEventTime after the last such container has ended, or the trash has become empty.
+// until message.ProblemEventTime after the last such container has ended, or the trash has become empty.
 func (s *Set) WarnOfTrash(container string, need, free uint64) {
 	c := &s.crowded
 	c.mu.Lock()
@@ -47,7 +48,7 @@ func (s *Set) Ended(container string) {
 
 	delete(c.containers, container)
 	if len(c.containers) == 0 {
-		c.listedUntil = s.env.Now().Add(offer.ProblemEventTime)
+		c.listedUntil = s.env.Now().Add(message.ProblemEventTime)
 		s.env.Report.PassingProblem(c.problem)
 	}
 }

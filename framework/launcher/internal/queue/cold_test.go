@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/core/kvtable"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -330,7 +331,7 @@ func TestShortened(t *testing.T) {
 	}
 	w.pass(sweepEvery)
 	require.Equal(t, Shortened{Kept: 2 * time.Minute, Promised: time.Hour}, w.shortened)
-	w.pass(offer.ProblemEventTime + sweepEvery)
+	w.pass(message.ProblemEventTime + sweepEvery)
 	require.Zero(t, w.shortened)
 }
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/internal/core/message"
 )
 
 // checkMemory refuses new jobs that do not fit, or that call a clogged function.
@@ -70,7 +70,7 @@ func (q *Queue) reportMemory() {
 		}
 	}
 
-	if q.clock.Sub(q.lowMemory.expiredAt) >= offer.ProblemEventTime {
+	if q.clock.Sub(q.lowMemory.expiredAt) >= message.ProblemEventTime {
 		q.lowMemory.expired = 0
 	}
 	now.Expired = q.lowMemory.expired
@@ -124,7 +124,7 @@ func (q *Queue) reportShortened() {
 	case r.shortened.Promised != 0:
 		q.effect(r.shortened)
 		r.shortened, r.shortenedAt = Shortened{}, q.clock
-	case !r.shortenedAt.IsZero() && q.clock.Sub(r.shortenedAt) >= offer.ProblemEventTime:
+	case !r.shortenedAt.IsZero() && q.clock.Sub(r.shortenedAt) >= message.ProblemEventTime:
 		q.effect(Shortened{})
 		r.shortenedAt = time.Time{}
 	}

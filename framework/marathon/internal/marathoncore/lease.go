@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -27,7 +28,7 @@ func (c *Core) awaitLease(i *instance) {
 		return
 	}
 	lease := spec.Seconds(i.def().LeaseSeconds)
-	i.unreachableTimer = c.setTimer(c.now.Add(lease+offer.LeaseMargin(lease)), func() {
+	i.unreachableTimer = c.setTimer(c.now.Add(lease+offercheck.LeaseMargin(lease)), func() {
 		i.unreachableTimer = nil
 		c.expunge(i)
 	})
@@ -54,7 +55,7 @@ func (c *Core) awaitUnknownLeases(a *app) bool {
 		return false
 	}
 	killed := recovery.SlaveReturn + survivorReview + offer.DefaultStopDelay + longestGrace(a.want.def)
-	until := c.restoredAt.Add(killed + lease + offer.LeaseMargin(lease))
+	until := c.restoredAt.Add(killed + lease + offercheck.LeaseMargin(lease))
 	if until.After(c.now) {
 		a.leaseTimer = c.setTimer(until, func() {
 			a.leaseTimer = nil

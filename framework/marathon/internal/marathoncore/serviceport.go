@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/servicename"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -48,7 +49,7 @@ func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
 		if def == nil || f.apps[id].configVersion != f.version {
 			continue
 		}
-		if err := offer.ValidateServiceName(spec.Reversed(id)); err != nil && from == nil && def.ServesClients() {
+		if err := servicename.Validate(spec.Reversed(id)); err != nil && from == nil && def.ServesClients() {
 			out = append(out, serviceConflict{"/id", fmt.Sprintf("is %s: %v", id, err)})
 		}
 		if name := spec.Reversed(id); from == nil {

@@ -1,4 +1,4 @@
-package offer_test
+package offercheck_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -22,10 +23,10 @@ func TestEstimatesGrowWithWhatIsLong(t *testing.T) {
 		"set":       {ID: "t", Resources: resource.Resources{{Name: "s", Type: resource.SetType, Set: resource.Set{long}}}},
 		"principal": {ID: "t", Resources: resource.Resources{{Name: "cpus", Reservations: []resource.Reservation{{Principal: long}}}}},
 	} {
-		require.GreaterOrEqual(t, offer.SizeOfTask(&task), offer.SizeOfTask(&small)+len(long), name)
+		require.GreaterOrEqual(t, offercheck.SizeOfTask(&task), offercheck.SizeOfTask(&small)+len(long), name)
 	}
-	full := offer.Task{Data: make([]byte, offer.MaxTaskBytes-offer.SizeOfTask(&offer.Task{}))}
-	require.NoError(t, offer.ValidateSize(&full))
+	full := offer.Task{Data: make([]byte, offer.MaxTaskBytes-offercheck.SizeOfTask(&offer.Task{}))}
+	require.NoError(t, offercheck.ValidateSize(&full))
 	full.Name = "x"
-	require.EqualError(t, offer.ValidateSize(&full), "the task has 1048577 bytes (allowed: at most 1048576)")
+	require.EqualError(t, offercheck.ValidateSize(&full), "the task has 1048577 bytes (allowed: at most 1048576)")
 }

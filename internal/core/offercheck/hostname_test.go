@@ -1,4 +1,4 @@
-package offer_test
+package offercheck_test
 
 import (
 	"strings"
@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/internal/core/offercheck"
 )
 
 func TestHostnamesAreOfLabels(t *testing.T) {
 	for _, name := range []string{"", "a", "web-1", "3com", "db.example.org", "UPPER.lower", strings.Repeat("a", 63), strings.Repeat("a", 31) + "." + strings.Repeat("b", 32)} {
-		require.NoError(t, offer.ValidateHostname(name), name)
+		require.NoError(t, offercheck.ValidateHostname(name), name)
 	}
 	for name, want := range map[string]string{
 		"-a":                     `hostname "-a": the label "-a" (allowed: 1 to 63 letters, digits and inner dashes)`,
@@ -27,6 +27,6 @@ func TestHostnamesAreOfLabels(t *testing.T) {
 		strings.Repeat("a", 64):  `(allowed: 1 to 63 letters`,
 		strings.Repeat("a.", 33): "hostname: has 66 bytes (allowed: at most 64)",
 	} {
-		require.ErrorContains(t, offer.ValidateHostname(name), want, name)
+		require.ErrorContains(t, offercheck.ValidateHostname(name), want, name)
 	}
 }
