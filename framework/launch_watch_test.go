@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -17,7 +18,7 @@ type statusSink struct{ framework.Scheduler }
 func (statusSink) Status(context.Context, *framework.Session, offer.Status) error { return nil }
 
 func TestLaunchWatch_ListsOnlyLaunchesThatKeepFailing(t *testing.T) {
-	d, err := framework.NewDriver(t.Context(), framework.Config{Name: "test"}, statusSink{})
+	d, err := driven.New(t.Context(), framework.Config{Name: "test"}, statusSink{})
 	require.NoError(t, err)
 	var listed []offer.Problem
 	var lastTimer func() error

@@ -8,11 +8,11 @@ import (
 // A timer is a function that Session.After was given.
 type timer struct {
 	f       func(ctx context.Context, s *Session) error
-	clock   *time.Timer // nil in a Driver, and if it was due at once
+	clock   *time.Timer // nil in a driver, and if it was due at once
 	stopped bool        // under the handlers' mu
 }
 
-// clock takes the place of the machine's in a Driver.
+// clock takes the place of the machine's in a driver.
 type clock struct {
 	now   func() time.Time
 	after func(d time.Duration, do func() error)

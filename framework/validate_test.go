@@ -9,13 +9,14 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // acceptOne accepts an offer in a new session, whose calls go nowhere. The logger may be nil.
 func acceptOne(t *testing.T, log *slog.Logger, op offer.Operation) error {
-	d, err := framework.NewDriver(t.Context(), framework.Config{Name: "test", Logger: log}, statusSink{})
+	d, err := driven.New(t.Context(), framework.Config{Name: "test", Logger: log}, statusSink{})
 	require.NoError(t, err)
 	d.Bind(func(message.Message) {})
 	return d.Session().Accept([]offer.OfferID{"o"}, []offer.Operation{op})

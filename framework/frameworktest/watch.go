@@ -16,19 +16,20 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/offer"
 )
 
 // An observer sits between the world and a session: it notes what is said, and whether the scheduler stays inside the world.
 type observer struct {
 	f *Framework
-	d *framework.Driver
+	d *driven.Driver
 }
 
 // observe makes a session for the scheduler.
 func (f *Framework) observe(scheduler framework.Scheduler) *observer {
 	f.c.t.Helper()
-	d, err := framework.NewDriver(f.c.t.Context(), f.cfg, scheduler)
+	d, err := driven.New(f.c.t.Context(), f.cfg, scheduler)
 	if err != nil {
 		f.c.t.Fatalf("frameworktest: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -56,7 +57,7 @@ func outcomesAfterARestore(t *testing.T, others int) []string {
 			done(nil)
 		}})
 	require.NoError(t, err)
-	d, err := framework.NewDriver(t.Context(), framework.Config{Name: "f"}, l)
+	d, err := driven.New(t.Context(), framework.Config{Name: "f"}, l)
 	require.NoError(t, err)
 	type timer struct {
 		at time.Time

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -57,7 +58,7 @@ func (c *cluster) addLauncher(role string, failoverTimeout time.Duration) error 
 	if err != nil {
 		return err
 	}
-	d, err := framework.NewDriver(c.ctx, framework.Config{Name: role, Roles: []string{role}, FailoverTimeout: failoverTimeout,
+	d, err := driven.New(c.ctx, framework.Config{Name: role, Roles: []string{role}, FailoverTimeout: failoverTimeout,
 		Capabilities: offer.PartitionAware | offer.KillingState | offer.GPUResources}, l)
 	if err != nil {
 		return err

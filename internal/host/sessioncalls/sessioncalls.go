@@ -4,7 +4,12 @@
 package sessioncalls
 
 import (
+	"context"
+	"time"
+
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/kvtable"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -14,12 +19,30 @@ type Calls struct {
 	Accept func([]offer.OfferID, []offer.Operation, offer.Filter) error
 	// MarkAnnounced says that the framework's problems tell what it will do after a hold.
 	MarkAnnounced func()
+	// Drive makes a new session one that a simulation runs; see package driven.
+	Drive func(ctx context.Context, master election.Peer) Driver
 
 	// The calls of package store.
 	CommitStore func(changes []keyvalue.Change, admits bool, done func(kvtable.Outcome))
 	ListStore   func(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason))
 	ViewStore   func(q kvtable.Query, done func(kvtable.Excerpts, offer.Reason))
 	AnswerStore func(f func(offer.Reason))
+}
+
+// A Driver delivers events to a session's scheduler, and receives its calls.
+type Driver interface {
+	// Describe returns the framework's description.
+	Describe() offer.Framework
+	// FirstOffers returns the roles that begin suppressed, and whether offers wait for the tasks' statuses.
+	FirstOffers() (suppressed []string, awaitTasks bool)
+	// Bind sets the receiver of the session's calls.
+	Bind(call func(message.Message))
+	// BindClock gives the session its time: now, and a way to have something done later. An error of
+	// do ends the session.
+	BindClock(now func() time.Time, after func(d time.Duration, do func() error))
+	// Handle delivers a message to the scheduler. Ok acknowledges a status, and held means that the
+	// scheduler will call Session.Acknowledge later. An error ends the session.
+	Handle(m message.Message) (ok, held bool, err error)
 }
 
 // A Slot is embedded in a Session, which thereby exports nothing more.

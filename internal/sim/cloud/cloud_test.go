@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/sim/cloud"
+	"github.com/meros-project/meros/internal/sim/driven"
 	_ "github.com/meros-project/meros/internal/testutil/lazygc"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
@@ -74,7 +75,7 @@ func newRigWith(t *testing.T, change func(*sim.Config), p pool.Pool, fixed ...si
 		return nil
 	}})
 	require.NoError(t, err)
-	d, err := framework.NewDriver(t.Context(), framework.Config{Name: "jobs", Roles: []string{"a"}, FailoverTimeout: time.Hour, Capabilities: offer.PartitionAware}, r.launcher)
+	d, err := driven.New(t.Context(), framework.Config{Name: "jobs", Roles: []string{"a"}, FailoverTimeout: time.Hour, Capabilities: offer.PartitionAware}, r.launcher)
 	require.NoError(t, err)
 	r.guest = r.world.Attach(d)
 	d.BindClock(r.guest.Now, r.guest.After)

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/internal/sim/cloud"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -180,7 +181,7 @@ func (r *run) startLauncher(role string) {
 	ignore := func(_ *launcher.Launcher, _ []launcher.Outcome, done func(error)) { done(nil) }
 	l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{role}}, OnOutcomes: ignore})
 	require.NoError(r, err)
-	d, err := framework.NewDriver(r.Context(), framework.Config{Name: role, Roles: []string{role}, FailoverTimeout: forever,
+	d, err := driven.New(r.Context(), framework.Config{Name: role, Roles: []string{role}, FailoverTimeout: forever,
 		Capabilities: offer.PartitionAware | offer.GPUResources}, l)
 	require.NoError(r, err)
 

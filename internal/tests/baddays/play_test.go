@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -134,7 +135,7 @@ func (r *run) startMarathon() {
 	// Only the session has StandBy. The handler then answers reads at once, with the cluster at rest.
 	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: core.Config{Seed: r.starts}, Probe: r.answerMarathon})
 	require.NoError(r.t, err)
-	driver, err := framework.NewDriver(r.t.Context(), framework.Config{Name: "marathon", StandBy: true,
+	driver, err := driven.New(r.t.Context(), framework.Config{Name: "marathon", StandBy: true,
 		FailoverTimeout: forever, Capabilities: offer.PartitionAware | offer.KillingState}, m)
 	require.NoError(r.t, err)
 

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/driven"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -265,7 +266,7 @@ func (r *run) startLauncher(name string, cfg core.Config) *launcher.Launcher {
 	if err != nil {
 		panic(err) // the configuration is the same in every world
 	}
-	d, err := framework.NewDriver(context.Background(), framework.Config{Name: name, Roles: cfg.Roles, FailoverTimeout: forever,
+	d, err := driven.New(context.Background(), framework.Config{Name: name, Roles: cfg.Roles, FailoverTimeout: forever,
 		Capabilities: offer.PartitionAware | offer.KillingState | offer.GPUResources}, l)
 	if err != nil {
 		panic(err)
