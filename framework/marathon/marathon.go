@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
@@ -104,7 +105,7 @@ var _ interface {
 func New(cfg Config) (*Marathon, error) {
 	cfg = plain.Clone(cfg)
 	if cfg.Framework.FailoverTimeout == 0 {
-		cfg.Framework.FailoverTimeout = store.DefaultFailoverTimeout(cfg.Store)
+		cfg.Framework.FailoverTimeout = leader.DefaultFailoverTimeout(cfg.Store)
 	}
 	if cfg.Framework.WebURL == "" && cfg.Address != "" {
 		cfg.Framework.WebURL = "http://" + cfg.Address
@@ -387,7 +388,7 @@ func (m *Marathon) await(ctx context.Context, r Request) (Result, error) {
 // a pause may not know yet. After done gets nil, Apps and similar methods return state at least as
 // new as the call. An *Error means that it is not the leader, or that this could not be confirmed.
 func (m *Marathon) Confirm(done func(error)) {
-	store.Confirm(m.cfg.Store, func(err error) {
+	leader.Confirm(m.cfg.Store, func(err error) {
 		switch {
 		case err != nil:
 			err = spec.Errorf(503, "This instance cannot confirm that it is the leader: %v", err)

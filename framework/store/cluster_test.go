@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/store/storetest"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -208,7 +209,7 @@ func TestAnInstanceThatIsReplacedIsFenced(t *testing.T) {
 		confirm := func(s store.Store) error {
 			answers := make(chan error, 10)
 			for range cap(answers) { // some of them share an answer
-				store.Confirm(s, func(err error) { answers <- err })
+				leader.Confirm(s, func(err error) { answers <- err })
 			}
 			err := <-answers
 			for range cap(answers) - 1 {

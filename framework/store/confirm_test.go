@@ -11,7 +11,7 @@ func TestThoseWhoAskMeanwhileWhetherAnInstanceLeadsShareAnAnswer(t *testing.T) {
 	t.Parallel()
 	c := InCluster().(*cluster)
 	for range 100 {
-		Confirm(c, func(error) {})
+		c.Confirm(func(error) {})
 	}
 	require.Len(t, c.early, 1)
 	require.Len(t, c.doubts, 99)

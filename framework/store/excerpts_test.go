@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -120,15 +121,15 @@ func TestServe_ReturnsOtherErrors(t *testing.T) {
 		}
 		require.Error(t, store.Serve(t.Context(), store.Memory(), framework.Config{}, framework.Funcs{}, nil))
 	})
-	require.Equal(t, offer.NoFailoverTimeout, store.DefaultFailoverTimeout(store.InCluster()))
-	require.Equal(t, framework.DefaultStandByFailoverTimeout, store.DefaultFailoverTimeout(store.Memory()))
+	require.Equal(t, offer.NoFailoverTimeout, leader.DefaultFailoverTimeout(store.InCluster()))
+	require.Equal(t, framework.DefaultStandByFailoverTimeout, leader.DefaultFailoverTimeout(store.Memory()))
 }
 
 func TestConfirm_FailsOnAClosedFile(t *testing.T) {
 	s, confirmed := open(t, filepath.Join(t.TempDir(), "state.db")), make(chan error)
 	require.NoError(t, s.Close())
 
-	store.Confirm(s, func(err error) { confirmed <- err })
+	leader.Confirm(s, func(err error) { confirmed <- err })
 
 	require.ErrorIs(t, <-confirmed, store.ErrClosed)
 }

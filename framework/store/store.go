@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/core/kvtable"
@@ -158,7 +157,7 @@ func Serve(ctx context.Context, s Store, cfg framework.Config, scheduler framewo
 // if not nil, receives each session before it runs.
 func Run(ctx context.Context, s Store, cfg framework.Config, scheduler framework.Scheduler, made func(*framework.Session)) error {
 	if _, is := s.(*cluster); is && cfg.FailoverTimeout == 0 {
-		cfg.FailoverTimeout = DefaultFailoverTimeout(s)
+		cfg.FailoverTimeout = offer.NoFailoverTimeout // the store ends with its framework
 	}
 	kept := false
 	file, is := s.(*File)
@@ -188,13 +187,4 @@ func Run(ctx context.Context, s Store, cfg framework.Config, scheduler framework
 		}
 		cfg.ID, kept = "", false
 	}
-}
-
-// DefaultFailoverTimeout returns the failover timeout for a framework that keeps its state in s. A
-// store in the cluster ends with its framework, so no absence may end that.
-func DefaultFailoverTimeout(s Store) time.Duration {
-	if _, is := s.(*cluster); is {
-		return offer.NoFailoverTimeout
-	}
-	return framework.DefaultStandByFailoverTimeout
 }

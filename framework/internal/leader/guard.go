@@ -11,9 +11,7 @@ import (
 // Guard returns st, except that a call that exits its goroutine ends the session. A leader makes calls
 // from the store's own callbacks, where no Run would notice. The result cannot be bound to a session.
 func Guard(s *framework.Session, st store.Store) store.Store {
-	if _, inCluster := st.(interface {
-		Admit([]store.Change, func(uint64, error))
-	}); inCluster {
+	if _, inCluster := st.(clusterStore); inCluster {
 		return st
 	}
 	return guardedStore{st, s}

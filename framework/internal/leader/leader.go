@@ -1,6 +1,6 @@
 // Package leader has what the leading instances of the bundled frameworks share. A [Term] loads and
-// writes the store for one session, and a [Loop] drives a core during it. The launcher uses only
-// [Read] and [Classify]. Chronos has a loop of its own, because its core follows the wall clock.
+// writes the store for one session, and a [Loop] drives a core during it. The launcher uses
+// neither. Chronos has a loop of its own, because its core follows the wall clock.
 package leader
 
 import (

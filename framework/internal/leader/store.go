@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -44,6 +45,32 @@ func Classify(err error) Class {
 		return Refused
 	}
 	return Uncertain
+}
+
+// A clusterStore is a store.InCluster.
+type clusterStore interface {
+	Admit([]store.Change, func(uint64, error))
+	Confirm(done func(error))
+}
+
+// DefaultFailoverTimeout returns the failover timeout for a framework that keeps its state in st. A
+// store in the cluster ends with its framework, so no absence may end that.
+func DefaultFailoverTimeout(st store.Store) time.Duration {
+	if _, inCluster := st.(clusterStore); inCluster {
+		return offer.NoFailoverTimeout
+	}
+	return framework.DefaultStandByFailoverTimeout
+}
+
+// Confirm checks that the instance that uses st still leads; one that was replaced while it was cut
+// off or paused does not know it. Done receives nil if the instance led at some moment after the
+// call, and is called like the store's other callbacks.
+func Confirm(st store.Store, done func(error)) {
+	if c, inCluster := st.(clusterStore); inCluster {
+		c.Confirm(done)
+		return
+	}
+	st.List(kvtable.UnusedKey, func(_ []store.Entry, err error) { done(err) })
 }
 
 // Read binds a store to a session and lists the entries of one or more prefixes. While the store

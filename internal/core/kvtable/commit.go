@@ -15,6 +15,9 @@ const (
 	Overhead   = 64      // bytes that an entry counts beside its key and value when it is asked how full a store is
 )
 
+// UnusedKey is a key that no entry has. Reading it shows only whether the store answers.
+const UnusedKey = "\x00"
+
 // At is met while the key has an entry of that revision. At(0) is Absent, since a key that is not there has revision 0.
 func At(revision uint64) keyvalue.Condition {
 	if revision == 0 {
