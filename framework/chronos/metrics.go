@@ -3,7 +3,9 @@ package chronos
 import (
 	"net/http"
 
+	"github.com/meros-project/meros/framework/internal/programinfo"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/api/metrics"
 )
 
 // Describe prints the jobs and their runs as text, for debugging. Times are relative to now.
@@ -16,13 +18,15 @@ func (c *Chronos) Describe() string {
 // serveMetrics serves the figures of this instance: one that does not lead has no jobs.
 func (c *Chronos) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	leads := c.Leading()
-	figures := []web.Figure{{Name: "leadership.elected", Help: "1 if this instance leads, else 0.", Value: web.One(leads)}}
+	figures := []web.Figure{{Name: "leadership.elected", Help: "1 if this instance leads, else 0.", Value: int64(metrics.One(leads))}}
 	if leads {
 		var disabled, running, queued, successes, errors, missed int64
 		views := c.views()
 		for i := range views {
 			v := &views[i]
-			disabled += web.One(v.Off())
+			if v.Off() {
+				disabled++
+			}
 			running, queued = running+int64(len(v.Active)), queued+int64(v.Queued)
 			successes, errors, missed = successes+int64(v.State.Successes), errors+int64(v.State.Errors), missed+int64(v.State.Missed)
 		}
@@ -43,7 +47,7 @@ func (c *Chronos) serveMetrics(w http.ResponseWriter, r *http.Request) {
 func (c *Chronos) serveLevel(w http.ResponseWriter, r *http.Request) {
 	b, err := body(r)
 	if err == nil {
-		if bad := web.SetLevel(c.cfg.Level, b); bad != nil {
+		if bad := programinfo.SetLevel(c.cfg.Level, b); bad != nil {
 			err = &Error{Status: http.StatusBadRequest, Message: bad.Error()}
 		}
 	}
@@ -51,9 +55,9 @@ func (c *Chronos) serveLevel(w http.ResponseWriter, r *http.Request) {
 		refuse(w, r, err)
 		return
 	}
-	_ = answer(w, web.Levels(c.log))
+	_ = answer(w, programinfo.Levels(c.log))
 }
 
 func (c *Chronos) serveInfo(w http.ResponseWriter, r *http.Request) error {
-	return answer(w, map[string]any{"name": c.cfg.Framework.Name, "version": web.Version(), "elected": c.Leading(), "leader": c.leads(r.Context())})
+	return answer(w, map[string]any{"name": c.cfg.Framework.Name, "version": programinfo.Version(), "elected": c.Leading(), "leader": c.leads(r.Context())})
 }

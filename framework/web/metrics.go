@@ -3,7 +3,6 @@ package web
 import (
 	"encoding/json"
 	"net/http"
-	"runtime/debug"
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/metrics"
@@ -40,20 +39,4 @@ func Metrics(w http.ResponseWriter, r *http.Request, prefix string, figures []Fi
 		all[i] = metrics.Figure{Name: prefix + "_" + strings.ReplaceAll(f.Name, ".", "_"), Help: f.Help, Total: f.Total, Value: float64(f.Value)}
 	}
 	metrics.Write(w, r, nil, all)
-}
-
-// Version returns the version of the program's module.
-func Version() string {
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "(devel)"
-}
-
-// One returns 1 for true and 0 for false, for boolean metrics.
-func One(is bool) int64 {
-	if is {
-		return 1
-	}
-	return 0
 }

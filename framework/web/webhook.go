@@ -17,25 +17,13 @@ import (
 	"github.com/meros-project/meros/internal/base/silence"
 )
 
-// webhookPolicy allows loopback, because a subscriber often runs beside its framework.
-func webhookPolicy() egress.Policy { return egress.Policy{Loopback: true} }
-
-// CheckHost refuses the host of a client's URL if it is a link-local or cloud metadata address. It
-// does not resolve names; a Poster checks again when it connects.
-func CheckHost(host string) error {
-	if webhookPolicy().CheckHost(host) != nil {
-		return errors.New("must not be a link-local address, such as that of a metadata service")
-	}
-	return nil
-}
-
 // CheckURL refuses a URL to which a Poster would not post.
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
 		return errors.New("must be http:// or https:// with a host, and without a user")
 	}
-	return CheckHost(u.Hostname())
+	return egress.CheckClientHost(u.Hostname())
 }
 
 // A Poster sends JSON webhooks to URLs that clients chose. It refuses link-local and cloud metadata
@@ -51,7 +39,7 @@ type Poster struct {
 // look-up of the host. Close it when done.
 func NewPoster(timeout time.Duration) *Poster {
 	d := dial.Dialer{Control: func(ctx context.Context, network, address string, c syscall.RawConn) error {
-		if webhookPolicy().Control(ctx, network, address, c) != nil {
+		if egress.ClientPolicy().Control(ctx, network, address, c) != nil {
 			return fmt.Errorf("%s is not an allowed webhook address", address)
 		}
 		return nil
@@ -78,7 +66,7 @@ func NewProxiedPoster(timeout time.Duration, proxy Proxy) *Poster {
 
 	through := egress.Proxy{HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, NoProxy: proxy.NoProxy, ResolvesNames: true}
 	client := httpclient.New(httpclient.Options{Wrap: func(http.RoundTripper) http.RoundTripper {
-		return &egress.Transport{Policy: webhookPolicy(), Proxy: through, Timeout: timeout}
+		return &egress.Transport{Policy: egress.ClientPolicy(), Proxy: through, Timeout: timeout}
 	}})
 	return &Poster{client: client, timeout: timeout, badProxy: through.Validate()}
 }
