@@ -83,7 +83,8 @@ func (c *Core) sampleRejections(k *class, f *roleIndex) (out [numRejects]Rejecte
 		}
 		countChecks(r, 1)
 		if len(examples) < maxExamples {
-			examples = append(examples, Unused{s.offers[0], s.slave, s.host, s.all(), s.attributes, r, c.now})
+			examples = append(examples, Unused{Offer: s.offers[0], Slave: s.slave, Hostname: s.host, Resources: s.all(),
+				Attributes: s.attributes, Why: r, At: c.now})
 		}
 	}
 	for range c.roles[k.role].maintenanceOffers {

@@ -227,7 +227,7 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 			h.result.Steps = steps(h.deployment)
 		}
 		for _, id := range f.ids() {
-			h.result.Differences = append(h.result.Differences, Difference{id, c.latest(id).def, f.apps[id].def})
+			h.result.Differences = append(h.result.Differences, Difference{ID: id, Before: c.latest(id).def, After: f.apps[id].def})
 		}
 		c.effect(Answer{Ask: h.ask.Ask, Result: h.result, Recalled: true})
 		return nil

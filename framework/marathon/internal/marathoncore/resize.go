@@ -11,7 +11,7 @@ func (c *Core) resizesOf(f *draft) (out []Difference) {
 			continue
 		}
 		if !slices.Equal(from.Persistent(), to.Persistent()) || !from.VolumeOwner().Resources().Contains(to.VolumeOwner().Resources()) {
-			out = append(out, Difference{id, from, to})
+			out = append(out, Difference{ID: id, Before: from, After: to})
 		}
 	}
 	return out

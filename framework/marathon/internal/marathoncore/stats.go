@@ -14,7 +14,7 @@ func (c *Core) TaskStats(id string) *TaskStats {
 		return nil
 	}
 	out := &TaskStats{}
-	ran := map[*Stats][]time.Duration{} // looked up
+	ran := map[*Stats][]time.Duration{} // for how long the instances of each part have run
 	latest := a.latest()
 	a.instances.Scan(func(_ uint64, i *instance) bool {
 		c.count(&out.TotalSummary, i, ran)
@@ -37,7 +37,8 @@ func (c *Core) TaskStats(id string) *TaskStats {
 		for _, d := range ran[s] {
 			sum += d
 		}
-		s.Stats.LifeTime = &LifeTime{(sum / time.Duration(n)).Seconds(), ((ran[s][(n-1)/2] + ran[s][n/2]) / 2).Seconds()}
+		average, median := sum/time.Duration(n), (ran[s][(n-1)/2]+ran[s][n/2])/2
+		s.Stats.LifeTime = &LifeTime{AverageSeconds: average.Seconds(), MedianSeconds: median.Seconds()}
 	}
 	return out
 }

@@ -21,9 +21,9 @@ func (i *instance) addresses() []IPAddress {
 	host := strings.Trim(i.at.Address[:end], "[]")
 	switch {
 	case strings.Contains(host, ":"):
-		return []IPAddress{{host, "IPv6"}}
+		return []IPAddress{{IPAddress: host, Protocol: "IPv6"}}
 	case strings.Trim(host, "0123456789.") == "":
-		return []IPAddress{{host, "IPv4"}}
+		return []IPAddress{{IPAddress: host, Protocol: "IPv4"}}
 	}
 	return []IPAddress{} // a name
 }
@@ -59,12 +59,14 @@ func (c *Core) taskOf(i *instance) Task {
 		t.ServicePorts = nonNil(i.def().ServicePorts())
 	}
 	for n, v := range i.def().Persistent() {
-		t.LocalVolumes = append(t.LocalVolumes, LocalVolume{i.app.id, v.Path, launchercore.VolumeID(offer.TaskID(i.volumeTaskID()), n)})
+		t.LocalVolumes = append(t.LocalVolumes, LocalVolume{RunSpecID: i.app.id, ContainerPath: v.Path,
+			PersistenceID: launchercore.VolumeID(offer.TaskID(i.volumeTaskID()), n)})
 	}
 	for _, h := range i.health {
 		if h.alive || h.failures > 0 {
-			t.HealthCheckResults = append(t.HealthCheckResults, HealthResult{h.alive, h.failures, spec.TimeOf(h.first), spec.TimeOf(h.last), spec.TimeOf(h.failed),
-				h.cause, i.id, i.id})
+			t.HealthCheckResults = append(t.HealthCheckResults, HealthResult{Alive: h.alive, ConsecutiveFailures: h.failures,
+				FirstSuccess: spec.TimeOf(h.first), LastSuccess: spec.TimeOf(h.last), LastFailure: spec.TimeOf(h.failed),
+				LastFailureCause: h.cause, InstanceID: i.id, TaskID: i.id})
 		}
 	}
 	if i.slaveHealth != nil {
