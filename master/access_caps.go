@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/auth/onbehalf"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -23,9 +25,9 @@ func (m *Master) takeConn(ctx context.Context) (release func(), err error) {
 // admitHTTPConn is takeConn for an authenticated request's connection. When it is not ok, it has
 // answered the request. Otherwise call done after the answer.
 func (m *Master) admitHTTPConn(w http.ResponseWriter, r *http.Request) (done func(), ok bool) {
-	// For a peer without rights, ActingFor fails if the request has the header of access.ActFor.
+	// For a peer without rights, onbehalf.Principal fails if the request has been marked.
 	// Authentication has already refused that header from any sender that is not trusted with it.
-	_, _, errActing := access.ActingFor(r, access.Principal{}, "")
+	_, _, errActing := onbehalf.Principal(r, access.Principal{}, "")
 	fromFollower := errActing != nil && r.Header.Get(forwardedBy) != ""
 	if fromFollower && mayShareConn(r) {
 		return httpguard.AdmitRequest(w, r, &m.access.conns, m.cfg.MaxConns)
@@ -33,7 +35,7 @@ func (m *Master) admitHTTPConn(w http.ResponseWriter, r *http.Request) (done fun
 	return func() {}, httpguard.AdmitConnection(w, r, &m.access.conns, m.cfg.MaxConns)
 }
 
-// refusalOf converts an error of access.Slots.Take.
+// refusalOf converts an error of callerslots.Counter.Take.
 func refusalOf(err error) *offer.Refusal {
 	if refusal, ok := errors.AsType[*offer.Refusal](err); ok {
 		return refusal
@@ -127,7 +129,7 @@ func (ep *epoch) checkServiceName(ctx context.Context, terms access.Terms, princ
 		return terms.Deny(ctx, access.RunAs, o, fmt.Sprintf("its tasks have %d other service names than %q (allowed by the policy's caps: %d)", len(own.seen), name, most))
 	}
 	if _, most := terms.JointServiceNames(); most > 0 && own.served {
-		all := ep.lockNames(ctx, jointNames{}, func(f *offer.Framework) bool { return !access.SharesTasks(f.Name) })
+		all := ep.lockNames(ctx, jointNames{}, func(f *offer.Framework) bool { return !frameworknames.SharesTasks(f.Name) })
 		defer all.mu.Unlock()
 		if all.wouldExceed(most, name) {
 			return terms.Deny(ctx, access.RunAs, o, fmt.Sprintf("there are %d other service names than %q (allowed for all tenants together: %d)", len(all.seen), name, most))

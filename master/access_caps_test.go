@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/auth/onbehalf"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/master"
@@ -223,7 +224,7 @@ func TestCaps_ForwardedReadsCountWhileTheyLast(t *testing.T) {
 		forward := func(caller string) int {
 			status, _ := s.ask("master", "GET /access/whoami", "", func(r *http.Request) {
 				r.Header.Set("Meros-Forwarded-By", "m:2")
-				access.ActFor(r, access.Principal{Name: caller})
+				onbehalf.Mark(r, access.Principal{Name: caller})
 			})
 			synctest.Wait()
 			return status

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
@@ -274,7 +275,7 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 	}
 	defaults := taskdefaults.Of(terms)
 	// A controller that cannot read the policy, such as a tenant's, has applied nobody's default.
-	if access.SharesTasks(f.Name) || f.ServesKind() && terms.Allows(access.Review, access.Object{}) {
+	if frameworknames.SharesTasks(f.Name) || f.ServesKind() && terms.Allows(access.Review, access.Object{}) {
 		defaults.Access = offer.AccessDefault // its clients have their own
 	}
 	hostRoots := terms.HostRoots()

@@ -12,6 +12,8 @@ import (
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/api/tunnel"
+	"github.com/meros-project/meros/internal/auth/visibility"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -185,14 +187,14 @@ func (m *Master) service(ctx context.Context, name string) (s masterhttp.Service
 	if caller, _ := access.PrincipalFrom(ctx); isAtOtherTenant(table, &f.Framework, caller) {
 		verified = false
 	}
-	return masterhttp.Service{ID: f.ID, Name: f.Name, URL: m.apiURL(&f.Framework), Verified: verified}, access.OfFramework(f.Framework)
+	return masterhttp.Service{ID: f.ID, Name: f.Name, URL: m.apiURL(&f.Framework), Verified: verified}, visibility.OfFramework(f.Framework)
 }
 
 // isAtOtherTenant reports whether a tenant other than the caller's has chosen a framework's address.
 // The name may well be that tenant's, but the caller's token must not go there.
 func isAtOtherTenant(table *access.Table, f *offer.Framework, caller access.Principal) bool {
 	isOwn := caller.Name == f.Principal || caller.In(f.Principal)
-	if isOwn || access.SharesTasks(f.Name) || tunnel.APIPath(f) != "" {
+	if isOwn || frameworknames.SharesTasks(f.Name) || tunnel.APIPath(f) != "" {
 		return false
 	}
 	owner := access.Principal{Name: f.Principal, Groups: []string{f.Principal}}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/master"
@@ -326,7 +327,7 @@ func TestTerms_TenantsControllerGetsItsServiceAccess(t *testing.T) {
 			on := next[*message.SlaveRegistered](slave).ID
 			controller := s.dial(c.owner)
 			controller.subscribe(offer.Framework{Name: c.kind, User: c.owner, Roles: []string{"team-" + c.owner},
-				Labels: []resource.Label{{Key: offer.KindLabel}}})
+				Labels: []resource.Label{{Key: frameworknames.KindLabel}}})
 			task := taskAs("server", "")
 			task.Resources = resource.Must("cpus:1;mem:64;ports:[31000-31000]")
 			task.Discovery = &offer.Discovery{Ports: []offer.DiscoveryPort{{Number: 31000, Protocol: "tcp"}}}

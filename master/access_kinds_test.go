@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
@@ -18,7 +19,7 @@ func TestKinds_NeedAReservedName(t *testing.T) {
 		policy.Names = []access.Reservation{{Principals: []string{"bob"}, Frameworks: []string{"cache"}}}
 		s := newSecured(t, policy, master.Config{})
 		kind := func(name string) offer.Framework {
-			return offer.Framework{Name: name, User: "bob", Roles: []string{"team-bob"}, Labels: []resource.Label{{Key: offer.KindLabel, Value: "v1"}}}
+			return offer.Framework{Name: name, User: "bob", Roles: []string{"team-bob"}, Labels: []resource.Label{{Key: frameworknames.KindLabel, Value: "v1"}}}
 		}
 		s.dial("bob").subscribe(kind("cache"))
 		fresh, plain := s.dial("bob"), s.subscribed("bob", "queue")

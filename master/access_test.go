@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/auth/onbehalf"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/master"
@@ -158,7 +159,7 @@ func TestAPolicyThatLocksOutIsRefused(t *testing.T) {
 func TestOnlyAMasterActsForOthers(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newSecured(t, tenantsPolicy(), master.Config{})
-		as := func(p access.Principal) func(*http.Request) { return func(r *http.Request) { access.ActFor(r, p) } }
+		as := func(p access.Principal) func(*http.Request) { return func(r *http.Request) { onbehalf.Mark(r, p) } }
 		for _, who := range []string{"operator", "slave", "alice", "anonymous"} {
 			status, _ := s.ask(who, "GET /access/policy", "", as(access.Principal{Groups: []string{"admin"}}))
 			require.Equal(t, http.StatusUnauthorized, status, who)

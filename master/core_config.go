@@ -7,9 +7,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/allocator"
 )
 
@@ -37,7 +37,7 @@ func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) state
 		Allocator:         alloc,
 		Registry:          view,
 		Seed:              seed,
-		BatchName:         access.BatchName,
+		BatchName:         frameworknames.Batch,
 		OverdueAfter:      m.cfg.OverdueAfter,
 		ResumeAfter:       m.cfg.ResumeAfter,
 		MaxPreemptGrace:   m.cfg.MaxPreemptGrace,

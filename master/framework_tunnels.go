@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/internal/api/tunnel"
+	"github.com/meros-project/meros/internal/auth/callerslots"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -16,11 +17,11 @@ const maxFrameworkTunnels = 1024
 type frameworkTunnels struct {
 	m              *Master
 	open           tunnel.Frameworks
-	tunnels, calls access.Slots
+	tunnels, calls callerslots.Counter
 }
 
 func newFrameworkTunnels(m *Master) *frameworkTunnels {
-	return &frameworkTunnels{m: m, tunnels: access.Slots{PerTenant: true}, calls: access.Slots{PerTenant: true}}
+	return &frameworkTunnels{m: m, tunnels: callerslots.Counter{PerTenant: true}, calls: callerslots.Counter{PerTenant: true}}
 }
 
 // certified returns a principal's name, or "" in a cluster where a framework merely claims it.

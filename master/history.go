@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/storage/history"
@@ -126,7 +127,7 @@ func rememberedTasks(ctx context.Context, v *mastercore.View, q *history.Query) 
 		if t.State.Terminal() {
 			r := history.Record{Key: history.Key{Ended: t.Time, Slave: t.Slave, Framework: t.Framework, ID: t.ID}, State: t.State, Name: t.Name, Role: t.Role,
 				FrameworkName: frameworks[t.Framework].Name}
-			if q.Matches(&r) && access.Can(ctx, access.ViewFramework, access.OfTask(*frameworks[t.Framework], t.ID)) {
+			if q.Matches(&r) && access.Can(ctx, access.ViewFramework, visibility.OfTask(*frameworks[t.Framework], t.ID)) {
 				hits = append(hits, hit{r.Key, t.Ref})
 			}
 		}

@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
 func TestProblems_NobodyIsToldToRestartTheBatchScheduler(t *testing.T) {
@@ -16,5 +16,5 @@ func TestProblems_NobodyIsToldToRestartTheBatchScheduler(t *testing.T) {
 		return new(Master).completeProblem(mastercore.Problem{Problem: p, Name: name}).Advice
 	}
 	require.Equal(t, "Restart it.", advice("marathon"))
-	require.Contains(t, advice(access.BatchName), "The leading master runs it")
+	require.Contains(t, advice(frameworknames.Batch), "The leading master runs it")
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/meros-project/meros/internal/api/tunnel"
+	"github.com/meros-project/meros/internal/auth/callerslots"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -18,18 +19,18 @@ import (
 type slaveTunnels struct {
 	m      *Master
 	broker tunnel.Broker
-	slots  access.Slots
+	slots  callerslots.Counter
 }
 
 // newSlaveTunnels counts tunnels as requests, because the slave applies a caller's own caps.
 func newSlaveTunnels(m *Master) *slaveTunnels {
-	return &slaveTunnels{m: m, slots: access.Slots{Requests: true, PerTenant: true}}
+	return &slaveTunnels{m: m, slots: callerslots.Counter{Requests: true, PerTenant: true}}
 }
 
 // connTunnels is the part of a slave's connection that concerns tunnels.
 type connTunnels struct {
 	offered atomic.Bool
-	slots   access.Slots // ready once offered is set
+	slots   callerslots.Counter // ready once offered is set
 }
 
 // observe records whether a registering slave offers tunnels. Only the reader goroutine calls it.

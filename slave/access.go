@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -59,9 +60,9 @@ func (s *Slave) objectOfContainer(ctx context.Context, container string) access.
 func (s *Slave) visibleView(ctx context.Context) *slavecore.View {
 	v := s.view(ctx)
 	if v != nil {
-		v.Slave.Resources = access.VisibleResources(ctx, v.Slave.Resources)
+		v.Slave.Resources = visibility.Resources(ctx, v.Slave.Resources)
 		v.Frameworks = slices.DeleteFunc(v.Frameworks, func(f slavecore.FrameworkView) bool {
-			return !access.Can(ctx, access.ViewFramework, access.OfFramework(*f.Framework))
+			return !access.Can(ctx, access.ViewFramework, visibility.OfFramework(*f.Framework))
 		})
 		if !access.Can(ctx, access.ViewFramework, access.Object{}) {
 			v.Operations = slices.DeleteFunc(v.Operations, func(o slavecore.OperationView) bool {
@@ -87,6 +88,6 @@ func (s *Slave) taskFilter(ctx context.Context) func(offer.FrameworkID, offer.Ta
 	}
 	return func(id offer.FrameworkID, task offer.TaskID) bool {
 		f := frameworks[id]
-		return f != nil && access.Can(ctx, access.ViewFramework, access.OfTask(*f, task))
+		return f != nil && access.Can(ctx, access.ViewFramework, visibility.OfTask(*f, task))
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/meros-project/meros/framework/internal/fair"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
 // maxPeriodicProblems leaves room for the framework's other problems.
@@ -61,7 +61,7 @@ func periodicProblems(p *job.Periodic, flag string) (list []offer.Problem) {
 
 // launcherFlag returns what a command needs to address the launcher of this name.
 func launcherFlag(name string) string {
-	if name == "" || name == access.BatchName {
+	if name == "" || name == frameworknames.Batch {
 		return ""
 	}
 	return " --launcher " + shellword.Quote(name)

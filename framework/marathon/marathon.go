@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/auth/callerslots"
 	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
@@ -85,7 +86,7 @@ type Marathon struct {
 	crew              crew
 	prober            *prober
 	handover          handover
-	streams, requests access.Slots
+	streams, requests callerslots.Counter
 	relay             *web.Relay // to the instance that leads
 
 	mu       sync.Mutex
@@ -141,7 +142,7 @@ func New(cfg Config) (*Marathon, error) {
 		return nil, err
 	}
 	unitcheck.Durations(cfg.Logger, "marathon.Config.Core", cfg.Core)
-	m := &Marathon{cfg: cfg, log: cfg.Logger, requests: access.Slots{Requests: true}}
+	m := &Marathon{cfg: cfg, log: cfg.Logger, requests: callerslots.Counter{Requests: true}}
 	if m.log == nil {
 		m.log = slog.New(slog.DiscardHandler)
 	}

@@ -25,9 +25,9 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
 const (
@@ -98,7 +98,7 @@ func (s *server) run(ctx context.Context, src batchhost.Source) error {
 	case <-ctx.Done(): // Serve then only fails the requests that have just arrived
 	}
 	return in.launcher.Serve(ctx, service.Env{Framework: framework.Config{
-		Name: access.BatchName, WebURL: src.URL, StandBy: true, Logger: src.Logger,
+		Name: frameworknames.Batch, WebURL: src.URL, StandBy: true, Logger: src.Logger,
 		Capabilities: offer.PartitionAware | offer.KillingState | offer.GPUResources,
 		Detector:     ownMaster{src}, Network: ownMaster{src}, Insecure: true}})
 }

@@ -9,9 +9,9 @@ import (
 
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/volumeapi"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
 // A call is one run of a procedure.
@@ -69,7 +69,7 @@ func (c *call) find(id string) (*volumeapi.Volume, error) {
 // explainMissing says "not found" only if those who would know the volume have answered.
 func (c *call) explainMissing(id string) error {
 	unknown := c.ownerSilence(id)
-	if access.AppOfVolume(id) == "" && len(c.survey.Absent) > 0 { // a new leader does not know their volumes
+	if frameworknames.AppOfVolume(id) == "" && len(c.survey.Absent) > 0 { // a new leader does not know their volumes
 		unknown = volumeapi.AbsentError(c.survey.Absent[0])
 	}
 	if unknown != nil {
@@ -83,7 +83,7 @@ func (c *call) ownerSilence(id string) error {
 	if kind, _, _, ofObject := kindapi.ParseTaskID(offer.TaskID(id)); ofObject {
 		return c.survey.Silent[kind]
 	}
-	if access.AppOfVolume(id) != "" {
+	if frameworknames.AppOfVolume(id) != "" {
 		return c.survey.Silent[c.client.cfg.Marathon]
 	}
 	return nil
@@ -103,7 +103,7 @@ func (c *call) findToHold(id string) (*volumeapi.Volume, error) {
 	if err := c.ownerSilence(id); err != nil {
 		return nil, err
 	}
-	if access.AppOfVolume(id) != "" && v.State != volumeapi.Orphaned {
+	if frameworknames.AppOfVolume(id) != "" && v.State != volumeapi.Orphaned {
 		return nil, fmt.Errorf("%v is an app's, but no Marathon named %q lists it for you; correct Config.Marathon, or set Options.AllowUnheld",
 			v, c.client.cfg.Marathon)
 	}

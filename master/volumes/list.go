@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/volumeapi"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -144,7 +144,7 @@ func (c *Client) List(ctx context.Context) (Inventory, error) {
 // noteMissingMarathon counts Config.Marathon as silent if no framework has that name, although apps have
 // volumes. Those are listed without an owner, so Inventory.Of would find nothing to back up.
 func (c *Client) noteMissingMarathon(sv *volumeapi.Survey) {
-	isOfApp := func(v *volumeapi.Volume) bool { return access.AppOfVolume(v.ID) != "" }
+	isOfApp := func(v *volumeapi.Volume) bool { return frameworknames.AppOfVolume(v.ID) != "" }
 	name := c.cfg.Marathon
 	if sv.Marathon == nil && sv.Silent[name] == nil && slices.ContainsFunc(sv.Volumes, isOfApp) {
 		sv.Silent[name] = fmt.Errorf("apps have volumes, but no Marathon is named %q; correct Config.Marathon, or start that Marathon", name)

@@ -75,11 +75,6 @@ type Object struct {
 	Slave offer.SlaveID `json:"slave,omitempty"`
 }
 
-// OfFramework returns the object for a framework and its tasks.
-func OfFramework(f offer.Framework) Object {
-	return Object{Framework: f.ID, FrameworkName: f.Name, Owner: f.Principal}
-}
-
 // String describes o for a message.
 func (o Object) String() string {
 	if o.Framework != "" {

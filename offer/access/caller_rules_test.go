@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/auth/onbehalf"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -40,7 +41,7 @@ func TestFromCertificate_RolesWithoutADomain(t *testing.T) {
 	policy, err := access.Compile(&access.Policy{Rules: []access.Rule{{Principals: []string{"group:certified"}, Grant: "admin"}}})
 	require.NoError(t, err)
 	acting := httptest.NewRequest(http.MethodGet, "/", nil)
-	access.ActFor(acting, access.Principal{Name: "alice"})
+	onbehalf.Mark(acting, access.Principal{Name: "alice"})
 
 	for name, want := range map[string]struct{ registers, subscribes, administers, actsForOthers bool }{
 		"slave.meros":       {registers: true},
@@ -58,30 +59,9 @@ func TestFromCertificate_RolesWithoutADomain(t *testing.T) {
 		require.Equal(t, want.registers, allows(access.RegisterSlave), name)
 		require.Equal(t, want.subscribes, allows(access.Subscribe), name)
 		require.Equal(t, want.administers, allows(access.SetPolicy), name)
-		_, believed, _ := access.ActingFor(acting, p, "")
+		_, believed, _ := onbehalf.Principal(acting, p, "")
 		require.Equal(t, want.actsForOthers, believed, name)
 		require.True(t, policy.Decide(p, access.SetPolicy, access.Object{}).Allowed, "a rule for group:certified matches %s", name)
-	}
-}
-
-func TestActingFor_IsBelievedOnlyFromAServer(t *testing.T) {
-	alice := access.Principal{Name: "alice", Groups: []string{"team"}}
-	r := httptest.NewRequest(http.MethodGet, "/", nil)
-	r.Header.Set("Authorization", "Bearer secret")
-	access.ActFor(r, alice)
-	require.Empty(t, r.Header.Get("Authorization"))
-
-	for group, believed := range map[string]bool{"master": true, "local": true, "certified": true, "admin": false, "slave": false} {
-		p, acting, err := access.ActingFor(r, access.Principal{Groups: []string{group}}, "")
-		require.Equal(t, believed, err == nil, group)
-		require.Equal(t, believed, acting, group)
-		require.Equal(t, believed, p.Name == "alice", group)
-	}
-	for _, header := range []string{"e30", "v1.e30!", "v1.W10"} { // {} without a version, bad base64, []
-		r.Header.Set("Meros-Acting-For", header)
-		_, acting, err := access.ActingFor(r, access.Principal{Name: "marathon"}, "marathon")
-		require.ErrorContains(t, err, "malformed", header)
-		require.False(t, acting)
 	}
 }
 

@@ -58,17 +58,3 @@ func TestACheckerAnswersAndAudits(t *testing.T) {
 		}
 	}
 }
-
-func FuzzActingFor(f *testing.F) {
-	r := httptest.NewRequest(http.MethodGet, "/", nil)
-	access.ActFor(r, access.Principal{Name: "alice", Groups: []string{"a"}})
-	f.Add(r.Header.Get("Meros-Acting-For"))
-	f.Add("v1.")
-	f.Fuzz(func(t *testing.T, header string) {
-		r := &http.Request{Header: http.Header{"Meros-Acting-For": {header}}}
-		_, acting, _ := access.ActingFor(r, access.Principal{Name: "bob", Groups: []string{access.GroupOperator}}, "marathon")
-		require.False(t, acting)
-		_, acting, err := access.ActingFor(r, access.Principal{Name: "marathon"}, "marathon")
-		require.Equal(t, header != "", acting || err != nil)
-	})
-}

@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -155,7 +156,7 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 				list = append(list, pattern{matchName, "marathon"})
 			}
 			if len(r.Jobs) > 0 {
-				list = append(list, pattern{matchName, "chronos"}, pattern{matchName, BatchName})
+				list = append(list, pattern{matchName, "chronos"}, pattern{matchName, frameworknames.Batch})
 			}
 		}
 		if err := c.grow(len(subjects) * len(list)); err != nil {

@@ -3,10 +3,6 @@ package access
 import (
 	"cmp"
 	"crypto/tls"
-	"encoding/base64"
-	"encoding/json"
-	"errors"
-	"net/http"
 	"slices"
 	"strings"
 )
@@ -63,33 +59,4 @@ func isRole(group string) bool {
 // domain. Such a certificate may be a master's.
 func (p Principal) HasEveryRole() bool {
 	return p.In(GroupCertified) && !slices.ContainsFunc(p.Groups, isRole)
-}
-
-const actingHeader = "Meros-Acting-For"
-
-// ActFor marks an outgoing request as made on behalf of p, and removes its Authorization header. A
-// server accepts this only from a master, from another instance of itself, or on plain loopback.
-func ActFor(out *http.Request, p Principal) {
-	text, _ := json.Marshal(p) // fails only for a year beyond 9999, and then the header is refused
-	out.Header.Set(actingHeader, "v1."+base64.RawURLEncoding.EncodeToString(text))
-	out.Header.Del("Authorization")
-}
-
-// ActingFor returns the principal that ActFor put in a request, if there is one. Peer is the sender
-// according to the connection, and self is the server's own principal, if its instances pass requests
-// on to each other. It returns an error if peer may not act for others.
-func ActingFor(r *http.Request, peer Principal, self string) (p Principal, acting bool, err error) {
-	header := r.Header.Get(actingHeader)
-	if header == "" {
-		return Principal{}, false, nil
-	}
-	if !peer.In(GroupMaster) && !peer.In(GroupLocal) && !peer.HasEveryRole() && (self == "" || peer.Name != self) {
-		return Principal{}, false, errors.New("the header " + actingHeader + " is accepted only from a master")
-	}
-	encoded, ok := strings.CutPrefix(header, "v1.")
-	text, err := base64.RawURLEncoding.DecodeString(encoded)
-	if !ok || err != nil || json.Unmarshal(text, &p) != nil {
-		return Principal{}, false, errors.New("the header " + actingHeader + " is malformed")
-	}
-	return p, true, nil
 }

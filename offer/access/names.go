@@ -6,15 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/offer"
 )
-
-// The framework names by which clients and the console find Marathon and Chronos.
-const marathonName, chronosName = "marathon", "chronos"
-
-// BatchName is the name and the principal of the launcher that the leading master runs for meros
-// submit. No other framework may have either.
-const BatchName = "meros-batch"
 
 // A Reservation keeps framework names for its principals.
 type Reservation struct {
@@ -55,7 +49,7 @@ func (t *Table) MayName(p Principal, name string) (allowed, listed bool) {
 			allowed = allowed || slices.ContainsFunc(r.Principals, func(text string) bool { return slices.Contains(subjects, subjectNamed(text)) })
 		}
 	}
-	if !listed && !t.builtIn && (name == marathonName || name == chronosName) {
+	if !listed && !t.builtIn && (name == frameworknames.Marathon || name == frameworknames.Chronos) {
 		return p.Name == name || t.isService(p), false
 	}
 	return allowed || !listed || p.In(GroupMaster), listed
@@ -102,46 +96,6 @@ func (t Terms) CheckFramework(ctx context.Context, f *offer.Framework) error {
 	return t.Deny(ctx, Subscribe, Object{FrameworkName: f.Name}, why)
 }
 
-// SharesTasks reports whether the framework of a name runs tasks for others, who may then see and read
-// theirs; see OfTask.
-func SharesTasks(framework string) bool {
-	return framework == marathonName || framework == chronosName || framework == BatchName
-}
-
-// RunsForOthers is SharesTasks for any framework: it is also true of a controller.
-func RunsForOthers(f *offer.Framework) bool { return SharesTasks(f.Name) || f.ServesKind() }
-
-// OfTask returns the object for one task of a framework.
-func OfTask(f offer.Framework, task offer.TaskID) Object {
-	o := OfFramework(f)
-	o.Task = task
-	return o
-}
-
-// SeesProblem reports whether the caller, who need not see the framework, may see one of its problems.
-// That is so if it is about an app, a job or an object that the caller may view.
-func SeesProblem(ctx context.Context, f *offer.Framework, p offer.Problem) bool {
-	switch {
-	case f.Name == marathonName && (p.Kind == "service" || p.Kind == "deployment"):
-		return Can(ctx, ViewApp, Object{Name: p.Subject})
-	case f.ServesKind() && p.Kind == "object" && strings.HasPrefix(p.Subject, f.Name+"/"):
-		return Can(ctx, ViewObject, Object{Name: p.Subject})
-	case (f.Name == chronosName || f.Name == BatchName) && p.Kind == "job":
-		return Can(ctx, ViewJob, Object{Name: p.Subject})
-	}
-	return false
-}
-
-// AppOfVolume returns the Marathon app or pod that a persistent volume's ID names, or "" if the ID
-// does not have the form that Marathon gives it. Any framework can choose such an ID.
-func AppOfVolume(id string) string {
-	_, app := definitionOf(&Object{FrameworkName: marathonName, Task: offer.TaskID(id)})
-	if strings.ContainsAny(app, "~:") { // a controller's, or a job's
-		return ""
-	}
-	return app
-}
-
 // definitionOf returns the app or job that a task of Marathon or Chronos belongs to, and the action
 // that changes it. The task's ID names it: "team_web.UUID" or "ct:DUE:ATTEMPT:JOB". A pod's tasks
 // end in the container's name. The ID of a batch job's task begins with the job's, which is a name
@@ -153,20 +107,15 @@ func definitionOf(o *Object) (write Action, name string) {
 		if parts := strings.SplitN(id, "~", 4); len(parts) == 4 && parts[0] == o.FrameworkName {
 			return WriteObject, parts[0] + "/" + parts[1]
 		}
-	case BatchName:
+	case frameworknames.Batch:
 		return WriteJob, id
-	case chronosName:
+	case frameworknames.Chronos:
 		if parts := strings.SplitN(id, ":", 4); len(parts) == 4 && parts[0] == "ct" {
 			return WriteJob, parts[3]
 		}
-	case marathonName:
-		// From the right, because a part of the app's ID may look like a UUID. So may a container's
-		// name, but the result then has a suffix that only Marathon chooses.
-		parts := strings.Split(id, ".")
-		for i := len(parts) - 1; i > 0; i-- {
-			if len(parts[i]) == 36 && strings.Count(parts[i], "-") == 4 {
-				return WriteApp, "/" + strings.ReplaceAll(strings.Join(parts[:i], "."), "_", "/")
-			}
+	case frameworknames.Marathon:
+		if app := frameworknames.AppOfTask(id); app != "" {
+			return WriteApp, app
 		}
 	}
 	return "", ""

@@ -1,12 +1,16 @@
 package access
 
-import "context"
+import (
+	"context"
+
+	"github.com/meros-project/meros/internal/base/frameworknames"
+)
 
 // OwnApps, among the frameworks of a rule for ExecTask, stands for the tasks of the Marathon apps and
 // pods that the caller may write.
 const OwnApps = "name:" + ownAppsName
 
-const ownAppsName = marathonName + "/own"
+const ownAppsName = frameworknames.Marathon + "/own"
 
 // ExecsOwnApp reports whether a rule with OwnApps lets the caller into a task, whose user o must name.
 // An operator may have deployed the app as a user that the caller may not be.

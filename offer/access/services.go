@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -110,7 +111,7 @@ func (t Terms) publishesForOthers() bool {
 	if !t.Allows(Review, Object{}) {
 		return false
 	}
-	named, _ := t.table.MayName(t.principal, marathonName)
+	named, _ := t.table.MayName(t.principal, frameworknames.Marathon)
 	return named || t.IsService()
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -33,8 +35,8 @@ func TestDecide_PatternsCoverNoNeighbour(t *testing.T) {
 		{`"secrets": ["a/", "t-*"]`, access.UseSecret, []o{{Name: "a"}, {Name: "a/db"}, {Name: "t-"}, {Name: "t-1"}}, []o{{}, {Name: "ab"}, {Name: "t"}, {Name: "a/.."}}},
 		{`"objects": ["db/a", "kv/t-*"]`, access.WriteObject, []o{{Name: "db/a"}, {Name: "kv/t-1"}}, []o{{Name: "db/ab"}, {Name: "kv/a"}, {Name: "db/"}}},
 		{`"objects": ["db/a"]`, access.UseService, []o{{FrameworkName: "db"}}, []o{{FrameworkName: "marathon"}, {FrameworkName: "chronos"}}},
-		{`"jobs": ["a"]`, access.UseService, []o{{FrameworkName: "chronos"}, {FrameworkName: access.BatchName}}, []o{{FrameworkName: "marathon"}}},
-		{`"jobs": ["a"]`, access.KillTask, []o{{FrameworkName: access.BatchName, Task: "a"}}, []o{{FrameworkName: "chronos", Task: "xx:1:0:a"}, {FrameworkName: "chronos", Task: "ct:a"}}},
+		{`"jobs": ["a"]`, access.UseService, []o{{FrameworkName: "chronos"}, {FrameworkName: frameworknames.Batch}}, []o{{FrameworkName: "marathon"}}},
+		{`"jobs": ["a"]`, access.KillTask, []o{{FrameworkName: frameworknames.Batch, Task: "a"}}, []o{{FrameworkName: "chronos", Task: "xx:1:0:a"}, {FrameworkName: "chronos", Task: "ct:a"}}},
 		{`"objects": ["db/a"]`, access.ReadTask, []o{{FrameworkName: "db", Task: "db~a~0~1"}}, []o{{FrameworkName: "other", Task: "db~a~0~1"}, {FrameworkName: "db", Task: "db~a"}}},
 		{`"apps": ["/"]`, access.WriteApp, []o{{}, {Name: "/any"}}, nil},
 		{`"roles": ["*"]`, access.Subscribe, []o{{Role: "*"}}, []o{{Role: "a"}}},
@@ -146,19 +148,19 @@ func TestTenant_SeesAndEntersOnlyItsOwn(t *testing.T) {
 	require.False(t, access.ExecsOwnApp(withoutRule, own))
 	require.False(t, access.ExecsOwnApp(t.Context(), own))
 	for _, o := range []access.Object{{FrameworkName: "marathon", Task: own.Task, User: "root"}, {FrameworkName: "marathon", Task: "b_web" + instance, User: "web"},
-		{FrameworkName: access.BatchName, Task: "/a", User: "web"}} {
+		{FrameworkName: frameworknames.Batch, Task: "/a", User: "web"}} {
 		require.False(t, access.ExecsOwnApp(ctx, o), o)
 	}
-	require.Equal(t, "/a/web", access.AppOfVolume("a_web"+instance))
-	require.Empty(t, access.AppOfVolume("db~a"+instance))
+	require.Equal(t, "/a/web", frameworknames.AppOfVolume("a_web"+instance))
+	require.Empty(t, frameworknames.AppOfVolume("db~a"+instance))
 
 	for c, seen := range map[[3]string]bool{{"marathon", "service", "/a"}: true, {"marathon", "deployment", "/a"}: true, {"marathon", "service", "/b"}: false,
-		{"chronos", "job", "a"}: true, {access.BatchName, "job", "a"}: true, {"chronos", "job", "b"}: false, {"chronos", "cluster", "a"}: false,
+		{"chronos", "job", "a"}: true, {frameworknames.Batch, "job", "a"}: true, {"chronos", "job", "b"}: false, {"chronos", "cluster", "a"}: false,
 		{"marathon", "cluster", "/a"}: false, {"other", "job", "a"}: false, {"other", "service", "/a"}: false} {
-		require.Equal(t, seen, access.SeesProblem(ctx, &offer.Framework{Name: c[0]}, offer.Problem{Kind: c[1], Subject: c[2]}), c)
+		require.Equal(t, seen, visibility.Problem(ctx, &offer.Framework{Name: c[0]}, offer.Problem{Kind: c[1], Subject: c[2]}), c)
 	}
 
-	denial := access.Denial{Action: access.ReadTask, Object: access.OfFramework(offer.Framework{ID: "f-1", Name: "payroll", Principal: "bob"})}
+	denial := access.Denial{Action: access.ReadTask, Object: visibility.OfFramework(offer.Framework{ID: "f-1", Name: "payroll", Principal: "bob"})}
 	require.EqualError(t, &denial, `an anonymous caller is not allowed task.read on framework "f-1"`)
 }
 
@@ -178,7 +180,7 @@ func TestVisibleResources_HideWhoseAReservationIs(t *testing.T) {
 		if sees {
 			want = all
 		}
-		require.Equal(t, want, access.VisibleResources(ctx, all), name)
+		require.Equal(t, want, visibility.Resources(ctx, all), name)
 	}
 }
 

@@ -40,6 +40,9 @@ func TermsOf(ctx context.Context) (Terms, error) {
 // TableFor returns t, for TermsOf. Another Authorizer returns nil for a caller without terms.
 func (t *Table) TableFor(context.Context, Principal) (*Table, error) { return t, nil }
 
+// Principal returns the caller whose terms these are. It is anonymous in the zero value.
+func (t Terms) Principal() Principal { return t.principal }
+
 func (t Terms) enforced() bool { return t.table != nil && t.table.Enforced() }
 
 // Allows reports whether the policy's rules allow the caller an action, whatever the mode. It is a

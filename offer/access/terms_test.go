@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/auth/callerslots"
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -189,7 +191,7 @@ func TestTable_NamesAndSharedTasks(t *testing.T) {
 	for c, want := range map[[2]string]bool{{"marathon", "a_web." + id}: true, {"marathon", "a_pod." + id + ".side.2"}: true,
 		{"marathon", "b_web." + id}: false, {"marathon", "a." + id + "_web." + id}: false, {"marathon", "a_web"}: false,
 		{"chronos", "ct:1:0:a-1"}: true, {"chronos", "ct:1:0:b-1"}: false, {"other", "a_web." + id}: false} {
-		o := access.OfTask(offer.Framework{Name: c[0], Principal: "service"}, offer.TaskID(c[1]))
+		o := visibility.OfTask(offer.Framework{Name: c[0], Principal: "service"}, offer.TaskID(c[1]))
 		require.Equal(t, want, table.Decide(access.Principal{Name: "a"}, access.ReadTask, o).Allowed, c)
 		require.Equal(t, want, table.Decide(access.Principal{Name: "a"}, access.KillTask, o).Allowed, c)
 		require.False(t, table.Decide(access.Principal{Name: "a"}, access.ExecTask, o).Allowed, c)
@@ -197,7 +199,7 @@ func TestTable_NamesAndSharedTasks(t *testing.T) {
 }
 
 func TestSlots_LeaveRoomForOthers(t *testing.T) {
-	var slots access.Slots
+	var slots callerslots.Counter
 	fill := func(who string) (releases []func()) {
 		ctx, _ := termsOf(t, access.Enforce, who)
 		for {
@@ -229,7 +231,7 @@ func TestSlots_MembersShareTheirTenantsLimit(t *testing.T) {
 	table, err := access.Compile(policy)
 	require.NoError(t, err)
 
-	slots := &access.Slots{PerTenant: true}
+	slots := &callerslots.Counter{PerTenant: true}
 	var releases []func()
 	fill := func(group string) int {
 		before := slots.Len()
@@ -250,7 +252,7 @@ func TestSlots_MembersShareTheirTenantsLimit(t *testing.T) {
 	}
 	require.Equal(t, []int{112, 112}, []int{fill("a"), fill("lifted")})
 
-	slots = &access.Slots{}
+	slots = &callerslots.Counter{}
 	require.Equal(t, 224, fill("a"), "without PerTenant only each member is capped, as in release 4")
 }
 

@@ -21,7 +21,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/console/host"
 	"github.com/meros-project/meros/internal/api/tunnel"
-	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/internal/auth/callerslots"
 )
 
 //go:embed static templates
@@ -43,7 +43,7 @@ type Server struct {
 	client    *http.Client
 	slaves    *tunnel.Router
 
-	requests, streams access.Slots
+	requests, streams callerslots.Counter
 	pace              pacer
 	snapshots         snapshots
 	masters           masters
@@ -55,7 +55,7 @@ type Server struct {
 // New returns a console that does nothing until it gets a request or is run.
 func New(src host.Source) *Server {
 	s := &Server{src: src, templates: sync.OnceValue(parseTemplates), client: newClient(src.TLS),
-		requests: access.Slots{Requests: true}}
+		requests: callerslots.Counter{Requests: true}}
 	s.slaves = &tunnel.Router{Direct: s.client.Transport, Open: src.OpenTunnel, TLS: src.TLS, Domain: src.TLSDomain, HeaderTimeout: actionTimeout}
 	mux := http.NewServeMux()
 	for pattern, serve := range s.handlers() {
@@ -190,7 +190,7 @@ func serveStatic(w http.ResponseWriter, r *http.Request, name string) {
 }
 
 // enter takes a place in a semaphore, or answers the request if there is none.
-func enter(w http.ResponseWriter, r *http.Request, places *access.Slots) (leave func(), ok bool) {
+func enter(w http.ResponseWriter, r *http.Request, places *callerslots.Counter) (leave func(), ok bool) {
 	what, limit := "live pages and logs", maxStreams
 	if places.Requests {
 		what, limit = "requests", maxRequests

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -46,7 +47,7 @@ func (q *request) jobsAPI() (jobsAPI, error) {
 		if f.ID == builtIn.ID || !servesJobs(&f) {
 			continue
 		}
-		if !q.seesFramework(&f.Framework) && !q.can(access.UseService, access.OfFramework(f.Framework)) {
+		if !q.seesFramework(&f.Framework) && !q.can(access.UseService, visibility.OfFramework(f.Framework)) {
 			continue
 		}
 		if f.ID == id || id == "" && chosen == nil && q.servedByMaster(&f) {

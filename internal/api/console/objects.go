@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -26,7 +27,7 @@ func (f frameworkRow) HasObjects() bool { return !f.Completed && f.ServesKind() 
 func (q *request) controller() (s scheduler, err error) {
 	id := offer.FrameworkID(q.param("framework"))
 	for f := range q.snap.view.Frameworks() {
-		if f.Completed || !f.ServesKind() || !q.seesFramework(&f.Framework) && !q.can(access.UseService, access.OfFramework(f.Framework)) {
+		if f.Completed || !f.ServesKind() || !q.seesFramework(&f.Framework) && !q.can(access.UseService, visibility.OfFramework(f.Framework)) {
 			continue
 		}
 		if f.ID == id || id == "" && s.ID == "" && q.servedByMaster(&f) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/console/host"
 	"github.com/meros-project/meros/internal/api/top"
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -193,7 +194,7 @@ func (q *request) events(most int, keep func(*host.Event) bool) []eventRow {
 
 func (q *request) frameworkName(id offer.FrameworkID) string {
 	f, _ := q.snap.view.Framework(id)
-	if !q.seesFramework(&f.Framework) && !access.RunsForOthers(&f.Framework) {
+	if !q.seesFramework(&f.Framework) && !visibility.RunsForOthers(&f.Framework) {
 		return string(id)
 	}
 	return cmp.Or(f.Name, string(id))

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/onbehalf"
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/base/egress"
 	"github.com/meros-project/meros/internal/base/httpclient"
@@ -92,7 +93,7 @@ func (r remote) do(method, path string, header http.Header, body []byte) (*http.
 	}
 	out.Header = header
 	p, _ := access.PrincipalFrom(ctx)
-	access.ActFor(out, p)
+	onbehalf.Mark(out, p)
 	began := time.Now()
 	answer, err := cmp.Or(r.slave, r.q.s.client).Do(out)
 	r.q.waited += time.Since(began)

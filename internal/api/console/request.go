@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -64,7 +65,7 @@ func (q *request) can(a access.Action, o access.Object) bool { return access.Can
 func (q *request) seesCluster() bool { return q.can(access.ViewCluster, access.Object{}) }
 
 func (q *request) seesFramework(f *offer.Framework) bool {
-	return q.can(access.ViewFramework, access.OfFramework(*f))
+	return q.can(access.ViewFramework, visibility.OfFramework(*f))
 }
 
 // sees reports whether the reader may see a framework. One that the master has forgotten is
@@ -80,7 +81,7 @@ func (q *request) seesTask(framework offer.FrameworkID, task offer.TaskID) bool 
 	if q.seesFramework(&f.Framework) {
 		return true
 	}
-	return access.RunsForOthers(&f.Framework) && q.can(access.ViewFramework, access.OfTask(f.Framework, task))
+	return visibility.RunsForOthers(&f.Framework) && q.can(access.ViewFramework, visibility.OfTask(f.Framework, task))
 }
 
 // scanTasks calls each for the visible tasks that pass keep, of one framework or of all. A tenant sees
@@ -93,13 +94,13 @@ func (q *request) scanTasks(framework offer.FrameworkID, keep func(*mastercore.T
 			return false
 		case q.seesFramework(f):
 			return true
-		case access.RunsForOthers(f):
+		case visibility.RunsForOthers(f):
 			shared[f.ID] = f
 			return true
 		}
 		return false
 	}, func(t *mastercore.TaskBrief) bool {
-		if f := shared[t.Framework]; keep(t) && (f == nil || q.can(access.ViewFramework, access.OfTask(*f, t.ID))) {
+		if f := shared[t.Framework]; keep(t) && (f == nil || q.can(access.ViewFramework, visibility.OfTask(*f, t.ID))) {
 			each(t)
 		}
 		return true

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/console/host"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -90,7 +91,7 @@ func (q *request) roleTree() []*roleRow {
 		if !f.Completed && q.seesFramework(&f.Framework) {
 			for _, role := range f.Roles {
 				// The batch launcher stays in the role of every job that it has had.
-				if f.Name != access.BatchName || role == resource.AnyRole {
+				if f.Name != frameworknames.Batch || role == resource.AnyRole {
 					get(role)
 				}
 			}

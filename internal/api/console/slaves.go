@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/top"
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -175,7 +176,7 @@ func buildSlave(q *request) (any, error) {
 			p.Gauges = append(p.Gauges, namedGauge{total.Name, gaugeOf(total.Name, s.Used.Scalar(total.Name), total.Amount)})
 		}
 	}
-	for _, r := range access.VisibleResources(q.Context(), s.Resources).Reserved() {
+	for _, r := range visibility.Resources(q.Context(), s.Resources).Reserved() {
 		last := r.Reservations[len(r.Reservations)-1]
 		row := reservation{Role: last.Role, Kind: "dynamic", Principal: last.Principal, Volume: r.Volume, What: r.Name + " " + r.Ranges.String()}
 		if last.Type == resource.Static {

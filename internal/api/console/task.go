@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	taskhistory "github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
@@ -60,7 +61,7 @@ func (q *request) taskAndRecord() (*mastercore.Task, *taskhistory.Record, access
 		if f.ID != framework {
 			return false
 		}
-		object = access.OfTask(*f, id)
+		object = visibility.OfTask(*f, id)
 		return q.can(access.ViewFramework, object)
 	}, func(t *mastercore.TaskBrief) bool {
 		// An ID can be used again after its task has ended. The latest use counts.

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	taskhistory "github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -129,7 +129,7 @@ func buildTasks(q *request) (any, error) {
 		switch {
 		case known && q.seesFramework(&f.Framework):
 			p.Framework, q.title = new(q.frameworkRow(f)), f.Name
-		case known && access.RunsForOthers(&f.Framework), len(ended.Records) > 0: // only the tasks, without the framework's figures
+		case known && visibility.RunsForOthers(&f.Framework), len(ended.Records) > 0: // only the tasks, without the framework's figures
 			p.Filtered = true
 		default:
 			return nil, failf(http.StatusNotFound, "The master knows no framework %.80q that you may see.", p.FrameworkID)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/meros-project/meros/internal/auth/callerslots"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -16,7 +17,7 @@ const maxConnections = 16384
 // CapConnections applies AdmitConnection for a server that has only HTTP connections. It belongs
 // inside an access.Checker.
 func CapConnections(next http.Handler) http.Handler {
-	slots := &access.Slots{Connections: true}
+	slots := &callerslots.Counter{Connections: true}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if AdmitConnection(w, r, slots, maxConnections) {
 			next.ServeHTTP(w, r)
@@ -26,7 +27,7 @@ func CapConnections(next http.Handler) http.Handler {
 
 // AdmitConnection counts a connection against the cap of the first named caller that uses it. When
 // it returns false, it has answered the request.
-func AdmitConnection(w http.ResponseWriter, r *http.Request, slots *access.Slots, limit int) bool {
+func AdmitConnection(w http.ResponseWriter, r *http.Request, slots *callerslots.Counter, limit int) bool {
 	ctx := r.Context()
 	if p, _ := access.PrincipalFrom(ctx); p.Name == "" {
 		return true
@@ -39,7 +40,7 @@ func AdmitConnection(w http.ResponseWriter, r *http.Request, slots *access.Slots
 
 // AdmitRequest is AdmitConnection for a connection that a proxy shares between callers. It counts
 // against each caller's cap only until done is called.
-func AdmitRequest(w http.ResponseWriter, r *http.Request, slots *access.Slots, limit int) (done func(), ok bool) {
+func AdmitRequest(w http.ResponseWriter, r *http.Request, slots *callerslots.Counter, limit int) (done func(), ok bool) {
 	if p, _ := access.PrincipalFrom(r.Context()); p.Name == "" {
 		return func() {}, true
 	}
@@ -50,7 +51,7 @@ func AdmitRequest(w http.ResponseWriter, r *http.Request, slots *access.Slots, l
 	return release, true
 }
 
-func takeConnection(ctx context.Context, slots *access.Slots, limit int) (release func(), err error) {
+func takeConnection(ctx context.Context, slots *callerslots.Counter, limit int) (release func(), err error) {
 	release, err = slots.Take(ctx, "connections", limit)
 	// A tenant with a token must not use up the room for all connections without a certificate.
 	if terms, _ := access.TermsOf(ctx); err == nil && terms.Capped() {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -181,7 +182,7 @@ func visibilityIn(ctx context.Context, v *mastercore.View) func(offer.FrameworkI
 	shared := sync.OnceValue(func() map[offer.FrameworkID]offer.Framework {
 		byID := map[offer.FrameworkID]offer.Framework{}
 		for f := range v.HiddenFrameworks() {
-			if access.RunsForOthers(&f.Framework) {
+			if visibility.RunsForOthers(&f.Framework) {
 				byID[f.ID] = f.Framework
 			}
 		}
@@ -192,7 +193,7 @@ func visibilityIn(ctx context.Context, v *mastercore.View) func(offer.FrameworkI
 			return true
 		}
 		f, isShared := shared()[framework]
-		return isShared && task != "" && access.Can(ctx, access.ViewFramework, access.OfTask(f, task))
+		return isShared && task != "" && access.Can(ctx, access.ViewFramework, visibility.OfTask(f, task))
 	}
 }
 

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/mesosjson"
 	"github.com/meros-project/meros/internal/proto/mesosv1"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -263,7 +263,7 @@ func rolesWith(v *mastercore.View, held *allotments) []*mesosv1.Role {
 	for f := range v.Frameworks() {
 		// The batch launcher stays in the role of every job that it has had, even a removed tenant's.
 		for _, role := range f.Roles {
-			if !f.Completed && (f.Name != access.BatchName || role == resource.AnyRole) {
+			if !f.Completed && (f.Name != frameworknames.Batch || role == resource.AnyRole) {
 				of(role)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/http"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -78,14 +79,14 @@ func definitionsOf(ctx context.Context, v *mastercore.View) definitions {
 		own.Tasks[t.Latest]++
 	}
 	for f := range v.HiddenFrameworks() {
-		if !access.RunsForOthers(&f.Framework) || f.Completed {
+		if !visibility.RunsForOthers(&f.Framework) || f.Completed {
 			continue
 		}
-		if !f.Connected && access.Can(ctx, access.UseService, access.OfFramework(f.Framework)) {
+		if !f.Connected && access.Can(ctx, access.UseService, visibility.OfFramework(f.Framework)) {
 			own.Problems = append(own.Problems, offer.Problem{Kind: "framework", Subject: f.Name, Message: "is disconnected"})
 		}
 		for _, p := range f.Problems {
-			if access.SeesProblem(ctx, &f.Framework, p) {
+			if visibility.Problem(ctx, &f.Framework, p) {
 				own.Problems = append(own.Problems, p)
 			}
 		}
@@ -96,9 +97,9 @@ func definitionsOf(ctx context.Context, v *mastercore.View) definitions {
 // sharedTasks returns the tasks of a tenant's apps and jobs. It sees them although it does not see
 // Marathon or Chronos.
 func sharedTasks(ctx context.Context, v *mastercore.View, ended bool) iter.Seq[mastercore.Task] {
-	return v.HiddenTasks(ended, func(f *offer.Framework) bool { return access.RunsForOthers(f) },
+	return v.HiddenTasks(ended, func(f *offer.Framework) bool { return visibility.RunsForOthers(f) },
 		func(f *offer.Framework, id offer.TaskID) bool {
-			return access.Can(ctx, access.ViewFramework, access.OfTask(*f, id))
+			return access.Can(ctx, access.ViewFramework, visibility.OfTask(*f, id))
 		})
 }
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
 // tooLarge reports whether a query about all tasks could exceed the limits.
@@ -102,7 +102,7 @@ func throttledProblem(f offer.Framework, app string, t message.ThrottledTask, no
 	// The kind decides which tenants see it.
 	if f.ServesKind() {
 		p.Kind = "object"
-	} else if f.Name != marathon && access.SharesTasks(f.Name) {
+	} else if f.Name != marathon && frameworknames.SharesTasks(f.Name) {
 		p.Kind, p.Subject = "task", string(t.Task)
 	}
 	return mastercore.Problem{Problem: p, Framework: &f}

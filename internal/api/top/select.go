@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -53,8 +54,8 @@ func (c Cluster) selectTasks(ctx context.Context, filter Filter) []*target {
 			return false
 		}
 		frameworks[f.ID] = f
-		seesWhole[f.ID] = access.Can(ctx, access.ViewFramework, access.OfFramework(*f))
-		return seesWhole[f.ID] || access.RunsForOthers(f)
+		seesWhole[f.ID] = access.Can(ctx, access.ViewFramework, visibility.OfFramework(*f))
+		return seesWhole[f.ID] || visibility.RunsForOthers(f)
 	}, func(t *mastercore.TaskBrief) bool {
 		if t.State.Terminal() || !filter.hasSlave(t.Slave) || !filter.hasRole(t.Role) {
 			return true
@@ -63,7 +64,7 @@ func (c Cluster) selectTasks(ctx context.Context, filter Filter) []*target {
 		if !hasName(f, t.ID, t.Name) {
 			return true
 		}
-		if seesWhole[f.ID] || access.Can(ctx, access.ViewFramework, access.OfTask(*f, t.ID)) {
+		if seesWhole[f.ID] || access.Can(ctx, access.ViewFramework, visibility.OfTask(*f, t.ID)) {
 			tasks[t.Slave] = append(tasks[t.Slave], selectedTask{f, t.ID, t.Ref})
 		}
 		return true

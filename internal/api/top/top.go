@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -161,7 +162,7 @@ func isMarathon(f *offer.Framework) bool { return strings.Contains(f.Name, marat
 // its name.
 func appOf(f *offer.Framework, id offer.TaskID, name string) string {
 	if isMarathon(f) {
-		if app := access.AppOfVolume(string(id)); app != "" { // its tasks and volumes are named alike
+		if app := frameworknames.AppOfVolume(string(id)); app != "" { // its tasks and volumes are named alike
 			return app
 		}
 	}

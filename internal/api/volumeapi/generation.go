@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
-	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 )
 
 // compareGenerations sets the lineage, generation and standing of each volume of an app. Marathon
@@ -31,7 +31,7 @@ func (sv *Survey) compareGenerations(sets []marathonapi.Volumes) {
 			if v.Label("meros.copy-state") != "" {
 				v.Standing = cmp.Or(v.Standing, Unfinished)
 			}
-		case access.AppOfVolume(v.ID) != "" && v.Label("meros.copy-of") == "":
+		case frameworknames.AppOfVolume(v.ID) != "" && v.Label("meros.copy-of") == "":
 			v.Lineage, v.Generation = v.Task(), 1
 		}
 	}
@@ -65,7 +65,7 @@ func (sv *Survey) markMoved(entries []*Entry) {
 func (e *Entry) generation() (lineage string, generation int) {
 	recorded, _ := strconv.Atoi(e.Labels["meros.generation"])
 	switch {
-	case access.AppOfVolume(e.Volume) == "" || e.Labels["meros.copy-state"] != "":
+	case frameworknames.AppOfVolume(e.Volume) == "" || e.Labels["meros.copy-state"] != "":
 	case recorded > 0:
 		return e.Labels["meros.lineage"], recorded
 	case e.Labels["meros.copy-of"] == "":

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -139,7 +139,7 @@ func (sv *Survey) addSets(sets []marathonapi.Volumes, complete bool) {
 	known := map[key]*Volume{}
 	for _, v := range sv.Volumes {
 		known[key{v.Slave, v.Role, v.ID}] = v
-		if complete && access.AppOfVolume(v.ID) != "" {
+		if complete && frameworknames.AppOfVolume(v.ID) != "" {
 			v.State = Orphaned
 		}
 	}

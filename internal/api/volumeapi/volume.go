@@ -8,9 +8,9 @@ import (
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/wording"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -141,7 +141,7 @@ func OwnerOfVolume(id string) string {
 	if kind, name, _, ofObject := kindapi.ParseTaskID(offer.TaskID(id)); ofObject {
 		return kind + "/" + name
 	}
-	return access.AppOfVolume(id)
+	return frameworknames.AppOfVolume(id)
 }
 
 // UsedBytes formats a measurement, which may be missing.

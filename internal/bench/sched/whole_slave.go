@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/sim"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -51,7 +51,7 @@ func WholeSlaveWait(ctx context.Context, seed uint64, load float64) (time.Durati
 // playBatchQueue runs each job to its end, as one task of a launcher with the batch queue's name.
 func playBatchQueue(ctx context.Context, slaves int, jobs []Job) (*cluster, error) {
 	machine := sim.Machine{Resources: resource.Must(fmt.Sprint("cpus:", SlaveCPUs, ";mem:65536"))}
-	c, err := newCluster(ctx, slices.Repeat([]sim.Machine{machine}, slaves), maxYield, access.BatchName)
+	c, err := newCluster(ctx, slices.Repeat([]sim.Machine{machine}, slaves), maxYield, frameworknames.Batch)
 	if err != nil {
 		return nil, err
 	}

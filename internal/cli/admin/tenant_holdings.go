@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/master/client"
@@ -190,7 +191,7 @@ func (r *tenantRemoval) findRunning(ctx context.Context, found holdings) error {
 		return err
 	}
 	for _, f := range frameworks {
-		shared := access.SharesTasks(f.Name) || slices.Contains(launchers, f.Name) && f.Principal != r.name
+		shared := frameworknames.SharesTasks(f.Name) || slices.Contains(launchers, f.Name) && f.Principal != r.name
 		owned := !shared && slices.ContainsFunc(f.Roles, r.hasRole)
 		if slices.Contains(kinds, f.Name) { // a shared controller has every tenant's role
 			owned = f.Principal == r.name && r.catalog.KindOwner(f.Name) == r.name

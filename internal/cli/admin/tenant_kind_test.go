@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -30,7 +31,7 @@ func TestAllowKind(t *testing.T) {
 	for tenant, other := range map[string]string{"early": "late", "late": "early"} {
 		member, controller := access.Principal{Name: "m", Groups: []string{tenant}}, access.Principal{Name: "cache"}
 		for owner, want := range map[string]bool{tenant: true, other: false} {
-			task := access.OfTask(offer.Framework{Name: "cache"}, offer.TaskID("cache~"+owner+"-db~key~1"))
+			task := visibility.OfTask(offer.Framework{Name: "cache"}, offer.TaskID("cache~"+owner+"-db~key~1"))
 			require.Equal(t, want, table.Decide(member, access.ReadTask, task).Allowed)
 			require.Equal(t, want, table.Decide(member, access.WriteObject, access.Object{Name: "cache/" + owner + "-db"}).Allowed)
 		}

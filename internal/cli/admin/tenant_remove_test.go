@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -58,7 +59,7 @@ func TestTenantScope(t *testing.T) {
 		{Kind: "object", Name: "cache/aa-x"}:    false,
 		{Kind: "object", Name: "build/a-suite"}: false,
 
-		{Kind: "batch", Name: "a-1", Launcher: access.BatchName}:          true,
+		{Kind: "batch", Name: "a-1", Launcher: frameworknames.Batch}:      true,
 		{Kind: "batch", Name: "a-1", JobName: "shared", Launcher: "work"}: false,
 		{Kind: "schedule", Name: "x", Role: "a"}:                          true,
 		{Kind: "schedule", Name: "shared", JobName: "shared"}:             true,

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/connection"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -122,7 +122,7 @@ func FrameworkID(ctx context.Context, c *client.Client, name string) (offer.Fram
 			return offer.FrameworkID(name), nil
 		}
 	}
-	if errors.Is(err, client.ErrNotFound) && access.SharesTasks(name) { // a tenant sees its tasks there, but not the framework
+	if errors.Is(err, client.ErrNotFound) && frameworknames.SharesTasks(name) { // a tenant sees its tasks there, but not the framework
 		var service struct{ ID offer.FrameworkID }
 		if c.Do(ctx, http.MethodGet, "/access/services/"+name, nil, &service) == nil && service.ID != "" {
 			return service.ID, nil

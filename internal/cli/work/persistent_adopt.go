@@ -10,9 +10,9 @@ import (
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/api/volumeapi"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
 func newVolumeAdopt() *cobra.Command {
@@ -24,7 +24,7 @@ Of two copies of the same data, the adopted one gets the highest generation and 
 orphan. To decide a conflict for the copy that is in use, adopt that copy. Nothing is destroyed.`
 	return volumeCommand("adopt VOLUME", "Give an orphaned volume back to its app or object", long, true, func(inv *volumeList, v *volumeapi.Volume, _ string, _ []string) (err error) {
 		defer inv.CloseIdle()
-		ctx, owner := inv.cmd.Context(), access.AppOfVolume(v.ID)
+		ctx, owner := inv.cmd.Context(), frameworknames.AppOfVolume(v.ID)
 		switch {
 		case v.Set != nil && v.Standing != volumeapi.Conflict:
 			return fmt.Errorf("%v is no orphan (allowed: the ID of a volume that meros volumes lists as orphaned, or in conflict)", v)

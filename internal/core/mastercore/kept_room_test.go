@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -31,7 +32,7 @@ func TestProblems_ServiceWaiting(t *testing.T) {
 
 // An object's spec has no fields for preemption, unless its kind defines them.
 func TestProblems_ServiceWaitingBehindItsOwnRole(t *testing.T) {
-	for label, want := range map[string]string{"other": `"preempt": true`, offer.KindLabel: "Preempt in the launcher.Task"} {
+	for label, want := range map[string]string{"other": `"preempt": true`, frameworknames.KindLabel: "Preempt in the launcher.Task"} {
 		w := newWorld(t, Config{})
 		w.play("c1 register h1 cpus:4", "c11 subscribe f roles=shop timeout=1h suppressed=shop label="+label,
 			"c11 demand job cpus:4 for=5h role=shop", "c11 use", "c11 demand d cpus:1 endless=1 service=web role=shop", "idle 40s")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -41,7 +42,7 @@ func TestResume_BundledFrameworksOfRelease13CountAsAnnounced(t *testing.T) {
 		{name: "marathon"},
 		{name: "chronos"},
 		{name: "jobs", label: "meros.jobs-api"},
-		{name: "caches", label: offer.KindLabel},
+		{name: "caches", label: frameworknames.KindLabel},
 		{name: "renamed", lists: true},
 		{name: "bills", unreported: true},
 		{name: "marathon", release: message.Release, unreported: true},

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -41,7 +42,7 @@ func TestSchedule_DoesNotOutliveItsRights(t *testing.T) {
 		}
 
 		setUser("shop")
-		for _, launcher := range []string{access.BatchName, "queue"} {
+		for _, launcher := range []string{frameworknames.Batch, "queue"} {
 			spec := job.PeriodicSpec{Every: job.Duration(time.Second), Job: &job.Spec{Name: "shop-tick", Command: launcher}}
 			require.NoError(c.t, ann.Do(c.t.Context(), http.MethodPut, "/service/"+launcher+"/v1/periodic/shop-"+launcher, spec, nil))
 			c.awaitStart(launcher)
@@ -54,7 +55,7 @@ func TestSchedule_DoesNotOutliveItsRights(t *testing.T) {
 		require.Empty(c.t, c.takeStarted())
 
 		setUser("shop")
-		c.awaitStart(access.BatchName)
+		c.awaitStart(frameworknames.Batch)
 		c.awaitStart("queue")
 	})
 }

@@ -14,8 +14,8 @@ import (
 	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -36,7 +36,7 @@ func TestTenant_OwnControllerBlocksOnlyItsRemoval(t *testing.T) {
 			Listen: reservePorts(t, 1)[0], Credentials: credentials})
 		require.NoError(t, err)
 		require.NoError(t, n.Register(kind, func(ctx context.Context, env service.Env) error {
-			cfg := env.Merge(framework.Config{Roles: []string{principal}, Labels: []resource.Label{{Key: offer.KindLabel}}})
+			cfg := env.Merge(framework.Config{Roles: []string{principal}, Labels: []resource.Label{{Key: frameworknames.KindLabel}}})
 			cfg.WebURL = ""
 			return framework.Run(ctx, cfg, framework.Funcs{})
 		}))

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/auth/onbehalf"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -119,7 +120,7 @@ func bearing(token string) func(*http.Request) {
 }
 
 func posingAsAdmin(r *http.Request) {
-	access.ActFor(r, access.Principal{Name: "eve", Groups: []string{access.GroupAdmin}})
+	onbehalf.Mark(r, access.Principal{Name: "eve", Groups: []string{access.GroupAdmin}})
 }
 
 // A plainCluster has two masters, so that neither has a quorum alone, and workers with and without a

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
@@ -300,8 +301,8 @@ func TestHeadcount_WarnsUntilAllMastersHaveJoined(t *testing.T) {
 
 func TestTakeUp_PausesOnlyTheBuiltInLauncher(t *testing.T) {
 	withLostCluster(t, func(t *testing.T, c *lostCluster) {
-		namesake := c.addFramework(offer.Framework{Name: access.BatchName, Principal: "alice"})
-		launcher := c.addFramework(offer.Framework{Name: access.BatchName, Principal: access.BatchName})
+		namesake := c.addFramework(offer.Framework{Name: frameworknames.Batch, Principal: "alice"})
+		launcher := c.addFramework(offer.Framework{Name: frameworknames.Batch, Principal: frameworknames.Batch})
 		takeUp := func(reign uint64, paused bool) (election.Snapshot, error) {
 			var b bytes.Buffer
 			require.NoError(t, election.WriteSaved(&b, election.Saved{Cluster: "prod", ClusterID: "prod-1", Reign: reign, Index: 1}, snapshots.Of(c.state.View())))

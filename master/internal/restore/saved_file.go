@@ -9,13 +9,13 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/batchhost"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/snapshots"
 	"github.com/meros-project/meros/master/internal/stores"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -59,7 +59,7 @@ func pauseBatch(state *registry.State, reign uint64) error {
 	key, value := batchhost.PausedEntry(reign)
 	for r := range state.View().Frameworks() {
 		f := r.Framework
-		if f.Name != access.BatchName || f.Principal != access.BatchName {
+		if f.Name != frameworknames.Batch || f.Principal != frameworknames.Batch {
 			continue
 		}
 		if err := changeSavedStore(state, f.ID, []keyvalue.Change{{Key: key, Value: value}}); err != nil {

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -73,7 +73,7 @@ func (f *fullVolumes) publish(now time.Time) {
 	var named []string
 	for _, v := range all[:min(len(all), maxFullVolumes)] {
 		name := v.id
-		if app := access.AppOfVolume(v.id); app != "" {
+		if app := frameworknames.AppOfVolume(v.id); app != "" {
 			name += " of " + app
 		}
 		named = append(named, fmt.Sprintf("%s holds %d %% of its %v MiB", name, v.percent, v.size))

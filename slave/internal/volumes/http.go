@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/auth/callerslots"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/storage/volumetar"
 	"github.com/meros-project/meros/offer"
@@ -43,7 +45,7 @@ type volumeCopy struct {
 type volumeCopies struct {
 	mu      sync.Mutex
 	open    []*volumeCopy
-	callers access.Slots
+	callers callerslots.Counter
 
 	measuring sync.Mutex // lets one list at a time walk the disk
 }
@@ -82,7 +84,7 @@ func (s *Set) noteLaunch(dir string) {
 // caller must have the role too.
 func volumeRight(ctx context.Context, role, id string) (access.Action, access.Object) {
 	ofRole := access.Object{Role: role, Name: id}
-	if app := access.AppOfVolume(id); app != "" && !access.Can(ctx, access.Reserve, ofRole) && access.Can(ctx, access.Subscribe, ofRole) {
+	if app := frameworknames.AppOfVolume(id); app != "" && !access.Can(ctx, access.Reserve, ofRole) && access.Can(ctx, access.Subscribe, ofRole) {
 		return access.WriteApp, access.Object{Name: app}
 	}
 	return access.Reserve, ofRole
