@@ -24,6 +24,7 @@ import (
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -31,7 +32,6 @@ import (
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -369,7 +369,7 @@ func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
 	require.Len(t, said, 1)
 	require.Contains(t, said[0], `level=WARN msg="tasks are isolated by" isolators=process,`)
 	require.Regexp(t, `disk(,ports)? missing="cgroup: not available on this system: open `, said[0])
-	if namespace.Detect() != nil {
+	if mountns.Detect() != nil {
 		require.Contains(t, said[0], "; namespace: ")
 	} else {
 		require.Contains(t, said[0], ",namespace,")

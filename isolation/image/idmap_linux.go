@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/namespace"
 )
 
 // mappingOf returns nil where overlayfs cannot use ID-mapped mounts: before Linux 5.19, and on file
@@ -23,7 +23,7 @@ func (i *Isolator) mappingOf(ids isolation.IDMap) *mapping {
 	if probed {
 		return m
 	}
-	ns, err := namespace.NewUserNamespace(ids)
+	ns, err := mountns.NewUserNamespace(ids)
 	if err == nil {
 		m = &mapping{ids: ids, ns: ns}
 		if err = i.probeMapped(m); err != nil {

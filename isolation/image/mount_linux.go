@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/isolation/namespace"
+	"github.com/meros-project/meros/internal/host/mountns"
 )
 
 // mountLayers mounts an image's layers in a container's directory, with what is written on top.
@@ -22,7 +22,7 @@ func mountLayers(layers []string, dir string, setuid bool) error {
 	if err != nil {
 		return err
 	}
-	return namespace.MountOverlay(*o, rootOf(dir), setuid)
+	return mountns.MountOverlay(*o, rootOf(dir), setuid)
 }
 
 // probeRootless says why a container cannot mount overlayfs on the store's file system, or returns "".

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -40,22 +41,22 @@ func New(cfg Config) (*Isolator, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.NoUserNamespaces && rootless() {
+	if cfg.NoUserNamespaces && mountns.Rootless() {
 		return nil, errors.New("namespace: tasks can read the user's files and signal the slave, because user namespaces are turned off and the slave is not root")
 	}
-	if err := Detect(); err != nil {
+	if err := mountns.Detect(); err != nil {
 		return nil, err
 	}
 	cfg.IDBase = cmp.Or(cfg.IDBase, DefaultIDBase)
 	i := &Isolator{cfg: cfg}
-	if rootless() {
+	if mountns.Rootless() {
 		i.cfg, i.private = cfg.withSurroundings(findSurroundings())
 	} else if !cfg.NoUserNamespaces {
 		if i.noUserNamespace = checkIDsFree("/etc", cfg.IDBase); i.noUserNamespace == nil {
 			i.noUserNamespace = probeUserNamespace(cfg.IDBase)
 		}
 	}
-	if slices.ContainsFunc(cfg.Hidden, hidesCgroups) || rootless() && !mayUnshareCgroups() {
+	if slices.ContainsFunc(cfg.Hidden, hidesCgroups) || mountns.Rootless() && !mountns.MayUnshareCgroups() {
 		i.cfg.HostCgroups = true
 	}
 	for _, folder := range temporaryFolders {
@@ -109,7 +110,7 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 		move(plan, spec.Sandbox)
 		plan.IDMap = i.idMap(plan)
 		for n, m := range plan.Mounts {
-			plan.Mounts[n].Persistent = m.Persistent || i.cfg.Volumes != "" && below(i.cfg.Volumes, m.Source)
+			plan.Mounts[n].Persistent = m.Persistent || i.cfg.Volumes != "" && mountns.Below(i.cfg.Volumes, m.Source)
 		}
 	} else {
 		n := plan.Namespaces
@@ -119,7 +120,7 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 		if callsSlave && i.cfg.Executors != "" && covered {
 			n.ShownReadOnly = append(slices.Clip(n.ShownReadOnly), i.cfg.Executors)
 		}
-		if i.cfg.Sandboxes != "" && below(i.cfg.Sandboxes, spec.Sandbox) {
+		if i.cfg.Sandboxes != "" && mountns.Below(i.cfg.Sandboxes, spec.Sandbox) {
 			plan.Namespaces.Among = i.cfg.Sandboxes
 			if plan.Namespaces.Temporary = i.temporary; spec.Executor != "" {
 				plan.Namespaces.Temporary = i.executors
@@ -141,7 +142,7 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	}
 	for n, m := range plan.Mounts {
 		for _, before := range plan.Mounts[:n] {
-			if a, b := inContainer(sandbox, before.Target), inContainer(sandbox, m.Target); a == b || below(a, b) || below(b, a) {
+			if a, b := inContainer(sandbox, before.Target), inContainer(sandbox, m.Target); a == b || mountns.Below(a, b) || mountns.Below(b, a) {
 				return refuse(offer.ReasonInvalidField, "%s.containerPath %.80q: overlaps that of %s (allowed: a path apart from the others)",
 					m.Field, m.Target, before.Field)
 			}
@@ -150,12 +151,9 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	return nil
 }
 
-// cgroupMounts is where programs look for their cgroups.
-const cgroupMounts = "/sys/fs/cgroup"
-
 // hidesCgroups reports whether a hidden path may cover a container's cgroups. They cannot be mounted then.
 func hidesCgroups(hidden string) bool {
-	return inAny([]string{hidden}, cgroupMounts) || inAny([]string{cgroupMounts}, hidden)
+	return inAny([]string{hidden}, mountns.CgroupMounts) || inAny([]string{mountns.CgroupMounts}, hidden)
 }
 
 // showsOwnCgroups reports whether a container on the host's network sees its own cgroups.
@@ -165,9 +163,9 @@ func (i *Isolator) showsOwnCgroups(c *isolation.Cgroups) bool {
 		return false
 	case len(c.Tasks) > 0:
 		// Without root the host's mounts stay in mountinfo, and on cgroup v1 those would mislead the JVM.
-		return !rootless() && below(cgroupMounts, c.Tasks[0])
+		return !mountns.Rootless() && mountns.Below(mountns.CgroupMounts, c.Tasks[0])
 	}
-	return below(cgroupMounts, c.Folder)
+	return mountns.Below(mountns.CgroupMounts, c.Folder)
 }
 
 // move tells a container with a root folder of its own where its sandbox is.
@@ -202,7 +200,7 @@ func (i *Isolator) mount(spec *isolation.Spec, n int, others []isolation.Mount) 
 	default:
 		for _, allowed := range i.cfg.HostPaths {
 			// The longest: a link in one that leads to another is still not followed.
-			if (v.HostPath == allowed || below(allowed, v.HostPath)) && len(allowed) > len(m.Within) {
+			if (v.HostPath == allowed || mountns.Below(allowed, v.HostPath)) && len(allowed) > len(m.Within) {
 				m.Source, m.Within = v.HostPath, allowed
 			}
 		}
@@ -213,10 +211,10 @@ func (i *Isolator) mount(spec *isolation.Spec, n int, others []isolation.Mount) 
 			}
 			return m, refuse(offer.ReasonForbidden, "%s.hostPath %.80q: may not be seen by tasks of this slave (allowed: %s)", m.Field, v.HostPath, shown)
 		}
-		if v.HostRoot != "" && below(m.Within, v.HostRoot) {
+		if v.HostRoot != "" && mountns.Below(m.Within, v.HostRoot) {
 			m.HostRoot = v.HostRoot
 		}
-		if err := exists(m); err != nil {
+		if err := mountns.CheckSource(m); err != nil {
 			return m, refuse(offer.ReasonInvalidField, "%s.hostPath %.80q: %v", m.Field, v.HostPath, err)
 		}
 	}
@@ -233,11 +231,6 @@ func inContainer(sandbox, target string) string {
 		return target
 	}
 	return path.Join(sandbox, target)
-}
-
-// below reports whether a path lies in a folder.
-func below(folder, path string) bool {
-	return folder == "/" && path != "/" || strings.HasPrefix(path, folder+"/")
 }
 
 // Attach implements isolation.Isolator; the plan has done everything already.

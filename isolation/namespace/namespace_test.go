@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -37,7 +38,7 @@ func TestTheNamespaceIsolatorKeepsTheContract(t *testing.T) {
 }
 
 func TestWhatIsMissingIsSaidInALine(t *testing.T) {
-	err := Detect()
+	err := mountns.Detect()
 	switch {
 	case runtime.GOOS != "linux":
 		require.EqualError(t, err, "namespace: needs Linux")
@@ -51,7 +52,7 @@ func TestWhatIsMissingIsSaidInALine(t *testing.T) {
 	default:
 		before, err := os.Readlink("/proc/self/ns/mnt")
 		require.NoError(t, err)
-		require.NoError(t, Detect())
+		require.NoError(t, mountns.Detect())
 		after, err := os.Readlink("/proc/self/ns/mnt")
 		require.NoError(t, err)
 		require.Equal(t, before, after)
@@ -151,7 +152,7 @@ func TestHostRoot_HoldsLinks(t *testing.T) {
 		if err := isolator(t, Config{HostPaths: []string{srv}}).Prepare(t.Context(), spec, plan); err != nil {
 			return err
 		}
-		return exists(plan.Mounts[1])
+		return mountns.CheckSource(plan.Mounts[1])
 	}
 	const leadsOut = "leads out of its allowed directory"
 	require.NoError(t, open(srv+"/a", "/a", "/in"), "through the operator's link")

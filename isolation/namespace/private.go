@@ -6,11 +6,9 @@ import (
 	"os/user"
 	"path/filepath"
 	"slices"
-)
 
-// rootless reports whether containers share the slave's user, so that only mounts protect its files.
-// It is also true in the user namespace that the supervisor of such a slave runs in.
-func rootless() bool { return os.Geteuid() != 0 }
+	"github.com/meros-project/meros/internal/host/mountns"
+)
 
 // The bounds of the search for private entries in a data directory: how many are hidden, how many
 // directories are read, and how many entries of each.
@@ -32,7 +30,7 @@ func findSurroundings() (s surroundings) {
 	}
 	// A system user's home can be a directory such as / or /bin.
 	s.homes = slices.DeleteFunc(s.homes, func(home string) bool {
-		return !filepath.IsAbs(home) || realPath(home) == "/" || !isOwn(home)
+		return !filepath.IsAbs(home) || mountns.RealPath(home) == "/" || !mountns.IsOwn(home)
 	})
 	uid := os.Geteuid()
 	for _, pattern := range []string{fmt.Sprint("/run/user/", uid), "/run/credentials", "/run/dbus", "/run/screen", "/run/docker.sock",
@@ -41,7 +39,7 @@ func findSurroundings() (s surroundings) {
 		// Other users can create names in /tmp, and must not decide what is hidden.
 		s.sockets = append(s.sockets, slices.DeleteFunc(found, func(path string) bool {
 			st, err := os.Lstat(path)
-			return err != nil || below("/tmp", path) && (st.Mode()&os.ModeSymlink != 0 || !isOwn(path) && path != "/tmp/.X11-unix")
+			return err != nil || mountns.Below("/tmp", path) && (st.Mode()&os.ModeSymlink != 0 || !mountns.IsOwn(path) && path != "/tmp/.X11-unix")
 		})...)
 	}
 	s.current, _ = os.Getwd()
@@ -71,7 +69,7 @@ func (c Config) withSurroundings(s surroundings) (_ Config, private []string) {
 		}
 		c.Shown, private = append(slices.Clip(c.Shown), dir), append(private, closed...)
 		for _, path := range c.Hidden { // a mount point cannot be renamed, which would carry the hidden path away
-			for above := filepath.Dir(path); below(dir, above); above = filepath.Dir(above) {
+			for above := filepath.Dir(path); mountns.Below(dir, above); above = filepath.Dir(above) {
 				if !inAny(slices.Concat(closed, c.Hidden, c.ShownReadOnly), above) && !slices.Contains(c.Shown, above) {
 					c.Shown = append(c.Shown, above)
 				}
@@ -99,7 +97,7 @@ func closedEntries(dir string, skip func(string) bool) (paths []string, ok bool)
 				if e.IsDir() && !skip(path) {
 					queue = append(queue, path)
 				}
-			case !isOwn(path) || skip(path):
+			case !mountns.IsOwn(path) || skip(path):
 			case len(paths) == maxClosed:
 				return paths, n > 0
 			default:
@@ -112,19 +110,9 @@ func closedEntries(dir string, skip func(string) bool) (paths []string, ok bool)
 
 // inAny reports whether path is one of dirs or lies in one, after links are resolved.
 func inAny(dirs []string, path string) bool {
-	path = realPath(path)
+	path = mountns.RealPath(path)
 	return slices.ContainsFunc(dirs, func(dir string) bool {
-		dir = realPath(dir)
-		return dir == path || below(dir, path)
+		dir = mountns.RealPath(dir)
+		return dir == path || mountns.Below(dir, path)
 	})
-}
-
-// realPath resolves the links in as much of an absolute path as exists.
-func realPath(path string) string {
-	for at := path; len(at) > 1 && filepath.IsAbs(at); at = filepath.Dir(at) {
-		if real, err := filepath.EvalSymlinks(at); err == nil {
-			return filepath.Join(real, path[len(at):])
-		}
-	}
-	return path
 }

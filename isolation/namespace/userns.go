@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/isolation"
 )
@@ -22,7 +23,7 @@ func (i *Isolator) Lacks() []string {
 
 // idMap returns the user namespace that is available to a container with an image, or nil.
 func (i *Isolator) idMap(plan *isolation.Plan) *isolation.IDMap {
-	if rootless() {
+	if mountns.Rootless() {
 		return &isolation.IDMap{RootUID: os.Geteuid(), RootGID: os.Getegid(), Single: true}
 	}
 	u := plan.User

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/namespace"
@@ -166,7 +167,7 @@ func (f *isolationFlags) configurePaths(cfg *namespace.Config) error {
 		if err := add(&cfg.Hidden, "hide-path", path); err != nil {
 			return err
 		}
-		if f.noUserNamespaces && os.Geteuid() != 0 || namespace.Detect() != nil {
+		if f.noUserNamespaces && os.Geteuid() != 0 || mountns.Detect() != nil {
 			return cmdutil.BadFlag("hide-path", path, "needs the namespace isolator, which takes root or user namespaces")
 		}
 	}

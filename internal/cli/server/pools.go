@@ -12,7 +12,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
-	"github.com/meros-project/meros/isolation/namespace"
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/master/pool/command"
@@ -56,7 +56,7 @@ func (f *providerFlags) configure(cfg *master.Config, insecure bool, private ...
 	if f.localDir == "" {
 		return nil
 	}
-	if os.Geteuid() != 0 && namespace.Detect() != nil {
+	if os.Geteuid() != 0 && mountns.Detect() != nil {
 		return cmdutil.BadFlag("pool-local", f.localDir, "needs root or user namespaces, to hide the master's files from tasks")
 	}
 	p, err := localProvider(f.localDir, private...)
@@ -72,7 +72,7 @@ func (f *providerFlags) configure(cfg *master.Config, insecure bool, private ...
 func localProvider(dir string, private ...string) (local.Provider, error) {
 	program, err := os.Executable()
 	p := local.Provider{Dir: dir, Command: []string{program, "slave"}}
-	if os.Geteuid() == 0 || namespace.Detect() != nil {
+	if os.Geteuid() == 0 || mountns.Detect() != nil {
 		return p, err
 	}
 	err = errors.Join(err, os.MkdirAll(dir, 0o711), os.MkdirAll(private[0], 0o700)) // only what exists can be hidden

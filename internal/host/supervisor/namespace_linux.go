@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/internal/base/procfs"
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/namespace"
 )
 
 // createNamespaces moves the calling thread into the container's new namespaces, starts their init
@@ -40,7 +40,7 @@ func (c *child) createNamespaces() (*initProcess, error) {
 			return init, errors.Join(fmt.Errorf("network: allow ports below 1024: %w", err), unix.Close(procfs))
 		}
 	}
-	return init, namespace.FurnishUntil(c.plan, procfs, c.cancel)
+	return init, mountns.Furnish(c.plan, procfs, c.cancel)
 }
 
 // hasCgroupNamespace reports whether the container's cgroups are the root of its processes' view.
@@ -156,10 +156,10 @@ func newUserNamespace(plan *isolation.Plan) (*os.File, error) {
 			return ns, nil
 		}
 	}
-	return namespace.NewUserNamespace(*plan.IDMap)
+	return mountns.NewUserNamespace(*plan.IDMap)
 }
 
-// userNamespaceOfZombie is namespace.NewUserNamespace without its fork and exec. The namespace's only
+// userNamespaceOfZombie is mountns.NewUserNamespace without its fork and exec. The namespace's only
 // process exits at once, and holds it as a zombie. A zombie's files in /proc belong to the host's
 // root, so this fails for a supervisor in a user namespace.
 func userNamespaceOfZombie(m isolation.IDMap) (*os.File, error) {

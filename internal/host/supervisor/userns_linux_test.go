@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
@@ -72,7 +73,7 @@ func TestUserNamespaceOfZombie(t *testing.T) {
 		names[name] = true
 		return maps
 	}
-	want := describe(namespace.NewUserNamespace(m))
+	want := describe(mountns.NewUserNamespace(m))
 	require.Equal(t, want, describe(userNamespaceOfZombie(m)))
 	require.Equal(t, want, describe(userNamespaceOfZombie(m)))
 	require.Len(t, names, 3)

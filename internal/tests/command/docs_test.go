@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/namespace"
 )
 
 const root = "../../.."
@@ -239,7 +239,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 }
 
 // mayHaveImages reports whether tasks of this machine's slaves can have images.
-func mayHaveImages() bool { return os.Geteuid() == 0 && namespace.Detect() == nil }
+func mayHaveImages() bool { return os.Geteuid() == 0 && mountns.Detect() == nil }
 
 // hosts run the manual's commands for real hosts on loopback.
 type hosts struct {

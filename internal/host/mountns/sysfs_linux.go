@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"fmt"
@@ -25,18 +25,18 @@ func (r *room) system() error {
 	if n.Network {
 		err = r.ownSysfs()
 	} else {
-		unmountAll(cgroupMounts)
+		unmountAll(CgroupMounts)
 		err = r.hostSysfs()
 	}
 	if err != nil || top < 0 {
 		return err
 	}
 
-	if err := r.attachAt(top, cgroupMounts); err != nil {
+	if err := r.attachAt(top, CgroupMounts); err != nil {
 		return err
 	}
 	for name, tree := range hierarchies {
-		if err := r.attachAt(tree, path.Join(cgroupMounts, name)); err != nil {
+		if err := r.attachAt(tree, path.Join(CgroupMounts, name)); err != nil {
 			return err
 		}
 	}
@@ -110,7 +110,7 @@ func (r *room) detachCgroups() (top int, hierarchies map[string]int, err error) 
 		return unified, nil, nil
 	}
 	if top, err = r.hierarchyMountPoints(hierarchies); err != nil {
-		return -1, nil, fmt.Errorf("%s: %w", cgroupMounts, err)
+		return -1, nil, fmt.Errorf("%s: %w", CgroupMounts, err)
 	}
 	return top, hierarchies, nil
 }
@@ -123,7 +123,7 @@ func (r *room) cgroupDirs() map[string]string {
 		return nil
 	}
 	var st unix.Statfs_t
-	if unix.Statfs(cgroupMounts, &st) == nil && st.Type == unix.CGROUP2_SUPER_MAGIC && c.Folder != "" {
+	if unix.Statfs(CgroupMounts, &st) == nil && st.Type == unix.CGROUP2_SUPER_MAGIC && c.Folder != "" {
 		return map[string]string{"": c.Folder}
 	}
 	all := []string{c.Folder}
@@ -132,13 +132,13 @@ func (r *room) cgroupDirs() map[string]string {
 	}
 	dirs := map[string]string{}
 	for _, dir := range all {
-		if rest, ok := strings.CutPrefix(dir, cgroupMounts+"/"); ok {
+		if rest, ok := strings.CutPrefix(dir, CgroupMounts+"/"); ok {
 			name, _, _ := strings.Cut(rest, "/")
 			dirs[name] = dir
 		}
 	}
 	// Tasks have no cpuset of their own, but the JVM ignores all limits if that hierarchy is missing.
-	if cpuset := cgroupMounts + "/cpuset"; len(dirs) > 0 && dirs["cpuset"] == "" && isMountAt(cpuset) {
+	if cpuset := CgroupMounts + "/cpuset"; len(dirs) > 0 && dirs["cpuset"] == "" && isMountAt(cpuset) {
 		dirs["cpuset"] = cpuset
 	}
 	return dirs
@@ -152,12 +152,12 @@ func (r *room) hierarchyMountPoints(hierarchies map[string]int) (int, error) {
 		return -1, err
 	}
 	r.keep(top)
-	entries, err := os.ReadDir(cgroupMounts)
+	entries, err := os.ReadDir(CgroupMounts)
 	if err != nil {
 		return -1, err
 	}
 	for _, e := range entries {
-		target, _ := os.Readlink(path.Join(cgroupMounts, e.Name()))
+		target, _ := os.Readlink(path.Join(CgroupMounts, e.Name()))
 		if _, ok := hierarchies[e.Name()]; ok {
 			err = unix.Mkdirat(top, e.Name(), 0o755)
 		} else if _, ok := hierarchies[target]; ok {

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package namespace
+package mountns
 
 import (
 	"errors"
@@ -13,10 +13,11 @@ var errLinux = errors.New("namespace: needs Linux")
 // Detect says in a line why containers can have no namespaces of their own on this machine; nil if they can.
 func Detect() error { return errLinux }
 
-func exists(isolation.Mount) error { return errLinux }
+// CheckSource fails outside Linux.
+func CheckSource(isolation.Mount) error { return errLinux }
 
-func probeUserNamespace(int) error { return errLinux }
+// IsOwn is false outside Linux.
+func IsOwn(string) bool { return false }
 
-func isOwn(string) bool { return false }
-
-func mayUnshareCgroups() bool { return false }
+// MayUnshareCgroups is false outside Linux.
+func MayUnshareCgroups() bool { return false }

@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"fmt"
@@ -47,7 +47,7 @@ func MountOverlay(o isolation.Overlay, target string, setuid bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if rootless() {
+	if Rootless() {
 		options += ",userxattr"
 	}
 	flags := uintptr(unix.MS_NODEV)

@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"errors"
@@ -198,7 +198,7 @@ func newFile(content []byte, uid, gid int, mode uint32) (int, error) {
 		}
 		f := os.NewFile(uintptr(fd), "file in memory")
 		_, err = f.Write(content)
-		if err == nil && !rootless() { // else there is only one user
+		if err == nil && !Rootless() { // else there is only one user
 			err = f.Chown(uid, gid)
 		}
 		return errors.Join(err, unix.Fchmod(fd, mode), f.Close())

@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ func (r *room) devices() error {
 		if err := r.makeDevices(); err != nil {
 			return err
 		}
-	} else if rootless() { // the user's terminals would be the task's too
+	} else if Rootless() { // the user's terminals would be the task's too
 		if err := r.terminals(); err != nil && !errors.Is(err, unix.ENOENT) {
 			return err
 		}
@@ -74,7 +74,7 @@ func (r *room) makeDevices() error {
 		return err
 	}
 	for _, d := range devices {
-		if rootless() {
+		if Rootless() {
 			err = r.bindDevice("/dev/" + d.name)
 		} else {
 			err = unix.Mknodat(dev, d.name, unix.S_IFCHR|0o666, int(unix.Mkdev(d.major, d.minor)))
@@ -98,7 +98,7 @@ func (r *room) bindDevice(path string) error {
 // terminals gives the container its own /dev/pts.
 func (r *room) terminals() error {
 	ttyGroup := 5
-	if rootless() {
+	if Rootless() {
 		ttyGroup = unix.Getegid()
 	} else if r.plan.ContainerUser != nil {
 		ttyGroup, _ = r.plan.IDMap.HostGID(ttyGroup)
@@ -111,7 +111,7 @@ func (r *room) terminals() error {
 // system around it may forbid devices or be the host's.
 func (r *room) plannedDevices() error {
 	for _, d := range r.plan.Devices {
-		if rootless() {
+		if Rootless() {
 			if err := r.bindDevice(d.Path); err != nil {
 				return fmt.Errorf("%s: %w", d.Path, err)
 			}

@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"cmp"
@@ -100,7 +100,7 @@ func (r *room) pathRules() (rules []pathRule) {
 	for i := range rules {
 		if rules[i].treatment == ownSandbox && n.SandboxAt != "" {
 			dir, name := filepath.Split(n.SandboxAt)
-			rules[i].at = filepath.Join(realPath(dir), name)
+			rules[i].at = filepath.Join(RealPath(dir), name)
 		}
 	}
 	slices.SortStableFunc(rules, func(a, b pathRule) int {
@@ -142,11 +142,11 @@ func openTemporary(sandboxPath, name string, create bool) (int, error) {
 	}
 	defer unix.Close(sandbox)
 	if create {
-		if err := unix.Mkdirat(sandbox, TemporaryName(name), unix.S_ISVTX|0o777); err != nil {
-			return -1, fmt.Errorf("%s in the sandbox: %w", TemporaryName(name), err)
+		if err := unix.Mkdirat(sandbox, temporaryName(name), unix.S_ISVTX|0o777); err != nil {
+			return -1, fmt.Errorf("%s in the sandbox: %w", temporaryName(name), err)
 		}
 	}
-	return view{fd: sandbox, resolve: noLinks}.open(TemporaryName(name))
+	return view{fd: sandbox, resolve: noLinks}.open(temporaryName(name))
 }
 
 // sandboxPath returns where the sandbox is once restrictHostView has attached its mounts.
@@ -238,7 +238,7 @@ func (r *room) alias(rule pathRule) error {
 	if err := r.detach(&rule); err != nil {
 		return err
 	}
-	rule.at = realPath(rule.name)
+	rule.at = RealPath(rule.name)
 	return r.show(rule)
 }
 
@@ -248,7 +248,7 @@ func (r *room) linkHostPath(rule pathRule) error {
 	if err := r.link(rule.real, rule.at); err != nil || rule.name == rule.real {
 		return err
 	}
-	return r.link(realPath(rule.name), rule.at) // a link on the way there may be covered
+	return r.link(RealPath(rule.name), rule.at) // a link on the way there may be covered
 }
 
 // link creates a symbolic link in a cover. A path that is not covered stays as it is.
@@ -265,6 +265,6 @@ func (r *room) link(path, target string) error {
 	return nil
 }
 
-// TemporaryName is what a directory of isolation.Namespaces.Temporary is called in the sandbox:
+// temporaryName is what a directory of isolation.Namespaces.Temporary is called in the sandbox:
 // .meros-tmp or .meros-var-tmp.
-func TemporaryName(folder string) string { return ".meros-" + strings.ReplaceAll(folder[1:], "/", "-") }
+func temporaryName(folder string) string { return ".meros-" + strings.ReplaceAll(folder[1:], "/", "-") }

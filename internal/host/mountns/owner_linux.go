@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"context"
@@ -92,8 +92,8 @@ func ownerOf(st fs.FileInfo) owner {
 	return owner{int(sys.Uid), int(sys.Gid)}
 }
 
-// isOwn reports whether a file belongs to this process's user.
-func isOwn(path string) bool {
+// IsOwn reports whether a file belongs to this process's user.
+func IsOwn(path string) bool {
 	st, err := os.Stat(path)
 	return err == nil && ownerOf(st).uid == os.Geteuid()
 }

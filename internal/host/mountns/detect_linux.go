@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ import (
 // Detect says in a line why containers can have no namespaces of their own on this machine; nil if they can. It tries, in a thread that ends
 // with what it has made.
 func Detect() error {
-	if rootless() {
+	if Rootless() {
 		if err := probeRootless(); err != nil {
 			return fmt.Errorf("namespace: tasks can read the user's files and signal the slave, because it is not root and %w", err)
 		}
@@ -84,8 +84,8 @@ func unshareAsUser(flags uintptr) error {
 	return err
 }
 
-// mayUnshareCgroups reports whether a slave without root can create cgroup namespaces.
-func mayUnshareCgroups() bool { return unshareAsUser(unix.CLONE_NEWCGROUP) == nil }
+// MayUnshareCgroups reports whether a slave without root can create cgroup namespaces.
+func MayUnshareCgroups() bool { return unshareAsUser(unix.CLONE_NEWCGROUP) == nil }
 
 // probeRootless reports why this user cannot mount in a user namespace, and how to allow it.
 func probeRootless() error {

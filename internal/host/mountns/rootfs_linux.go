@@ -1,4 +1,4 @@
-package namespace
+package mountns
 
 import (
 	"cmp"
@@ -29,11 +29,10 @@ type room struct {
 // Furnish makes the mounts of a container, and its root folder its root. The calling thread, which is locked, is alone in the container's namespaces
 // with its first process, and has what it has of the machine's rights; both have their root and working directory changed. processes is a file system
 // of the container's processes, which only one of them can make; it is closed.
-func Furnish(p *isolation.Plan, processes int) error { return FurnishUntil(p, processes, nil) }
-
-// FurnishUntil is like Furnish, but stops changing the owners of a volume's files once cancel is
-// closed, and then returns context.Canceled. That change can take hours in a large volume.
-func FurnishUntil(p *isolation.Plan, processes int, cancel <-chan struct{}) error {
+//
+// Once cancel is closed, it stops changing the owners of a volume's files and returns
+// context.Canceled. That change can take hours in a large volume.
+func Furnish(p *isolation.Plan, processes int, cancel <-chan struct{}) error {
 	r := &room{plan: p, procs: processes, cancel: cancel}
 	defer r.close()
 	// What the machine unmounts must not be kept busy; what is mounted here the machine must not see.
@@ -331,8 +330,8 @@ func (r *room) sandbox() (view, error) {
 	return v, err
 }
 
-// exists reports whether the source of a mount is there, or what is wrong with its path.
-func exists(m isolation.Mount) error {
+// CheckSource reports whether the source of a mount is there, or what is wrong with its path.
+func CheckSource(m isolation.Mount) error {
 	fd, err := openSource(m, owner{})
 	if err == nil {
 		_ = unix.Close(fd)
@@ -415,7 +414,7 @@ func (r *room) mount(m *isolation.Mount, source int, sandbox view) error {
 	switch {
 	case !filepath.IsAbs(m.Target):
 		where, owner = sandbox, r.owner()
-	case r.plan.Rootfs != "" && below(isolation.SandboxPath, m.Target):
+	case r.plan.Rootfs != "" && Below(isolation.SandboxPath, m.Target):
 		where, target = sandbox, strings.TrimPrefix(m.Target, isolation.SandboxPath)
 		where.resolve = withLinks // but not absolute ones, which a fetched archive may hold
 	case r.plan.Rootfs == "":
@@ -424,7 +423,7 @@ func (r *room) mount(m *isolation.Mount, source int, sandbox view) error {
 			target = filepath.Join(r.sandboxPath(), rest)
 		}
 		for _, folder := range r.plan.Namespaces.Temporary {
-			if below(folder, m.Target) { // which is empty
+			if Below(folder, m.Target) { // which is empty
 				where.makes, owner = true, r.owner()
 			}
 		}
