@@ -1,11 +1,6 @@
 package fetch
 
-import (
-	"context"
-	"syscall"
-
-	"github.com/meros-project/meros/internal/base/egress"
-)
+import "github.com/meros-project/meros/internal/base/egress"
 
 // Proxy names the HTTP proxies for downloads. The zero value connects directly. The library does not
 // read the environment; the meros command fills it from HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
@@ -26,8 +21,3 @@ type Proxy struct {
 
 // Validate reports a proxy URL that cannot be used.
 func (p Proxy) Validate() error { return egress.Proxy(p).Validate() }
-
-// RefuseSpecial is a net.Dialer's ControlContext that refuses loopback, link-local, multicast and metadata addresses.
-func RefuseSpecial(ctx context.Context, network, address string, c syscall.RawConn) error {
-	return egress.Policy{}.Control(ctx, network, address, c)
-}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/shareddir"
+	"github.com/meros-project/meros/isolation"
 )
 
 // Config is the configuration of the fetcher. The zero value fetches over http and https, without a cache.
@@ -44,7 +45,7 @@ type Config struct {
 	// Timeout bounds all that one task fetches. Defaults to 15 min, which doubles for the same URIs
 	// each time that they time out, up to 16 h.
 	Timeout time.Duration
-	// Stall ends a download of which less than StallBytes have come for that long. Defaults to 1 min.
+	// Stall ends a download of which less than 1 KiB has come for that long. Defaults to 1 min.
 	Stall time.Duration
 	// AtOnce bounds how many fetchers work at the same time. Defaults to 16.
 	AtOnce int
@@ -55,8 +56,8 @@ type Config struct {
 	Memory int64
 }
 
-// StallBytes are the fewest bytes of a download that must come within Config.Stall.
-const StallBytes = 1024
+// stallBytes is the fewest bytes of a download that must come within Config.Stall.
+const stallBytes = 1024
 
 func (c Config) withDefaults() Config {
 	c.CacheBytes = cmp.Or(c.CacheBytes, 2<<30)
@@ -110,4 +111,10 @@ func (c Config) Validate() error {
 		}
 	}
 	return nil
+}
+
+// A Holder holds processes that the slave starts for its own ends to what they may use, as it holds containers. Isolator cgroup is one.
+type Holder interface {
+	isolation.Isolator
+	isolation.Watcher
 }

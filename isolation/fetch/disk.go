@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/meros-project/meros/internal/host/confined"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -33,5 +34,5 @@ func (c chargedWriter) Write(b []byte) (int, error) {
 
 // overDisk is the refusal for a task whose files do not fit.
 func overDisk(message string) error {
-	return offer.Refuse(offer.ReasonContainerLimitationDisk, Tame(message))
+	return offer.Refuse(offer.ReasonContainerLimitationDisk, confined.Tame(message))
 }

@@ -5,9 +5,11 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
@@ -24,6 +26,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meros-project/meros/internal/base/proctree"
+	"github.com/meros-project/meros/internal/host/confined"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -484,7 +487,7 @@ func TestAFetcherIsConfined(t *testing.T) {
 
 // The second wall: even a fetcher that does what its archive wants cannot read or write elsewhere.
 func TestAConfinedProcessReachesItsSandboxOnly(t *testing.T) {
-	if !landlocked() {
+	if !confined.Landlocked() {
 		testenv.Require(t, errors.New("this kernel has no Landlock"))
 	}
 	require.Empty(t, fetcher(t, Config{}).Lacks())
@@ -500,7 +503,7 @@ func TestAConfinedProcessReachesItsSandboxOnly(t *testing.T) {
 // tryToBreakOut is what the confined process of the test above does.
 func tryToBreakOut() int {
 	dir, other := os.Getenv("MEROS_TEST_CONFINED"), os.Getenv("OTHER")
-	if err := Confine((&job{User: nobody(), Sandbox: dir, Config: Config{MaxBytes: 1000, Timeout: time.Minute}}).confinement()); err != nil {
+	if err := confined.Confine((&job{User: nobody(), Sandbox: dir, Config: Config{MaxBytes: 1000, Timeout: time.Minute}}).confinement()); err != nil {
 		fmt.Println(err)
 		return 1
 	}
@@ -534,18 +537,11 @@ func tryToBreakOut() int {
 // A slave that is killed takes its fetchers with it: the end of their stdin is their own.
 func TestAFetcherEndsWithItsSlave(t *testing.T) {
 	s := newBusy(t, 1)
-	program, err := self()
+	c, err := confined.StartChild(t.Context(), roleName, maxReply)
 	require.NoError(t, err)
-	cmd := &exec.Cmd{Path: program, Args: []string{roleName}, Env: []string{roleVariable + "=" + roleName}}
-	in, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	_, err = fmt.Fprintf(in, `{"Sandbox":%q,"Items":[{"URI":"%s/x","Name":"x"}],"Allow":["127.0.0.0/8"],"MaxBytes":1000,"Timeout":%d,"Left":%d,"Stall":%d}`+"\n", base(t), s.URL, time.Hour, time.Hour, time.Hour)
-	require.NoError(t, err)
+	c.Tell(json.RawMessage(fmt.Sprintf(`{"Sandbox":%q,"Items":[{"URI":"%s/x","Name":"x"}],"Allow":["127.0.0.0/8"],"MaxBytes":1000,"Timeout":%d,"Left":%d,"Stall":%d}`, base(t), s.URL, time.Hour, time.Hour, time.Hour)))
 	testenv.Eventually(t, "it asks", func() bool { return s.asked.Load() == 1 })
-	require.NoError(t, in.Close())
-	require.Error(t, cmd.Wait())
-	require.Equal(t, 3, cmd.ProcessState.ExitCode())
+	require.Contains(t, c.End(), "exit status 3:")
 }
 
 // A fetcher that a hostile server has taken over says what it likes: it costs its own task.
@@ -558,20 +554,12 @@ func TestAFetcherThatTalksNonsenseFailsItsTask(t *testing.T) {
 		`{"Room":-5}` + "\n" + `{"Done":true}` + "\n": {Done: true},
 		`{"Error":"no"}` + "\n":                       {Error: "no"},
 	} {
-		c := &Child{in: discard{}}
-		c.listen(strings.NewReader(said), maxReply)
-		last, denied := c.converse(&job{}, func(int64) bool { return false })
+		c := confined.NewConn(io.Discard, strings.NewReader(said), maxReply)
+		last, denied := converse(c, &job{}, func(int64) bool { return false })
 		require.Equal(t, want, last, said)
 		require.Equal(t, strings.Contains(said, "Room"), denied)
 	}
-	require.Equal(t, "a b?", Tame("a\nb\xff\n"))
-	require.Len(t, Tame(strings.Repeat("x", 5000)), maxMessage)
 }
-
-type discard struct{}
-
-func (discard) Write(b []byte) (int, error) { return len(b), nil }
-func (discard) Close() error                { return nil }
 
 func TestConfigurationsAreChecked(t *testing.T) {
 	for want, cfg := range map[string]Config{

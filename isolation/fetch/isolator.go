@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/streak"
+	"github.com/meros-project/meros/internal/host/confined"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -61,7 +62,7 @@ func (*Isolator) Enforces() []isolation.Feature { return []isolation.Feature{iso
 
 // Lacks implements isolation.Lacker.
 func (*Isolator) Lacks() []string {
-	if landlocked() {
+	if confined.Landlocked() {
 		return nil
 	}
 	return []string{"no Landlock of Linux 5.19 or later, so the fetcher is confined only by its user's rights and its own checks"}
@@ -204,7 +205,7 @@ func (t *turns) work(ctx context.Context, j *job, files []*os.File, room func(in
 	if j.Left <= 0 {
 		return j.late()
 	}
-	h, err := NewHold(ctx, f.cfg.Holder, "fetcher", fmt.Sprint("fetch.", f.fetchers.Add(1)), f.cfg.Memory)
+	h, err := confined.NewHold(ctx, f.cfg.Holder, "fetcher", fmt.Sprint("fetch.", f.fetchers.Add(1)), f.cfg.Memory)
 	if err != nil {
 		return err
 	}

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net/url"
 	"path"
+	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/host/confined"
 	"github.com/meros-project/meros/internal/storage/unpack"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -95,4 +97,21 @@ func show(raw string) string {
 		s = s[:200] + "..."
 	}
 	return s
+}
+
+// confinement is that of a fetcher.
+func (j *job) confinement() confined.Confinement {
+	return confined.Confinement{User: j.User, Read: j.directoriesInUse(), Write: j.Sandbox, FileBytes: max(j.MaxBytes, j.MaxUnpacked), CPU: j.Timeout}
+}
+
+// directoriesInUse leaves out those that no URI names. Confine opens each, and one may not answer.
+func (j *job) directoriesInUse() (used []string) {
+	for _, it := range j.Items {
+		path, local := filePath(it.URI)
+		dir, _, err := allowedFile(j.Files, path)
+		if local && err == nil && !slices.Contains(used, dir) {
+			used = append(used, dir)
+		}
+	}
+	return used
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/meros-project/meros/internal/host/confined"
 )
 
 const (
@@ -17,11 +19,11 @@ const (
 
 // work starts a fetcher and waits for its end; when ctx ends, it kills it. files are its descriptors from 3 on. room answers what it asks
 // for, and h holds it.
-func work(ctx context.Context, j *job, files []*os.File, room func(total int64) bool, h *Hold) error {
+func work(ctx context.Context, j *job, files []*os.File, room func(total int64) bool, h *confined.Hold) error {
 	slave := ctx
 	ctx, cancel := context.WithTimeout(ctx, j.Left+lateness)
 	defer cancel()
-	c, err := StartChild(ctx, roleName, maxReply, files...)
+	c, err := confined.StartChild(ctx, roleName, maxReply, files...)
 	if err != nil {
 		return err
 	}
@@ -30,7 +32,7 @@ func work(ctx context.Context, j *job, files []*os.File, room func(total int64) 
 		c.End()
 		return err
 	}
-	last, denied := c.converse(j, room)
+	last, denied := converse(c.Conn, j, room)
 	if last != (reply{}) {
 		c.Kill() // it has said its last word; else the end of its stdin is its own
 	}
@@ -45,7 +47,7 @@ func work(ctx context.Context, j *job, files []*os.File, room func(total int64) 
 	case last.OverDisk:
 		return overDisk(last.Error)
 	case last.Error != "":
-		return errors.New(Tame(last.Error))
+		return errors.New(confined.Tame(last.Error))
 	case !last.Done:
 		if err := h.Broken(); err != nil {
 			return err
@@ -56,7 +58,7 @@ func work(ctx context.Context, j *job, files []*os.File, room func(total int64) 
 }
 
 // converse hands the job over and answers until the fetcher has said its last word.
-func (c *Child) converse(j *job, room func(int64) bool) (last reply, denied bool) {
+func converse(c *confined.Conn, j *job, room func(int64) bool) (last reply, denied bool) {
 	c.Tell(j)
 	for {
 		var r reply

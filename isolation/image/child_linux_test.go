@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/host/confined"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -63,7 +63,7 @@ func provide(config, ref string) error {
 
 // tryToBreakOut does what a puller might be made to do.
 func tryToBreakOut(dir string) error {
-	if err := fetch.Confine(fetch.Confinement{Owners: true, Write: dir, FileBytes: 1000, CPU: time.Minute}); err != nil {
+	if err := confined.Confine(confined.Confinement{Owners: true, Write: dir, FileBytes: 1000, CPU: time.Minute}); err != nil {
 		return err
 	}
 	file := filepath.Join(dir, "file")
@@ -95,7 +95,7 @@ func tryToBreakOut(dir string) error {
 			return fmt.Errorf("it can %s", what)
 		}
 	}
-	if !fetch.Landlocked() {
+	if !confined.Landlocked() {
 		return nil
 	}
 	if err := os.WriteFile(filepath.Join(filepath.Dir(dir), "elsewhere"), nil, 0o600); err == nil {

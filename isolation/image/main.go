@@ -9,17 +9,17 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/meros-project/meros/internal/host/confined"
 	"github.com/meros-project/meros/internal/storage/unpack"
-	"github.com/meros-project/meros/isolation/fetch"
 )
 
 // Main must be called early in main. It returns at once unless this process was started as a puller; then it ends the process with os.Exit.
 // slave.Supervise calls it.
 func Main() {
-	if !fetch.InRole(roleName) {
+	if !confined.InRole(roleName) {
 		return
 	}
-	w := &worker{slave: fetch.NewParent(), orders: make(chan []byte)}
+	w := &worker{slave: confined.NewParent(), orders: make(chan []byte)}
 	defer w.close()
 	if err := w.run(); err != nil {
 		w.slave.Say(answer{
@@ -35,7 +35,7 @@ func Main() {
 
 // A worker is a puller process.
 type worker struct {
-	slave   *fetch.Parent
+	slave   *confined.Parent
 	orders  chan []byte
 	job     job
 	plan    *plan
@@ -53,11 +53,11 @@ func (w *worker) run() error {
 		return err
 	}
 	c := w.job.Config
-	confinement := fetch.Confinement{Owners: true, Read: c.Folders, Write: w.job.Dir, FileBytes: c.MaxImage, CPU: c.Timeout}
+	confinement := confined.Confinement{Owners: true, Read: c.Folders, Write: w.job.Dir, FileBytes: c.MaxImage, CPU: c.Timeout}
 	if c.CAFile != "" {
 		confinement.ReadFiles = []string{c.CAFile}
 	}
-	if err := fetch.Confine(confinement); err != nil {
+	if err := confined.Confine(confinement); err != nil {
 		return fmt.Errorf("confine the puller: %w", err)
 	}
 	go w.slave.Listen(w.orders)

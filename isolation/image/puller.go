@@ -7,15 +7,15 @@ import (
 	"io"
 	"sync/atomic"
 
-	"github.com/meros-project/meros/isolation/fetch"
+	"github.com/meros-project/meros/internal/host/confined"
 )
 
 // A puller is the slave's side of the process that looks at what strangers have made. Its folder is removed by who has made it.
 type puller struct {
-	*fetch.Child
+	*confined.Child
 	ctx  context.Context
 	dir  string
-	hold *fetch.Hold
+	hold *confined.Hold
 }
 
 // pullers counts those that were ever started by this process, so that each is held by itself.
@@ -33,7 +33,7 @@ func (c StoreConfig) forPuller(ctx context.Context, ref *reference) (StoreConfig
 	if r.User == "" && r.Password == "" && c.Credentials != nil {
 		var err error
 		if r.User, r.Password, err = c.Credentials(ctx, r.Host); err != nil {
-			return c, fmt.Errorf("credentials for %s: %s", r.Host, fetch.Tame(err.Error()))
+			return c, fmt.Errorf("credentials for %s: %s", r.Host, confined.Tame(err.Error()))
 		}
 	}
 	c.Registries = []Registry{r}
@@ -42,11 +42,11 @@ func (c StoreConfig) forPuller(ctx context.Context, ref *reference) (StoreConfig
 
 // start starts a puller, which ends with ctx. The caller closes it.
 func (j job) start(ctx context.Context) (*puller, error) {
-	hold, err := fetch.NewHold(ctx, j.Config.Holder, "puller", fmt.Sprint("pull.", pullers.Add(1)), j.Config.Memory)
+	hold, err := confined.NewHold(ctx, j.Config.Holder, "puller", fmt.Sprint("pull.", pullers.Add(1)), j.Config.Memory)
 	if err != nil {
 		return nil, err
 	}
-	child, err := fetch.StartChild(ctx, roleName, maxLine)
+	child, err := confined.StartChild(ctx, roleName, maxLine)
 	if err != nil {
 		hold.Release()
 		return nil, err
@@ -78,16 +78,16 @@ func (p *puller) hear() (answer, error) {
 	case a.Unchanged:
 		return a, errUnchanged
 	case a.Deleted:
-		return a, deletedTagError{errors.New(fetch.Tame(a.Error))}
+		return a, deletedTagError{errors.New(confined.Tame(a.Error))}
 	case a.Unavailable:
-		return a, unavailableError{errors.New(fetch.Tame(a.Error))}
+		return a, unavailableError{errors.New(confined.Tame(a.Error))}
 	case a.Error != "":
-		return a, errors.New(fetch.Tame(a.Error))
+		return a, errors.New(confined.Tame(a.Error))
 	}
 	return a, nil
 }
 
-var errNonsense = fmt.Errorf("the puller %w", fetch.ErrNonsense)
+var errNonsense = fmt.Errorf("the puller %w", confined.ErrNonsense)
 
 // image waits for what the job's image is made of.
 func (p *puller) image() (_ *stored, top string, err error) {

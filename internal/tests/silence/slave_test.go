@@ -118,7 +118,7 @@ func silentCredentialHelper(w *world) func() user {
 
 func silentURI(w *world) func() user {
 	host := w.behindProxy(w.serveReally(http.HandlerFunc(func(answer http.ResponseWriter, _ *http.Request) {
-		_, _ = answer.Write(make([]byte, 2*fetch.StallBytes))
+		_, _ = answer.Write(make([]byte, 2<<10)) // more than counts as stalled
 	})))
 	loopback := fetch.Config{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}
 	return w.downloadingSlave(slave.Config{Fetch: loopback}, fetching("http://"+host+"/input"))

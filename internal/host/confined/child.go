@@ -1,4 +1,4 @@
-package fetch
+package confined
 
 import (
 	"bufio"
@@ -27,9 +27,9 @@ var ErrNonsense = errors.New("talks nonsense")
 // A Child is a process of the host program in a role of its own that looks at what strangers have made, confined by Confine, and talks with
 // the slave in lines of JSON: what it is told comes on its stdin, what it says on its stdout. Its methods are for one goroutine.
 type Child struct {
+	*Conn
 	cmd   *exec.Cmd
-	in    io.WriteCloser
-	lines *bufio.Scanner
+	stdin io.Closer
 	said  tail
 	stop  func() bool
 	ended string // once it was waited for
@@ -45,28 +45,39 @@ func StartChild(ctx context.Context, role string, maxLine int, files ...*os.File
 	c := &Child{}
 	c.cmd = &exec.Cmd{Path: program, Args: []string{role}, Dir: "/", ExtraFiles: files, Stderr: &c.said, SysProcAttr: ownSession(),
 		Env: []string{roleVariable + "=" + role, "GOMAXPROCS=2", "PATH=" + process.DefaultPath}}
-	if c.in, err = c.cmd.StdinPipe(); err != nil {
+	in, err := c.cmd.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
 	out, err := c.cmd.StdoutPipe()
 	if err != nil {
-		return nil, errors.Join(err, c.in.Close())
+		return nil, errors.Join(err, in.Close())
 	}
 	if err := c.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", role, err)
 	}
 	c.stop = context.AfterFunc(ctx, c.Kill)
-	c.listen(out, maxLine)
+	c.stdin = in
+	c.Conn = NewConn(in, out, maxLine)
 	return c, nil
 }
 
-func (c *Child) listen(out io.Reader, maxLine int) {
-	c.lines = bufio.NewScanner(out)
+// A Conn is the slave's end of the conversation with a Child.
+type Conn struct {
+	in    io.Writer
+	lines *bufio.Scanner
+}
+
+// NewConn returns a Conn that writes to a Child's stdin, and reads lines of up to maxLine bytes
+// from its stdout.
+func NewConn(stdin io.Writer, stdout io.Reader, maxLine int) *Conn {
+	c := &Conn{in: stdin, lines: bufio.NewScanner(stdout)}
 	c.lines.Buffer(make([]byte, 0, 4096), maxLine)
+	return c
 }
 
 // Tell says something to the Child. One that is no more does not hear it: the answer will not come.
-func (c *Child) Tell(what any) {
+func (c *Conn) Tell(what any) {
 	if b, err := json.Marshal(what); err == nil {
 		_, _ = c.in.Write(append(b, '\n'))
 	}
@@ -74,7 +85,7 @@ func (c *Child) Tell(what any) {
 
 // Hear waits for what the Child says and reads it into answer. The error is io.EOF if it has ended, or has said too much at a time, and
 // ErrNonsense.
-func (c *Child) Hear(answer any) error {
+func (c *Conn) Hear(answer any) error {
 	switch {
 	case !c.lines.Scan():
 		return io.EOF
@@ -91,7 +102,7 @@ func (c *Child) Kill() { _ = c.cmd.Process.Kill() }
 // called again.
 func (c *Child) End() string {
 	if c.ended == "" {
-		_ = c.in.Close()
+		_ = c.stdin.Close()
 		c.ended = Tame(fmt.Sprintf("%v: %s", c.cmd.Wait(), c.said.b.String()))
 		c.stop()
 	}

@@ -1,7 +1,6 @@
-package fetch
+package confined
 
 import (
-	"slices"
 	"time"
 
 	"github.com/meros-project/meros/isolation"
@@ -24,20 +23,3 @@ func Confine(c Confinement) error { return confine(c) }
 
 // Landlocked reports whether this kernel has Landlock, without which Confine closes no folder.
 func Landlocked() bool { return landlocked() }
-
-// confinement is that of a fetcher.
-func (j *job) confinement() Confinement {
-	return Confinement{User: j.User, Read: j.directoriesInUse(), Write: j.Sandbox, FileBytes: max(j.MaxBytes, j.MaxUnpacked), CPU: j.Timeout}
-}
-
-// directoriesInUse leaves out those that no URI names. Confine opens each, and one may not answer.
-func (j *job) directoriesInUse() (used []string) {
-	for _, it := range j.Items {
-		path, local := filePath(it.URI)
-		dir, _, err := allowedFile(j.Files, path)
-		if local && err == nil && !slices.Contains(used, dir) {
-			used = append(used, dir)
-		}
-	}
-	return used
-}

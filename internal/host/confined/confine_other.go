@@ -1,6 +1,6 @@
 //go:build unix && !linux
 
-package fetch
+package confined
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package fetch
+package confined
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A Holder holds processes that the slave starts for its own ends to what they may use, as it holds containers. Isolator cgroup is one.
-type Holder interface {
+// A holder limits the resources of a Child, as fetch.Holder does.
+type holder interface {
 	isolation.Isolator
 	isolation.Watcher
 }
@@ -18,14 +18,14 @@ type Holder interface {
 // A Hold is what one Child is held by. It has a container of its own, and not the task's: what unpacks an archive needs memory and cpu time
 // that a small task has not asked for, and what one has in the cache others wait for.
 type Hold struct {
-	by        Holder // nil: it is not held
+	by        holder // nil: it is not held
 	what      string
 	container string
 }
 
 // NewHold makes what a Child is put into that may use one processor and so many bytes of memory. what is what errors call it, and container is
-// no other's. Without a Holder nothing is held. The caller releases it.
-func NewHold(ctx context.Context, by Holder, what, container string, memory int64) (*Hold, error) {
+// no other's. Without a holder nothing is held. The caller releases it.
+func NewHold(ctx context.Context, by holder, what, container string, memory int64) (*Hold, error) {
 	h := &Hold{by: by, what: what, container: container}
 	if h.by == nil {
 		return h, nil

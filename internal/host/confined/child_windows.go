@@ -1,4 +1,4 @@
-package fetch
+package confined
 
 import (
 	"errors"
