@@ -15,7 +15,7 @@ import (
 
 // applySettings adds the image's settings to the plan. The task's own settings take precedence over
 // the image's, and the image's over the slave's defaults. ids is the user namespace, or nil.
-func (i *Isolator) applySettings(spec *isolation.Spec, plan *isolation.Plan, s *Settings, dir string, ids *isolation.IDMap) error {
+func (i *Isolator) applySettings(spec *isolation.Spec, plan *isolation.Plan, s *runSettings, dir string, ids *isolation.IDMap) error {
 	root, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func worksInSandbox(spec *isolation.Spec, plan *isolation.Plan) bool {
 }
 
 // arguments takes from the image what the command does not say. Arguments without a program are those of the image's entry point.
-func arguments(c *offer.Command, plan *isolation.Plan, s *Settings) error {
+func arguments(c *offer.Command, plan *isolation.Plan, s *runSettings) error {
 	if c == nil || c.Shell || c.Value != "" {
 		return nil
 	}
@@ -91,7 +91,7 @@ func arguments(c *offer.Command, plan *isolation.Plan, s *Settings) error {
 
 // applyEnvironment adds the image's variables. They replace the defaults of the process isolator, but
 // not what the task or another isolator set, such as the variables of a GPU.
-func applyEnvironment(spec *isolation.Spec, plan *isolation.Plan, s *Settings) {
+func applyEnvironment(spec *isolation.Spec, plan *isolation.Plan, s *runSettings) {
 	fixed := map[string]bool{}
 	for _, e := range plan.Environment {
 		name, _, _ := strings.Cut(e, "=")

@@ -22,19 +22,19 @@ type old struct {
 
 // Collect throws out images that no container uses, the longest unused first, until the store is within its bound, with the layers that no
 // other image has. Get and Recover call it.
-func (s *Store) Collect() error {
+func (s *imageStore) Collect() error {
 	_, err := s.collect(time.Time{})
 	return err
 }
 
 // CollectOlder throws out the images too that no container has used for so long, and the layers that failed pulls have left.
-func (s *Store) CollectOlder(age time.Duration) error {
+func (s *imageStore) CollectOlder(age time.Duration) error {
 	_, err := s.collect(time.Now().Add(-age))
 	return err
 }
 
 // room makes room, and reports an error where what is in use is more than the store may hold.
-func (s *Store) room() error {
+func (s *imageStore) room() error {
 	total, _ := s.collect(time.Time{}) // if it cannot, that is this container's trouble only if there is no room
 	if total > s.cfg.MaxBytes {
 		return fmt.Errorf("the image store is full: with this image, those in use have %d bytes (allowed: %d); see the slave's --image-disk", total, s.cfg.MaxBytes)
@@ -49,7 +49,7 @@ type held struct {
 }
 
 // collect throws out what was not used since oldest, and what is too much. It returns how many bytes are left.
-func (s *Store) collect(oldest time.Time) (total int64, err error) {
+func (s *imageStore) collect(oldest time.Time) (total int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	layers, total, err := s.layersHeld()
@@ -105,7 +105,7 @@ func (s *Store) collect(oldest time.Time) (total int64, err error) {
 }
 
 // layersHeld reads which layers there are. The lock is held.
-func (s *Store) layersHeld() (layers map[string]held, total int64, err error) {
+func (s *imageStore) layersHeld() (layers map[string]held, total int64, err error) {
 	entries, err := os.ReadDir(s.path("layers"))
 	if err != nil {
 		return nil, 0, err
@@ -125,7 +125,7 @@ func (s *Store) layersHeld() (layers map[string]held, total int64, err error) {
 }
 
 // survey reads which images there are and which are used, and by how many images and containers each layer is needed. The lock is held.
-func (s *Store) survey() (images []old, needed map[string]int, err error) {
+func (s *imageStore) survey() (images []old, needed map[string]int, err error) {
 	used := map[string]bool{}
 	needed = map[string]int{}
 	refs, err := os.ReadDir(s.path("refs"))

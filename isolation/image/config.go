@@ -13,7 +13,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// StoreConfig is the configuration of a Store. Only Dir is required.
+// StoreConfig is the configuration of the store of unpacked images. Only Dir is required.
 type StoreConfig struct {
 	// Dir is the absolute path of the store's folder, which belongs to it alone. Required.
 	Dir string
@@ -140,8 +140,8 @@ func loopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// Settings are what an image says about what is to be run in it.
-type Settings struct {
+// runSettings are what an image says about what is to be run in it.
+type runSettings struct {
 	Entrypoint []string
 	Cmd        []string
 	Env        []string // NAME=value
@@ -151,21 +151,21 @@ type Settings struct {
 }
 
 // Argv is what to run: the entry point with arguments, those of the image if there are none.
-func (c Settings) Argv(arguments []string) []string {
+func (c runSettings) Argv(arguments []string) []string {
 	if len(arguments) == 0 {
 		arguments = c.Cmd
 	}
 	return append(append([]string(nil), c.Entrypoint...), arguments...)
 }
 
-// An Unpacked image is folders.
-type Unpacked struct {
+// An unpackedImage is an image's layers as directories.
+type unpackedImage struct {
 	Digest string   // of its manifest; sha256: and 64 digits
 	Layers []string // absolute paths of the folders, the lowest first; they are shared, and nobody may write there
-	// Overlay says that whiteouts are in the layers in the form of overlayfs. Otherwise only Flatten understands them. Where a layer removes
+	// Overlay says that whiteouts are in the layers in the form of overlayfs. Otherwise only flatten understands them. Where a layer removes
 	// something from a folder that no lower layer has, overlayfs lists a name that cannot be opened.
 	Overlay bool
-	Config  Settings
+	Config  runSettings
 
 	inherited map[string]dirAttributes // see inheritedAttributes
 }

@@ -17,10 +17,10 @@
 //
 // # The store
 //
-// A [Store] holds each layer once, unpacked, for all images and containers that share it. A layer is
+// The store holds each layer once, unpacked, for all images and containers that share it. A layer is
 // checked against both its digests, compressed and uncompressed, before it is used. Devices and fifos
 // are left out, extended attributes such as file capabilities are dropped, and setuid bits are
-// stripped unless [StoreConfig].Setuid is set. Whiteouts are recorded beside the layer for [Flatten]
+// stripped unless [StoreConfig].Setuid is set. Whiteouts are recorded beside the layer for copying
 // and, where possible, in the form that overlayfs reads. A directory that a layer has no entry for
 // keeps the owner and mode of the layers below. A download that is cut off is resumed three times.
 //

@@ -18,10 +18,6 @@ import (
 	"github.com/meros-project/meros/isolation"
 )
 
-// Flatten writes an image's layers, merged, into dir, an empty folder that exists. It is for where overlayfs is not to be had. No link is
-// followed on either side. ctx ends it; then, as after every error, the caller removes what is in dir.
-func Flatten(ctx context.Context, u *Unpacked, dir string) error { return flatten(ctx, u, dir, nil) }
-
 // overflowID is the user and group that Linux shows for an ID that is not mapped.
 const overflowID = 65534
 
@@ -41,7 +37,9 @@ func hostOwner(ids *isolation.IDMap, uid, gid int) (int, int) {
 	return hostUID, hostGID
 }
 
-func flatten(ctx context.Context, u *Unpacked, dir string, ids *isolation.IDMap) error {
+// flatten writes an image's layers, merged, into the empty directory dir, for hosts without
+// overlayfs. It follows no link on either side. After an error the caller empties dir.
+func flatten(ctx context.Context, u *unpackedImage, dir string, ids *isolation.IDMap) error {
 	to, err := os.OpenRoot(dir)
 	if err != nil {
 		return fmt.Errorf("image: flatten: %w", err)

@@ -40,7 +40,7 @@ func TestAPullerIsHeldBeforeItIsToldWhatToDo(t *testing.T) {
 		require.ErrorContains(t, err, "hold the puller: no room")
 		require.Zero(t, count(t, s, "images")+count(t, s, "layers"), "nothing was looked at by one that is not held")
 	}
-	_, err := NewStore(StoreConfig{Dir: t.TempDir(), Memory: -1})
+	_, err := openStore(StoreConfig{Dir: t.TempDir(), Memory: -1})
 	require.EqualError(t, err, "image: config: Memory is -1 (allowed: more than zero)")
 }
 

@@ -25,6 +25,7 @@ import (
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/image/registry"
+	"github.com/meros-project/meros/offer"
 )
 
 // child makes a copy of the test program what a test needs a process of its own for.
@@ -170,24 +171,24 @@ func saved(t testing.TB, m *made, tag string) string {
 	return tarOf(t, dir)
 }
 
-func newStore(t testing.TB, change func(*StoreConfig)) *Store {
+func newStore(t testing.TB, change func(*StoreConfig)) *imageStore {
 	cfg := StoreConfig{Dir: filepath.Join(t.TempDir(), "store"), Folders: []string{os.TempDir()}, Architecture: "amd64"}
 	if change != nil {
 		change(&cfg)
 	}
-	s, err := NewStore(cfg)
+	s, err := openStore(cfg)
 	require.NoError(t, err)
 	return s
 }
 
 // clean shows that nothing half done is left.
-func clean(t testing.TB, s *Store) {
+func clean(t testing.TB, s *imageStore) {
 	left, err := os.ReadDir(s.path("tmp"))
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
 
-func count(t testing.TB, s *Store, kind string) int {
+func count(t testing.TB, s *imageStore, kind string) int {
 	entries, err := os.ReadDir(s.path(kind))
 	require.NoError(t, err)
 	return len(entries)
@@ -217,14 +218,14 @@ func tree(t testing.TB, dir string) (lines []string) {
 	return lines[1:]
 }
 
-func flat(t testing.TB, u *Unpacked) []string {
+func flat(t testing.TB, u *unpackedImage) []string {
 	dir := t.TempDir()
-	require.NoError(t, Flatten(context.Background(), u, dir))
+	require.NoError(t, flatten(context.Background(), u, dir, nil))
 	return tree(t, dir)
 }
 
 // mounted is what overlayfs makes of the layers.
-func mounted(t *testing.T, u *Unpacked) []string {
+func mounted(t *testing.T, u *unpackedImage) []string {
 	at := t.TempDir()
 	lower := slices.Clone(u.Layers)
 	slices.Reverse(lower)
@@ -259,7 +260,7 @@ func TestLayersAreMergedAsTheyWereMeant(t *testing.T) {
 		require.NoError(t, err, ref)
 		require.Len(t, u.Layers, 3)
 		require.Equal(t, want, flat(t, u), ref)
-		require.Equal(t, Settings{Entrypoint: []string{"/bin/app"}, Cmd: []string{"serve"}, Env: []string{"A=b"}, WorkingDir: "/srv", User: "65534:65534"}, u.Config)
+		require.Equal(t, runSettings{Entrypoint: []string{"/bin/app"}, Cmd: []string{"serve"}, Env: []string{"A=b"}, WorkingDir: "/srv", User: "65534:65534"}, u.Config)
 		require.Equal(t, []string{"/bin/app", "serve"}, u.Config.Argv(nil))
 		require.Equal(t, []string{"/bin/app", "x"}, u.Config.Argv([]string{"x"}))
 		clean(t, s)
@@ -416,7 +417,7 @@ func TestReferencesAreChecked(t *testing.T) {
 	require.ErrorContains(t, err, "this slave pulls from no registry")
 	for want, cfg := range map[string]StoreConfig{"Dir is": {}, "Folders[0] is": {Dir: "/x", Folders: []string{"y"}}, "Registries[0].Host is": {Dir: "/x", Registries: []Registry{{}}},
 		"Timeout is -1": {Dir: "/x", Timeout: -1}} {
-		_, err := NewStore(cfg)
+		_, err := openStore(cfg)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -428,7 +429,7 @@ func TestSetuidBitsAreStrippedUnlessTheOperatorKeepsThem(t *testing.T) {
 		u, err := newStore(t, func(c *StoreConfig) { c.Setuid = keep }).Get(context.Background(), "c", "layout:"+dir)
 		require.NoError(t, err)
 		to := t.TempDir()
-		require.NoError(t, Flatten(context.Background(), u, to))
+		require.NoError(t, flatten(context.Background(), u, to, nil))
 		for _, path := range []string{filepath.Join(u.Layers[0], "suid"), filepath.Join(to, "suid")} {
 			st, err := os.Stat(path)
 			require.NoError(t, err)
@@ -463,7 +464,7 @@ func TestWhatNobodyUsesIsThrownOutWhenSpaceIsNeeded(t *testing.T) {
 	}
 	dir := layoutOf(t, images)
 	s := newStore(t, func(c *StoreConfig) { c.MaxBytes = 30_000 })
-	get := func(container, tag string) *Unpacked {
+	get := func(container, tag string) *unpackedImage {
 		t.Helper()
 		u, err := s.Get(context.Background(), container, "layout:"+dir+":"+tag)
 		require.NoError(t, err)
@@ -492,7 +493,7 @@ func TestWhatNobodyUsesIsThrownOutWhenSpaceIsNeeded(t *testing.T) {
 	// A restart knows what is used, and forgets the rest.
 	require.NoError(t, os.MkdirAll(s.path("tmp/layer-x/fs"), 0o755))
 	require.NoError(t, os.Chmod(s.path("tmp/layer-x"), 0o000))
-	s, err = NewStore(s.cfg)
+	s, err = openStore(s.cfg)
 	require.NoError(t, err)
 	clean(t, s)
 	require.NoError(t, s.Recover([]string{"1", "4"}))
@@ -549,4 +550,9 @@ func TestNamesInRegistriesAreTakenApart(t *testing.T) {
 		_, _, _, ok := splitName(text)
 		require.False(t, ok, text)
 	}
+}
+
+// Get is GetImage with the store's pull policy.
+func (s *imageStore) Get(ctx context.Context, container, ref string) (*unpackedImage, error) {
+	return s.GetImage(ctx, container, offer.Image{Reference: ref})
 }

@@ -123,7 +123,7 @@ func within(name string, set map[string]bool) bool {
 }
 
 // restoreInherited gives the directories of an assembled root their inherited attributes.
-func (u *Unpacked) restoreInherited(dir string, ids *isolation.IDMap) error {
+func (u *unpackedImage) restoreInherited(dir string, ids *isolation.IDMap) error {
 	if len(u.inherited) == 0 {
 		return nil
 	}

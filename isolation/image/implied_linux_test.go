@@ -41,7 +41,7 @@ func TestFlatten_ImpliedDirectoriesKeepTheirMode(t *testing.T) {
 	u, err := s.Get(t.Context(), "c", impliedImage(t))
 	require.NoError(t, err)
 	dir := t.TempDir()
-	require.NoError(t, Flatten(t.Context(), u, dir))
+	require.NoError(t, flatten(t.Context(), u, dir, nil))
 	requireImpliedModes(t, dir)
 }
 
@@ -60,6 +60,6 @@ func TestIsolator_ImpliedDirectoriesKeepOwnerAndMode(t *testing.T) {
 // The fixture is the layer.json of the second layer of impliedImage.
 func TestLayerInfo_StoredImpliedDirectories(t *testing.T) {
 	var info layerInfo
-	require.NoError(t, new(Store).read("testdata/layer-implied.json", &info))
+	require.NoError(t, new(imageStore).read("testdata/layer-implied.json", &info))
 	require.Equal(t, []string{"data", "listed", "tmp", "data/deep"}, info.Implied)
 }

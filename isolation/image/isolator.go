@@ -46,7 +46,7 @@ func (c Config) Validate() error {
 // before those that work as that user. It does not make the folder the container's root: the plan names it.
 type Isolator struct {
 	cfg   Config
-	store *Store
+	store *imageStore
 	slots chan struct{}
 	copy  string // why there is no overlayfs; empty where there is
 
@@ -94,7 +94,7 @@ func New(cfg Config) (*Isolator, error) {
 	}
 	cfg.Store.Dir = real
 	i := &Isolator{cfg: cfg, slots: make(chan struct{}, cfg.AtOnce), mappings: map[isolation.IDMap]*mapping{}}
-	if i.store, err = NewStore(cfg.Store); err != nil {
+	if i.store, err = openStore(cfg.Store); err != nil {
 		return nil, err
 	}
 	i.store.log = cfg.Logger

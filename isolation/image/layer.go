@@ -31,7 +31,7 @@ type layerInfo struct {
 }
 
 // unpack has the puller unpack a layer into its folder, and puts it where it belongs, or leaves nothing there.
-func (s *Store) unpack(p *puller, n int, diffID string, most int64) error {
+func (s *imageStore) unpack(p *puller, n int, diffID string, most int64) error {
 	info, err := p.layer(n, most)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (s *Store) unpack(p *puller, n int, diffID string, most int64) error {
 }
 
 // finish adds to an unpacked layer what the puller has no right to, and notes what it is.
-func (s *Store) finish(temp string, info *layerInfo) error {
+func (s *imageStore) finish(temp string, info *layerInfo) error {
 	root, err := os.OpenRoot(filepath.Join(temp, "fs"))
 	if err != nil {
 		return err

@@ -73,7 +73,7 @@ func TestStore_AnArrayCostsOnePull(t *testing.T) {
 	require.EqualValues(t, 2, gets.Swap(0), "the index and the manifest")
 	require.LessOrEqual(t, heads.Swap(0), int64(1))
 
-	s, err := NewStore(s.cfg)
+	s, err := openStore(s.cfg)
 	require.NoError(t, err)
 	launch("restarted", offer.PullDefault)
 	launch("always", offer.PullAlways)
@@ -164,7 +164,7 @@ func TestStoreConfig_LimitsFollowTheDisk(t *testing.T) {
 func TestResolution_OpensFixture(t *testing.T) {
 	const fixture = "testdata/name-top.json"
 	var r resolution
-	require.NoError(t, new(Store).read(fixture, &r))
+	require.NoError(t, new(imageStore).read(fixture, &r))
 	require.Equal(t, "sha256:"+strings.Repeat("b", 64), r.Top)
 	text, err := os.ReadFile(fixture)
 	require.NoError(t, err)

@@ -41,7 +41,7 @@ type layer struct {
 type plan struct {
 	top    string // the digest of what the reference names, which may be an index
 	digest string
-	config Settings
+	config runSettings
 	layers []layer
 }
 

@@ -66,7 +66,7 @@ func TestIndex_EntryWithoutAPlatform(t *testing.T) {
 // A static file server that acts as a registry does not know the types of its files.
 func TestManifest_ServedAsPlainJSON(t *testing.T) {
 	t.Parallel()
-	pull := func(m *made) (*Unpacked, error) {
+	pull := func(m *made) (*unpackedImage, error) {
 		for d := range m.types {
 			m.types[d] = "application/json; charset=utf-8"
 		}

@@ -46,8 +46,8 @@ type manifest struct {
 }
 
 type configuration struct {
-	OS     string   `json:"os"`
-	Config Settings `json:"config"`
+	OS     string      `json:"os"`
+	Config runSettings `json:"config"`
 	RootFS struct {
 		DiffIDs []string `json:"diff_ids"`
 	} `json:"rootfs"`

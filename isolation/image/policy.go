@@ -42,14 +42,14 @@ type request struct {
 
 	name   resolution // without digests
 	last   resolution
-	cached *Unpacked // the image of last, held for the container; nil if it is gone
+	cached *unpackedImage // the image of last, held for the container; nil if it is gone
 }
 
 // toleratesOutage reports whether the cached image will do while no registry supplies one.
 func (r *request) toleratesOutage() bool { return r.cached != nil && r.policy != offer.PullAlways }
 
 // get applies the pull policy.
-func (s *Store) get(ctx context.Context, container string, image offer.Image) (*Unpacked, error) {
+func (s *imageStore) get(ctx context.Context, container string, image offer.Image) (*unpackedImage, error) {
 	ref, err := parse(s.cfg, image.Reference)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (s *Store) get(ctx context.Context, container string, image offer.Image) (*
 	if r.policy == offer.PullNever {
 		return nil, offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("image %.200s: is not on this slave, and the pull policy is never", image.Reference))
 	}
-	var u *Unpacked
+	var u *unpackedImage
 	for u == nil {
 		digest, err := s.lookups.do(ctx, lookupKey{ref.canonical(), r.policy}, func() (_ string, err error) {
 			if u, err = s.lookUp(ctx, r); err != nil {
@@ -82,7 +82,7 @@ func (s *Store) get(ctx context.Context, container string, image offer.Image) (*
 }
 
 // consultCache fills in what the store has for a request, and reports whether that needs no lookup.
-func (s *Store) consultCache(ctx context.Context, r *request) bool {
+func (s *imageStore) consultCache(ctx context.Context, r *request) bool {
 	var source string // empty leaves a directory that does not answer to the puller, which can be killed
 	if ref := r.ref; ref.folder != "" {
 		source, _ = shareddir.Do(ctx, ref.folder, func(context.Context) (string, error) { return ref.fingerprint(), nil })
@@ -102,7 +102,7 @@ func (s *Store) consultCache(ctx context.Context, r *request) bool {
 }
 
 // lookUp asks an image's mirrors and its registry in turn. Only the registry's refusal is final.
-func (s *Store) lookUp(ctx context.Context, r *request) (*Unpacked, error) {
+func (s *imageStore) lookUp(ctx context.Context, r *request) (*unpackedImage, error) {
 	if s.consultCache(ctx, r) { // the previous lookup has pulled it
 		return r.cached, nil
 	}
@@ -137,7 +137,7 @@ func (s *Store) lookUp(ctx context.Context, r *request) (*Unpacked, error) {
 }
 
 // pullFrom gets the image from one source, and records what its reference stands for.
-func (s *Store) pullFrom(ctx context.Context, r *request, source *reference) (*Unpacked, error) {
+func (s *imageStore) pullFrom(ctx context.Context, r *request, source *reference) (*unpackedImage, error) {
 	j := job{Reference: r.text}
 	var lookupTimeout time.Duration
 	if source != r.ref {
@@ -169,24 +169,24 @@ func (s *Store) pullFrom(ctx context.Context, r *request, source *reference) (*U
 
 // markDown makes cached images skip a registry for three times as long as the failed lookup took, so
 // that a registry that hangs delays few launches.
-func (s *Store) markDown(host string, took time.Duration) {
+func (s *imageStore) markDown(host string, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down[host] = time.Now().Add(3 * took)
 }
 
-func (s *Store) isDown(host string) bool {
+func (s *imageStore) isDown(host string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Now().Before(s.down[host])
 }
 
-func (s *Store) resolutionPath(reference string) string {
+func (s *imageStore) resolutionPath(reference string) string {
 	return s.path("names", nameOf(reference)+".json")
 }
 
 // forgetNames removes the resolutions whose image is gone. The lock is held.
-func (s *Store) forgetNames() {
+func (s *imageStore) forgetNames() {
 	entries, _ := os.ReadDir(s.path("names"))
 	for _, e := range entries {
 		var r resolution

@@ -111,7 +111,7 @@ func TestStorePullPolicies(t *testing.T) {
 	}
 
 	server.Close()
-	s, err = NewStore(s.cfg) // the names survive a restart
+	s, err = openStore(s.cfg) // the names survive a restart
 	require.NoError(t, err)
 	expect(":v1", offer.PullDefault, "a new", false)
 	if testenv.Thorough(t) { // each is retried for 8 s

@@ -18,7 +18,7 @@ import (
 
 // noteReplacedAddress begins the task's stderr with a line for each such variable. The task starts
 // even if that fails.
-func noteReplacedAddress(spec *isolation.Spec, s *Settings) {
+func noteReplacedAddress(spec *isolation.Spec, s *runSettings) {
 	var notes strings.Builder
 	for _, name := range []string{"PORT", "HOST"} {
 		own, value := imageValue(s, name), outsideAddress(spec, name)
@@ -66,7 +66,7 @@ func lastValue(environment []offer.Variable, name string) string {
 	return ""
 }
 
-func imageValue(s *Settings, name string) string {
+func imageValue(s *runSettings, name string) string {
 	for _, e := range slices.Backward(s.Env) {
 		if value, found := strings.CutPrefix(e, name+"="); found {
 			return value

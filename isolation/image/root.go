@@ -99,7 +99,7 @@ func readInLayer(layer, name string) ([]byte, error) {
 
 // provision makes a root folder from an image, with its owners mapped by ids unless that is nil.
 // After an error the caller removes what is there.
-func (i *Isolator) provision(ctx context.Context, u *Unpacked, dir string, ids *isolation.IDMap, plan *isolation.Plan) error {
+func (i *Isolator) provision(ctx context.Context, u *unpackedImage, dir string, ids *isolation.IDMap, plan *isolation.Plan) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Store holds unpacked images. Its methods are safe for concurrent use. One process uses a folder at a time.
-type Store struct {
+// An imageStore holds unpacked images. Its methods are safe for concurrent use. One process uses a folder at a time.
+type imageStore struct {
 	cfg StoreConfig
 	log *slog.Logger
 
@@ -48,13 +48,13 @@ type work struct {
 	err  error
 }
 
-// NewStore returns a Store on a folder, which is made when it is missing, without what an earlier process has left half done.
-func NewStore(cfg StoreConfig) (*Store, error) {
+// openStore returns a store on a folder, which is made when it is missing, without what an earlier process has left half done.
+func openStore(cfg StoreConfig) (*imageStore, error) {
 	cfg = plain.Clone(cfg)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg, layers: map[string]*work{}, busy: map[string]int{},
+	s := &imageStore{cfg: cfg, layers: map[string]*work{}, busy: map[string]int{},
 		down: map[string]time.Time{}, log: slog.New(slog.DiscardHandler), extendsTimeout: cfg.Timeout == 0}
 	if err := removeTree(s.path("tmp")); err != nil {
 		return nil, fmt.Errorf("image: %w", err)
@@ -69,7 +69,7 @@ func NewStore(cfg StoreConfig) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) path(parts ...string) string {
+func (s *imageStore) path(parts ...string) string {
 	return filepath.Join(append([]string{s.cfg.Dir}, parts...)...)
 }
 
@@ -91,7 +91,7 @@ func removeTree(path string) error {
 type stored struct {
 	Digest string
 	Layers []string // diff ids, the lowest first
-	Config Settings
+	Config runSettings
 }
 
 // A use is what refs/HEX.json holds.
@@ -101,14 +101,9 @@ type use struct {
 	Layers    []string // diff ids; they stay though what is known of the image gets lost
 }
 
-// Get is GetImage with the store's pull policy.
-func (s *Store) Get(ctx context.Context, container, ref string) (*Unpacked, error) {
-	return s.GetImage(ctx, container, offer.Image{Reference: ref})
-}
-
 // GetImage pulls an image as its policy says, and keeps it in the store for a container until
 // Release. It may take as long as a download; ctx ends it.
-func (s *Store) GetImage(ctx context.Context, container string, image offer.Image) (*Unpacked, error) {
+func (s *imageStore) GetImage(ctx context.Context, container string, image offer.Image) (*unpackedImage, error) {
 	u, err := s.get(ctx, container, image)
 	if err != nil {
 		return nil, fmt.Errorf("image %.200s: %w", image.Reference, err)
@@ -118,7 +113,7 @@ func (s *Store) GetImage(ctx context.Context, container string, image offer.Imag
 
 // pull has a puller resolve a reference and unpack the missing layers. lookupTimeout bounds the first
 // step, unless it is zero. top is as in resolution.
-func (s *Store) pull(ctx context.Context, container string, ref *reference, j job, lookupTimeout time.Duration) (_ *Unpacked, top string, err error) {
+func (s *imageStore) pull(ctx context.Context, container string, ref *reference, j job, lookupTimeout time.Duration) (_ *unpackedImage, top string, err error) {
 	slots := s.pullSlots
 	if j.Cached != "" {
 		slots = s.lookupSlots
@@ -187,7 +182,7 @@ func (s *Store) pull(ctx context.Context, container string, ref *reference, j jo
 }
 
 // keep makes Collect spare an image and its layers until the func that it returns is called.
-func (s *Store) keep(img *stored) (unkeep func()) {
+func (s *imageStore) keep(img *stored) (unkeep func()) {
 	add := func(n int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -206,7 +201,7 @@ func (s *Store) keep(img *stored) (unkeep func()) {
 }
 
 // bring unpacks the layers that are not there yet, one after the other.
-func (s *Store) bring(ctx context.Context, p *puller, img *stored) error {
+func (s *imageStore) bring(ctx context.Context, p *puller, img *stored) error {
 	left, entries := s.cfg.MaxImage, 0
 	for i, id := range img.Layers {
 		if err := s.layer(ctx, p, i, id, left); err != nil {
@@ -233,7 +228,7 @@ func (s *Store) bring(ctx context.Context, p *puller, img *stored) error {
 }
 
 // layer unpacks one, or waits for who does.
-func (s *Store) layer(ctx context.Context, p *puller, n int, diffID string, most int64) error {
+func (s *imageStore) layer(ctx context.Context, p *puller, n int, diffID string, most int64) error {
 	hex := diffID[len("sha256:"):]
 	for {
 		s.mu.Lock()
@@ -268,7 +263,7 @@ func (s *Store) layer(ctx context.Context, p *puller, n int, diffID string, most
 }
 
 // known returns an image that is complete, and notes that a container uses it.
-func (s *Store) known(container, digest string) (*Unpacked, error) {
+func (s *imageStore) known(container, digest string) (*unpackedImage, error) {
 	hex, err := hexOf(digest)
 	if err != nil {
 		return nil, err
@@ -283,7 +278,7 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 		}
 	}
 	defer s.keep(&img)() // instead of the lock, so that launches do not wait for each other's I/O
-	u := &Unpacked{Digest: digest, Config: img.Config, Overlay: true}
+	u := &unpackedImage{Digest: digest, Config: img.Config, Overlay: true}
 	var infos []layerInfo
 	for _, id := range img.Layers {
 		lhex := id[len("sha256:"):]
@@ -312,10 +307,10 @@ func nameOf(container string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-func (s *Store) ref(container string) string { return s.path("refs", nameOf(container)+".json") }
+func (s *imageStore) ref(container string) string { return s.path("refs", nameOf(container)+".json") }
 
 // Release says that a container does not use its image any more. One that is not known is no error.
-func (s *Store) Release(container string) error {
+func (s *imageStore) Release(container string) error {
 	var u use
 	if s.read(s.ref(container), &u) == nil {
 		if hex, err := hexOf(u.Digest); err == nil {
@@ -330,7 +325,7 @@ func (s *Store) Release(container string) error {
 }
 
 // Recover keeps the images of these containers, and of no others.
-func (s *Store) Recover(containers []string) error {
+func (s *imageStore) Recover(containers []string) error {
 	keep := map[string]bool{}
 	for _, c := range containers {
 		keep[filepath.Base(s.ref(c))] = true
@@ -351,7 +346,7 @@ func (s *Store) Recover(containers []string) error {
 }
 
 // read and write are for the store's own small files, which appear complete or not at all.
-func (s *Store) read(path string, into any) error {
+func (s *imageStore) read(path string, into any) error {
 	b, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(b, into)
@@ -362,9 +357,9 @@ func (s *Store) read(path string, into any) error {
 	return nil
 }
 
-func (s *Store) write(path string, v any) error { return s.replace(path, v, true) }
+func (s *imageStore) write(path string, v any) error { return s.replace(path, v, true) }
 
-func (s *Store) replace(path string, v any, durable bool) error {
+func (s *imageStore) replace(path string, v any, durable bool) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ func TestStoreOpensStoredImages(t *testing.T) {
 		u, err := s.GetImage(t.Context(), "new", c.image)
 		require.NoError(t, err, c.fixture)
 		require.Equal(t, digest, u.Digest)
-		require.Equal(t, Settings{Cmd: []string{"/app"}, Env: []string{"A=b"}, User: "app", StopSignal: c.stopSignal}, u.Config)
+		require.Equal(t, runSettings{Cmd: []string{"/app"}, Env: []string{"A=b"}, User: "app", StopSignal: c.stopSignal}, u.Config)
 		require.Equal(t, []string{"etc/", "etc/passwd app:x:1000:1000::/:\n", "greeting hello\n"}, flat(t, u))
 	}
 }

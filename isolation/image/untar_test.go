@@ -43,7 +43,7 @@ func TestArchive_MayBeCompressed(t *testing.T) {
 	encoder, err := zstd.NewWriter(nil)
 	require.NoError(t, err)
 	defer encoder.Close()
-	get := func(content []byte) (*Unpacked, error) {
+	get := func(content []byte) (*unpackedImage, error) {
 		path := filepath.Join(t.TempDir(), "image")
 		require.NoError(t, os.WriteFile(path, content, 0o644))
 		return newStore(t, nil).Get(t.Context(), "c", "archive:"+path)

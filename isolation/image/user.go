@@ -35,7 +35,7 @@ func namesRoot(text string) bool {
 // user, else the image's, else root, and names are the image's. Outside one the IDs are the host's, and
 // whoever builds an image must not choose them: only the task's user counts, and the host says what it
 // means. Without one the result is nil, which keeps the slave's task user.
-func (i *Isolator) user(root *os.File, spec *isolation.Spec, s *Settings, mapped bool) (*isolation.User, error) {
+func (i *Isolator) user(root *os.File, spec *isolation.Spec, s *runSettings, mapped bool) (*isolation.User, error) {
 	text, whose := spec.User, "user"
 	if text == "" && !mapped {
 		return nil, nil

@@ -130,6 +130,9 @@ func TestCarelessHost(t *testing.T) {
 	}
 
 	t.Run("coverage", func(t *testing.T) {
+		if runtime.GOOS != "linux" {
+			t.Skip("some stories need Linux")
+		}
 		exported := exportedAPI(t)
 		checkCoverage(t, "data", exported.data, calls)
 		checkCoverage(t, "code", exported.code, callbacks)

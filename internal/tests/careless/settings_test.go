@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -69,16 +70,9 @@ func playSettings(h *host) {
 	}}).(*fetch.Isolator)
 	h.aside(func() { assert.Error(h, fetcher.Provide(ended, spec(nil), &isolation.Plan{})) })
 
-	image.UseRegistry(nil)
-	images := h.call(image.NewStore, image.StoreConfig{Dir: h.TempDir(), Registries: []image.Registry{{Host: "127.0.0.1:1"}},
-		Credentials: func(context.Context, string) (string, string, error) {
-			h.at("image.StoreConfig.Credentials")
-			return "", "", errDown
-		}}).(*image.Store)
-	h.aside(func() {
-		_, err := images.Get(h.ctx, "c", "127.0.0.1:1/image")
-		assert.ErrorContains(h, err, errDown.Error())
-	})
+	if runtime.GOOS == "linux" {
+		playImageSettings(h)
+	}
 
 	bucket := h.call(s3.New, s3.Config{Bucket: "bucket", Endpoint: "http://127.0.0.1:1", Region: "r",
 		Credentials: func(context.Context) (s3.Credentials, error) {
@@ -162,4 +156,18 @@ func playValues(h *host) {
 	const keys = `{"Version": 1, "AccessKeyId": "a", "SecretAccessKey": "b"}`
 	_, err = h.call(s3.CommandCredentials, "echo", []string{keys}).(func(context.Context) (s3.Credentials, error))(h.ctx)
 	assert.NoError(h, err)
+}
+
+func playImageSettings(h *host) {
+	image.UseRegistry(nil)
+	store := image.StoreConfig{Dir: h.TempDir(), Registries: []image.Registry{{Host: "127.0.0.1:1"}},
+		Credentials: func(context.Context, string) (string, string, error) {
+			h.at("image.StoreConfig.Credentials")
+			return "", "", errDown
+		}}
+	images := h.call(image.New, image.Config{Store: store, Copy: true}).(*image.Isolator)
+
+	spec := &isolation.Spec{Container: "c", Image: &offer.Image{Reference: "127.0.0.1:1/image"}}
+	plan := &isolation.Plan{Namespaces: &isolation.Namespaces{}, IDMap: &isolation.IDMap{}} // as without root
+	h.aside(func() { assert.ErrorContains(h, images.Provide(h.ctx, spec, plan), errDown.Error()) })
 }
