@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/base/procnet"
 	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/isolation/ports"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/reply"
 )
@@ -152,7 +152,7 @@ func sentBy(r *http.Request, pid int) bool {
 	if err != nil || !ok || pid <= 0 {
 		return false
 	}
-	return ports.HeldBy(client, server.AddrPort(), func() []int {
+	return procnet.HeldBy(client, server.AddrPort(), func() []int {
 		first, err := proctree.Identify(pid)
 		if err != nil {
 			return nil

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/isolation/disk"
+	"github.com/meros-project/meros/internal/base/dirtree"
 	"github.com/meros-project/meros/slave/internal/volumes"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
@@ -95,7 +95,7 @@ func (s *Slave) deletedSandboxes() string { return filepath.Join(s.workDir.Path,
 // eraseDeleted empties those directories, including what earlier runs have left.
 func (s *Slave) eraseDeleted(ctx context.Context) {
 	s.volumes.Erase(ctx)
-	if err := disk.Empty(ctx, s.deletedSandboxes()); err != nil && ctx.Err() == nil {
+	if err := dirtree.Empty(ctx, s.deletedSandboxes()); err != nil && ctx.Err() == nil {
 		s.cfg.Logger.Warn("failed to remove deleted sandboxes; will retry", "err", err)
 	}
 }
@@ -239,7 +239,7 @@ func (s *Slave) deleteSandbox(ctx context.Context, path string) (bool, error) {
 			err = workdir.MoveDir(path, filepath.Join(trash, fmt.Sprint(time.Now().UnixNano())))
 		}
 		if workdir.IsDiskFull(err) { // even a rename can need a block; this is slower, but frees some
-			err = errors.Join(disk.Empty(ctx, path), os.Remove(path))
+			err = errors.Join(dirtree.Empty(ctx, path), os.Remove(path))
 		}
 		if err == nil {
 			s.sandboxLinks.remove(path)
@@ -256,7 +256,7 @@ func (s *Slave) deleteSandbox(ctx context.Context, path string) (bool, error) {
 	for dir := filepath.Dir(path); moved && err == nil && dir != filepath.Dir(trash); dir = filepath.Dir(dir) {
 		moved, err = s.live.unlessInUse(dir, func() error { return s.callers.owners.removeDir(dir) })
 	}
-	return true, disk.Empty(ctx, trash)
+	return true, dirtree.Empty(ctx, trash)
 }
 
 // lastUse returns when a sandbox or its output last changed. The end of a container counts as a

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/dirtree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -111,7 +112,7 @@ func TestASandboxOverItsDiskIsALimitationWithTheNumbers(t *testing.T) {
 func TestWhatIsCountedAndWhatIsNot(t *testing.T) {
 	dir, outside := t.TempDir(), t.TempDir()
 	size := func() uint64 {
-		n, _, err := measure(t.Context(), newPace(), dir, 1000)
+		n, _, err := dirtree.Measure(t.Context(), dirtree.NewPace(), dir, 1000)
 		require.NoError(t, err)
 		return n
 	}
@@ -213,7 +214,7 @@ func (c Config) placesLimit(t *testing.T) uint64 {
 func TestWhatIsWrittenToTheRootFolderCountsToo(t *testing.T) {
 	root := t.TempDir()
 	fill(t, filepath.Join(root, "image"), 8<<20)
-	others, _, err := measure(context.Background(), newPace(), root, 100)
+	others, _, err := dirtree.Measure(context.Background(), dirtree.NewPace(), root, 100)
 	require.NoError(t, err)
 	i := newIsolator(t, Config{Root: func(container string) (string, uint64) {
 		if container == "c" {
@@ -314,16 +315,16 @@ func TestWhatCannotBeMeasuredWithBoundedWorkIsABrokenLimit(t *testing.T) {
 		require.NotNil(t, l, name)
 		require.Contains(t, l.Message, "disk limit of 64.0 MiB cannot be enforced: the sandbox holds ")
 		require.Contains(t, l.Message, c.want)
-		require.NoError(t, Empty(t.Context(), base), "however deep it is, it can be removed")
+		require.NoError(t, dirtree.Empty(t.Context(), base), "however deep it is, it can be removed")
 		require.NoDirExists(t, dir)
 	}
 	exactly := filepath.Join(t.TempDir(), "x")
 	require.NoError(t, os.Mkdir(exactly, 0o755))
-	deepen(t, exactly, maxDepth)
-	_, files, err := measure(t.Context(), newPace(), exactly, 1000)
+	deepen(t, exactly, dirtree.MaxDepth)
+	_, files, err := dirtree.Measure(t.Context(), dirtree.NewPace(), exactly, 1000)
 	require.NoError(t, err)
-	require.Equal(t, maxDepth, files)
-	require.NoError(t, Empty(t.Context(), exactly))
+	require.Equal(t, dirtree.MaxDepth, files)
+	require.NoError(t, dirtree.Empty(t.Context(), exactly))
 }
 
 func TestEmptyFollowsNoLinkAndRemovesWhatIsClosed(t *testing.T) {
@@ -338,18 +339,18 @@ func TestEmptyFollowsNoLinkAndRemovesWhatIsClosed(t *testing.T) {
 	require.NoError(t, os.Symlink(outside, filepath.Join(dir, "link")))
 	require.NoError(t, os.Chmod(filepath.Join(dir, "a/b/c"), 0o000))
 	require.NoError(t, os.Chmod(filepath.Join(dir, "a/b"), 0o500))
-	require.NoError(t, Empty(t.Context(), dir))
+	require.NoError(t, dirtree.Empty(t.Context(), dir))
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left)
 	require.FileExists(t, filepath.Join(outside, "kept/file"))
-	require.NoError(t, Empty(t.Context(), filepath.Join(base, "missing")))
-	require.Error(t, Empty(t.Context(), filepath.Join(outside, "kept/file")))
+	require.NoError(t, dirtree.Empty(t.Context(), filepath.Join(base, "missing")))
+	require.Error(t, dirtree.Empty(t.Context(), filepath.Join(outside, "kept/file")))
 	require.NoError(t, os.Symlink(outside, dir+"-link"))
-	require.Error(t, Empty(t.Context(), dir+"-link"), "the folder itself may not be a link either")
+	require.Error(t, dirtree.Empty(t.Context(), dir+"-link"), "the folder itself may not be a link either")
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, Empty(over, outside), context.Canceled)
+	require.ErrorIs(t, dirtree.Empty(over, outside), context.Canceled)
 	require.FileExists(t, filepath.Join(outside, "kept/file"))
 }
 
@@ -393,17 +394,17 @@ func TestLooksLeaveNoDescriptorOpen(t *testing.T) {
 	deepen(t, dir, 300)
 	before := count()
 	for range 20 {
-		_, _, err := measure(t.Context(), newPace(), dir, 1000)
-		require.ErrorIs(t, err, errDeep)
-		_, _, err = measure(t.Context(), newPace(), dir, 10)
-		require.ErrorIs(t, err, errMany)
+		_, _, err := dirtree.Measure(t.Context(), dirtree.NewPace(), dir, 1000)
+		require.ErrorIs(t, err, dirtree.ErrDeep)
+		_, _, err = dirtree.Measure(t.Context(), dirtree.NewPace(), dir, 10)
+		require.ErrorIs(t, err, dirtree.ErrMany)
 		over, cancel := context.WithCancel(t.Context())
 		cancel()
-		_, _, err = measure(over, newPace(), dir, 10)
+		_, _, err = dirtree.Measure(over, dirtree.NewPace(), dir, 10)
 		require.ErrorIs(t, err, context.Canceled)
 	}
 	require.LessOrEqual(t, count(), before)
-	require.NoError(t, Empty(t.Context(), dir))
+	require.NoError(t, dirtree.Empty(t.Context(), dir))
 }
 
 func BenchmarkMeasure(b *testing.B) {
@@ -412,7 +413,7 @@ func BenchmarkMeasure(b *testing.B) {
 		fill(b, filepath.Join(dir, fmt.Sprint(n%100), fmt.Sprint(n)), 0)
 	}
 	for b.Loop() {
-		_, files, err := measure(b.Context(), newPace(), dir, 1e6)
+		_, files, err := dirtree.Measure(b.Context(), dirtree.NewPace(), dir, 1e6)
 		require.NoError(b, err)
 		require.Equal(b, 10_100, files)
 	}

@@ -7,13 +7,6 @@ import (
 
 // No slave runs on Windows. This file lets programs that import the package build there.
 
-// Empty is not supported on Windows.
-func Empty(context.Context, string) error { return errors.ErrUnsupported }
-
-func measure(context.Context, *pace, string, int) (uint64, int, error) {
-	return 0, 0, errors.ErrUnsupported
-}
-
 type projects struct{}
 
 func newProjects(string) (*projects, error) { return nil, errors.ErrUnsupported }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/dirtree"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -19,7 +20,7 @@ import (
 // An Isolator is the disk isolator. What it knows of a container follows from its Spec; it makes nothing that would have to be removed.
 type Isolator struct {
 	cfg   Config
-	pace  *pace
+	pace  *dirtree.Pace
 	scans chan struct{} // looks at once, each of which may have many folders open
 	held  isolation.Held[held]
 
@@ -45,7 +46,7 @@ func New(cfg Config) (*Isolator, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	i := &Isolator{cfg: cfg.withDefaults(), pace: newPace(), scans: make(chan struct{}, maxScans)}
+	i := &Isolator{cfg: cfg.withDefaults(), pace: dirtree.NewPace(), scans: make(chan struct{}, maxScans)}
 	if cfg.Dir != "" {
 		var err error
 		if i.projects, err = newProjects(cfg.Dir); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/dirtree"
 	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -171,7 +172,7 @@ func quotaIsFoundAgain(t *testing.T, dir string) {
 	gone := filepath.Join(dir, "deleted", "7")
 	require.NoError(t, os.Mkdir(filepath.Dir(gone), 0o700))
 	require.NoError(t, os.Rename(spec.Sandbox, gone))
-	require.NoError(t, Empty(t.Context(), filepath.Dir(gone)))
+	require.NoError(t, dirtree.Empty(t.Context(), filepath.Dir(gone)))
 	require.Eventually(t, func() bool {
 		r := limitsOf(t, dir, places[0].project)
 		return r.space+r.files == 0

@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/base/dirtree"
 )
 
 // projects limits the size of directories with the file system's project quotas.
@@ -62,7 +64,7 @@ func (p *projects) onFolder(path string, f func(fd int) error) error {
 
 // adopt gives a directory, with what is in it, to a project that nobody else has.
 func (p *projects) adopt(ctx context.Context, dir string) (project uint32, err error) {
-	if _, _, err := measure(ctx, newPace(), dir, adoptable); err != nil {
+	if _, _, err := dirtree.Measure(ctx, dirtree.NewPace(), dir, adoptable); err != nil {
 		return 0, err
 	}
 	p.mu.Lock()
@@ -115,7 +117,7 @@ func (p *projects) adoptBelow(fd int, project uint32) error {
 		isFolder := st.Mode&unix.S_IFMT == unix.S_IFDIR
 		switch {
 		case isFolder:
-			below, err = openBelow(at, name, p.device)
+			below, err = dirtree.OpenBelow(at, name, p.device)
 		case st.Mode&unix.S_IFMT == unix.S_IFREG:
 			below, err = unix.Openat(at, name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 		default:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/dirtree"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
@@ -34,12 +35,12 @@ func (i *Isolator) look(ctx context.Context, p place) found {
 	case i.scans <- struct{}{}:
 		defer func() { <-i.scans }()
 		if p.project == 0 {
-			f.bytes, f.files, f.err = measure(ctx, i.pace, p.path, i.cfg.Files)
+			f.bytes, f.files, f.err = dirtree.Measure(ctx, i.pace, p.path, i.cfg.Files)
 		}
 		if p.root == "" || f.err != nil {
 			return f
 		}
-		bytes, files, err := measure(ctx, i.pace, p.root, i.cfg.Files)
+		bytes, files, err := dirtree.Measure(ctx, i.pace, p.root, i.cfg.Files)
 		f.bytes += bytes - min(bytes, p.others)
 		f.files, f.err = f.files+files, err
 	case <-ctx.Done():
@@ -53,7 +54,7 @@ func (i *Isolator) counted(f *found) {
 	bytes, files, err := i.projects.usage(f.place.path, f.place.project)
 	f.bytes, f.files, f.err = bytes, int(files), err
 	if err == nil && f.files > i.cfg.Files {
-		f.err = errMany
+		f.err = dirtree.ErrMany
 	}
 	f.held = f.place.root == ""
 	if !f.held && err == nil {
@@ -173,7 +174,7 @@ func (f *found) broken() *isolation.Limitation {
 		return nil
 	}
 	over := f.bytes > f.place.limit
-	if !over && !errors.Is(f.err, errDeep) && !errors.Is(f.err, errMany) {
+	if !over && !errors.Is(f.err, dirtree.ErrDeep) && !errors.Is(f.err, dirtree.ErrMany) {
 		return nil
 	}
 	what := "the sandbox"

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/dirtree"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/disk"
 )
 
 // What is in the folder of a container.
@@ -230,7 +230,7 @@ func removeRoot(dir string) error {
 	if err := unmountBelow(dir); err != nil {
 		return err
 	}
-	err := disk.Empty(context.Background(), dir) // a container may have nested folders as deep as it liked
+	err := dirtree.Empty(context.Background(), dir) // a container may have nested folders as deep as it liked
 	if err == nil {
 		err = os.Remove(dir)
 	}

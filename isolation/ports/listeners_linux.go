@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/base/procnet"
 	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/offer/resource"
@@ -87,7 +86,7 @@ func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []
 		if ns, err := os.Readlink(file(pid, "ns/net")); err == nil && ns != namespace {
 			continue
 		}
-		left = eachSocket(pid, left, func(inode uint64) {
+		left = procnet.EachOpenSocket(pid, left, func(inode uint64) {
 			port, listens := sockets[inode]
 			bad := listens && !given.Has(uint64(port))
 			if _, known := found[port]; bad && !known {
@@ -118,7 +117,7 @@ func holders(sockets map[uint64]uint16, roots map[string][]proctree.ID) map[uint
 			if len(found) == len(sockets) {
 				return found
 			}
-			left = eachSocket(pid, left, func(inode uint64) {
+			left = procnet.EachOpenSocket(pid, left, func(inode uint64) {
 				if _, wanted := sockets[inode]; wanted {
 					found[inode] = container
 				}
@@ -154,34 +153,3 @@ func members(table proctree.Table, roots []proctree.ID) []int {
 }
 
 func file(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
-
-// eachSocket calls f for the sockets among at most left descriptors of a process, and returns how many are left.
-func eachSocket(pid, left int, f func(inode uint64)) int {
-	procfs.AsOwner(pid, func() { left = eachVisibleSocket(pid, left, f) })
-	return left
-}
-
-func eachVisibleSocket(pid, left int, f func(inode uint64)) int {
-	dir, err := os.Open(file(pid, "fd"))
-	if err != nil {
-		return left // it has ended, or is not the slave's to look at
-	}
-	defer dir.Close()
-	for left > 0 {
-		names, _ := dir.Readdirnames(min(left, 1024))
-		if len(names) == 0 {
-			break
-		}
-		left -= len(names)
-		for _, name := range names {
-			target, _ := os.Readlink(file(pid, "fd/"+name))
-			number, is := strings.CutPrefix(target, "socket:[")
-			if !is {
-				continue
-			}
-			inode, _ := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 64)
-			f(inode)
-		}
-	}
-	return left
-}

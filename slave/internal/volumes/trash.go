@@ -16,9 +16,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/dirtree"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/storage/integrity"
-	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
@@ -178,7 +178,7 @@ func (s *Set) removeEntry(e *entry) {
 	err := s.discard(e.dir)
 	if workdir.IsDiskFull(err) { // even a rename can need a block
 		_ = os.Remove(e.recordFile()) // first, so that a part of the data is never taken for the volume
-		err = errors.Join(disk.Empty(context.Background(), e.dir), os.Remove(e.dir))
+		err = errors.Join(dirtree.Empty(context.Background(), e.dir), os.Remove(e.dir))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.env.Log.Error("failed to remove a trash entry; it returns when the slave restarts", "entry", e.id(), "err", err)

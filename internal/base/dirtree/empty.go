@@ -1,6 +1,6 @@
 //go:build unix
 
-package disk
+package dirtree
 
 import (
 	"context"
@@ -30,7 +30,7 @@ func Empty(ctx context.Context, dir string) error {
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
 		return err
 	}
-	e := &emptying{ctx: ctx, pace: newPace(), top: int(f.Fd()), device: uint64(st.Dev)}
+	e := &emptying{ctx: ctx, pace: NewPace(), top: int(f.Fd()), device: uint64(st.Dev)}
 	for {
 		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return err
@@ -52,7 +52,7 @@ func Empty(ctx context.Context, dir string) error {
 
 type emptying struct {
 	ctx     context.Context
-	pace    *pace
+	pace    *Pace
 	top     int
 	device  uint64
 	moved   int
@@ -105,10 +105,10 @@ func (e *emptying) below(name string) error {
 		e.removed++
 		return nil
 	}
-	fd, err := openBelow(e.top, name, e.device)
+	fd, err := OpenBelow(e.top, name, e.device)
 	if errors.Is(err, unix.EACCES) {
 		_ = unix.Fchmodat(e.top, name, 0o700, 0)
-		fd, err = openBelow(e.top, name, e.device)
+		fd, err = OpenBelow(e.top, name, e.device)
 	}
 	if err != nil {
 		e.keep(name, err)

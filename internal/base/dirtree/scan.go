@@ -1,6 +1,6 @@
 //go:build unix
 
-package disk
+package dirtree
 
 import (
 	"context"
@@ -12,8 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// MaxDepth bounds the nesting of directories, each of which is open while it is scanned.
+const MaxDepth = 256
+
 const (
-	maxDepth  = 256     // folders, each of which is open while it is looked at
 	maxLinked = 1 << 16 // files with several names that are told apart
 	turnFiles = 512     // files of one turn
 )
@@ -23,7 +25,7 @@ type inode struct{ device, number uint64 }
 // A scan adds up what a folder holds.
 type scan struct {
 	ctx    context.Context
-	pace   *pace
+	pace   *Pace
 	since  time.Time // when this turn began
 	seen   int       // of this turn
 	max    int
@@ -33,8 +35,8 @@ type scan struct {
 	linked map[inode]bool
 }
 
-// measure adds up what is below a folder, without the folder itself, in bytes and files. With an error, what it returns is what was found so far.
-func measure(ctx context.Context, p *pace, dir string, most int) (bytes uint64, files int, err error) {
+// Measure adds up what is below a folder, without the folder itself, in bytes and files. With an error, what it returns is what was found so far.
+func Measure(ctx context.Context, p *Pace, dir string, most int) (bytes uint64, files int, err error) {
 	root, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return 0, 0, &os.PathError{Op: "open", Path: dir, Err: err}
@@ -97,13 +99,13 @@ func (s *scan) entry(f *os.File, name string, depth int) error {
 		return nil
 	}
 	if s.files++; s.files > s.max {
-		return errMany
+		return ErrMany
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFDIR {
 		s.count(&st)
 		return nil
 	}
-	fd, err := openBelow(int(f.Fd()), name, s.device)
+	fd, err := OpenBelow(int(f.Fd()), name, s.device)
 	switch {
 	case errors.Is(err, unix.EXDEV):
 		s.files--
@@ -117,11 +119,11 @@ func (s *scan) entry(f *os.File, name string, depth int) error {
 	}
 	below := os.NewFile(uintptr(fd), name)
 	defer below.Close()
-	if depth >= maxDepth {
+	if depth >= MaxDepth {
 		if names, err := below.Readdirnames(1); len(names) == 0 && errors.Is(err, io.EOF) {
 			return nil
 		}
-		return errDeep
+		return ErrDeep
 	}
 	return s.folder(below, depth+1)
 }

@@ -1,4 +1,4 @@
-package disk
+package dirtree
 
 import (
 	"fmt"
@@ -18,6 +18,11 @@ func usePlainOpen(t *testing.T, plain bool) {
 	t.Cleanup(func() { plainOpen.Store(false) })
 }
 
+func writeFile(t *testing.T, path string, size int) {
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	require.NoError(t, os.WriteFile(path, make([]byte, size), 0o644))
+}
+
 func TestWhatIsMountedIsNotLookedAtNorRemoved(t *testing.T) {
 	probe := t.TempDir()
 	if err := syscall.Mount("probe", probe, "tmpfs", 0, ""); err != nil {
@@ -30,7 +35,7 @@ func TestWhatIsMountedIsNotLookedAtNorRemoved(t *testing.T) {
 			usePlainOpen(t, plain)
 			base := t.TempDir()
 			dir, other := filepath.Join(base, "dir"), filepath.Join(base, "other")
-			fill(t, filepath.Join(other, "file"), mebi)
+			writeFile(t, filepath.Join(other, "file"), 1<<20)
 			require.NoError(t, os.MkdirAll(filepath.Join(dir, "x/tmpfs"), 0o755))
 			require.NoError(t, os.Mkdir(filepath.Join(dir, "x/bind"), 0o755))
 			mount := func(source, target, kind string, flags uintptr) {
@@ -38,12 +43,12 @@ func TestWhatIsMountedIsNotLookedAtNorRemoved(t *testing.T) {
 				t.Cleanup(func() { _ = syscall.Unmount(target, syscall.MNT_DETACH) })
 			}
 			mount("test", filepath.Join(dir, "x/tmpfs"), "tmpfs", 0)
-			fill(t, filepath.Join(dir, "x/tmpfs/file"), mebi)
+			writeFile(t, filepath.Join(dir, "x/tmpfs/file"), 1<<20)
 			if !plain { // one of the same device is found with openat2 only
 				mount(other, filepath.Join(dir, "x/bind"), "", syscall.MS_BIND)
 			}
-			fill(t, filepath.Join(dir, "x/y/file"), 1)
-			n, _, err := measure(t.Context(), newPace(), dir, 1000)
+			writeFile(t, filepath.Join(dir, "x/y/file"), 1)
+			n, _, err := Measure(t.Context(), NewPace(), dir, 1000)
 			require.NoError(t, err)
 			require.Less(t, n, uint64(32<<10))
 

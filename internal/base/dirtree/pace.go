@@ -1,4 +1,4 @@
-package disk
+package dirtree
 
 import (
 	"context"
@@ -8,13 +8,13 @@ import (
 
 // Why a directory cannot be measured with bounded work.
 var (
-	errDeep = errors.New("directories are nested more than 256 deep")
-	errMany = errors.New("too many files")
+	ErrDeep = errors.New("directories are nested more than 256 deep")
+	ErrMany = errors.New("too many files")
 )
 
-// A pace keeps looks from taking more than half a processor together: they go on by turns, and
+// A Pace keeps looks from taking more than half a processor together: they go on by turns, and
 // between two turns nobody looks for as long as the last ones have taken.
-type pace struct {
+type Pace struct {
 	turn chan struct{}
 	owed time.Duration // by the scan that has the turn
 }
@@ -22,9 +22,10 @@ type pace struct {
 // worth is the shortest pause for which a timer is not dearer than what it saves.
 const worth = time.Millisecond
 
-func newPace() *pace { return &pace{turn: make(chan struct{}, 1)} }
+// NewPace returns a Pace for scans that share half a processor.
+func NewPace() *Pace { return &Pace{turn: make(chan struct{}, 1)} }
 
-func (p *pace) take(ctx context.Context) (time.Time, error) {
+func (p *Pace) take(ctx context.Context) (time.Time, error) {
 	if ctx.Err() != nil {
 		return time.Time{}, ctx.Err()
 	}
@@ -36,7 +37,7 @@ func (p *pace) take(ctx context.Context) (time.Time, error) {
 	}
 }
 
-func (p *pace) give(since time.Time) {
+func (p *Pace) give(since time.Time) {
 	p.owed += time.Since(since)
 	if p.owed < worth {
 		<-p.turn
