@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/resultfile"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -34,13 +34,13 @@ func (s *Slave) addResult(ev *slavecore.Exited) {
 		return
 	}
 	var err error
-	ev.Result, err = function.ReadResult(spec.Sandbox, ev.Container)
+	ev.Result, err = resultfile.ReadResult(spec.Sandbox, ev.Container)
 	switch {
-	case errors.Is(err, function.ErrResultMissing):
+	case errors.Is(err, resultfile.ErrResultMissing):
 		if ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone {
 			ev.Reason, ev.Message = offer.ReasonCommandExecutorFailed, "exited with status 0 before the function returned"
 		}
-		ev.Result, _ = function.ReadProgress(spec.Sandbox, ev.Container) // the next attempt gets its checkpoint
+		ev.Result, _ = resultfile.ReadProgress(spec.Sandbox, ev.Container) // the next attempt gets its checkpoint
 	case err != nil:
 		s.cfg.Logger.Warn("discarding the result of a function task", "framework", spec.Framework, "task", spec.Task, "err", err)
 	case ev.Known && !ev.Exit.Success() && ev.Reason == offer.ReasonNone:
@@ -54,7 +54,7 @@ func (s *Slave) addResult(ev *slavecore.Exited) {
 
 // reportFinalCheckpoint passes on the state that a workflow has saved since watchProgress last looked.
 func (s *Slave) reportFinalCheckpoint(spec *isolation.Spec) {
-	data, _ := function.ReadProgress(spec.Sandbox, spec.Container) // only the task can spoil the file
+	data, _ := resultfile.ReadProgress(spec.Sandbox, spec.Container) // only the task can spoil the file
 	if r := envelope.ParseReport(data); r != nil && r.Workflow {
 		s.loop.Complete(slavecore.Progressed{Container: spec.Container, Data: data, Final: true})
 	}
@@ -72,7 +72,7 @@ func (s *Slave) watchProgress(ctx context.Context) {
 		}
 		s.live.mu.Unlock()
 		for _, spec := range specs {
-			if data, _ := function.ReadProgress(spec.Sandbox, spec.Container); len(data) > 0 { // only the task can spoil the file
+			if data, _ := resultfile.ReadProgress(spec.Sandbox, spec.Container); len(data) > 0 { // only the task can spoil the file
 				s.loop.Complete(slavecore.Progressed{Container: spec.Container, Data: data})
 			}
 		}
@@ -111,7 +111,7 @@ func (s *Slave) deliverPage(e slavecore.SendFunction) {
 		}
 		for range nextRequestPolls {
 			time.Sleep(nextRequestInterval)
-			if data, _ := function.ReadProgress(spec.Sandbox, spec.Container); len(data) > 0 {
+			if data, _ := resultfile.ReadProgress(spec.Sandbox, spec.Container); len(data) > 0 {
 				s.loop.Complete(slavecore.Progressed{Container: spec.Container, Data: data})
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/internal/base/procfs"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
@@ -103,7 +104,7 @@ func init() {
 }
 
 // tryCalls is a task that makes each call and prints what the system says, as JSON by name.
-func tryCalls(context.Context, Task) error {
+func tryCalls(context.Context, function.Task) error {
 	got := map[string]int{}
 	for _, t := range append(append([]try{}, tries...), fine...) {
 		_, _, errno := syscall.Syscall6(t.number, t.args[0], t.args[1], t.args[2], t.args[3], 0, 0)
@@ -335,7 +336,7 @@ func copyFile(t *testing.T, from, to string) {
 }
 
 // overwrite is a task that tries to write to the program that it, its supervisor or the slave runs from, and prints what it was told.
-func overwrite(_ context.Context, task Task) error {
+func overwrite(_ context.Context, task function.Task) error {
 	for _, pid := range []string{"self", strconv.Itoa(max(os.Getppid(), 1))} {
 		path := "/proc/" + pid + "/exe"
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -385,7 +386,7 @@ func TestNobodyCanWriteToWhatASupervisorRunsFrom(t *testing.T) {
 }
 
 // speak is a task that tries to talk to its supervisor, to enter its folder, and to come by one of its descriptors.
-func speak(context.Context, Task) error {
+func speak(context.Context, function.Task) error {
 	dir := os.Getenv(markName)
 	_, err := net.Dial("unix", filepath.Join(dir, socketFile))
 	fmt.Println(errors.Is(err, fs.ErrPermission))

@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
+	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -103,7 +104,7 @@ func TestNamespacesNeedNoRoot(t *testing.T) {
 }
 
 // connect is a task that talks to itself on the loopback, and prints which networks there are.
-func connect(context.Context, Task) error {
+func connect(context.Context, function.Task) error {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/isolation/fetch"
+	"github.com/meros-project/meros/isolation/function"
 )
 
 // The roles in which the host program is started again. A process has a role if both its argv[0]
@@ -32,7 +33,7 @@ var (
 // Main must be called first in main. It returns at once, unless a Runner has started this process
 // as a supervisor, an init, a function task or a member of an MPI job. Then it does that work and
 // calls os.Exit. It reads the process's arguments and environment to tell which.
-func Main(funcs Funcs) {
+func Main(funcs function.Funcs) {
 	for name := range funcs {
 		registered.Store(name, nil)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -257,7 +258,7 @@ func init() {
 	if len(os.Args) == 2 && os.Args[1] == "exit-main-thread" {
 		runtime.LockOSThread() // main stays on the main thread
 	}
-	testFuncs["exit-main-thread"] = func(context.Context, Task) error {
+	testFuncs["exit-main-thread"] = func(context.Context, function.Task) error {
 		go time.Sleep(time.Hour)
 		_, _, errno := syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
 		return errno

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/resultfile"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
@@ -24,7 +25,7 @@ func TestSetResultBelowAPrivateDirectory(t *testing.T) {
 	b.r.Start(spec, false)
 	b.started("a")
 	require.True(t, b.exited("a").Exit.Success(), b.output("a", "stderr"))
-	data, err := ReadResult(spec.Sandbox, "a")
+	data, err := resultfile.ReadResult(spec.Sandbox, "a")
 	require.NoError(t, err)
 	require.Equal(t, "42", string(data))
 }

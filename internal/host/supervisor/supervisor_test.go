@@ -25,6 +25,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
+	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
@@ -33,7 +34,7 @@ import (
 )
 
 // testFuncs are the functions of tests for one system only.
-var testFuncs = Funcs{}
+var testFuncs = function.Funcs{}
 
 // noCatVariable in the environment makes supervisors act as on a host without cat.
 const noCatVariable = "MEROS_TEST_NO_CAT"
@@ -41,14 +42,14 @@ const noCatVariable = "MEROS_TEST_NO_CAT"
 var hideCat = func() {}
 
 func TestMain(m *testing.M) {
-	maps.Copy(testFuncs, Funcs{
-		"greet": func(_ context.Context, task Task) error {
+	maps.Copy(testFuncs, function.Funcs{
+		"greet": func(_ context.Context, task function.Task) error {
 			fmt.Printf("hello %s from %s\n", task.Data, task.Task)
 			return nil
 		},
-		"answer": func(_ context.Context, task Task) error { return task.SetResult([]byte("42")) },
-		"refuse": func(context.Context, Task) error { return errors.New("not today") },
-		"wait": func(ctx context.Context, _ Task) error {
+		"answer": func(_ context.Context, task function.Task) error { return task.SetResult([]byte("42")) },
+		"refuse": func(context.Context, function.Task) error { return errors.New("not today") },
+		"wait": func(ctx context.Context, _ function.Task) error {
 			fmt.Println("waiting")
 			<-ctx.Done()
 			return nil

@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
+	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/offer"
@@ -166,7 +167,7 @@ func TestRootfsWithDanglingLinks(t *testing.T) {
 }
 
 func init() {
-	testFuncs["listen on 80"] = func(context.Context, Task) error {
+	testFuncs["listen on 80"] = func(context.Context, function.Task) error {
 		_, err := net.Listen("tcp", "127.0.0.1:80")
 		return err
 	}

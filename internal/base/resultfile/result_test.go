@@ -1,6 +1,6 @@
 //go:build unix
 
-package function
+package resultfile
 
 import (
 	"os"
@@ -17,10 +17,10 @@ import (
 func TestReadResult(t *testing.T) {
 	t.Parallel()
 	sandbox := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(sandbox, resultFile+"full"), make([]byte, MaxResult), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(sandbox, resultFile+"full"), make([]byte, MaxSize), 0o600))
 	data, err := ReadResult(sandbox, "full")
 	require.NoError(t, err)
-	require.Len(t, data, MaxResult)
+	require.Len(t, data, MaxSize)
 	data, err = ReadResult(sandbox, "none")
 	require.NoError(t, err)
 	require.Nil(t, data)
@@ -30,13 +30,13 @@ func TestReadResult(t *testing.T) {
 	require.NoError(t, os.Symlink(other, filepath.Join(sandbox, resultFile+"link")))
 	require.NoError(t, syscall.Mkfifo(filepath.Join(sandbox, resultFile+"fifo"), 0o600))
 	require.NoError(t, os.Mkdir(filepath.Join(sandbox, resultFile+"directory"), 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(sandbox, resultFile+"large"), make([]byte, MaxResult+1), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(sandbox, resultFile+"large"), make([]byte, MaxSize+1), 0o600))
 	for _, container := range []string{"link", "fifo", "directory", "large"} {
 		data, err := ReadResult(sandbox, container)
 		require.Error(t, err, container)
 		require.Nil(t, data, container)
 	}
-	require.ErrorContains(t, Task{Sandbox: sandbox}.SetResult(make([]byte, MaxResult+1)), "(allowed: at most 63488)")
+	require.ErrorContains(t, WriteResult(sandbox, "c", make([]byte, MaxSize+1)), "(allowed: at most 63488)")
 }
 
 func TestReadResultOfAnotherUser(t *testing.T) {
@@ -59,9 +59,9 @@ func TestProgressFixture(t *testing.T) {
 	want := envelope.Report{Kind: envelope.Running, Progress: &envelope.Progress{Done: 1, Total: 2, Note: "n", Checkpoint: []byte("7")}}
 	require.Equal(t, &want, envelope.ParseReport(data))
 
-	task := Task{Sandbox: t.TempDir(), Container: "c1"}
-	require.NoError(t, task.SetProgress(want.Encode()))
-	written, err := os.ReadFile(filepath.Join(task.Sandbox, ".meros-progress-c1"))
+	sandbox := t.TempDir()
+	require.NoError(t, WriteProgress(sandbox, "c1", want.Encode()))
+	written, err := os.ReadFile(filepath.Join(sandbox, ".meros-progress-c1"))
 	require.NoError(t, err)
 	require.Equal(t, string(data), string(written))
 }

@@ -1,6 +1,6 @@
 //go:build !unix
 
-package function
+package resultfile
 
 import "io/fs"
 
