@@ -83,7 +83,7 @@ func TestAccessOfEveryRoute(t *testing.T) {
 		{route: "GET /volumes/archive", query: "?role=db&id=v", allowed: "operator"}, {route: "PUT /volumes/archive", query: "?role=db&id=v", allowed: "operator"},
 		{route: "GET /volumes/trash/archive", query: "?entry=e", allowed: "operator"}, {route: "DELETE /volumes/trash", query: "?entry=e", allowed: "operator"},
 		{route: "POST /volumes/trash/recover", query: "?entry=e&role=db&id=v", allowed: "operator"},
-		{route: "POST " + SessionPath, kind: SessionType, body: session.String(), allowed: owners},
+		{route: "POST " + stream.SessionPath, kind: stream.SessionType, body: session.String(), allowed: owners},
 	}
 	for _, path := range []string{"read", "download", "follow"} {
 		rows = append(rows, row{route: "GET /files/" + path, query: "?path=" + sandbox + "/stdout", allowed: owners})

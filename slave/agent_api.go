@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/metrics"
 	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/reply"
@@ -44,7 +45,7 @@ func (s *Slave) flags() map[string]string {
 	}
 }
 
-// openAgentSession opens a session under the same switch and limits as SessionPath.
+// openAgentSession opens a session under the same switch and limits as stream.SessionPath.
 func (s *Slave) openAgentSession(ctx context.Context, spec slavehttp.SessionSpec) (slavehttp.Session, error) {
 	switch {
 	case !s.cfg.Sessions:
@@ -57,9 +58,9 @@ func (s *Slave) openAgentSession(ctx context.Context, spec slavehttp.SessionSpec
 		return nil, reply.Error(http.StatusTooManyRequests, errTooManySessions.Error())
 	}
 	leave := sync.OnceFunc(func() { s.sessions.leave(spec.Container) })
-	req := &SessionRequest{Attach: &isolation.AttachSpec{Stdin: spec.Stdin}}
+	req := &stream.SessionRequest{Attach: &isolation.AttachSpec{Stdin: spec.Stdin}}
 	if spec.Command != nil {
-		req = &SessionRequest{Exec: &isolation.ExecSpec{Command: *spec.Command, Terminal: spec.Terminal, Stdin: spec.Stdin}}
+		req = &stream.SessionRequest{Exec: &isolation.ExecSpec{Command: *spec.Command, Terminal: spec.Terminal, Stdin: spec.Stdin}}
 	}
 	session, got, err := s.startSession(ctx, spec.Container, req, spec.Stdout, spec.Stderr)
 	if err == nil && spec.Stdin && !got.Stdin {

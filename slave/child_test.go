@@ -19,6 +19,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/disk"
@@ -62,7 +63,7 @@ func childMain() {
 }
 
 // asked is what whoever calls a slave may want; askAll prints how it answers.
-var asked = []string{"GET /health", "GET /containers", "GET /files/read?offset=0&path=/frameworks/f-1/tasks/t-1/stdout", "POST " + SessionPath, "GET /members"}
+var asked = []string{"GET /health", "GET /containers", "GET /files/read?offset=0&path=/frameworks/f-1/tasks/t-1/stdout", "POST " + stream.SessionPath, "GET /members"}
 
 func askAll(base string) error {
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

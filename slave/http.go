@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/proto/mesosjson"
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/slave/internal/reply"
@@ -46,7 +47,7 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 		"POST /volumes/trash/recover": s.whileRunning(s.volumes.RecoverHandler()),
 		"DELETE /volumes/trash":       s.whileRunning(s.volumes.PurgeHandler()),
 
-		"POST " + SessionPath:         s.serveSession,
+		"POST " + stream.SessionPath:  s.serveSession,
 		"POST " + slavehttp.AgentPath: s.newAgentHandler(source).ServeHTTP,
 		slavehttp.ExecutorPath:        s.executorAPI.handler.ServeHTTP,
 	}
@@ -138,5 +139,5 @@ func (s *Slave) serveAPI(ctx context.Context, ln net.Listener, api http.Handler)
 
 func isStream(r *http.Request) bool {
 	kind := r.Header.Get("Content-Type")
-	return kind == SessionType || strings.HasPrefix(kind, "application/recordio") || r.Method == http.MethodPut && r.URL.Path == "/volumes/archive"
+	return kind == stream.SessionType || strings.HasPrefix(kind, "application/recordio") || r.Method == http.MethodPut && r.URL.Path == "/volumes/archive"
 }

@@ -32,12 +32,12 @@ type client struct {
 }
 
 // ask begins a session and returns the kind of the first answer, with its body.
-func ask(t *testing.T, server *httptest.Server, req SessionRequest) (*client, stream.Kind, string) {
+func ask(t *testing.T, server *httptest.Server, req stream.SessionRequest) (*client, stream.Kind, string) {
 	t.Helper()
 	from, send := io.Pipe()
-	r, err := http.NewRequest(http.MethodPost, server.URL+SessionPath, from)
+	r, err := http.NewRequest(http.MethodPost, server.URL+stream.SessionPath, from)
 	require.NoError(t, err)
-	r.Header.Set("Content-Type", SessionType)
+	r.Header.Set("Content-Type", stream.SessionType)
 	go func() { _ = stream.NewConn(nil, send).SendJSON(stream.Start, req) }()
 	resp, err := server.Client().Do(r)
 	require.NoError(t, err)
@@ -69,8 +69,8 @@ func (c *client) rest() (stdout string, last stream.Kind, body string) {
 	}
 }
 
-func execIn(task string, line string) SessionRequest {
-	return SessionRequest{Framework: "f-1", Task: offer.TaskID(task),
+func execIn(task string, line string) stream.SessionRequest {
+	return stream.SessionRequest{Framework: "f-1", Task: offer.TaskID(task),
 		Exec: &isolation.ExecSpec{Command: offer.Command{Shell: true, Value: line}, Stdin: true}}
 }
 
@@ -101,7 +101,7 @@ func TestSessionsOverHTTP(t *testing.T) {
 		require.Equal(t, offer.Exit{Code: 5}, exit)
 		c.close()
 
-		for text, req := range map[string]SessionRequest{
+		for text, req := range map[string]stream.SessionRequest{
 			"no such task":       execIn("t-9", "true"),
 			"command.value":      execIn("t-1", ""),
 			"has a NUL byte":     execIn("t-1", "a\x00b"),
@@ -186,13 +186,13 @@ func TestBadRequestsForSessionsAreRefused(t *testing.T) {
 	t.Parallel()
 	s, _ := followed(t)
 	post := func(contentType string, body []byte) (int, string) {
-		r := httptest.NewRequest(http.MethodPost, SessionPath, bytes.NewReader(body))
+		r := httptest.NewRequest(http.MethodPost, stream.SessionPath, bytes.NewReader(body))
 		r.Header.Set("Content-Type", contentType)
 		w := httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, r)
 		return w.Code, w.Body.String()
 	}
-	code, body := post(SessionType, nil)
+	code, body := post(stream.SessionType, nil)
 	require.Equal(t, 403, code)
 	require.Contains(t, body, "sessions are off")
 	s.cfg.Sessions = true
@@ -206,11 +206,11 @@ func TestBadRequestsForSessionsAreRefused(t *testing.T) {
 		return b.Bytes()
 	}
 	for name, body := range map[string][]byte{"nothing": nil, "no frame": []byte("hello"), "another frame": frame(stream.Exit, 1), "no JSON": append(frame(stream.Start, 1)[:5], '{'),
-		"nothing asked": frame(stream.Start, SessionRequest{Task: "t"}), "two things asked": frame(stream.Start, SessionRequest{Exec: &isolation.ExecSpec{}, Attach: &isolation.AttachSpec{}})} {
-		code, _ := post(SessionType, body)
+		"nothing asked": frame(stream.Start, stream.SessionRequest{Task: "t"}), "two things asked": frame(stream.Start, stream.SessionRequest{Exec: &isolation.ExecSpec{}, Attach: &isolation.AttachSpec{}})} {
+		code, _ := post(stream.SessionType, body)
 		require.Equal(t, 400, code, name)
 	}
-	code, body = post(SessionType, frame(stream.Start, execIn("t-1", "true")))
+	code, body = post(stream.SessionType, frame(stream.Start, execIn("t-1", "true")))
 	require.Equal(t, 200, code)
 	require.Contains(t, body, "no such task")
 }

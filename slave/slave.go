@@ -143,7 +143,7 @@ func (s *Slave) Leave() { s.leaving.Store(true) }
 
 // Handler returns the slave's HTTP API, for a program with its own server: /files/read, /files/browse,
 // /files/download, /files/follow, /state, /containers (also as /monitor/statistics), /metrics,
-// /metrics/snapshot, /version, /health, Mesos' /api/v1 and /api/v1/executor, and SessionPath if
+// /metrics/snapshot, /version, /health, Mesos' /api/v1 and /api/v1/executor, and /containers/session if
 // Config.Sessions is set. Questions about the whole cluster, such as /members, are redirected to the
 // leading master. The parameter path names a file in a sandbox, as in
 // /frameworks/FRAMEWORK/tasks/TASK/stdout or /frameworks/FRAMEWORK/executors/EXECUTOR.
