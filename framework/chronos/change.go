@@ -39,7 +39,7 @@ func (c *Chronos) apply(ch change, done func(error)) {
 			done(wrong("job", ch.Name, "the leader cannot read it: "+err.Error()))
 			return
 		}
-		c.addJob(j, done)
+		c.addJob(j, false, done)
 	case verbDelete:
 		c.ask(done, func(id uint64) core.Event { return core.Delete{ID: id, Name: ch.Name} })
 	case verbRun:

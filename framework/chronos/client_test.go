@@ -1,8 +1,12 @@
 package chronos_test
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/chronos"
@@ -43,6 +47,31 @@ func TestEnsureJob_KeepsAJobDisabled(t *testing.T) {
 
 	require.NoError(t, jobs.AddJob(ctx, j))
 	require.False(t, x.job("a").Disabled)
+}
+
+func TestEnsureJob_KeepsASimultaneousPause(t *testing.T) {
+	x, ctx := startSite(t, chronos.Config{}), t.Context()
+	operator := x.client()
+	j := chronos.NewJob("a", "old")
+	j.Schedule = "R/2100-01-01T00:00:00Z/P1D"
+	require.NoError(t, operator.AddJob(ctx, j))
+
+	api := http.StripPrefix("/service/chronos", x.c.Handler())
+	pausesBeforeWrite := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/iso8601") {
+			assert.NoError(t, operator.PauseJob(ctx, "a"))
+		}
+		api.ServeHTTP(w, r)
+	}))
+	defer pausesBeforeWrite.Close()
+	masters, err := client.New(client.Config{Masters: []string{pausesBeforeWrite.Listener.Addr().String()}})
+	require.NoError(t, err)
+	defer masters.Close()
+
+	j.Command = "new"
+	require.NoError(t, chronos.NewClient(masters, "chronos").EnsureJob(ctx, j))
+	require.True(t, x.job("a").Disabled)
+	require.Equal(t, "new", x.job("a").Command)
 }
 
 // Earlier releases stored PT60S for a job without an epsilon.

@@ -54,3 +54,23 @@ func TestPatch_TakesOnlyDisabled(t *testing.T) {
 	}
 	require.False(t, x.job("a").Disabled)
 }
+
+// A sender that has found a job enabled must not undo a pause that came after its check.
+func TestAdd_UnlessPaused(t *testing.T) {
+	x, ctx := startSite(t, chronos.Config{}), t.Context()
+	const path, job = "/v1/scheduler/iso8601", `{"name":"a","schedule":"R/2100-01-01T00:00:00Z/P1D",`
+	x.ok("POST", path+"?unlessPaused=true", job+`"command":"first"}`)
+	x.ok("POST", path+"?unlessPaused=true", job+`"command":"second"}`)
+	require.NoError(t, x.client().PauseJob(ctx, "a"))
+
+	status, answer := x.call("POST", path+"?unlessPaused=true", job+`"command":"third"}`)
+	require.Equal(t, http.StatusConflict, status, answer)
+	require.True(t, x.job("a").Disabled)
+	require.Equal(t, "second", x.job("a").Command)
+	status, answer = x.call("POST", path+"?unlessPaused=ture", job+`"command":"third"}`)
+	require.Equal(t, http.StatusBadRequest, status, answer)
+
+	x.ok("POST", path+"?unlessPaused=true", job+`"command":"third","disabled":true}`)
+	x.ok("POST", path, job+`"command":"third"}`)
+	require.False(t, x.job("a").Disabled)
+}

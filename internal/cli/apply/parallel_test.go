@@ -114,7 +114,7 @@ func TestSubmit_ParentsComeFirst(t *testing.T) {
 		s := &distantServer{existing: `{"name": "between", "parents": ["b"]}`}
 		parentOf := map[string]string{"b": "a", "c": "b"}
 		s.refuse = func(path, name string) error {
-			if path == "/v1/scheduler/dependency" && !slices.Contains(s.stored, parentOf[name]) {
+			if strings.HasPrefix(path, "/v1/scheduler/dependency") && !slices.Contains(s.stored, parentOf[name]) {
 				return fmt.Errorf("%s is sent before %s", name, parentOf[name])
 			}
 			return nil
@@ -128,7 +128,7 @@ func TestSubmit_ParentsComeFirst(t *testing.T) {
 func TestSubmit_NamesAllThatWasApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &distantServer{refuse: func(path, name string) error {
-			if path == "/v1/scheduler/iso8601" && name == "n40" {
+			if strings.HasPrefix(path, "/v1/scheduler/iso8601") && name == "n40" {
 				return &client.Error{Status: http.StatusForbidden, Message: "no"}
 			}
 			return nil
@@ -146,7 +146,7 @@ func TestSubmit_NamesAllThatIsInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		failures := map[string]error{"n1": doubt.Err, "n2": &client.Error{Status: http.StatusForbidden}, "n3": doubt.Err}
 		s := &distantServer{refuse: func(path, name string) error {
-			if path == "/v1/scheduler/iso8601" {
+			if strings.HasPrefix(path, "/v1/scheduler/iso8601") {
 				return failures[name]
 			}
 			return nil

@@ -12,6 +12,7 @@ type change struct {
 	name               string
 	def                *Job         // nil: the job is removed
 	toggle             *SetDisabled // if set, def is derived from the stored job when the change is written
+	unlessPaused       bool         // see Put
 	sent               time.Time
 	at                 int64 // when it was written
 	deletedJobRanUntil int64 // a deleted job of this name may have run the targets up to this time

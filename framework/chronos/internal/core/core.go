@@ -203,7 +203,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 func (c *Core) step(ev Event) {
 	switch ev := ev.(type) {
 	case Put:
-		c.writes.changes = append(c.writes.changes, change{id: ev.ID, name: ev.Job.Name, def: &ev.Job, sent: ev.Sent})
+		c.writes.changes = append(c.writes.changes, change{id: ev.ID, name: ev.Job.Name, def: &ev.Job, sent: ev.Sent, unlessPaused: ev.UnlessPaused})
 	case SetDisabled:
 		c.writes.changes = append(c.writes.changes, change{id: ev.ID, name: ev.Name, toggle: &ev, sent: c.now})
 	case Delete:

@@ -230,6 +230,9 @@ func (c *Core) checkChange(ch *change) *Refusal {
 	if t := ch.toggle; t != nil && t.IfSpec != nil && exists && !bytes.Equal(t.IfSpec, j.def.Spec) {
 		return &Refusal{Conflict, "name", fmt.Sprintf("%q: the job was changed meanwhile; repeat the request", ch.name)}
 	}
+	if ch.unlessPaused && exists && j.def.Disabled && !ch.def.Disabled {
+		return &Refusal{Conflict, "disabled", fmt.Sprintf("is true, because job %q was paused meanwhile; apply it again, which leaves it paused", ch.name)}
+	}
 	if !exists && c.live+len(c.writes.writing) >= c.cfg.MaxJobs {
 		return &Refusal{TooMany, "name", fmt.Sprintf("%q: there are %d jobs already, the most that is allowed", ch.name, c.live)}
 	}

@@ -31,6 +31,8 @@ type (
 		ID   uint64
 		Job  Job
 		Sent time.Time // by its client
+		// UnlessPaused refuses the request if by then it would enable a disabled definition.
+		UnlessPaused bool
 	}
 	// SetDisabled changes only that field of a job, after all earlier Puts.
 	SetDisabled struct {

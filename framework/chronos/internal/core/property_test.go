@@ -213,7 +213,7 @@ func TestEveryTargetIsAccountedForWhateverHappens(t *testing.T) {
 				j = Job{Name: name, Spec: []byte(name), AtMostOnce: true, Parents: []string{"a"}}
 			}
 			w.jobs[name] = &j
-			w.step(Put{uint64(i), j, w.now})
+			w.step(Put{ID: uint64(i), Job: j, Sent: w.now})
 			for len(w.commits) > 0 {
 				c := w.commits[0]
 				w.commits = nil

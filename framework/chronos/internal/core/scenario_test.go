@@ -269,7 +269,7 @@ func (p *player) run(d *datadriven.TestData) {
 	case "put":
 		j := p.job(d, name, arg, duration)
 		p.specs[string(j.Spec)] = &j
-		p.step(Put{p.id, j, p.now})
+		p.step(Put{ID: p.id, Job: j, Sent: p.now})
 	case "pause", "unpause":
 		disabled := d.Cmd == "pause"
 		var ifSpec []byte
