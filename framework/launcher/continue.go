@@ -7,29 +7,11 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/recovery"
-	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/plain"
 )
 
-// Saved is a Task or a Group with what its outcomes said: its Progress and, while an attempt may be
-// running, each member's place (At) and last status (Statuses). See [core.Saved].
-type Saved = core.Saved
-
-// Progress has a task's attempts, failures, retry delay and the slave of its volumes. See [core.Progress].
-type Progress = core.Progress
-
-// Continue gives a program that persists every outcome the guarantees of a launcher with a store. Call
-// it at the start of Config.Load's work, and then Restore for each task that has not ended.
-//
-//   - Outcomes carry Progress.
-//   - A launch that was lost in a failover is repeated, and is no loss.
-//   - A task ends with its slave's own status, which has the result.
-//   - After a snapshot was restored, nothing is launched until the slaves have had 15 s to report.
-//     Attempts that are newer than the saved ones are then adopted. If the cluster is on hold, the
-//     15 s begin at the resume.
-//
-// Epoch is the Session.LeaderEpoch that the program stored with its last outcomes; zero if none.
-func (l *Launcher) Continue(epoch uint64) error {
+func (d driver) Continue(epoch uint64) error {
+	l := d.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := &l.takeover
@@ -41,9 +23,8 @@ func (l *Launcher) Continue(epoch uint64) error {
 	return l.askLocked(launchercore.Continued{RolledBack: t.rolledBack})
 }
 
-// Restore submits a task or a whole group, and continues its attempts, counts and retry delay. It needs
-// [Launcher.Continue].
-func (l *Launcher) Restore(s Saved) error {
+func (d driver) Restore(s launchercore.Saved) error {
+	l := d.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -54,7 +35,7 @@ func (l *Launcher) Restore(s Saved) error {
 	case s.Group != nil && launchercore.QueueFieldOfGroup(s.Group) != "":
 		return fmt.Errorf("group %.60q has %s: %w", s.Group.ID, launchercore.QueueFieldOfGroup(s.Group), ErrNoStore)
 	}
-	return l.askLocked(launchercore.Saved(plain.Clone(s)))
+	return l.askLocked(plain.Clone(s))
 }
 
 // endsKept returns core.Subscribed.EndsKept.

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/launchercore"
+	"github.com/meros-project/meros/framework/internal/launcherdriver"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/sim/driven"
@@ -32,18 +34,19 @@ func TestContinue_AdoptsMoreThanASessionHolds(t *testing.T) {
 
 // outcomesAfterARestore has so many other tasks report first.
 func outcomesAfterARestore(t *testing.T, others int) []string {
-	saved := func(id offer.TaskID, slave offer.SlaveID) launcher.Saved {
-		return launcher.Saved{Task: &launcher.Task{Slave: slave, Task: offer.Task{ID: id, Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true"}}}}
+	saved := func(id offer.TaskID, slave offer.SlaveID) launchercore.Saved {
+		return launchercore.Saved{Task: &launcher.Task{Slave: slave, Task: offer.Task{ID: id, Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true"}}}}
 	}
 	var seen []string
 	l, err := launcher.New(launcher.Config{
 		Load: func(l *launcher.Launcher, _ *framework.Session, done func(error)) {
+			driver := launcherdriver.Of(l)
 			moved := saved("moved", "")
 			moved.At, moved.Statuses = []launcher.Placed{{Task: "moved", Attempt: 1, Slave: "s-1"}}, []offer.Status{{State: offer.Running}}
-			require.ErrorContains(t, l.Restore(moved), "only after Continue")
-			require.NoError(t, l.Continue(3))
-			for _, s := range []launcher.Saved{moved, saved("done", ""), saved("pinned", "s-2")} {
-				require.NoError(t, l.Restore(s))
+			require.ErrorContains(t, driver.Restore(moved), "only after Continue")
+			require.NoError(t, driver.Continue(3))
+			for _, s := range []launchercore.Saved{moved, saved("done", ""), saved("pinned", "s-2")} {
+				require.NoError(t, driver.Restore(s))
 			}
 			done(nil)
 		},

@@ -33,9 +33,8 @@
 //	})
 //	err = l.Run(ctx, framework.Config{Name: "web", Masters: masters})
 //
-// Submit with [Launcher.Submit], or [Launcher.SubmitGroup] for a group. Stop with [Launcher.Kill], or
-// with [Launcher.GiveUp] so as not to wait for a silent slave. A program that keeps its own state
-// restores it in Config.Load.
+// Submit with [Launcher.Submit], or [Launcher.SubmitGroup] for a group. Stop with [Launcher.Kill].
+// A program that keeps its own state restores it in Config.Load.
 //
 // A [Launcher] is a framework.Scheduler, so in both modes it also runs in the simulated cluster of
 // package framework/frameworktest.

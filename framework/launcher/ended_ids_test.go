@@ -82,5 +82,4 @@ func TestDurable_RefusesCallsThatDoNotWait(t *testing.T) {
 	require.Regexp(t, `Submit .*use Enqueue, or Send`, l.Submit(job("a", "1s")))
 	require.Regexp(t, `SubmitGroup .*use Call .*or Send`, l.SubmitGroup(group))
 	require.Regexp(t, `Kill .*use Cancel, or Send`, l.Kill("a", nil))
-	require.Regexp(t, `GiveUp .*use Cancel, or Send`, l.GiveUp("a", nil))
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // Waiting returns at most limit tasks that wait for a slave, the most urgent first, each with the
-// reason. Like Explain and Considered it knows nothing on a stand-by instance. With Config.Store it
+// reason. Like Explain it knows nothing on a stand-by instance. With Config.Store it
 // sees only the head of a long queue; see [Launcher.List].
 func (l *Launcher) Waiting(limit int) []Waiting {
 	l.mu.Lock()
@@ -26,14 +26,4 @@ func (l *Launcher) Explain(task offer.TaskID) (Waiting, bool) {
 	}
 	w, waits := l.core.Explain(task)
 	return plain.Clone(w), waits
-}
-
-// Considered returns what was offered to a set, or to a task without one, and why it was not used.
-// It returns false if the set is unknown. It counts no rejections while the master plans for the
-// set, which then gets no plain offers: use Explain.
-func (l *Launcher) Considered(set string) (Considered, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	c, known := l.core.Considered(set)
-	return plain.Clone(c), known
 }

@@ -18,7 +18,7 @@ type stateMachine interface {
 	Live(id offer.TaskID) bool
 	Waiting(limit int) []core.Waiting
 	Explain(task offer.TaskID) (w core.Waiting, waits bool)
-	Considered(name string) (core.Considered, bool)
+	Considered(name string) (launchercore.Considered, bool)
 	Avoided() []core.Avoided
 	Killing(id string) bool
 }

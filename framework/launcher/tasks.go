@@ -2,12 +2,9 @@ package launcher
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 )
@@ -54,7 +51,6 @@ func (l *Launcher) SubmitGroup(g Group) error {
 // Adopt takes over a task that an earlier process launched; call it from Config.Load. At is the
 // Placed of its Launching outcome, and state the last one known. A member of a Group is adopted as a
 // task of its own. A launcher with Config.Store adopts its tasks by itself, and refuses Adopt.
-// [Launcher.Restore] also keeps groups, counts and retry delays.
 func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
 	if l.durable != nil {
 		return invalid("Adopt is not allowed with Config.Store: stored tasks are adopted automatically")
@@ -78,45 +74,6 @@ func (l *Launcher) Kill(id string, policy *offer.KillPolicy) error {
 	return l.ask(launchercore.Killed{ID: id, Policy: plain.Clone(policy)})
 }
 
-// GiveUp is Kill without waiting for a slave that is silent, unless the task has a lease or a volume.
-// The task then no longer counts in constraints, and is killed when its slave returns. With Config.Store,
-// use [Launcher.Cancel], which does not wait for such a slave either.
-func (l *Launcher) GiveUp(id string, policy *offer.KillPolicy) error {
-	if l.durable != nil {
-		return needsAnswer("GiveUp", "Cancel")
-	}
-	return l.ask(launchercore.Killed{ID: id, Policy: plain.Clone(policy), Release: true})
-}
-
-// Discount has the constraints with these operators ignore a task's current attempt when others of
-// its set are placed, as for a task that is about to be replaced. Each call replaces the previous one,
-// so a call without operators has the task counted again. Config.Store does not allow it.
-func (l *Launcher) Discount(task offer.TaskID, operators ...Operator) error {
-	if l.durable != nil {
-		return invalid("Discount is not allowed with Config.Store")
-	}
-	return l.ask(launchercore.Discounted{Task: task, Operators: slices.Clone(operators)})
-}
-
-// Regroup tells GROUP_BY how many values of each field a set is to use, such as {"zone": 2}. Without a
-// number of its own, GROUP_BY then uses that many before it uses one twice. With a larger number, it
-// lets that many take all tasks. This holds, also while the set is empty, until a call with nil. It is
-// not allowed with Config.Store.
-func (l *Launcher) Regroup(set string, groups map[string]int) error {
-	if l.durable != nil {
-		return invalid("Regroup is not allowed with Config.Store")
-	}
-	return l.ask(launchercore.Regrouped{Set: set, Groups: maps.Clone(groups)})
-}
-
-// KeepHome changes the Saved.KeepHome with which a task was restored. Config.Store does not allow it.
-func (l *Launcher) KeepHome(task offer.TaskID, keep bool) error {
-	if l.durable != nil {
-		return invalid("KeepHome is not allowed with Config.Store, whose tasks have no persistent volumes")
-	}
-	return l.ask(launchercore.HomeKept{Task: task, Keep: keep})
-}
-
 // Wipe destroys a task's persistent volumes and releases its reservations, once the task has ended
 // and its slave offers them. A Wiped outcome follows, unless there were none; a scheduler that wraps
 // a Launcher must forward OperationStatus for that. Until then the ID cannot be submitted with
@@ -126,22 +83,4 @@ func (l *Launcher) Wipe(task offer.TaskID, role string) error {
 		return invalid("Wipe is not allowed with Config.Store, whose tasks have no persistent volumes")
 	}
 	return l.ask(launchercore.Abandoned{Task: task, Role: role})
-}
-
-// WipeIfEmpty is Wipe for the volumes of an ended task that has probably never run. If any holds data,
-// all stay and a Kept outcome follows.
-func (l *Launcher) WipeIfEmpty(task offer.TaskID, role string) error {
-	if l.durable != nil {
-		return invalid("WipeIfEmpty is not allowed with Config.Store, whose tasks have no persistent volumes")
-	}
-	return l.ask(launchercore.Abandoned{Task: task, Role: role, IfEmpty: true})
-}
-
-// Forgive resets the retry delay of the tasks with this Task.Backoff.
-func (l *Launcher) Forgive(backoff string) error {
-	l.mu.Lock()
-	defer l.unlock()
-	err := l.askLocked(launchercore.Forgiven{Backoff: backoff})
-	l.leader().step(queue.Forgiven{Backoff: backoff})
-	return err
 }

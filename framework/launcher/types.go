@@ -82,8 +82,6 @@ type (
 	Kind = core.Kind
 	// Waiting is a waiting Task, with the reason in Why. See [core.Waiting].
 	Waiting = core.Waiting
-	// Considered counts the offers that a set's tasks rejected, by reason. See [core.Considered].
-	Considered = core.Considered
 )
 
 // The policies.
@@ -122,7 +120,6 @@ const (
 	Ended     = core.Ended
 	Stranger  = core.Stranger
 	Wiped     = core.Wiped
-	Kept      = core.Kept
 )
 
 // Special values: Forever for Retry.Failures, Never for Retry.Losses, Wait for Unreachable.Replace.

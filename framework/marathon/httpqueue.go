@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/internal/launchercore"
+	"github.com/meros-project/meros/framework/internal/launcherdriver"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
@@ -86,11 +87,11 @@ type offersSummary struct {
 }
 
 // summary is what the launcher knows of the offers.
-func summary(k *launcher.Considered) offersSummary {
+func summary(k *launchercore.Considered) offersSummary {
 	s := offersSummary{}
 	s.ProcessedOffersCount, s.UnusedOffersCount = k.Offers, k.Unused
 	s.LastUnusedOfferAt, s.LastUsedOfferAt = spec.TimeOf(k.LastUnused), spec.TimeOf(k.LastUsed)
-	rejects := func(list []launcher.Rejected) []reject {
+	rejects := func(list []launchercore.Rejected) []reject {
 		out := []reject{} // an app that rests has none
 		for _, r := range list {
 			out = append(out, reject{r.Reason.String(), r.Declined, r.Offers})
@@ -139,7 +140,7 @@ func (c *call) queue(path string) *spec.Error {
 		}
 		item := queued{App: q.App, Count: q.Count, Role: q.App.Role, Since: q.Since, Why: []string{}, Demands: []demand{},
 			Delay: delay{int((q.Delay + time.Second - 1) / time.Second), q.Delay == 0}}
-		considered, _ := c.l.launcher.Considered(q.Set)
+		considered := launcherdriver.Of(c.l.launcher).Considered(q.Set)
 		if item.Summary = summary(&considered); examples {
 			item.Unused = showUnused(considered.Examples)
 		}
@@ -205,7 +206,7 @@ func spans(ranges resource.Ranges) (out []span) {
 	return out
 }
 
-func showUnused(examples []launcher.Unused) []unused {
+func showUnused(examples []launchercore.Unused) []unused {
 	out := []unused{}
 	for i := range examples {
 		e := &examples[i]

@@ -130,17 +130,3 @@ func (c *Core) expireBackoffs() {
 		delete(c.backoffs, b.key)
 	}
 }
-
-// resetBackoff ends the delay of the units that share this key.
-func (c *Core) resetBackoff(key string) {
-	if b := c.backoffs[key]; b != nil {
-		c.backoffExpiry.Delete(b)
-		delete(c.backoffs, key)
-	}
-	for _, u := range c.unitsBySubmission() {
-		waitsForRetry := u.phase == backingOff && !u.parked && !u.asleep
-		if waitsForRetry && u.backoffKey() == key {
-			c.enqueue(u, time.Time{}, "")
-		}
-	}
-}

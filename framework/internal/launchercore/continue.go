@@ -8,6 +8,21 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
+// Saved is a Task, or else a Group, with the outcomes that a framework has persisted for it.
+type Saved struct {
+	Task  *Task
+	Group *Group
+	// Progress is that of the last outcome; zero if there was none.
+	Progress Progress
+	// At has the place of each member if the last outcome was Launching, Changed or Returned.
+	At []Placed
+	// Statuses has the last status of each member of that attempt, with TASK_STAGING before the first.
+	Statuses []offer.Status
+	// KeepHome has a Task go on waiting for its volumes when their slave is marked gone, until the
+	// framework kills it. Otherwise its next attempt gets empty ones.
+	KeepHome bool
+}
+
 // Continued says that the program persists all outcomes, and has them carry Progress. RolledBack says
 // that it has lost the latest ones, until Recovered.
 type Continued struct{ RolledBack bool }

@@ -155,8 +155,6 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.amend(ev)
 	case Requeued:
 		c.requeueAttempt(ev)
-	case Forgiven:
-		c.resetBackoff(ev.Backoff)
 	case HomeKept:
 		c.keepHome(ev)
 	case Abandoned:

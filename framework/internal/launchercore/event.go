@@ -88,7 +88,8 @@ type (
 		// has a lease. The attempt is killed when the slave returns.
 		Release bool
 	}
-	// Discounted has the constraints with these operators ignore a task, and all others count it.
+	// Discounted has the constraints with these operators ignore a task's current attempt, as for a task
+	// that is about to be replaced. All others count it. Each such event replaces the previous one.
 	Discounted struct {
 		Task      offer.TaskID
 		Operators []Operator
@@ -98,19 +99,19 @@ type (
 		Task offer.TaskID
 		Keep bool
 	}
-	// Regrouped tells GROUP_BY how many values of each field a set is to use; see Launcher.Regroup.
+	// Regrouped tells GROUP_BY how many values of each field a set is to use, such as {"zone": 2}.
+	// Without a number of its own, GROUP_BY then uses that many before it uses one twice. With a larger
+	// number, it lets that many take all tasks. This holds, also while the set is empty, until Groups is nil.
 	Regrouped struct {
 		Set    string
 		Groups map[string]int
 	}
-	// Forgiven resets the backoff of the tasks that share a Task.Backoff.
-	Forgiven struct{ Backoff string }
 	// Abandoned destroys a task's persistent volumes and releases its reservations, once the task
 	// has ended and they are offered. It may be answered with a Refused effect.
 	Abandoned struct {
 		Task offer.TaskID
 		Role string // defaults to the first one configured; that of the task if it is known
-		// IfEmpty spares volumes that hold data. The task must have ended.
+		// IfEmpty spares all volumes if any holds data; a Kept outcome then follows. The task must have ended.
 		IfEmpty bool
 	}
 	// NotLaunched says that an Accept could not be sent.
@@ -140,7 +141,6 @@ func (Killed) event()         {}
 func (Discounted) event()     {}
 func (HomeKept) event()       {}
 func (Regrouped) event()      {}
-func (Forgiven) event()       {}
 func (Abandoned) event()      {}
 func (NotLaunched) event()    {}
 func (Tick) event()           {}

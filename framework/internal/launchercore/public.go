@@ -7,7 +7,6 @@ type (
 	Array       = core.Array
 	Avoided     = core.Avoided
 	Config      = core.Config
-	Considered  = core.Considered
 	Constraint  = core.Constraint
 	Group       = core.Group
 	Kind        = core.Kind
@@ -18,13 +17,9 @@ type (
 	Policy      = core.Policy
 	Process     = core.Process
 	Progress    = core.Progress
-	Reject      = core.Reject
-	Rejected    = core.Rejected
 	Retry       = core.Retry
-	Saved       core.Saved // an event or an effect, which needs a method
 	Task        = core.Task
 	Unreachable = core.Unreachable
-	Unused      = core.Unused
 	Volume      = core.Volume
 	Waiting     = core.Waiting
 )
@@ -66,15 +61,6 @@ const (
 	MaxVolumes         = core.MaxVolumes
 	Never              = core.Never
 	Pack               = core.Pack
-	RejectCPUs         = core.RejectCPUs
-	RejectConstraint   = core.RejectConstraint
-	RejectDisk         = core.RejectDisk
-	RejectGPUs         = core.RejectGPUs
-	RejectMaintenance  = core.RejectMaintenance
-	RejectMem          = core.RejectMem
-	RejectPorts        = core.RejectPorts
-	RejectReservation  = core.RejectReservation
-	RejectRole         = core.RejectRole
 	Replacing          = core.Replacing
 	Retrying           = core.Retrying
 	Returned           = core.Returned
@@ -85,5 +71,3 @@ const (
 	Wait               = core.Wait
 	Wiped              = core.Wiped
 )
-
-const numRejects = RejectPorts + 1

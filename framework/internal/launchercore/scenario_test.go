@@ -344,8 +344,6 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 	case "operated": // OPERATION STATE
 		state := map[string]offer.OperationState{"FINISHED": offer.OperationFinished, "FAILED": offer.OperationFailed}[f[1]]
 		w.step(out, Operated{Status: offer.OperationStatus{ID: offer.OperationID(f[0]), SlaveID: "s", State: state}})
-	case "forgive":
-		w.step(out, Forgiven{Backoff: f[0]})
 	case "rescind":
 		w.step(out, Rescinded{Offers: []offer.OfferID{offer.OfferID(f[0])}})
 	case "disconnect":

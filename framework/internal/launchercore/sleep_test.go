@@ -70,7 +70,6 @@ func TestSleep_OutlastsATakeoverAndALoss(t *testing.T) {
 
 	want := &envelope.Attempt{Job: "call", Level: envelope.Level, NoParking: true, Checkpoint: []byte("7"), Answers: []envelope.Answer{{ID: "nap"}}}
 	for _, s := range []*sleeper{first, newSleeper(t, *outcome.Progress), newSleeper(t, stored)} {
-		s.c.Step(s.now, Forgiven{Backoff: "shared"}, nil)
 		require.Nil(t, s.launchAfter(59*time.Minute))
 		require.Equal(t, want, s.launchAfter(time.Minute))
 		require.Zero(t, s.end(offer.Gone, nil).Progress.Failures)

@@ -36,7 +36,8 @@ const (
 	// Wiped means that a task's volumes are destroyed and its reservations released. Only
 	// Placed.Slave is set.
 	Wiped
-	// Kept means that WipeIfEmpty has left a task's volumes as they are. Only Placed.Slave is set.
+	// Kept means that volumes which were to be wiped only if empty have data, and stay. Only Marathon
+	// asks for that. Only Placed.Slave is set.
 	Kept
 )
 
@@ -68,7 +69,7 @@ type Outcome struct {
 	Why string
 	// Failures and Losses count the attempts that have failed or were lost so far, as Retry does.
 	Failures, Losses int
-	// Progress is set after Launcher.Continue, except for Stranger and Wiped.
+	// Progress is set only for a controller's tasks, and not for Stranger and Wiped.
 	Progress *Progress `json:",omitempty"`
 	// MemoryRetries counts the retries with more memory so far; see Retry.MaxMemory.
 	MemoryRetries int `json:",omitempty"`

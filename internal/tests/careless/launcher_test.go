@@ -50,8 +50,6 @@ func playLauncher(h *host) {
 	var finished atomic.Int32
 	l := h.startLauncher(launcher.Config{
 		Load: func(l *launcher.Launcher, _ session, done func(error)) {
-			_ = l.Continue(0)
-			h.callInside(l.Restore, launcher.Saved{Task: new(newJob("long-restored"))})
 			h.callInside(l.Adopt, newJob("long-adopted"), launcher.Placed{Task: "long-adopted", Slave: "gone", Attempt: 1}, offer.Running)
 			done(h.done("launcher.Config.Load"))
 		},
@@ -71,13 +69,8 @@ func playLauncher(h *host) {
 	h.until("two tasks", func() bool { return finished.Load() >= 2 })
 	h.call(l.Waiting, 10)
 	h.call(l.Explain, "huge")
-	h.call(l.Considered, "huge")
 	h.call(l.Avoided)
-	h.call(l.Discount, offer.TaskID("long-1"), []launcher.Operator{launcher.GroupBy})
-	h.call(l.KeepHome, offer.TaskID("long-1"), true)
-	h.call(l.Regroup, "web", map[string]int{"zone": 2})
 	h.call(l.Kill, "long-1", &offer.KillPolicy{Grace: time.Second})
-	h.call(l.GiveUp, "long-adopted", &offer.KillPolicy{Grace: time.Second})
 }
 
 func playJobs(h *host) {

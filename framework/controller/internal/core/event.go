@@ -114,7 +114,7 @@ type (
 	// Launch hands a task or a group to the launcher.
 	Launch struct {
 		Task  offer.TaskID
-		Saved launcher.Saved
+		Saved launchercore.Saved
 	}
 	// Kill ends a task or a group of the launcher.
 	Kill struct {

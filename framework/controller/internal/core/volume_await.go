@@ -70,7 +70,7 @@ func (c *Core) launchOrCreate(o *object, t *task) {
 	run.VolumesOnly = true
 	run.Retry = &launcher.Retry{Losses: launcher.Never}
 	c.members[t.ID] = memberRef{o, t, 0}
-	c.effect(Launch{t.ID, launcher.Saved{Task: run, Progress: t.Progress}})
+	c.effect(Launch{t.ID, launchercore.Saved{Task: run, Progress: t.Progress}})
 }
 
 // applyCreation follows the creation of volumes that await data. Its end is not that of the task.

@@ -115,7 +115,7 @@ type (
 		Task      offer.TaskID
 		Operators []launcher.Operator
 	}
-	// Regroup tells GROUP_BY how many values of each field a set is to use; see Launcher.Regroup.
+	// Regroup tells GROUP_BY how many values of each field a set is to use; see launchercore.Regrouped.
 	Regroup launchercore.Regrouped
 	// SetBudget changes the disruption budget of an app.
 	SetBudget struct{ Budget offer.Budget }
