@@ -25,6 +25,4 @@
 // and verifies its files when it starts. Run returns an error that wraps [ErrDamaged] and names the
 // file instead of applying damaged data. [VerifyStandalone], raft.Verify and zookeeper.Verify check
 // a directory without changing it.
-//
-// [WriteSaved] and [OpenSaved] write and read a snapshot file that any elector can be restored from.
 package election

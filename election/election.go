@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"time"
 
 	"github.com/meros-project/meros/internal/storage/integrity"
 	"github.com/meros-project/meros/offer"
@@ -232,4 +233,14 @@ type Restorable interface {
 	// Seed fails if there is a cluster. It takes effect wholly or not at all, and may be repeated
 	// after an error. The caller releases state.
 	Seed(ctx context.Context, index uint64, state Snapshot) error
+}
+
+// Saved is the header of a snapshot file. The format is the same for every elector, so a cluster can
+// move from one to another.
+type Saved struct {
+	Cluster   string    `json:"cluster"`    // the cluster's name
+	ClusterID string    `json:"cluster_id"` // its identity, which slaves and frameworks remember
+	Reign     uint64    `json:"reign"`      // the leader epoch in which it was saved
+	Index     uint64    `json:"index"`      // of the last entry that it covers
+	Taken     time.Time `json:"taken"`
 }

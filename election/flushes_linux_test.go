@@ -1,12 +1,12 @@
 package election
 
 import (
-	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/testutil/disktest"
 )
 
@@ -16,7 +16,7 @@ func TestFlushes_StandaloneStore(t *testing.T) {
 		folder, err := OpenFolder(r.Dir, Identity{Elector: "standalone"})
 		require.NoError(t, err)
 		defer folder.Close()
-		r.RequireFlushed("content of " + lockFile)
+		r.RequireFlushed("content of " + datadir.LockFile)
 
 		db, err := openLog(r.Dir, boltfile.Open)
 		require.NoError(t, err)
@@ -27,16 +27,7 @@ func TestFlushes_StandaloneStore(t *testing.T) {
 		r.RequireFlushed()
 
 		r.Reset()
-		require.NoError(t, s.snapshot(1, text("state"), nil))
-		r.RequireFlushed()
-	})
-}
-
-func TestFlushes_KeepSaved(t *testing.T) {
-	disktest.Trace(t, func(r *disktest.Recorder) {
-		data, _ := saved(t, "state")
-		_, err := KeepSaved(r.Path("saved"), bytes.NewReader(data))
-		require.NoError(t, err)
+		require.NoError(t, s.snapshot(1, ledgerSnapshot{text: "state"}, nil))
 		r.RequireFlushed()
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -59,7 +60,7 @@ type boltStore struct {
 // createLog creates the log of a new data directory. It runs before the identity is written, so a
 // directory that has an identity and no log has lost the log.
 func createLog(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, identityFile)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, datadir.IdentityFile)); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {

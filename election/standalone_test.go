@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -216,7 +217,7 @@ func TestASecondHolderOfTheFolderIsRefused(t *testing.T) {
 	<-r.Terms()
 	err := Standalone(InDir(dir)).Run(context.Background(), Env{StateMachine: &ledger{}, Opening: func() []byte { return nil }})
 	require.ErrorIs(t, err, ErrFolderInUse)
-	require.ErrorContains(t, err, filepath.Join(dir, lockFile))
+	require.ErrorContains(t, err, filepath.Join(dir, datadir.LockFile))
 	require.Equal(t, 2, strings.Count(err.Error(), fmt.Sprint(os.Getpid())), err)
 	r.close(t)
 }

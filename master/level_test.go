@@ -134,10 +134,7 @@ func TestAnOlderProgramRefusesTheDirectoryAndTheSavedRegistryOfALaterOne(t *test
 		require.NoError(t, run.Stop())
 
 		require.ErrorContains(t, program(election.Standalone(election.InDir(dir))).Run(t.Context()), tooOld)
-		saved, err := election.OpenSaved(file)
-		require.NoError(t, err)
-		defer saved.Close()
-		_, err = master.TakeUp(saved)
+		_, _, err = master.TakeUp(file, false)
 		require.ErrorContains(t, err, tooOld)
 
 		// The first leader of a new log commits its own level, also under the user's own elector.

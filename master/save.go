@@ -7,11 +7,12 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/storage/snapshotfile"
 	"github.com/meros-project/meros/master/internal/restore"
 	"github.com/meros-project/meros/master/internal/snapshots"
 )
 
-// Save writes a snapshot of the registry to w, in the format that election.OpenSaved reads. It
+// Save writes a snapshot of the registry to w, which [TakeUp] reads. It
 // includes everything that was committed before the call. A master that does not lead, or loses
 // leadership meanwhile, refuses with offer.ReasonNotLeader.
 func (m *Master) Save(ctx context.Context, w io.Writer) error {
@@ -26,23 +27,30 @@ func (m *Master) Save(ctx context.Context, w io.Writer) error {
 	view, index := m.fsm.viewWithIndex()
 	head := view.Header()
 	about := election.Saved{Cluster: m.cfg.ClusterName, ClusterID: string(head.Cluster), Reign: head.Reign, Index: index, Taken: m.clock()().UTC().Round(0)}
-	return election.WriteSaved(w, about, snapshots.Of(view))
+	return snapshotfile.Write(w, about, snapshots.Of(view))
 }
 
-// TakeUp reads a snapshot that Save wrote, to restore a cluster from it. The cluster keeps its
-// identity. The reign (leader epoch) and the ID counters advance past any value that the old
-// cluster could have reached. Slaves therefore accept the restored masters, and a slave that was
-// admitted after the snapshot keeps its ID. A snapshot from a later version is refused.
+// TakeUp reads a file that Save wrote. To restore the cluster, seed an elector with the state, at
+// the header's index, and then release the state.
 //
-// The cluster starts on hold, until [Master.Resume].
+// The cluster keeps its identity. The reign (leader epoch) and the ID counters advance past any
+// value that the old cluster could have reached. Slaves therefore accept the restored masters, and
+// a slave that was admitted after the snapshot keeps its ID. A snapshot from a later version is
+// refused.
+//
+// The cluster starts on hold, until [Master.Resume]. With pauseBatch, the queue of Config.Batch
+// stays paused after that, until meros batch resume.
 //
 // The reign also exceeds that of every earlier restore, if this host's clock is later than theirs was.
-func TakeUp(saved *election.SavedFile) (election.Snapshot, error) {
-	return restore.TakeUp(saved, false)
-}
+func TakeUp(path string, pauseBatch bool) (header election.Saved, state election.Snapshot, err error) {
+	file, err := snapshotfile.Open(path)
+	if err != nil {
+		return header, nil, err
+	}
+	defer file.Close()
 
-// TakeUpPaused is TakeUp with the queue of Config.Batch paused, if the snapshot has one. The pause outlasts
-// the cluster's hold, until meros batch resume.
-func TakeUpPaused(saved *election.SavedFile) (election.Snapshot, error) {
-	return restore.TakeUp(saved, true)
+	if state, err = restore.TakeUp(file, pauseBatch); err != nil {
+		return header, nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return file.Saved, state, nil
 }

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/runclock"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 	"github.com/meros-project/meros/offer"
 )
@@ -63,7 +63,7 @@ func (r *runningTime) saveIfDue() error {
 	if !r.clock.SaveDue() {
 		return nil
 	}
-	if err := election.WriteFileDurably(r.path, integrity.SealJSON(r.clock.Encode())); err != nil {
+	if err := datadir.WriteFile(r.path, integrity.SealJSON(r.clock.Encode())); err != nil {
 		return err
 	}
 	r.clock.Saved()

@@ -4,8 +4,6 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -75,12 +73,6 @@ func (r *ring) open(sealed, extra []byte) ([]byte, error) {
 		}
 	}
 	return nil, errKey
-}
-
-// KeyMark returns a key's fingerprint for a tag or a log: the first eight digits of its SHA-256.
-func KeyMark(key []byte) string {
-	sum := sha256.Sum256(key)
-	return hex.EncodeToString(sum[:4])
 }
 
 // SetKeys replaces the keys of a member that has some. The first encrypts, and all of them decrypt.

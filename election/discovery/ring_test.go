@@ -79,6 +79,4 @@ func TestKeysThatAreWrongAreNamed(t *testing.T) {
 	require.ErrorContains(t, err, "Config.Key is not")
 	_, err = New(Config{Key: key, MoreKeys: [][]byte{[]byte("x")}})
 	require.ErrorContains(t, err, "key 2 has 1 bytes")
-	require.Len(t, KeyMark(key), 8)
-	require.NotEqual(t, KeyMark(key), KeyMark(key[:16]))
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/silence"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -80,7 +81,7 @@ func persistProposal(dir string, peers []election.Peer) (*bootstrapProposal, err
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err == nil {
-		err = election.WriteFileDurably(filepath.Join(dir, proposalFile), b)
+		err = datadir.WriteFile(filepath.Join(dir, proposalFile), b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raft: promise: %w", err)

@@ -7,8 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meros-project/meros/election"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 func TestConfig_Validate(t *testing.T) {
@@ -34,8 +36,8 @@ func TestConfig_Validate(t *testing.T) {
 	}
 	_, err := New(Config{Dir: "d"})
 	require.NoError(t, err)
-	require.Equal(t, DeriveID("a:1"), DeriveID("a:1"))
-	require.NotEqual(t, DeriveID("a:1"), DeriveID("a:2"))
+	require.Equal(t, datadir.DeriveID("a:1"), datadir.DeriveID("a:1"))
+	require.NotEqual(t, datadir.DeriveID("a:1"), datadir.DeriveID("a:2"))
 }
 
 // Bootstrap must list this master.

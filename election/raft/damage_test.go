@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/testutil/damage"
 )
 
@@ -91,10 +92,10 @@ func TestElectorOpensFixture(t *testing.T) {
 func requireFixtureOpens(t *testing.T, dir string) {
 	v, err := Verify(dir)
 	require.NoError(t, err)
-	require.Equal(t, Verified{Node: DeriveID("m0:1"), Term: 3, LastIndex: 45, Snapshots: 1}, v)
+	require.Equal(t, Verified{Node: datadir.DeriveID("m0:1"), Term: 3, LastIndex: 45, Snapshots: 1}, v)
 	got, err := loadMaster(t, dir)
 	require.NoError(t, err)
-	want := "[{{" + DeriveID("m0:1") + " m0:1} true true 7 false}] reign 3"
+	want := "[{{" + datadir.DeriveID("m0:1") + " m0:1} true true 7 false}] reign 3"
 	for i := range 40 {
 		want += "\n" + numbered(i)
 	}
@@ -107,7 +108,7 @@ func TestElectorRefusesMissingFiles(t *testing.T) {
 	snapshot, err := filepath.Glob(filepath.Join(intact, snapshotsDir, "*"))
 	require.NoError(t, err)
 	name := filepath.Join(snapshotsDir, filepath.Base(snapshot[0]))
-	for _, file := range []string{identityFile, logFile, journalFile, snapshotsDir, name + "/" + snapshotMetaFile, name + "/" + snapshotStateFile} {
+	for _, file := range []string{datadir.IdentityFile, logFile, journalFile, snapshotsDir, name + "/" + snapshotMetaFile, name + "/" + snapshotStateFile} {
 		dir := damage.Copy(t, intact)
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, file)))
 		_, err := loadMaster(t, dir)
@@ -122,7 +123,7 @@ func TestVerifyChangesNothing(t *testing.T) {
 	before := damage.Copy(t, dir)
 	_, err := Verify(dir)
 	require.NoError(t, err)
-	for _, name := range []string{logFile, journalFile, guardFile, identityFile} {
+	for _, name := range []string{logFile, journalFile, guardFile, datadir.IdentityFile} {
 		was, _ := os.ReadFile(filepath.Join(before, name))
 		is, _ := os.ReadFile(filepath.Join(dir, name))
 		require.True(t, len(was) > 0 && bytes.Equal(was, is), name)
@@ -285,7 +286,7 @@ func TestRefill(t *testing.T) {
 		victim, third := w.others(leader)[0], w.others(leader)[1]
 		proposeNumbered(t, term, 0, 5)
 		victim.stop()
-		oldID := DeriveID(victim.addr)
+		oldID := datadir.DeriveID(victim.addr)
 		usual := func(c *Config) { c.Bootstrap, c.NodeID = w.peers, oldID }
 		require.NoError(t, os.WriteFile(filepath.Join(victim.dir, logFile), []byte("damaged"), 0o600))
 		require.ErrorIs(t, <-w.start(victim.addr, victim.dir, nil, usual).ended, election.ErrDamaged)

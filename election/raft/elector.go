@@ -19,11 +19,11 @@ import (
 	"github.com/meros-project/meros/election/internal/stall"
 	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 const (
 	logFile       = "raft.db"
-	identityFile  = "identity" // written by election.OpenFolder
 	logCacheSize  = 4096
 	keepSnapshots = 2
 	guardInterval = 2 * time.Second
@@ -242,7 +242,7 @@ func (e *Elector) open(ctx context.Context) (_ *node, err error) {
 	if proposal != nil {
 		peers = proposal.peers
 	}
-	n := &node{isNew: IsNew(e.cfg.Dir), notify: make(chan bool, 16), termStored: make(chan struct{}, 1), stop: make(chan struct{})}
+	n := &node{isNew: datadir.IsNew(e.cfg.Dir), notify: make(chan bool, 16), termStored: make(chan struct{}, 1), stop: make(chan struct{})}
 	want := election.Identity{Elector: "raft", Cluster: e.cfg.Cluster, Node: nodeID(e.cfg)}
 	if n.isNew && len(peers) > 0 {
 		// The list is checked before anything is written, or the directory would keep a node ID

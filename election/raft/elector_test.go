@@ -11,8 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meros-project/meros/election"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 // Three masters elect one and agree.
@@ -42,7 +44,7 @@ func TestElection_ThreeMasters(t *testing.T) {
 		for _, n := range w.nodes {
 			leader, ok := n.Leader()
 			require.True(t, ok)
-			require.Equal(t, election.Peer{ID: DeriveID(m.addr), Address: m.addr}, leader)
+			require.Equal(t, election.Peer{ID: datadir.DeriveID(m.addr), Address: m.addr}, leader)
 		}
 		_, err := propose(term, strings.Repeat("x", election.MaxEntry+1))
 		require.ErrorIs(t, err, election.ErrTooLarge)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 const (
@@ -34,7 +35,7 @@ const (
 var errAbstains = errors.New("raft: this master started without a log, and does not vote until it has the leader's")
 
 func markEmptied(dir string) error {
-	return election.WriteFileDurably(filepath.Join(dir, emptiedFile), nil)
+	return datadir.WriteFile(filepath.Join(dir, emptiedFile), nil)
 }
 
 // startsAbstaining reports whether the master abstains without asking its peers. It runs before the
@@ -53,7 +54,7 @@ func (e *Elector) startsAbstaining(n *node, atStart position, proposal *bootstra
 	case !hasNoLog || isMarked && string(reason) != joinReason:
 		return isMarked, nil
 	case waitsToBeAdded && e.env.Dial != nil && e.mayHaveVoted(n):
-		return true, election.WriteFileDurably(path, []byte(joinReason))
+		return true, datadir.WriteFile(path, []byte(joinReason))
 	case isMarked && !waitsToBeAdded: // Join was taken back before any leader reached this master
 		return false, clearEmptied(n.dataDir.Dir)
 	}
@@ -70,7 +71,7 @@ func clearEmptied(dir string) error {
 // mayHaveVoted reports whether an earlier directory may have had this master's ID. It cannot if the
 // directory drew the ID at random before Run, as a replica's does.
 func (e *Elector) mayHaveVoted(n *node) bool {
-	return n.isNew || e.cfg.NodeID == e.nodeID || e.nodeID == DeriveID(e.env.Advertise)
+	return n.isNew || e.cfg.NodeID == e.nodeID || e.nodeID == datadir.DeriveID(e.env.Advertise)
 }
 
 // takePlace decides how a master without a log begins: it abstains, waits to be added, or writes the

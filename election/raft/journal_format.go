@@ -9,7 +9,7 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 
-	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -65,7 +65,7 @@ func createJournal(path string) (generation, error) {
 	data, older, newer := make([]byte, journalBytes), generation{number: 2}, generation{number: 3}
 	copy(data[older.headerOffset():], older.header())
 	copy(data[newer.headerOffset():], newer.header())
-	return newer, election.WriteFileDurably(path, data)
+	return newer, datadir.WriteFile(path, data)
 }
 
 // readJournal returns the current generation and its entries, without a torn last record.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/silence"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -61,7 +62,7 @@ func RecoverQuorum(ctx context.Context, cfg Config, dial func(ctx context.Contex
 		return r, err
 	}
 	cfg = cfg.withDefaults()
-	if IsNew(cfg.Dir) {
+	if datadir.IsNew(cfg.Dir) {
 		return r, fmt.Errorf("raft: recover: %s is not a master's data directory", cfg.Dir)
 	}
 	dataDir, err := election.OpenFolder(cfg.Dir, election.Identity{Elector: "raft", Cluster: cfg.Cluster, Node: nodeID(cfg)})
@@ -117,7 +118,7 @@ func writeSoleConfiguration(dir string, disk *watchedStore, found position, r Re
 	}
 	b, err := integrity.MarshalJSON(ids)
 	if err == nil {
-		err = election.WriteFileDurably(filepath.Join(dir, expelledFile), b)
+		err = datadir.WriteFile(filepath.Join(dir, expelledFile), b)
 	}
 	if err == nil {
 		err = markDataLoss(dir)
@@ -152,7 +153,7 @@ func truncateAfter(log hraft.LogStore, index uint64) error {
 
 // markDataLoss makes the next reign begin with Env.AfterLoss.
 func markDataLoss(dir string) error {
-	return election.WriteFileDurably(filepath.Join(dir, lossFile), nil)
+	return datadir.WriteFile(filepath.Join(dir, lossFile), nil)
 }
 
 func hasMark(dir, name string) (bool, error) {

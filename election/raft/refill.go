@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -48,7 +49,7 @@ func Refill(cfg Config, address string, replace func(self election.Peer) error) 
 	}
 	cfg = cfg.withDefaults()
 	if cfg.NodeID == "" {
-		cfg.NodeID = DeriveID(address)
+		cfg.NodeID = datadir.DeriveID(address)
 	}
 	var suffix [4]byte
 	_, _ = rand.Read(suffix[:]) // never fails
@@ -59,7 +60,7 @@ func Refill(cfg Config, address string, replace func(self election.Peer) error) 
 	if err = errors.Join(err, checkName("the new id", self.Node)); err != nil {
 		return "", err
 	}
-	lock, err := election.LockDir(cfg.Dir)
+	lock, err := datadir.TryLock(cfg.Dir)
 	if err != nil {
 		return "", err
 	}
@@ -73,7 +74,7 @@ func Refill(cfg Config, address string, replace func(self election.Peer) error) 
 	if aside, err = moveAside(cfg.Dir); err != nil {
 		return "", fmt.Errorf("raft: refill: %w", err)
 	}
-	return aside, election.WriteFileDurably(filepath.Join(cfg.Dir, identityFile), identity)
+	return aside, datadir.WriteFile(filepath.Join(cfg.Dir, datadir.IdentityFile), identity)
 }
 
 // moveAside moves the elector's files to a new subdirectory. It first makes the identity invalid,
@@ -83,12 +84,12 @@ func moveAside(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if old, err := os.ReadFile(filepath.Join(dir, identityFile)); err == nil {
-		if err := election.WriteFileDurably(filepath.Join(aside, identityFile), old); err != nil {
+	if old, err := os.ReadFile(filepath.Join(dir, datadir.IdentityFile)); err == nil {
+		if err := datadir.WriteFile(filepath.Join(aside, datadir.IdentityFile), old); err != nil {
 			return "", err
 		}
 	}
-	if err := election.WriteFileDurably(filepath.Join(dir, identityFile), []byte("A refill was interrupted. Repeat it.\n")); err != nil {
+	if err := datadir.WriteFile(filepath.Join(dir, datadir.IdentityFile), []byte("A refill was interrupted. Repeat it.\n")); err != nil {
 		return "", err
 	}
 	for _, name := range []string{logFile, journalFile, snapshotsDir, guardFile, proposalFile, expelledFile, lossFile, emptiedFile} {

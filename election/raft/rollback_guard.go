@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -226,7 +226,7 @@ func (g *rollbackGuard) save(keep func(id string) bool) error {
 	if err != nil {
 		return fmt.Errorf("raft: write guard: %w", err)
 	}
-	return election.WriteFileDurably(g.path, b)
+	return datadir.WriteFile(g.path, b)
 }
 
 // saveGuardLoop saves the rollback guard soon after each new term, and every guardInterval. The

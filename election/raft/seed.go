@@ -10,8 +10,10 @@ import (
 	"path/filepath"
 
 	hraft "github.com/hashicorp/raft"
+
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 // seedingFile exists in a data directory while Seed fills it.
@@ -27,7 +29,7 @@ const securedFile = "secured"
 // empty the directory.
 func Seed(cfg Config, address string, index uint64, snap election.Snapshot) (election.Peer, error) {
 	if cfg.NodeID == "" {
-		cfg.NodeID = DeriveID(address)
+		cfg.NodeID = datadir.DeriveID(address)
 	}
 	self := election.Peer{ID: cfg.NodeID, Address: address}
 	if err := errors.Join(cfg.Validate(), checkAddress("address", address)); err != nil {
@@ -48,7 +50,7 @@ func Seed(cfg Config, address string, index uint64, snap election.Snapshot) (ele
 		return self, fmt.Errorf("raft: seed: %w", err)
 	}
 	marker := filepath.Join(cfg.Dir, seedingFile)
-	if err := election.WriteFileDurably(marker, nil); err != nil {
+	if err := datadir.WriteFile(marker, nil); err != nil {
 		return self, err
 	}
 	dataDir, err := election.OpenFolder(cfg.Dir, election.Identity{Elector: "raft", Cluster: cfg.Cluster, Node: cfg.NodeID})
@@ -59,7 +61,7 @@ func Seed(cfg Config, address string, index uint64, snap election.Snapshot) (ele
 		return self, fmt.Errorf("raft: seed: %w", err)
 	}
 	if state, ok := snap.(interface{ HasAuthority() bool }); ok && state.HasAuthority() {
-		if err := election.WriteFileDurably(filepath.Join(cfg.Dir, securedFile), nil); err != nil {
+		if err := datadir.WriteFile(filepath.Join(cfg.Dir, securedFile), nil); err != nil {
 			return self, err
 		}
 	}

@@ -11,8 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meros-project/meros/election"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 type brokenSnapshot struct{}
@@ -29,7 +31,7 @@ func TestSeed_RestoresState(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "seeded")
 	self, err := Seed(Config{Dir: dir, Cluster: "meros"}, "m0:1", 40, ledgerSnapshot{reign: 7, text: "a\nb"})
 	require.NoError(t, err)
-	require.Equal(t, election.Peer{ID: DeriveID("m0:1"), Address: "m0:1"}, self)
+	require.Equal(t, election.Peer{ID: datadir.DeriveID("m0:1"), Address: "m0:1"}, self)
 	for range 2 { // and after a restart
 		first := w.start("m0:1", dir, nil)
 		_, term := w.leader(first)

@@ -19,6 +19,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -176,7 +177,7 @@ func sealSnapshot(path string) error {
 	if err == nil {
 		var sealed bool
 		if _, sealed, err = integrity.UnsealJSON(path, content); !sealed {
-			err = election.WriteFileDurably(path, integrity.SealJSON(content))
+			err = datadir.WriteFile(path, integrity.SealJSON(content))
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {

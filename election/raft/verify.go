@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -107,8 +108,8 @@ func checkFiles(dir string, acceptLoss bool) error {
 	}
 	damaged := func(name string) error { return integrity.Damaged(filepath.Join(dir, name), "it is missing") }
 	switch {
-	case missing(identityFile) && !missing(logFile):
-		return fmt.Errorf("raft: %w", damaged(identityFile))
+	case missing(datadir.IdentityFile) && !missing(logFile):
+		return fmt.Errorf("raft: %w", damaged(datadir.IdentityFile))
 	case acceptLoss:
 	case missing(logFile) && !missing(journalFile):
 		return fmt.Errorf("%w: %w", ErrRolledBack, damaged(logFile))

@@ -10,6 +10,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/zkaddress"
 )
 
 // Errors that Run wraps.
@@ -95,7 +97,7 @@ const (
 // Validate reports the first invalid field and its allowed values.
 func (c Config) Validate() error {
 	c = c.withDefaults()
-	address, err := ParseAddress(c.Address)
+	address, err := zkaddress.Parse(c.Address)
 	if err != nil {
 		return fmt.Errorf("zookeeper: Config.Address: %w", err)
 	}
@@ -121,7 +123,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-func (c Config) checkSubjects(address Address) error {
+func (c Config) checkSubjects(address zkaddress.Address) error {
 	switch {
 	case len(c.Subjects) == 0:
 		return nil

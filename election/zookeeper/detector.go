@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/goexit"
+	"github.com/meros-project/meros/internal/base/zkaddress"
 )
 
 // DetectorConfig says where the leader's record is. Only Address is required.
@@ -31,7 +32,7 @@ type DetectorConfig struct {
 // A Detector finds the leader by its record on the ensemble. It implements election.Detector.
 type Detector struct {
 	cfg     DetectorConfig
-	address Address
+	address zkaddress.Address
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
@@ -51,7 +52,7 @@ var _ election.Detector = (*Detector)(nil)
 // NewDetector returns a detector, or an error that names the field of cfg that is wrong. It asks nothing before the first Detect. Close it
 // when done.
 func NewDetector(cfg DetectorConfig) (*Detector, error) {
-	address, err := ParseAddress(cfg.Address)
+	address, err := zkaddress.Parse(cfg.Address)
 	if err != nil {
 		return nil, err
 	}

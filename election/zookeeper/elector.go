@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
+	"github.com/meros-project/meros/internal/base/zkaddress"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -31,7 +32,7 @@ const sessionPause = 100 * time.Millisecond // between two sessions, and after a
 // Membership, Transferer, Restorable and ProblemReporter.
 type Elector struct {
 	cfg     Config
-	address Address
+	address zkaddress.Address
 	life    string // random
 	terms   chan election.Term
 	started atomic.Bool
@@ -65,7 +66,7 @@ func New(cfg Config) (*Elector, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	address, err := ParseAddress(cfg.Address)
+	address, err := zkaddress.Parse(cfg.Address)
 	if err != nil {
 		return nil, err
 	}

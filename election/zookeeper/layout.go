@@ -15,7 +15,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -159,7 +159,7 @@ func (e *Elector) remember(id string) error {
 	if err != nil {
 		return err
 	}
-	if err := election.WriteFileDurably(filepath.Join(e.folder.Dir, ensembleFile), b); err != nil {
+	if err := datadir.WriteFile(filepath.Join(e.folder.Dir, ensembleFile), b); err != nil {
 		return err
 	}
 	e.known = id

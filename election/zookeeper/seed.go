@@ -18,19 +18,10 @@ import (
 
 var _ election.Restorable = (*Elector)(nil)
 
-// Seed creates a cluster at cfg.Address, which must be empty or missing. Its state is snap, at the
-// positive log index index. Start the masters with that address and empty directories; they are
+// Seed creates a cluster at Config.Address, which must be empty or missing. Its state is snap, at
+// the positive log index index. Start the masters with that address and empty directories; they are
 // refused until Seed has returned nil. It may be repeated after an error, and waits for an
 // unreachable ensemble until ctx ends.
-func Seed(ctx context.Context, cfg Config, index uint64, snap election.Snapshot) error {
-	e, err := New(cfg)
-	if err != nil {
-		return err
-	}
-	return e.Seed(ctx, index, snap)
-}
-
-// Seed is the function Seed for this elector's path. Package meros calls it to restore a backup.
 func (e *Elector) Seed(ctx context.Context, index uint64, snap election.Snapshot) error {
 	if index == 0 {
 		return errors.New("zookeeper: seed: the index is 0, it must be positive")

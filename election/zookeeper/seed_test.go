@@ -46,9 +46,9 @@ func TestMastersGoOnFromAStateThatAPathWasFilledWith(t *testing.T) {
 	long := strings.Repeat("x", 3*chunkBytes)
 
 	// What was not filled to the end is no cluster's, and is begun anew.
-	require.ErrorIs(t, Seed(ctx, cfg, 40, halfSnapshot{}), errHalf)
+	require.ErrorIs(t, seederAt(t, cfg).Seed(ctx, 40, halfSnapshot{}), errHalf)
 	refused(t, 0, cfg, ErrForeign, "if that restore was interrupted, repeat it")
-	require.NoError(t, Seed(ctx, cfg, 40, stateOf(t, "a", long)))
+	require.NoError(t, seederAt(t, cfg).Seed(ctx, 40, stateOf(t, "a", long)))
 	nodes := 0
 	for path := range tree(t, servers[0], "meros:secret") {
 		if strings.HasPrefix(path, "/deep/path/meros/snapshots/") {
@@ -73,18 +73,24 @@ func TestMastersGoOnFromAStateThatAPathWasFilledWith(t *testing.T) {
 		require.NoError(t, m.stop())
 	}
 	before := tree(t, servers[0], "meros:secret")
-	err := Seed(ctx, cfg, 40, stateOf(t, "c"))
+	err := seederAt(t, cfg).Seed(ctx, 40, stateOf(t, "c"))
 	require.ErrorIs(t, err, ErrForeign)
 	require.ErrorContains(t, err, `is not empty: it belongs to the cluster "a"`)
 	guess := cfg
 	guess.Address = strings.Replace(cfg.Address, "secret", "guess", 1)
-	require.ErrorIs(t, Seed(ctx, guess, 40, stateOf(t, "c")), ErrNotAllowed)
-	require.ErrorContains(t, Seed(ctx, cfg, 0, stateOf(t, "c")), "must be positive")
+	require.ErrorIs(t, seederAt(t, guess).Seed(ctx, 40, stateOf(t, "c")), ErrNotAllowed)
+	require.ErrorContains(t, seederAt(t, cfg).Seed(ctx, 0, stateOf(t, "c")), "must be positive")
 	require.Equal(t, before, tree(t, servers[0], "meros:secret"))
 
 	soon, stop := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer stop()
-	err = Seed(soon, Config{Address: "zk://127.0.0.1:1/p"}, 1, stateOf(t))
+	err = seederAt(t, Config{Address: "zk://127.0.0.1:1/p"}).Seed(soon, 1, stateOf(t))
 	require.ErrorContains(t, err, "the ensemble does not answer: ")
 	require.ErrorContains(t, err, "connection refused")
+}
+
+func seederAt(t *testing.T, cfg Config) *Elector {
+	e, err := New(cfg)
+	require.NoError(t, err)
+	return e
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/meros-project/meros/internal/base/retry"
+	"github.com/meros-project/meros/internal/base/zkaddress"
 )
 
 const (
@@ -36,7 +37,7 @@ var errSession = errors.New("zookeeper: the session has ended")
 type session struct {
 	conn    *zk.Conn
 	dialer  *dialer
-	address Address
+	address zkaddress.Address
 	log     *slog.Logger
 	base    time.Time
 
@@ -66,7 +67,7 @@ func (q quiet) Printf(format string, args ...any) {
 }
 
 // openSession begins to look for a server. The session must be closed.
-func openSession(a Address, timeout time.Duration, dial func(context.Context, string) (net.Conn, error), secure *tls.Config, log *slog.Logger) (*session, error) {
+func openSession(a zkaddress.Address, timeout time.Duration, dial func(context.Context, string) (net.Conn, error), secure *tls.Config, log *slog.Logger) (*session, error) {
 	s := &session{
 		dialer: newDialer(dial, secure, max(timeout/3, time.Second)), address: a, log: log, base: time.Now(),
 		up: make(chan struct{}), known: make(chan struct{}), ended: make(chan struct{}),

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/base/zkaddress"
 )
 
 // answerRequests plays a server that hangs up after a number of requests, the handshake included.
@@ -59,7 +61,7 @@ func playedSession(t *testing.T, log io.Writer, counts ...int) *session {
 		go answerRequests(server, counts[min(int(dials.Add(1)), len(counts))-1])
 		return lateReader{client}, nil
 	}
-	address := Address{Servers: []string{"127.0.0.1:1"}, Path: "/meros", User: "user", Password: "password"}
+	address := zkaddress.Address{Servers: []string{"127.0.0.1:1"}, Path: "/meros", User: "user", Password: "password"}
 	s, err := openSession(address, 6*time.Second, dial, nil, slog.New(slog.NewTextHandler(log, nil)))
 	require.NoError(t, err)
 	require.NoError(t, s.wait(t.Context()))

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros"
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/controller/internal/core"
@@ -56,10 +55,7 @@ func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
 	l.Kill(0)
 	path := filepath.Join(t.TempDir(), "snapshot")
 	require.NoError(t, os.WriteFile(path, snapshot.Bytes(), 0o600))
-	saved, err := election.OpenSaved(path)
-	require.NoError(t, err)
-	defer saved.Close()
-	state, err := master.TakeUp(saved)
+	saved, state, err := master.TakeUp(path, false)
 	require.NoError(t, err)
 	defer state.Release()
 	dir = t.TempDir()

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 // joinKeyPrefix begins the name of a file like pendingKeyFile, which has the key of an unfinished join.
@@ -59,5 +59,5 @@ func loadOrMakeKey(path string) (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, election.WriteFileDurably(path, encodePEM("EC PRIVATE KEY", der))
+	return key, datadir.WriteFile(path, encodePEM("EC PRIVATE KEY", der))
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
@@ -177,10 +178,10 @@ func writeState(dir string, s stored) error {
 		err = makeDir(dir, 0o700)
 	}
 	if err == nil {
-		err = election.WriteFileDurably(filepath.Join(dir, CAFile), encodePEM("CERTIFICATE", s.State.Roots...))
+		err = datadir.WriteFile(filepath.Join(dir, CAFile), encodePEM("CERTIFICATE", s.State.Roots...))
 	}
 	if err == nil {
-		err = election.WriteFileDurably(filepath.Join(dir, stateFile), text)
+		err = datadir.WriteFile(filepath.Join(dir, stateFile), text)
 	}
 	return err
 }
@@ -207,7 +208,7 @@ func writeCertificate(path string, cert tls.Certificate) error {
 		return err
 	}
 	text := slices.Concat(encodePEM("CERTIFICATE", cert.Certificate...), encodePEM("PRIVATE KEY", key))
-	return election.WriteFileDurably(path, text)
+	return datadir.WriteFile(path, text)
 }
 
 // update changes the stored state if change reports true. The change takes effect even if it cannot

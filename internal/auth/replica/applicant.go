@@ -17,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -249,7 +250,7 @@ func (a *Applicant) found(ctx context.Context, replies []reply) (waiting string,
 func (a *Applicant) promise(replies []reply) (waiting string, err error) {
 	first := replies[0]
 	if first.err == nil && first.Node != a.promised.Load() {
-		if err := election.WriteFileDurably(filepath.Join(a.Dir, promiseFile), []byte(first.Node)); err != nil {
+		if err := datadir.WriteFile(filepath.Join(a.Dir, promiseFile), []byte(first.Node)); err != nil {
 			return "", err
 		}
 		a.promised.Store(first.Node)

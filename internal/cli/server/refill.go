@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/storage/datadir"
 )
 
 // WantsVoteFile is in a master's work directory from a refill until the master has its vote back,
@@ -92,7 +93,7 @@ func (f *masterNodeFlags) replaceMember(ctx context.Context, self election.Peer,
 			return fmt.Errorf("the member at %s is %s, but this work directory belongs to %s: check --advertise and --refill-from", self.Address, old.ID, id.Node)
 		}
 		if old.Voter {
-			if err := election.WriteFileDurably(marker, nil); err != nil {
+			if err := datadir.WriteFile(marker, nil); err != nil {
 				return err
 			}
 		} else if !resumed {

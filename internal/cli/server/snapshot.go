@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/election/zookeeper"
 	"github.com/meros-project/meros/internal/base/shellword"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/storage/snapshotfile"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/client"
 )
@@ -80,7 +81,7 @@ func saveSnapshot(cmd *cobra.Command, f *cmdutil.MasterFlags, path string) error
 	var about election.Saved
 	err := f.With(func(c *client.Client) error {
 		return c.Stream(cmd.Context(), "POST", "/snapshot", nil, func(r io.Reader) (err error) {
-			about, err = election.KeepSaved(path, r)
+			about, err = snapshotfile.Keep(path, r)
 			return err
 		})
 	})
@@ -180,25 +181,17 @@ func warnIfSecured(cmd *cobra.Command, state election.Snapshot) {
 }
 
 // takeUp hands on what a file holds, if it is this cluster's.
-func (f *restoreFlags) takeUp(path string, to func(election.Saved, election.Snapshot) error) (err error) {
-	saved, err := election.OpenSaved(path)
+func (f *restoreFlags) takeUp(path string, to func(election.Saved, election.Snapshot) error) error {
+	saved, state, err := master.TakeUp(path, f.pauseBatch)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, saved.Close()) }()
+	defer state.Release()
+
 	if saved.Cluster != f.cluster {
 		return fmt.Errorf("%s is of cluster %q, --cluster is %q", path, saved.Cluster, f.cluster)
 	}
-	takeUp := master.TakeUp
-	if f.pauseBatch {
-		takeUp = master.TakeUpPaused
-	}
-	state, err := takeUp(saved)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	defer state.Release()
-	return to(saved.Saved, state)
+	return to(saved, state)
 }
 
 // zkPatience is for an ensemble that does not answer.
@@ -217,7 +210,11 @@ func (f *restoreFlags) restoreZK(cmd *cobra.Command, path string) error {
 	return f.takeUp(path, func(saved election.Saved, state election.Snapshot) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), zkPatience)
 		defer cancel()
-		if err := zookeeper.Seed(ctx, config, saved.Index, state); err != nil {
+		elector, err := zookeeper.New(config)
+		if err != nil {
+			return err
+		}
+		if err := elector.Seed(ctx, saved.Index, state); err != nil {
 			return err
 		}
 		warnIfSecured(cmd, state)

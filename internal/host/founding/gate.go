@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/storage/backups"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
@@ -138,7 +139,7 @@ func (g *gate) startAfterRestore(ctx context.Context) error {
 		return startAgain
 	}
 	for {
-		lock, err := election.LockDir(string(g.dir))
+		lock, err := datadir.TryLock(string(g.dir))
 		if err == nil {
 			err = cmp.Or(lock.Close(), g.finishRestore())
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -91,7 +92,7 @@ func (d restoreDir) install() error {
 	if !d.has(restoredDir) {
 		return nil
 	}
-	lock, err := election.LockDir(string(d))
+	lock, err := datadir.TryLock(string(d))
 	if err != nil {
 		return err
 	}

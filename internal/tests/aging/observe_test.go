@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/internal/storage/snapshotfile"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -144,7 +144,7 @@ func (o observation) countWork(what string, times int, do func()) {
 
 func (c *cluster) snapshotSize() cost {
 	c.run("snapshot save " + c.path("observed.snapshot"))
-	file, err := election.OpenSaved(c.path("observed.snapshot"))
+	file, err := snapshotfile.Open(c.path("observed.snapshot"))
 	require.NoError(c.t, err)
 	defer file.Close()
 	size := cost{}

@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"net"
@@ -129,7 +130,7 @@ func TestTheKeyOfTheGossipIsChangedWhileItRuns(t *testing.T) {
 	startNode(t, dir, "master", "master", "--listen", addresses[0], "--gossip", addresses[1], "--expect", "1", "--gossip-key", files[0], "--work-dir", filepath.Join(dir, "m"))
 	startNode(t, dir, "slave", "slave", "--listen", addresses[2], "--gossip", "127.0.0.1:0", "--join", addresses[1], "--gossip-key", files[1],
 		"--work-dir", filepath.Join(dir, "s"))
-	mark := func(fill byte) string { return discovery.KeyMark(bytes.Repeat([]byte{fill}, 32)) }
+	mark := func(fill byte) string { return fmt.Sprintf("%.4x", sha256.Sum256(bytes.Repeat([]byte{fill}, 32))) }
 	client := filepath.Join(dir, "client.key")
 	agree := func(keys, want string) {
 		write(client, keys)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/storage/snapshotfile"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -34,7 +35,7 @@ func (c *cluster) save(path string) election.Saved {
 		return code == 0
 	})
 	require.Contains(c.t, out, "saved: cluster meros-", errs)
-	f, err := election.OpenSaved(path)
+	f, err := snapshotfile.Open(path)
 	require.NoError(c.t, err)
 	require.NoError(c.t, f.Close())
 	require.Contains(c.t, out, f.ClusterID)
@@ -176,9 +177,9 @@ func TestASnapshotThatCannotBeTakenOrTakenUpSaysWhy(t *testing.T) {
 	damaged := bytes.Clone(good)
 	damaged[len(damaged)/2] ^= 1
 	var newer bytes.Buffer
-	require.NoError(t, election.WriteSaved(&newer, about, words("MEROSsn2 and what comes after")))
+	require.NoError(t, snapshotfile.Write(&newer, about, words("MEROSsn2 and what comes after")))
 	var mixed bytes.Buffer
-	f, err := election.OpenSaved(file)
+	f, err := snapshotfile.Open(file)
 	require.NoError(t, err)
 	defer f.Close()
 	var state bytes.Buffer
@@ -186,7 +187,7 @@ func TestASnapshotThatCannotBeTakenOrTakenUpSaysWhy(t *testing.T) {
 	require.NoError(t, err)
 	wrong := about
 	wrong.ClusterID = "meros-0123456789abcdef"
-	require.NoError(t, election.WriteSaved(&mixed, wrong, words(state.String())))
+	require.NoError(t, snapshotfile.Write(&mixed, wrong, words(state.String())))
 	used := filepath.Join(c.dir, "used")
 	require.NoError(t, os.MkdirAll(filepath.Join(used, "something"), 0o700))
 	empty := filepath.Join(c.dir, "empty")

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros"
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
@@ -22,10 +21,7 @@ import (
 
 // restoreSnapshot restarts the only node with a log that is made from a snapshot.
 func restoreSnapshot(t *testing.T, c *clustertest.Cluster, path, logDir string) {
-	saved, err := election.OpenSaved(path)
-	require.NoError(t, err)
-	defer saved.Close()
-	state, err := master.TakeUp(saved)
+	saved, state, err := master.TakeUp(path, false)
 	require.NoError(t, err)
 	_, err = raft.Seed(raft.Config{Dir: logDir, Cluster: saved.Cluster}, c.Masters()[0], saved.Index, state)
 	require.NoError(t, err)

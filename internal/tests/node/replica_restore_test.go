@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
@@ -25,10 +24,7 @@ func saveSnapshot(t *testing.T, leader *master.Master) (path string) {
 
 // restore does what meros snapshot restore does, in an emptied directory.
 func (r *replica) restore(path string) (masterDir string) {
-	saved, err := election.OpenSaved(path)
-	require.NoError(r.t, err)
-	defer saved.Close()
-	state, err := master.TakeUp(saved)
+	saved, state, err := master.TakeUp(path, false)
 	require.NoError(r.t, err)
 	defer state.Release()
 	masterDir = filepath.Join(r.wipe().cfg.Dir, "master")

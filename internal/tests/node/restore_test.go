@@ -26,6 +26,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/internal/storage/snapshotfile"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/backup"
@@ -85,7 +86,7 @@ func plainMasters(t *testing.T, n int) replicas {
 func (all replicas) registry() (*registry.View, []byte) {
 	t := all[0].t
 	path := saveSnapshot(t, all.leader())
-	saved, err := election.OpenSaved(path)
+	saved, err := snapshotfile.Open(path)
 	require.NoError(t, err)
 	defer saved.Close()
 	content, err := io.ReadAll(saved.State())

@@ -18,10 +18,10 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -97,7 +97,7 @@ func (w *world) startFollower(dir string) {
 		defer adding.Wait()
 		adding.Go(func() {
 			settle()
-			assert.NoError(w.t, leader.AddNonVoter(w.t.Context(), election.Peer{ID: raft.DeriveID(address), Address: address}))
+			assert.NoError(w.t, leader.AddNonVoter(w.t.Context(), election.Peer{ID: datadir.DeriveID(address), Address: address}))
 		})
 	}
 	w.follower = w.start(cfg)

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
+	"github.com/meros-project/meros/internal/storage/snapshotfile"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/internal/secrets"
@@ -305,10 +306,10 @@ func TestTakeUp_PausesOnlyTheBuiltInLauncher(t *testing.T) {
 		launcher := c.addFramework(offer.Framework{Name: frameworknames.Batch, Principal: frameworknames.Batch})
 		takeUp := func(reign uint64, paused bool) (election.Snapshot, error) {
 			var b bytes.Buffer
-			require.NoError(t, election.WriteSaved(&b, election.Saved{Cluster: "prod", ClusterID: "prod-1", Reign: reign, Index: 1}, snapshots.Of(c.state.View())))
+			require.NoError(t, snapshotfile.Write(&b, election.Saved{Cluster: "prod", ClusterID: "prod-1", Reign: reign, Index: 1}, snapshots.Of(c.state.View())))
 			path := filepath.Join(t.TempDir(), "saved")
 			require.NoError(t, os.WriteFile(path, b.Bytes(), 0o600))
-			saved, err := election.OpenSaved(path)
+			saved, err := snapshotfile.Open(path)
 			require.NoError(t, err)
 			defer saved.Close()
 			return TakeUp(saved, paused)

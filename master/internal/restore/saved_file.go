@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/kvtable"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/storage/snapshotfile"
 	"github.com/meros-project/meros/master/internal/duty"
 	"github.com/meros-project/meros/master/internal/snapshots"
 	"github.com/meros-project/meros/master/internal/stores"
@@ -19,8 +20,8 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// TakeUp implements master.TakeUp and TakeUpPaused.
-func TakeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
+// TakeUp implements master.TakeUp.
+func TakeUp(saved *snapshotfile.File, paused bool) (election.Snapshot, error) {
 	state, err := readSavedState(saved.State(), saved.ClusterID, saved.Reign, stores.ScratchValues(os.TempDir(), 0))
 	if err != nil {
 		return nil, fmt.Errorf("master: restore the registry: %w", err)

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/storage/datadir"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -91,7 +91,7 @@ func (b *ReservationBackup) write() error {
 	if old, _ := os.ReadFile(b.Path); bytes.Equal(old, file) {
 		return nil
 	}
-	return election.WriteFileDurably(b.Path, file)
+	return datadir.WriteFile(b.Path, file)
 }
 
 // madeAtRunTime reports whether the slave's configuration alone would not bring r back.

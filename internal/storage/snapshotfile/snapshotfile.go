@@ -1,4 +1,6 @@
-package election
+// Package snapshotfile writes and reads the files of `meros snapshot`, from which any elector can be
+// restored.
+package snapshotfile
 
 import (
 	"bufio"
@@ -12,35 +14,25 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/base/osfile"
 )
 
-// ErrSaved is wrapped by the errors of OpenSaved and KeepSaved for a file that is damaged,
+// ErrUnusable is wrapped by the errors of Open and Keep for a file that is damaged,
 // truncated, not a snapshot, or of a later format.
-var ErrSaved = errors.New("election: not a usable snapshot file")
+var ErrUnusable = errors.New("election: not a usable snapshot file")
 
-// A saved state is: 8 bytes of magic, the last of which is the format, a u32 length and that many bytes of JSON (Saved), what
-// Snapshot.WriteTo gave, and the SHA-256 of all that.
+// A saved state is: 8 bytes of magic, the last of which is the format, a u32 length and that many bytes of JSON (election.Saved), what
+// election.Snapshot.WriteTo gave, and the SHA-256 of all that.
 const (
 	savedMagic   = "MEROSAV"
 	savedFormat  = '1'
 	maxSavedHead = 4096
 )
 
-// Saved is the header of a snapshot file. The format is the same for every elector, so a cluster can
-// move from one to another.
-type Saved struct {
-	Cluster   string    `json:"cluster"`    // the cluster's name
-	ClusterID string    `json:"cluster_id"` // its identity, which slaves and frameworks remember
-	Reign     uint64    `json:"reign"`      // the leader epoch in which it was saved
-	Index     uint64    `json:"index"`      // of the last entry that it covers
-	Taken     time.Time `json:"taken"`
-}
-
-// WriteSaved writes a snapshot file to w. It needs no more memory than snap itself.
-func WriteSaved(w io.Writer, about Saved, snap Snapshot) error {
+// Write writes a snapshot file to w. It needs no more memory than snap itself.
+func Write(w io.Writer, about election.Saved, snap election.Snapshot) error {
 	head, err := json.Marshal(about)
 	if err != nil {
 		return fmt.Errorf("election: save: %w", err)
@@ -67,28 +59,28 @@ func WriteSaved(w io.Writer, about Saved, snap Snapshot) error {
 	return nil
 }
 
-// A SavedFile is an open snapshot file whose checksum was verified. It must be closed.
-type SavedFile struct {
-	Saved
+// A File is an open snapshot file whose checksum was verified. It must be closed.
+type File struct {
+	election.Saved
 	file        *os.File
 	from, bytes int64
 }
 
-// OpenSaved opens a file that WriteSaved wrote, and verifies all of it. An error about its content
-// wraps ErrSaved.
-func OpenSaved(path string) (*SavedFile, error) {
+// Open opens a file that Write wrote, and verifies all of it. An error about its content
+// wraps ErrUnusable.
+func Open(path string) (*File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("election: open saved state: %w", err)
 	}
-	s := &SavedFile{file: f}
+	s := &File{file: f}
 	if err := s.check(); err != nil {
-		return nil, errors.Join(fmt.Errorf("%w: %s %w", ErrSaved, path, err), f.Close())
+		return nil, errors.Join(fmt.Errorf("%w: %s %w", ErrUnusable, path, err), f.Close())
 	}
 	return s, nil
 }
 
-func (s *SavedFile) check() error {
+func (s *File) check() error {
 	info, err := s.file.Stat()
 	if err != nil {
 		return err
@@ -135,14 +127,14 @@ func (s *SavedFile) check() error {
 }
 
 // State returns a reader of the snapshot from its beginning, for StateMachine.Restore.
-func (s *SavedFile) State() io.Reader { return io.NewSectionReader(s.file, s.from, s.bytes) }
+func (s *File) State() io.Reader { return io.NewSectionReader(s.file, s.from, s.bytes) }
 
 // Close closes the file.
-func (s *SavedFile) Close() error { return s.file.Close() }
+func (s *File) Close() error { return s.file.Close() }
 
-// KeepSaved verifies a snapshot file from r and stores it durably at path. After an error there is
+// Keep verifies a snapshot file from r and stores it durably at path. After an error there is
 // no file. It never replaces an existing one.
-func KeepSaved(path string, r io.Reader) (about Saved, err error) {
+func Keep(path string, r io.Reader) (about election.Saved, err error) {
 	if _, err := os.Lstat(path); err == nil {
 		return about, fmt.Errorf("election: save: %s already exists", path)
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -154,7 +146,7 @@ func KeepSaved(path string, r io.Reader) (about Saved, err error) {
 		if _, err := io.Copy(f, r); err != nil {
 			return err
 		}
-		whole, err := OpenSaved(f.Name())
+		whole, err := Open(f.Name())
 		if err != nil {
 			damage = err
 			return err

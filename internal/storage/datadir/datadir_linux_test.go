@@ -1,4 +1,4 @@
-package election
+package datadir
 
 import (
 	"os"
@@ -10,17 +10,17 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-func TestLockDir_CloseUnlocksDespiteAForkedChild(t *testing.T) {
+func TestTryLock_CloseUnlocksDespiteAForkedChild(t *testing.T) {
 	dir := t.TempDir()
-	lock, err := LockDir(dir)
+	lock, err := TryLock(dir)
 	require.NoError(t, err)
-	info, err := os.Stat(filepath.Join(dir, lockFile))
+	info, err := os.Stat(filepath.Join(dir, LockFile))
 	require.NoError(t, err)
 	require.NotEmpty(t, testenv.Inherit(t, info))
 
 	require.NoError(t, lock.Close())
 
-	folder, err := OpenFolder(dir, Identity{Elector: "raft"})
+	again, err := TryLock(dir)
 	require.NoError(t, err)
-	require.NoError(t, folder.Close())
+	require.NoError(t, again.Close())
 }

@@ -1,13 +1,10 @@
-package zookeeper
+package zkaddress
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/election"
 )
 
 func TestAddresses(t *testing.T) {
@@ -17,11 +14,11 @@ func TestAddresses(t *testing.T) {
 		"zk://user:pa:ss@wo@h1,[::1]:2182/p": {Servers: []string{"h1:2181", "[::1]:2182"}, Path: "/p", User: "user", Password: "pa:ss@wo"},
 		"zk://[fe80::1]/p":                   {Servers: []string{"[fe80::1]:2181"}, Path: "/p"},
 	} {
-		a, err := ParseAddress(text)
+		a, err := Parse(text)
 		require.NoError(t, err, text)
 		require.Equal(t, want, a)
 		require.NotContains(t, a.String(), "pa:ss")
-		again, err := ParseAddress(strings.Replace(a.String(), "***", "pa:ss@wo", 1))
+		again, err := Parse(strings.Replace(a.String(), "***", "pa:ss@wo", 1))
 		require.NoError(t, err)
 		require.Equal(t, a, again)
 	}
@@ -54,7 +51,7 @@ func TestAddresses(t *testing.T) {
 		"zk://" + strings.Repeat("h,", 31) + "h/p": "at most 31 are allowed",
 		"zk://" + strings.Repeat("h", 5000) + "/p": "at most 4096 are allowed",
 	} {
-		_, err := ParseAddress(text)
+		_, err := Parse(text)
 		require.ErrorContains(t, err, says, text)
 		if strings.Contains(text, "sec") {
 			require.NotContains(t, err.Error(), "sec", text)
@@ -62,47 +59,16 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-func FuzzParseAddress(f *testing.F) {
+func FuzzParse(f *testing.F) {
 	f.Add("zk://user:pass@h1:1,[::1]/a/b")
 	f.Fuzz(func(t *testing.T, s string) {
-		a, err := ParseAddress(s)
+		a, err := Parse(s)
 		if err != nil {
 			return
 		}
 		a.User, a.Password = "", ""
-		again, err := ParseAddress(a.String())
+		again, err := Parse(a.String())
 		require.NoError(t, err)
 		require.Equal(t, a, again)
-	})
-}
-
-func TestEntriesInANode(t *testing.T) {
-	entries := [][]byte{[]byte("a"), {}, make([]byte, election.MaxEntry)}
-	data := pack(7, entries)
-	got, err := unpack(data)
-	require.NoError(t, err)
-	require.Equal(t, entries, got)
-	require.NotEqual(t, data, pack(8, entries)) // two tries are told apart
-	rnd := rand.New(rand.NewPCG(1, 2))
-	for range 200 { // any flipped bit and any shorter length is noticed
-		bad := append([]byte(nil), data[:rnd.IntN(len(data))+1]...)
-		bad[rnd.IntN(len(bad))] ^= 1 << rnd.IntN(8)
-		_, err := unpack(bad)
-		require.ErrorIs(t, err, ErrDamaged)
-	}
-	for _, n := range []int{0, batchEntries + 1} {
-		_, err := unpack(pack(1, make([][]byte, n)))
-		require.ErrorIs(t, err, ErrDamaged)
-	}
-}
-
-func FuzzNode(f *testing.F) {
-	f.Add([]byte{})
-	f.Add(pack(1, [][]byte{[]byte("a"), []byte("b")}))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		_, _ = unpack(data)
-		_, _ = unpack(seal(append([]byte(nil), data...)))
-		_, _ = unpackInfo(data)
-		_, _ = parsePointer(data)
 	})
 }

@@ -1,4 +1,5 @@
-package zookeeper
+// Package zkaddress reads the zk:// address of a cluster on a ZooKeeper ensemble.
+package zkaddress
 
 import (
 	"fmt"
@@ -14,8 +15,8 @@ const (
 	maxServers  = 31
 )
 
-// IsAddress reports whether s is meant as a ZooKeeper address rather than a master's.
-func IsAddress(s string) bool { return strings.HasPrefix(s, scheme) }
+// Is reports whether s is meant as a ZooKeeper address rather than a master's.
+func Is(s string) bool { return strings.HasPrefix(s, scheme) }
 
 // An Address is a path on an ensemble, as in zk://user:password@host1:2181,host2/path.
 type Address struct {
@@ -34,8 +35,8 @@ func (a Address) String() string {
 	return scheme + user + strings.Join(a.Servers, ",") + a.Path
 }
 
-// ParseAddress reads an address. Its errors never show the password.
-func ParseAddress(s string) (Address, error) {
+// Parse reads an address. Its errors never show the password.
+func Parse(s string) (Address, error) {
 	var a Address
 	if len(s) > maxAddress {
 		return a, fmt.Errorf("zookeeper: address has %d bytes, at most %d are allowed", len(s), maxAddress)

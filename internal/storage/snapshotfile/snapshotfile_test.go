@@ -1,4 +1,4 @@
-package election
+package snapshotfile
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/election"
 )
 
 type text string
@@ -22,10 +24,10 @@ func (s text) WriteTo(w io.Writer) (int64, error) {
 
 func (text) Release() {}
 
-func saved(t *testing.T, state string) ([]byte, Saved) {
-	about := Saved{Cluster: "east", ClusterID: "east-1", Reign: 7, Index: 42, Taken: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)}
+func saved(t *testing.T, state string) ([]byte, election.Saved) {
+	about := election.Saved{Cluster: "east", ClusterID: "east-1", Reign: 7, Index: 42, Taken: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)}
 	var b bytes.Buffer
-	require.NoError(t, WriteSaved(&b, about, text(state)))
+	require.NoError(t, Write(&b, about, text(state)))
 	return b.Bytes(), about
 }
 
@@ -35,10 +37,10 @@ func TestASavedStateComesBackAsItWas(t *testing.T) {
 		data, about := saved(t, state)
 		dir := t.TempDir()
 		path := filepath.Join(dir, "backup")
-		kept, err := KeepSaved(path, bytes.NewReader(data))
+		kept, err := Keep(path, bytes.NewReader(data))
 		require.NoError(t, err)
 		require.Equal(t, about, kept)
-		f, err := OpenSaved(path)
+		f, err := Open(path)
 		require.NoError(t, err)
 		require.Equal(t, about, f.Saved)
 		for range 2 { // from the beginning each time
@@ -47,7 +49,7 @@ func TestASavedStateComesBackAsItWas(t *testing.T) {
 			require.Equal(t, state, string(back))
 		}
 		require.NoError(t, f.Close())
-		_, err = KeepSaved(path, bytes.NewReader(data))
+		_, err = Keep(path, bytes.NewReader(data))
 		require.ErrorContains(t, err, "already exists")
 		left, err := os.ReadDir(dir)
 		require.NoError(t, err)
@@ -65,8 +67,8 @@ func TestADamagedSavedStateIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "backup")
 	refused := func(data []byte) string {
-		_, err := KeepSaved(path, bytes.NewReader(data))
-		require.ErrorIs(t, err, ErrSaved)
+		_, err := Keep(path, bytes.NewReader(data))
+		require.ErrorIs(t, err, ErrUnusable)
 		left, readErr := os.ReadDir(dir)
 		require.NoError(t, readErr)
 		require.Empty(t, left)
@@ -84,12 +86,12 @@ func TestADamagedSavedStateIsRefused(t *testing.T) {
 	require.Contains(t, refused([]byte("#!/bin/sh\n")), `begins with "#!/bin/"`)
 	require.Contains(t, refused(append(bytes.Clone(data), 0)), "cut short or damaged")
 
-	_, err := KeepSaved(path, io.MultiReader(bytes.NewReader(data[:10]), brokenReader{}))
+	_, err := Keep(path, io.MultiReader(bytes.NewReader(data[:10]), brokenReader{}))
 	require.ErrorIs(t, err, errBroken)
-	_, err = OpenSaved(path)
+	_, err = Open(path)
 	require.ErrorIs(t, err, os.ErrNotExist)
-	_, err = OpenSaved(dir)
-	require.ErrorIs(t, err, ErrSaved)
+	_, err = Open(dir)
+	require.ErrorIs(t, err, ErrUnusable)
 }
 
 var errBroken = errors.New("the line is broken")
