@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
-	"github.com/meros-project/meros/isolation/cgroup"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -13,7 +13,7 @@ import (
 // sizing fits the detected resources into the limits that enclose the tasks, such as a container's.
 type sizing struct {
 	detected []string // the resources whose amounts were not given
-	limits   cgroup.Capacity
+	limits   cgrouptree.Capacity
 }
 
 // newSizing takes the configuration before its resources are detected.
@@ -23,9 +23,9 @@ func newSizing(c Config) sizing {
 	case c.Runner != nil, slices.ContainsFunc(c.Isolation, isCgroupIsolator):
 		// The program decides where tasks run.
 	case c.Isolation != nil, len(c.Isolators) > 0 && !slices.Contains(c.Isolators, "cgroup"):
-		z.limits = cgroup.TaskCapacity(nil)
+		z.limits = cgrouptree.TaskCapacity(nil)
 	default:
-		z.limits = cgroup.TaskCapacity(&c.Cgroup)
+		z.limits = cgrouptree.TaskCapacity((*cgrouptree.Config)(&c.Cgroup))
 	}
 	return z
 }

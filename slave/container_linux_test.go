@@ -12,27 +12,27 @@ import (
 
 	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave/internal/workdir"
 )
 
 func TestInContainer_Size(t *testing.T) {
-	small := cgroup.Capacity{CPUs: 0.5, Memory: 512 << 20}
+	small := cgrouptree.Capacity{CPUs: 0.5, Memory: 512 << 20}
 	const machine = "cpus:8;disk:100;mem:15000"
 	for name, c := range map[string]struct {
-		limits           cgroup.Capacity
+		limits           cgrouptree.Capacity
 		registered, want string
 		oversized        bool
 	}{
 		"NoLimits":        {want: machine},
 		"New":             {limits: small, want: "cpus:1;disk:100;mem:256"},
 		"Restarted":       {limits: small, registered: "cpus:1;mem:256", want: "cpus:1;disk:100;mem:256"},
-		"Raised":          {limits: cgroup.Capacity{CPUs: 2.5, Memory: 4 << 30}, registered: "cpus:1;mem:256", want: "cpus:2.5;disk:100;mem:3072"},
-		"AboveTheMachine": {limits: cgroup.Capacity{CPUs: 64, Memory: 1 << 40}, want: machine},
+		"Raised":          {limits: cgrouptree.Capacity{CPUs: 2.5, Memory: 4 << 30}, registered: "cpus:1;mem:256", want: "cpus:2.5;disk:100;mem:3072"},
+		"AboveTheMachine": {limits: cgrouptree.Capacity{CPUs: 64, Memory: 1 << 40}, want: machine},
 		"Existing":        {limits: small, registered: "cpus:6;cpus(ops):2;mem:15000", want: machine, oversized: true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 
 // hostile is what a stranger's command, or what it asks for, may try, and where it is shown what comes of that.
 var hostile = map[string][]string{
-	"writing its own cgroup limits":              {"isolation/cgroup/real_test.go TestATaskCannotChangeItsLimitsNorLeaveItsCgroup"},
-	"leaving its cgroup":                         {"isolation/cgroup/real_test.go TestATaskCannotChangeItsLimitsNorLeaveItsCgroup"},
-	"ignoring TERM":                              {"isolation/cgroup/real_test.go TestATreeThatIgnoresTERMAndHasLeftItsSessionIsKilled", "internal/host/supervisor/supervisor_test.go TestAPoliteKillIsSIGTERMAndASureOneReachesEverything"},
+	"writing its own cgroup limits":              {"internal/host/cgrouptree/real_test.go TestATaskCannotChangeItsLimitsNorLeaveItsCgroup"},
+	"leaving its cgroup":                         {"internal/host/cgrouptree/real_test.go TestATaskCannotChangeItsLimitsNorLeaveItsCgroup"},
+	"ignoring TERM":                              {"internal/host/cgrouptree/real_test.go TestATreeThatIgnoresTERMAndHasLeftItsSessionIsKilled", "internal/host/supervisor/supervisor_test.go TestAPoliteKillIsSIGTERMAndASureOneReachesEverything"},
 	"forking twice, to be nobody's child":        {"slave/leftovers_linux_test.go TestNothingIsLeftOfTasksHoweverTheyEnd", "internal/host/supervisor/supervisor_test.go TestWhatATaskLeavesBehindEndsWithIt"},
-	"forking a million times":                    {"isolation/cgroup/real_test.go TestAForkBombIsHeldAndKilled", "isolation/cgroup/real_test.go TestAForkBombIsKilledWhereNothingCanBeFrozen", "internal/host/supervisor/supervisor_test.go TestAForkBombIsEnded", "slave/isolators_test.go TestHostileTasksAreKilledToTheLastProcess"},
+	"forking a million times":                    {"internal/host/cgrouptree/real_test.go TestAForkBombIsHeldAndKilled", "internal/host/cgrouptree/real_test.go TestAForkBombIsKilledWhereNothingCanBeFrozen", "internal/host/supervisor/supervisor_test.go TestAForkBombIsEnded", "slave/isolators_test.go TestHostileTasksAreKilledToTheLastProcess"},
 	"eating memory":                              {"slave/isolators_test.go TestATaskThatUsesTooMuchMemoryFailsWithTheNumbers"},
 	"filling the disk":                           {"slave/held_test.go TestATaskThatFillsTheDiskFailsWithTheNumbers"},
 	"filling /tmp, or reading what others left":  {"slave/tmp_linux_test.go TestATaskHasTemporaryFoldersOfItsOwn", "internal/host/supervisor/volume_linux_test.go TestALinkInTheSandboxGivesNobodyAnotherTemporaryFolder"},

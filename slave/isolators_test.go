@@ -24,6 +24,7 @@ import (
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/base/proctree"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -78,7 +79,7 @@ func leftCgroups() (left []string) {
 
 // endAll ends what a test that has failed leaves in the cgroups of its slave.
 func endAll(dir string) {
-	if iso, err := cgroup.New(cgroup.Config{Slave: workdir.InstanceName(dir)}); err == nil {
+	if iso, err := cgrouptree.New(cgrouptree.Config{Slave: workdir.InstanceName(dir)}); err == nil {
 		_ = iso.Recover(context.Background(), nil)
 	}
 }
@@ -296,7 +297,7 @@ func TestAnExecutorsCgroupGrowsWithItsTasks(t *testing.T) {
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
-	held, err := cgroup.New(cgroup.Config{Slave: workdir.InstanceName(dir)})
+	held, err := cgrouptree.New(cgrouptree.Config{Slave: workdir.InstanceName(dir)})
 	require.NoError(t, err)
 	if _, err := os.Stat("/sys/fs/cgroup/cpu"); err != nil {
 		t.Skip("reads files of version 1, which this machine does not have")
@@ -326,7 +327,7 @@ func TestCgroupsOfContainersThatTheSlaveDoesNotKnowAreRemoved(t *testing.T) {
 	t.Parallel()
 	needsCgroups(t)
 	dir := workDir(t)
-	old, err := cgroup.New(cgroup.Config{Slave: workdir.InstanceName(dir)})
+	old, err := cgrouptree.New(cgrouptree.Config{Slave: workdir.InstanceName(dir)})
 	require.NoError(t, err)
 	require.NoError(t, old.Prepare(t.Context(), isolationtest.Spec(t, "lost", "true"), &isolation.Plan{}))
 	require.NotEmpty(t, cgroupsOf(dir))

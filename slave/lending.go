@@ -11,8 +11,8 @@ import (
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -50,7 +50,7 @@ func (c Config) validateLending() error {
 
 // lending does the I/O for internal/core/slavecore/lending.go. Its zero value does nothing.
 type lending struct {
-	cgroups *cgroup.Lender // nil unless the slave lends
+	cgroups *cgrouptree.Lender // nil unless the slave lends
 	log     *slog.Logger
 	limits  chan resource.Scalar // the latest that is not applied yet
 }
@@ -61,8 +61,8 @@ func (l *lending) open(cfg Config, chain isolation.Chain) (err error) {
 	}
 	l.log, l.limits = cfg.Logger, make(chan resource.Scalar, 1)
 	for _, iso := range chain {
-		if cgroups, ok := iso.(*cgroup.Isolator); ok {
-			l.cgroups, err = cgroup.NewLender(cgroups)
+		if cgroups, ok := iso.(*cgrouptree.Isolator); ok {
+			l.cgroups, err = cgrouptree.NewLender(cgroups)
 			return err
 		}
 	}
@@ -111,7 +111,7 @@ func (l *lending) run(ctx context.Context, report func(...slavecore.Event)) {
 	}
 }
 
-func measurement(u cgroup.LentUse, err error) slavecore.Measured {
+func measurement(u cgrouptree.LentUse, err error) slavecore.Measured {
 	if err != nil {
 		return slavecore.Measured{Error: err.Error()}
 	}

@@ -18,13 +18,13 @@ import (
 	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/internal/host/startwatch"
 	"github.com/meros-project/meros/internal/host/unitcheck"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/uplink"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/gpu"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
@@ -92,7 +92,7 @@ type Slave struct {
 	history           *taskhistory.History
 	functionLogs      *functionlog.Forwarder // nil without Config.FunctionLog
 	images            *image.Isolator        // nil if tasks cannot have images
-	holder            *cgroup.Isolator       // confines helper processes; nil without cgroups
+	holder            *cgrouptree.Isolator   // confines helper processes; nil without cgroups
 	lateGPUs          *gpu.Isolator          // nil unless it began without devices
 	prober            *probes.Prober
 	network           tasknet.Network

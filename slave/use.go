@@ -6,10 +6,10 @@ import (
 	"github.com/meros-project/meros/internal/api/metrics"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -29,7 +29,7 @@ func useMeter(ctx context.Context, meter isolation.Meter) metering.Meter {
 		var meters isolation.Chain
 		for _, iso := range chain {
 			switch typed := iso.(type) {
-			case *cgroup.Isolator:
+			case *cgrouptree.Isolator:
 				return typed.Resample
 			case *disk.Isolator: // it measures neither, and may walk the sandbox
 			case isolation.Meter:

@@ -32,7 +32,7 @@
 //   - the same of a warm call: TestWarmCall_Cost and TestWarmCall_CostInBatches in
 //     internal/tests/node
 //   - system calls, page faults and changes of cgroups of a start: TestStartCost_* in
-//     internal/host/supervisor and isolation/cgroup
+//     internal/host/supervisor and internal/host/cgrouptree
 //   - log commits for which a slot idles between jobs: TestIdleCommits_StayWithinTheBudget in
 //     package efficiency, with the tag integration
 //   - dials for each slave after all masters restart: TestLink_RestartStaysWithinItsBudgetOfDials

@@ -1,10 +1,6 @@
 // Package cgroup is the isolator that holds containers to their resources with the control groups of Linux: cpu time, memory, swap,
 // the number of processes, and devices. It also counts what a container uses, and ends everything in it for sure.
 //
-// It is written by hand on plain files and not on a library such as opencontainers/cgroups: containment is this project's own business, what
-// it takes are a few dozen reads and writes, a made-up tree can stand in for the kernel's in tests, and the binary stays free of a
-// bus client and of a second logger.
-//
 // Version 1, version 2 and both beside each other are found by looking at what is mounted; each controller is used where it is. Every
 // container has one cgroup in each hierarchy that is used, ROOT/SLAVE.CONTAINER, whose name follows from the container's id alone:
 //
@@ -31,8 +27,7 @@
 // ROOT/SLAVE.+GROUP/shared/SLAVE.CONTAINER has none but is counted and killed alone, while "shared" is held to the sum. The group's own
 // cgroup bounds nothing; it has the group's part when there is not enough for all.
 //
-// Containers with Spec.Borrowed are nested in one cgroup, ROOT/SLAVE.+~borrowers; see [Lender] and
-// memory_guard.go.
+// Containers with Spec.Borrowed are nested in one cgroup, ROOT/SLAVE.+~borrowers.
 //
 // Newer kernels take the soft limit of version 1 and forget it: there, memory that is short is taken from whoever uses it.
 //

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 )
@@ -48,7 +48,7 @@ func TestAFetcherIsHeldBeforeItIsToldWhatToDo(t *testing.T) {
 
 // A tight holder has next to no memory for a fetcher.
 type tight struct {
-	*cgroup.Isolator
+	*cgrouptree.Isolator
 	root string
 }
 
@@ -71,7 +71,7 @@ func TestAFetcherThatTakesTooMuchMemoryIsKilledAndTheNumbersAreTold(t *testing.T
 		t.Skip("writes files of version 1, which this machine does not have")
 	}
 	name := fmt.Sprint("meros-fetch-test-", os.Getpid())
-	held, err := cgroup.New(cgroup.Config{Slave: "s", Root: name})
+	held, err := cgrouptree.New(cgrouptree.Config{Slave: "s", Root: name})
 	require.NoError(t, err)
 	s := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 4<<20)) })
 	_, err = get(t, fetcher(t, Config{Allow: loopback, Holder: &tight{held, filepath.Join(memory, name)}}), offer.URI{Value: s.URL + "/a"})
@@ -89,7 +89,7 @@ func TestAFetcherIsInACgroupOfItsOwn(t *testing.T) {
 		t.Skip("reads files of version 1, which this machine does not have")
 	}
 	name := fmt.Sprint("meros-fetch-test-", os.Getpid())
-	held, err := cgroup.New(cgroup.Config{Slave: "s", Root: name})
+	held, err := cgrouptree.New(cgrouptree.Config{Slave: "s", Root: name})
 	require.NoError(t, err)
 	group := filepath.Join(memory, name, "s.fetch.1")
 	limit, procs := make(chan string, 1), make(chan string, 1)

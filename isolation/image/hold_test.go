@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 )
@@ -46,7 +46,7 @@ func TestAPullerIsHeldBeforeItIsToldWhatToDo(t *testing.T) {
 
 // A looker holds pullers, with another limit than it is told if it has one, and sees what they are held by.
 type looker struct {
-	*cgroup.Isolator
+	*cgrouptree.Isolator
 	root         string // in the hierarchy of memory
 	bytes        string
 	limit, procs string
@@ -80,7 +80,7 @@ func newLooker(t *testing.T) *looker {
 		t.Skip("reads and writes files of version 1, which this machine does not have")
 	}
 	name := fmt.Sprint("meros-image-test-", os.Getpid())
-	held, err := cgroup.New(cgroup.Config{Slave: "s", Root: name})
+	held, err := cgrouptree.New(cgrouptree.Config{Slave: "s", Root: name})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoDirExists(t, filepath.Join(memory, name), "nothing is left") })
 	return &looker{Isolator: held, root: filepath.Join(memory, name)}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/isolation/cgroup"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 )
 
 // The messages in which a starting slave reports its isolation.
@@ -43,7 +43,7 @@ func (r *isolationReport) banner() string {
 		name     string
 		isolated bool
 	}{
-		{"cpu and memory", has("cgroup") && cgroup.Detect() == nil}, // the isolator may lack a controller
+		{"cpu and memory", has("cgroup") && cgrouptree.Detect() == nil}, // the isolator may lack a controller
 		{"user", os.Geteuid() == 0},
 		{"processes", has("namespace")},
 		{"mounts", has("namespace")},

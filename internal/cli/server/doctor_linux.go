@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/host/firewall"
 	"github.com/meros-project/meros/internal/host/services"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
@@ -33,8 +33,8 @@ func (d *doctor) checkIsolation(ctx context.Context) {
 	}
 	d.require("kernel", os.NewSyscallError("pidfd_open or close_range", err), checkError, "Use Linux 5.15 or later.")
 	d.require("task privileges", lacks(process.New(process.Config{})), checkWarning, "Run the slave as root, on a kernel with seccomp.")
-	d.require("cgroups", cgroup.Detect(), checkWarning, "Give the slave writable cpu, memory and pids controllers.")
-	d.require("disk limits", cgroup.DetectDiskIO(), checkWarning, "To run tasks with disk limits here, use cgroup v2 and delegate its io controller.")
+	d.require("cgroups", cgrouptree.Detect(), checkWarning, "Give the slave writable cpu, memory and pids controllers.")
+	d.require("disk limits", cgrouptree.DetectDiskIO(), checkWarning, "To run tasks with disk limits here, use cgroup v2 and delegate its io controller.")
 	d.require("downloads", lacks(new(fetch.Isolator)), checkWarning, "Use Linux 5.19 or later, with Landlock enabled.")
 	spaces, err := namespace.New(namespace.Config{})
 	d.require("namespaces", err, checkWarning, "For images, volumes and secrets, run the slave as root or allow user namespaces.")

@@ -129,5 +129,5 @@
 //     slave.
 //   - The default grace period: offer.DefaultKillGrace.
 //   - Which processes get a signal: internal/host/supervisor/kill.go.
-//   - Kills for too much memory or disk: isolation/cgroup and isolation/disk.
+//   - Kills for too much memory or disk: internal/host/cgrouptree and isolation/disk.
 package slavecore

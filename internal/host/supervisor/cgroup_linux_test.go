@@ -9,15 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
 )
 
 // handsOff is an isolator that moves nobody into its cgroups.
-type handsOff struct{ *cgroup.Isolator }
+type handsOff struct{ *cgrouptree.Isolator }
 
 func (handsOff) Attach(context.Context, string, int) error { return nil }
 
@@ -25,7 +25,7 @@ func (handsOff) Attach(context.Context, string, int) error { return nil }
 func TestAFirstProcessJoinsItsCgroupsByItself(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
-	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-joins", Slave: fmt.Sprint(os.Getpid())})
+	cg, err := cgrouptree.New(cgrouptree.Config{Root: "meros-test-joins", Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
 	for name, start := range map[string]func(*bench){
 		"alone": func(b *bench) { b.openWith(handsOff{cg}) },

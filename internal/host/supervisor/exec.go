@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/proctree"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
@@ -133,7 +133,7 @@ func (x *execCommand) start(spec *isolation.ExecSpec) (c *child, err error) {
 	s.first.Tag(x.proc.pid)
 	// The task must be alive after these steps. Otherwise its PID may have named another process's
 	// cgroups, or the container's end may have missed the command.
-	if err = cgroup.Join(x.proc.pid, thread.PID); err == nil && (!thread.Alive() || s.task.ended()) {
+	if err = cgrouptree.Join(x.proc.pid, thread.PID); err == nil && (!thread.Alive() || s.task.ended()) {
 		err = errEnded
 	}
 	if err != nil {

@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/base/proctree"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -396,7 +396,7 @@ func (w writer) Write(p []byte) (int, error) { return w(p) }
 func TestACommandIsInTheContainersCgroups(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
-	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-session", Slave: fmt.Sprint(os.Getpid())})
+	cg, err := cgrouptree.New(cgrouptree.Config{Root: "meros-test-session", Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
 	b := newBench(t)
 	b.openWith(cg)

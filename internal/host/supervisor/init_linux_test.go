@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/base/proctree"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
@@ -344,7 +344,7 @@ func TestTheEndOfTheFirstProcessIsTheEndOfAll(t *testing.T) {
 func TestAContainerThatIsFullOfProcessesGetsSignalsAndEnds(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
-	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-full", Slave: fmt.Sprint(os.Getpid()), Processes: 60})
+	cg, err := cgrouptree.New(cgrouptree.Config{Root: "meros-test-full", Slave: fmt.Sprint(os.Getpid()), Processes: 60})
 	require.NoError(t, err)
 	b := newApart(t, namespace.Config{}, cg)
 	s := b.spec("a", "trap 'echo got' TERM; (trap '' TERM; while :; do sleep 1000 & done) 2>/dev/null & while :; do wait; done")

@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -98,7 +98,7 @@ func TestStartCost_SystemCalls(t *testing.T) {
 	if !inOwnMounts(t) {
 		return
 	}
-	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-cost", Slave: fmt.Sprint(os.Getpid())})
+	cg, err := cgrouptree.New(cgrouptree.Config{Root: "meros-test-cost", Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
 	b := newBench(t)
 	const sandboxes, links = "/var/lib/sandboxes", "/var/lib/links" // not in /tmp, which tasks would then share

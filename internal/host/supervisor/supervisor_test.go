@@ -21,10 +21,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meros-project/meros/internal/base/proctree"
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
@@ -650,7 +650,7 @@ func BenchmarkStart(b *testing.B) {
 	b.Run("process", func(b *testing.B) { benchmarkStart(b, nil) })
 	b.Run("cgroup", func(b *testing.B) {
 		isolationtest.NeedsRoot(b)
-		iso, err := cgroup.New(cgroup.Config{Slave: fmt.Sprint("bench-", os.Getpid())})
+		iso, err := cgrouptree.New(cgrouptree.Config{Slave: fmt.Sprint("bench-", os.Getpid())})
 		require.NoError(b, err)
 		benchmarkStart(b, isolation.Chain{process.New(process.Config{}), iso})
 	})

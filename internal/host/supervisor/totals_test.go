@@ -8,14 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/offer"
 )
 
 var (
-	_ accountant = (*cgroup.Isolator)(nil)
-	_ rssSampler = (*cgroup.Isolator)(nil)
+	_ accountant = (*cgrouptree.Isolator)(nil)
+	_ rssSampler = (*cgrouptree.Isolator)(nil)
 )
 
 // countsCPU is an isolator on a kernel that counts cpu time, but no peak of memory.

@@ -15,11 +15,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/host/cgrouptree"
 	"github.com/meros-project/meros/internal/host/mountns"
 	"github.com/meros-project/meros/internal/host/privilege"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
@@ -174,9 +174,9 @@ func init() {
 }
 
 // testCgroups returns a cgroup isolator for one test.
-func testCgroups(t *testing.T, name string) *cgroup.Isolator {
+func testCgroups(t *testing.T, name string) *cgrouptree.Isolator {
 	testenv.Root(t)
-	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-" + name, Slave: fmt.Sprint(os.Getpid())})
+	cg, err := cgrouptree.New(cgrouptree.Config{Root: "meros-test-" + name, Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
 	return cg
 }

@@ -120,7 +120,7 @@ var withoutRow = map[string][]string{
 	"it serves tests":              {"framework/clustertest/network.go", "isolation/isolationtest/image.go"},
 	"it is a program that asks only the node's own kernel or service manager": {
 		"internal/host/firewall/firewall.go", "internal/host/services/host_linux.go", "isolation/bridge/bridge_linux.go",
-		"isolation/cgroup/delegation_linux.go"},
+		"internal/host/cgrouptree/delegation_linux.go"},
 	"it is a look-up of at most a second, whose failure is ignored": {"election/zookeeper/info.go"},
 	"known gap, which the manual states: a task must not start before these paths are hidden or shown": {
 		"isolation/namespace.HostPaths", "isolation/namespace.Hidden", "isolation/namespace.Shown", "isolation/namespace.ShownReadOnly",

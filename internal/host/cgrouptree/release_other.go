@@ -1,0 +1,6 @@
+//go:build !linux
+
+package cgrouptree
+
+// releaseMemory is for Linux.
+func releaseMemory(int) {}

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package cgroup
-
-// releaseMemory is for Linux.
-func releaseMemory(int) {}

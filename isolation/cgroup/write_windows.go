@@ -1,5 +1,0 @@
-package cgroup
-
-import "errors"
-
-func (realKernel) writeAll(string, ...string) error { return errors.ErrUnsupported }
