@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
-	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/launcherapi"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -17,7 +17,7 @@ const (
 
 // own serves a job that shows its token. The token alone decides, whoever the caller is.
 func (a *api) own(r *http.Request) (any, error) {
-	var body job.OwnRequest
+	var body launcherapi.OwnRequest
 	if r.ContentLength < 0 || r.ContentLength > maxOwnBody {
 		return nil, invalid("the body must have a Content-Length of at most %d bytes", maxOwnBody)
 	}
@@ -25,7 +25,7 @@ func (a *api) own(r *http.Request) (any, error) {
 		return nil, err
 	}
 	ctx, action := r.Context(), access.WriteJob
-	if body.Action == job.OwnView {
+	if body.Action == launcherapi.OwnView {
 		action = access.ViewJob
 	}
 	select {
@@ -44,7 +44,7 @@ func (a *api) own(r *http.Request) (any, error) {
 	}
 	id := d.Jobs[0].ID
 	switch body.Action {
-	case job.OwnView:
+	case launcherapi.OwnView:
 		d, err := a.l.admin(ctx, queue.Admin{Op: queue.Inspect, ID: id, Peek: true})
 		if err != nil {
 			return nil, err
@@ -52,9 +52,9 @@ func (a *api) own(r *http.Request) (any, error) {
 		d.Jobs[0].Outputs, d.Jobs[0].Logs = "", "" // it may have ended meanwhile
 		d.Jobs[0].Inputs = nil
 		return d.Jobs[0], nil
-	case job.OwnSignal:
+	case launcherapi.OwnSignal:
 		err = a.l.SignalProcess(ctx, id, body.Signal)
-	case job.OwnRequeue:
+	case launcherapi.OwnRequeue:
 		err = a.l.Requeue(ctx, id)
 	default:
 		return nil, invalid("action %.40q: must be view, signal or requeue", body.Action)

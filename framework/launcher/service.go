@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/internal/api/launcherapi"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -23,6 +23,6 @@ func (l *Launcher) Serve(ctx context.Context, env service.Env) error {
 	if env.Handle != nil {
 		env.Handle(l.handler([]string{"*"})) // the node checks the Host header
 	}
-	env.Framework.Labels = append(slices.Clip(env.Framework.Labels), resource.Label{Key: job.APILabel, Value: "v1"})
+	env.Framework.Labels = append(slices.Clip(env.Framework.Labels), resource.Label{Key: launcherapi.Label, Value: "v1"})
 	return l.Run(ctx, env.Framework)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
-	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/launcherapi"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -128,7 +128,7 @@ func TestBatch(t *testing.T) {
 		other, err := launcher.New(launcher.Config{})
 		require.NoError(t, err)
 		cfg := c.Framework("elsewhere")
-		cfg.WebURL, cfg.Labels, cfg.FailoverTimeout = api.URL, []resource.Label{{Key: jobclient.Label, Value: "v1"}}, time.Hour
+		cfg.WebURL, cfg.Labels, cfg.FailoverTimeout = api.URL, []resource.Label{{Key: launcherapi.Label, Value: "v1"}}, time.Hour
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		ended := make(chan error, 1)

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/launcherapi"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/client"
 )
@@ -104,20 +104,20 @@ squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600
 	anonymous, err := client.New(client.Config{Masters: []string{master}, TLS: &tls.Config{RootCAs: pool}})
 	require.NoError(t, err)
 	defer anonymous.Close()
-	ask := func(path, token string, attempt int, action jobapi.OwnAction) error {
-		return anonymous.Do(t.Context(), http.MethodPost, "/service/meros-batch"+path, jobapi.OwnRequest{Token: token, Attempt: attempt, Action: action}, nil)
+	ask := func(path, token string, attempt int, action launcherapi.OwnAction) error {
+		return anonymous.Do(t.Context(), http.MethodPost, "/service/meros-batch"+path, launcherapi.OwnRequest{Token: token, Attempt: attempt, Action: action}, nil)
 	}
 	attempt := ann.batchJob(number).Attempts
-	require.NoError(t, ask(jobapi.OwnPath, own.Token, attempt, jobapi.OwnView))
-	assert.ErrorContains(t, ask(jobapi.OwnPath, own.Token, attempt, "cancel"), "must be view, signal or requeue")
-	assert.ErrorContains(t, ask(jobapi.OwnPath, own.Token+"0", attempt, jobapi.OwnView), "the token is not")
-	assert.ErrorContains(t, ask(jobapi.OwnPath, own.Token, attempt-1, jobapi.OwnRequeue), "the token is not")
-	assert.Error(t, ask(jobapi.OwnPath+"/../cancel", own.Token, attempt, jobapi.OwnView))
+	require.NoError(t, ask(launcherapi.OwnPath, own.Token, attempt, launcherapi.OwnView))
+	assert.ErrorContains(t, ask(launcherapi.OwnPath, own.Token, attempt, "cancel"), "must be view, signal or requeue")
+	assert.ErrorContains(t, ask(launcherapi.OwnPath, own.Token+"0", attempt, launcherapi.OwnView), "the token is not")
+	assert.ErrorContains(t, ask(launcherapi.OwnPath, own.Token, attempt-1, launcherapi.OwnRequeue), "the token is not")
+	assert.Error(t, ask(launcherapi.OwnPath+"/../cancel", own.Token, attempt, launcherapi.OwnView))
 	assert.Equal(t, "R\n", sh(ann, "squeue -h -o %t"))
 
 	assert.Empty(t, sh(ann, "scancel "+number))
 	testenv.Eventually(t, "the job is cancelled", func() bool { return sh(ann, "sacct -nP -o state -j "+number) == "CANCELLED\n" })
-	assert.ErrorContains(t, ask(jobapi.OwnPath, own.Token, attempt, jobapi.OwnView), "the token is not")
+	assert.ErrorContains(t, ask(launcherapi.OwnPath, own.Token, attempt, launcherapi.OwnView), "the token is not")
 
 	array := strings.TrimSpace(sh(ann, "sbatch --parsable -H -J chain -d singleton -N2 -a 1-2 -o member%a "+
 		"--wrap 'srun printenv SLURM_ARRAY_TASK_ID' 2>/dev/null"))
