@@ -27,7 +27,7 @@ func accessError(err error) *spec.Error {
 	if err == nil {
 		return nil
 	}
-	return spec.Errorf(httpaccess.Status(err), "%v", err)
+	return marathoncore.Errorf(httpaccess.Status(err), "%v", err)
 }
 
 func (c *call) check(a access.Action, name string) *spec.Error {

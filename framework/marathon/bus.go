@@ -48,7 +48,7 @@ func (b *bus) listen(types []string) (*listener, *spec.Error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.listeners) >= b.max {
-		return nil, spec.Errorf(503, "Too many event listeners (allowed: %d).", len(b.listeners))
+		return nil, marathoncore.Errorf(503, "Too many event listeners (allowed: %d).", len(b.listeners))
 	}
 	l := &listener{types: types, events: make(chan event, maxUnheard)}
 	b.listeners = append(b.listeners, l)

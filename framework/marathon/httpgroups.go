@@ -1,10 +1,12 @@
 package marathon
 
 import (
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -94,7 +96,7 @@ func (c *call) checkGroup(id string) *spec.Error {
 	return nil
 }
 
-func noGroup(id string) *spec.Error { return spec.Errorf(404, "Group '%s' does not exist", id) }
+func noGroup(id string) *spec.Error { return marathoncore.Errorf(404, "Group '%s' does not exist", id) }
 
 func (c *call) showGroup(id string, at spec.Time) *spec.Error {
 	q := c.r.URL.Query()
@@ -112,7 +114,7 @@ func (c *call) showGroup(id string, at spec.Time) *spec.Error {
 	}
 	switch {
 	case g == nil && at != 0:
-		return spec.Errorf(404, "Group '%s' does not exist in version %s", id, at)
+		return marathoncore.Errorf(404, "Group '%s' does not exist in version %s", id, at)
 	case g == nil:
 		return noGroup(id)
 	}
@@ -157,7 +159,7 @@ func (c *call) groupVersions(id, version string) *spec.Error {
 	if version != "" {
 		at, err := spec.ParseTime(version)
 		if err != nil {
-			return spec.Errorf(400, "The version %v", err)
+			return marathoncore.Errorf(400, "The version %v", err)
 		}
 		return c.showGroup(id, at)
 	}
@@ -271,7 +273,7 @@ func (c *call) showPod(id string, show func(marathoncore.PodStatus) any) *spec.E
 	return nil
 }
 
-func noPod(id string) *spec.Error { return spec.Errorf(404, "Pod '%s' does not exist", id) }
+func noPod(id string) *spec.Error { return marathoncore.Errorf(404, "Pod '%s' does not exist", id) }
 
 func (c *call) podVersions(id, version string) *spec.Error {
 	if err := c.method(http.MethodGet); err != nil {
@@ -290,12 +292,12 @@ func (c *call) podVersions(id, version string) *spec.Error {
 	}
 	at, bad := spec.ParseTime(version)
 	if bad != nil {
-		return spec.Errorf(400, "The version %v", bad)
+		return marathoncore.Errorf(400, "The version %v", bad)
 	}
 	var a *spec.App
 	c.view(func(k *marathoncore.Core) { a = k.Version(id, at) })
 	if a == nil || a.Pod == nil {
-		return spec.Errorf(404, "Pod '%s' does not exist in version %s", id, at)
+		return marathoncore.Errorf(404, "Pod '%s' does not exist in version %s", id, at)
 	}
 	c.reply(200, a.Pod)
 	return nil
@@ -312,7 +314,7 @@ func (c *call) killPod(id, instance string) *spec.Error {
 		if err != nil {
 			return err
 		}
-		if ids, err = spec.ReadList(b); err != nil {
+		if ids, err = readIDs(b); err != nil {
 			return err
 		}
 	}
@@ -338,4 +340,12 @@ func (c *call) killPod(id, instance string) *spec.Error {
 			c.reply(200, killed)
 		}
 	})
+}
+
+// readIDs reads a list of ids, which may be empty.
+func readIDs(body []byte) (ids []string, err *spec.Error) {
+	if body, bad := lenient.Clean(body); bad != nil || json.Unmarshal(body, &ids) != nil || ids == nil {
+		return nil, marathoncore.Errorf(400, "The body must be a list of ids.")
+	}
+	return ids, nil
 }

@@ -49,7 +49,7 @@ type victim struct {
 }
 
 func (c *call) showDemand(s *offer.DemandStatus) demand {
-	d := demand{ID: s.ID, State: s.State, Position: s.Position, Waiting: s.Waiting, Lacks: map[string]resource.Scalar{}, PlannedStart: spec.TimeOf(s.Start),
+	d := demand{ID: s.ID, State: s.State, Position: s.Position, Waiting: s.Waiting, Lacks: map[string]resource.Scalar{}, PlannedStart: marathoncore.TimeOf(s.Start),
 		Agents: append([]offer.SlaveID{}, s.Slaves...), Victims: []victim{}}
 	for _, q := range s.Lacks {
 		d.Lacks[q.Name] = q.Amount
@@ -90,7 +90,7 @@ type offersSummary struct {
 func summary(k *launchercore.Considered) offersSummary {
 	s := offersSummary{}
 	s.ProcessedOffersCount, s.UnusedOffersCount = k.Offers, k.Unused
-	s.LastUnusedOfferAt, s.LastUsedOfferAt = spec.TimeOf(k.LastUnused), spec.TimeOf(k.LastUsed)
+	s.LastUnusedOfferAt, s.LastUsedOfferAt = marathoncore.TimeOf(k.LastUnused), marathoncore.TimeOf(k.LastUsed)
 	rejects := func(list []launchercore.Rejected) []reject {
 		out := []reject{} // an app that rests has none
 		for _, r := range list {
@@ -210,7 +210,7 @@ func showUnused(examples []launchercore.Unused) []unused {
 	out := []unused{}
 	for i := range examples {
 		e := &examples[i]
-		u := unused{Timestamp: spec.TimeOf(e.At), Reason: []string{e.Why.String()}}
+		u := unused{Timestamp: marathoncore.TimeOf(e.At), Reason: []string{e.Why.String()}}
 		o := &u.Offer
 		o.ID, o.AgentID, o.Hostname, o.Resources, o.Attributes = e.Offer, e.Slave, e.Hostname, []value{}, []value{}
 		for _, r := range e.Resources {

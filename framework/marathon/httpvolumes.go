@@ -45,7 +45,7 @@ func (c *call) volumes(rest string) *spec.Error {
 		w, _ := c.l.launcher.Explain(offer.TaskID(hold.Target))
 		hold.Why = w.Why
 		if w.Demand != nil && strings.Contains(w.Demand.Message, unmetConstraint) {
-			return spec.Errorf(409, "Nothing was changed: the new volume %s. Choose another slave, or change the app's constraints.", w.Demand.Message)
+			return marathoncore.Errorf(409, "Nothing was changed: the new volume %s. Choose another slave, or change the app's constraints.", w.Demand.Message)
 		}
 	}
 	c.reply(200, hold)

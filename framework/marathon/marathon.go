@@ -147,7 +147,7 @@ func New(cfg Config) (*Marathon, error) {
 		m.log = slog.New(slog.DiscardHandler)
 	}
 	m.relay = web.NewRelay(cfg.Framework, via, func(w http.ResponseWriter, _ *http.Request, status int, why string) {
-		reply(w, status, spec.Errorf(status, "%s", why))
+		reply(w, status, marathoncore.Errorf(status, "%s", why))
 	})
 	m.bus = newBus(cfg.MaxListeners, m.log)
 	m.bus.open = m.openCallback
@@ -307,7 +307,7 @@ func (m *Marathon) whyNotLeading() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.endCause != "" {
-		return spec.Errorf(503, "This instance has stopped: %s", m.endCause)
+		return marathoncore.Errorf(503, "This instance has stopped: %s", m.endCause)
 	}
 	return errNobody
 }
@@ -328,14 +328,14 @@ func (r *reign) guardAuthorize(authorize func(core.Claim) *spec.Error) func(core
 	}
 }
 
-var errNobody = spec.Errorf(503, "This instance is not the leader. Try again in a moment; in Go, a marathon.Client finds the leader.")
+var errNobody = marathoncore.Errorf(503, "This instance is not the leader. Try again in a moment; in Go, a marathon.Client finds the leader.")
 
 func deposedInDoubt() *Error {
-	return spec.Errorf(503, "This instance is no longer the leader. The request may have been %s.", doubt.CarriedOut)
+	return marathoncore.Errorf(503, "This instance is no longer the leader. The request may have been %s.", doubt.CarriedOut)
 }
 
 func timedOutInDoubt(cause error) *Error {
-	return spec.Errorf(503, "The request timed out and may still be %s: %v", doubt.CarriedOut, cause)
+	return marathoncore.Errorf(503, "The request timed out and may still be %s: %v", doubt.CarriedOut, cause)
 }
 
 // Call submits a request and waits for the result. If ctx ends first, the outcome is unknown. Do not
@@ -356,7 +356,7 @@ func (m *Marathon) Call(ctx context.Context, r Request) (Result, error) {
 		return Result{}, err
 	}
 	if ctx.Err() != nil {
-		return Result{}, spec.Errorf(503, "Nothing was changed, since the request timed out: %v", context.Cause(ctx))
+		return Result{}, marathoncore.Errorf(503, "Nothing was changed, since the request timed out: %v", context.Cause(ctx))
 	}
 	r.ReportResizes = false
 	result, err = m.await(ctx, r)
@@ -392,7 +392,7 @@ func (m *Marathon) Confirm(done func(error)) {
 	leader.Confirm(m.cfg.Store, func(err error) {
 		switch {
 		case err != nil:
-			err = spec.Errorf(503, "This instance cannot confirm that it is the leader: %v", err)
+			err = marathoncore.Errorf(503, "This instance cannot confirm that it is the leader: %v", err)
 		case m.leading() == nil:
 			err = errNobody
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -106,7 +107,7 @@ func guardHiddenSettings(r *Request) {
 		slices.Sort(before)
 		for _, key := range before {
 			if !slices.Contains(after, key) {
-				return spec.Errorf(422, "The change would remove %s from %s, which --strict-compat hides. "+
+				return marathoncore.Errorf(422, "The change would remove %s from %s, which --strict-compat hides. "+
 					"Send only the fields that change, or add ?extensions=true to see or remove it.", key, claim.ID)
 			}
 		}

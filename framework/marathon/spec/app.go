@@ -3,13 +3,17 @@ package spec
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
+
+// MaxPath is the longest ID of an app, a pod or a group: 200 bytes.
+const MaxPath = appid.MaxPath
 
 // An App is a long-running program and how many instances of it should run. It is never changed once it is made: every change makes another.
 type App struct {
@@ -267,9 +271,9 @@ func (a *App) config() []byte {
 	return b
 }
 
-// ReadIDs reads the ids of tasks as they are sent to be killed: {"ids": [...]}.
-func ReadIDs(body []byte) ([]string, *Error) {
-	c := checker{reader: &Reader{}}
+// TaskIDs reads the ids of tasks as they are sent to be killed: {"ids": [...]}.
+func (r *Reader) TaskIDs(body []byte) ([]string, *Error) {
+	c := checker{reader: r}
 	o, ok := c.open(body)
 	if !ok {
 		return nil, c.malformed()
@@ -281,16 +285,8 @@ func ReadIDs(body []byte) ([]string, *Error) {
 	o.close()
 	for _, id := range ids {
 		if !strings.Contains(id, ".") {
-			return nil, Errorf(400, "Invalid task id '%.100s': must be that of a task.", id)
+			return nil, &Error{Status: 400, Message: fmt.Sprintf("Invalid task id '%.100s': must be that of a task.", id)}
 		}
 	}
 	return ids, c.malformed()
-}
-
-// ReadList reads a list of ids, which may be empty.
-func ReadList(body []byte) (ids []string, err *Error) {
-	if body, bad := lenient.Clean(body); bad != nil || json.Unmarshal(body, &ids) != nil || ids == nil {
-		return nil, Errorf(400, "The body must be a list of ids.")
-	}
-	return ids, nil
 }

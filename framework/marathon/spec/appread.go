@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -107,7 +109,7 @@ func (o *object) app(base *App, group string) *App {
 	o.child("check", func(o *object) { a.Check = o.check() })
 	o.readiness(&a.ReadinessChecks)
 	if o.texts("dependencies", &a.Dependencies) {
-		a.Dependencies = o.absolute("dependencies", a.Dependencies, Parent(a.ID))
+		a.Dependencies = o.absolute("dependencies", a.Dependencies, appid.Parent(a.ID))
 	}
 	o.upgrade("upgradeStrategy", &a.UpgradeStrategy)
 	o.labels("labels", &a.Labels)
@@ -155,7 +157,7 @@ func (o *object) id(name string, to *string, group string) {
 	if *to != "" {
 		return
 	}
-	full, err := Canonical(id, group)
+	full, err := appid.Canonical(id, group)
 	switch {
 	case err != nil:
 		o.add(o.path+"/"+name, "%v", err)
@@ -169,7 +171,7 @@ func (o *object) id(name string, to *string, group string) {
 func (o *object) absolute(name string, ids []string, group string) []string {
 	out := make([]string, 0, len(ids))
 	for _, id := range ids {
-		full, err := Canonical(id, group)
+		full, err := appid.Canonical(id, group)
 		if err != nil {
 			o.add(o.path+"/"+name, "%v", err)
 			continue
@@ -271,7 +273,7 @@ func (o *object) unreachable(to *Unreachable) {
 	if raw := o.fields["unreachableStrategy"]; len(raw) > 0 && raw[0] == '"' {
 		o.text("unreachableStrategy", &word)
 		if !strings.EqualFold(word, "disabled") {
-			o.add(o.path+"/unreachableStrategy", "is %s, must be an object or \"disabled\"", clip(word))
+			o.add(o.path+"/unreachableStrategy", "is %s, must be an object or \"disabled\"", fielderr.Clip(word))
 		}
 		*to = Unreachable{Disabled: true}
 		return

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/servicename"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -60,7 +61,7 @@ func (a *App) ServicePortPath(i int) string {
 // discovery describes an instance that has these ports of its host. Marathon decides when it is
 // available, because only Marathon knows its readiness and some of its health checks.
 func (a *App) discovery(ports []int) *offer.Discovery {
-	out := &offer.Discovery{Name: Reversed(a.ID), AwaitReady: true, Access: a.Access}
+	out := &offer.Discovery{Name: appid.Reversed(a.ID), AwaitReady: true, Access: a.Access}
 	if a.ServesClients() { // also without built-in discovery, for proxies that poll
 		out.StopDelay = offer.DefaultStopDelay
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // Docker names an image and says how to run it.
@@ -55,7 +56,7 @@ func (o *object) parameter() (p Parameter) {
 	case errors.Is(err, lenient.ErrIgnored):
 		o.ignored(o.path, fmt.Sprintf("sets %s, but a task's output goes to its sandbox", p.Key))
 	case err != nil:
-		o.add(o.path, "%s %v", clip(p.Key), err)
+		o.add(o.path, "%s %v", fielderr.Clip(p.Key), err)
 	}
 	return p
 }

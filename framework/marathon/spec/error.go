@@ -35,11 +35,6 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Errorf makes an Error without details.
-func Errorf(status int, format string, args ...any) *Error {
-	return &Error{Status: status, Message: fmt.Sprintf(format, args...)}
-}
-
 // Invalid is the Error for one field whose value is not allowed.
 func Invalid(path, format string, args ...any) *Error {
 	var c checker
@@ -89,14 +84,6 @@ func (c *checker) invalid() *Error {
 		return nil
 	}
 	return &Error{Status: 422, Message: "Object is not valid", Details: c.problems}
-}
-
-// clip quotes what a stranger wrote, or the beginning of it.
-func clip(s string) string {
-	if len(s) > 60 {
-		return fmt.Sprintf("%q...", s[:60])
-	}
-	return fmt.Sprintf("%q", s)
 }
 
 // In says where the object stands that the Error is about.

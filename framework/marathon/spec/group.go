@@ -3,6 +3,8 @@ package spec
 import (
 	"encoding/json"
 	"strings"
+
+	"github.com/meros-project/meros/internal/core/appid"
 )
 
 // GroupInfo is what a group says itself, beside what is in it.
@@ -92,7 +94,7 @@ func (r *groupReader) group(o *object, id, base string, depth int) *Group {
 	}
 	r.checkAlone(o, "scaleBy")
 
-	if g.HasEnforceRole = o.flag("enforceRole", &g.EnforceRole); g.EnforceRole && (g.ID == "/" || Parent(g.ID) != "/") {
+	if g.HasEnforceRole = o.flag("enforceRole", &g.EnforceRole); g.EnforceRole && (g.ID == "/" || appid.Parent(g.ID) != "/") {
 		o.add(o.path+"/enforceRole", "is true, must only be so for a top-level group")
 	}
 	if o.texts("dependencies", &g.Dependencies) {
@@ -104,7 +106,7 @@ func (r *groupReader) group(o *object, id, base string, depth int) *Group {
 				g.Dependencies[i] = strings.TrimSuffix(g.ID, "/") + "/" + dependency
 			}
 		}
-		g.Dependencies = o.absolute("dependencies", g.Dependencies, Parent(g.ID))
+		g.Dependencies = o.absolute("dependencies", g.Dependencies, appid.Parent(g.ID))
 	} else if o.reader.Replace {
 		g.Dependencies = []string{}
 	}
@@ -160,15 +162,15 @@ func (o *object) groupBelow(path string) string {
 		return path
 	}
 	// Clients such as meros apply send {"id": "blog"} to /blog, and do not mean /blog/blog.
-	if fromRoot, err := Canonical(id, "/"); err == nil && id[0] != '/' && strings.HasSuffix(path, fromRoot) {
+	if fromRoot, err := appid.Canonical(id, "/"); err == nil && id[0] != '/' && strings.HasSuffix(path, fromRoot) {
 		return path
 	}
 
-	full, err := Canonical(id, path)
+	full, err := appid.Canonical(id, path)
 	switch {
 	case err != nil:
 		o.add(o.path+"/id", "%v", err)
-	case !Under(full, path):
+	case !appid.Under(full, path):
 		o.add(o.path+"/id", "is %s, must be the group %s of the path, or inside it", full, path)
 	default:
 		return full
@@ -183,7 +185,7 @@ func (r *groupReader) check(err *Error, path string) {
 }
 
 func (r *groupReader) inside(o *object, id, group string) {
-	if id != "" && id != "/" && Parent(id) != group {
+	if id != "" && id != "/" && appid.Parent(id) != group {
 		r.check(Invalid("/id", "is %s, must be inside the group %s", id, group), o.path)
 	}
 }

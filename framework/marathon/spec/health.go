@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
@@ -175,8 +176,14 @@ func effective(seconds int) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// PortOf is where a check looks, of an instance with these ports; 0 if it has no such port.
-func PortOf(index, port *int, ports []int) int {
+// ReadinessPort is the port that a readiness check asks, of an instance with these ports; 0 if it
+// has no such port.
+func (a *App) ReadinessPort(r *ReadinessCheck, ports []int) int {
+	return portOf(new(a.PortNamed(r.PortName)), nil, ports)
+}
+
+// portOf is where a check looks, of an instance with these ports; 0 if it has no such port.
+func portOf(index, port *int, ports []int) int {
 	switch {
 	case port != nil:
 		return *port
@@ -193,7 +200,7 @@ func slaveHealth(checks []HealthCheck, ports []int) *offer.HealthCheck {
 		if !h.BySlave() {
 			continue
 		}
-		c := offer.Check{Port: uint16(PortOf(h.PortIndex, h.Port, ports)), Delay: effective(h.DelaySeconds), Interval: time.Duration(h.IntervalSeconds) * time.Second,
+		c := offer.Check{Port: uint16(portOf(h.PortIndex, h.Port, ports)), Delay: effective(h.DelaySeconds), Interval: time.Duration(h.IntervalSeconds) * time.Second,
 			Timeout: time.Duration(h.TimeoutSeconds) * time.Second}
 		switch h.Protocol {
 		case COMMAND:
@@ -220,9 +227,9 @@ func (c *Check) task(ports []int) *offer.Check {
 	case c.Exec != nil:
 		out.Kind, out.Command = offer.CheckCommand, &offer.Command{Value: c.Exec.Command.Shell, Shell: true}
 	case c.TCP != nil:
-		out.Kind, out.Port = offer.CheckTCP, uint16(PortOf(c.TCP.PortIndex, c.TCP.Port, ports))
+		out.Kind, out.Port = offer.CheckTCP, uint16(portOf(c.TCP.PortIndex, c.TCP.Port, ports))
 	default:
-		out.Kind, out.Port, out.Path, out.Scheme = offer.CheckHTTP, uint16(PortOf(c.HTTP.PortIndex, c.HTTP.Port, ports)), c.HTTP.Path, strings.ToLower(c.HTTP.Scheme)
+		out.Kind, out.Port, out.Path, out.Scheme = offer.CheckHTTP, uint16(portOf(c.HTTP.PortIndex, c.HTTP.Port, ports)), c.HTTP.Path, strings.ToLower(c.HTTP.Scheme)
 	}
 	return out
 }
@@ -258,7 +265,7 @@ func (c *checker) health(a *App) {
 				c.noZero(path+"/command/value", h.Command.Value)
 			}
 		default:
-			c.add(path+"/protocol", "is %s, must be HTTP, HTTPS, TCP, COMMAND, MESOS_HTTP, MESOS_HTTPS or MESOS_TCP", clip(h.Protocol))
+			c.add(path+"/protocol", "is %s, must be HTTP, HTTPS, TCP, COMMAND, MESOS_HTTP, MESOS_HTTPS or MESOS_TCP", fielderr.Clip(h.Protocol))
 			continue
 		}
 		c.seconds(path+"/gracePeriodSeconds", h.GracePeriodSeconds, 0, maxSeconds)
@@ -301,8 +308,8 @@ func (c *checker) path(path, value string) {
 }
 
 func (c *checker) ready(a *App, r *ReadinessCheck, path string) {
-	c.need(r.Protocol == HTTP || r.Protocol == HTTPS, path+"/protocol", "is %s, must be HTTP or HTTPS", clip(r.Protocol))
-	c.need(a.PortNamed(r.PortName) >= 0, path+"/portName", "is %s, must be the name of one of portDefinitions", clip(r.PortName))
+	c.need(r.Protocol == HTTP || r.Protocol == HTTPS, path+"/protocol", "is %s, must be HTTP or HTTPS", fielderr.Clip(r.Protocol))
+	c.need(a.PortNamed(r.PortName) >= 0, path+"/portName", "is %s, must be the name of one of portDefinitions", fielderr.Clip(r.PortName))
 	c.seconds(path+"/intervalSeconds", r.IntervalSeconds, 1, 24*3600)
 	c.need(r.TimeoutSeconds >= 1 && r.TimeoutSeconds < r.IntervalSeconds, path+"/timeoutSeconds", "is %d, must be at least 1 and less than intervalSeconds (%d); the default is 10",
 		r.TimeoutSeconds, r.IntervalSeconds)

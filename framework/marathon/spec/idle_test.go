@@ -12,7 +12,7 @@ import (
 )
 
 func TestPod_GPUShareAndLimitsSurviveTheStore(t *testing.T) {
-	read, bad := spec.ReadPod("", []byte(`{"id":"p","containers":[{"name":"a","image":{"id":"x"},
+	read, bad := strict().Pod("", []byte(`{"id":"p","containers":[{"name":"a","image":{"id":"x"},
 		"resources":{"cpus":1,"mem":64,"gpuShare":true},"resourceLimits":{"cpus":"unlimited"}}]}`))
 	require.Nil(t, bad, "%v", bad)
 	stored, err := json.Marshal(read.Pod)

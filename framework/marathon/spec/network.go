@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -135,7 +136,7 @@ func (o *object) networks(to *[]Network, warning string) (given bool) {
 		case ownAddress:
 			o.reader.warn(o.path, warning)
 		default:
-			o.add(o.path+"/mode", "is %s, must be host, container/bridge or container", clip(n.Mode))
+			o.add(o.path+"/mode", "is %s, must be host, container/bridge or container", fielderr.Clip(n.Mode))
 		}
 		o.ignore("name", "labels")
 		out = append(out, n)
@@ -183,9 +184,9 @@ func (o *object) wiring(a *App) {
 	if mode := map[string]string{"HOST": Host, "BRIDGE": Bridged, "USER": ownAddress}[strings.ToUpper(docker)]; docker != "" {
 		switch {
 		case mode == "":
-			o.add(o.path+"/container/docker/network", "is %s, must be HOST, BRIDGE or USER", clip(docker))
+			o.add(o.path+"/container/docker/network", "is %s, must be HOST, BRIDGE or USER", fielderr.Clip(docker))
 		case chosen && a.Networks[0].Mode != mode:
-			o.add(o.path+"/container/docker/network", "is %s, must be absent with other networks", clip(docker))
+			o.add(o.path+"/container/docker/network", "is %s, must be absent with other networks", fielderr.Clip(docker))
 		default:
 			a.Networks = []Network{{mode}}
 		}
@@ -261,10 +262,10 @@ func (a *App) mappingOf(port int) int {
 func (a *App) CheckedPort(h *HealthCheck, ports []int) int {
 	if h.Port != nil && a.Networks[0].Mode == ownAddress {
 		if n := a.mappingOf(*h.Port); n >= 0 {
-			return PortOf(&n, nil, ports)
+			return portOf(&n, nil, ports)
 		}
 	}
-	return PortOf(h.PortIndex, h.Port, ports)
+	return portOf(h.PortIndex, h.Port, ports)
 }
 
 func (o *object) ports(to *[]Port) {
@@ -319,7 +320,7 @@ func (c *checker) served(a *App) {
 			c.need(m.ContainerPort >= 0 && m.ContainerPort <= math.MaxUint16, path+"/containerPort", "is %d, must be 0 to 65535", m.ContainerPort)
 			for _, protocol := range strings.Split(m.Protocol, ",") {
 				port := protocol + strconv.Itoa(m.HostPort)
-				c.need(m.HostPort == 0 || !taken[port], path+"/hostPort", "is %d, must not repeat for %s", m.HostPort, clip(protocol))
+				c.need(m.HostPort == 0 || !taken[port], path+"/hostPort", "is %d, must not repeat for %s", m.HostPort, fielderr.Clip(protocol))
 				taken[port] = true
 			}
 		}
@@ -330,10 +331,10 @@ func (c *checker) served(a *App) {
 		p, path := &ports[i], fmt.Sprintf("%s/%d", list, i)
 		c.need(p.Port >= 0 && p.Port <= math.MaxUint16, path+number, "is %d, must be 0 to 65535", p.Port)
 		c.need(p.Port == 0 || !numbers[p.Port], path+number, "is %d, must not repeat", p.Port)
-		c.need(p.Name == "" || !names[p.Name], path+"/name", "is %s, must not repeat", clip(p.Name))
-		c.need(p.Protocol == "tcp" || p.Protocol == "udp" || p.Protocol == "udp,tcp", path+"/protocol", "is %s, must be tcp, udp or udp,tcp", clip(p.Protocol))
+		c.need(p.Name == "" || !names[p.Name], path+"/name", "is %s, must not repeat", fielderr.Clip(p.Name))
+		c.need(p.Protocol == "tcp" || p.Protocol == "udp" || p.Protocol == "udp,tcp", path+"/protocol", "is %s, must be tcp, udp or udp,tcp", fielderr.Clip(p.Protocol))
 		if p.Name != "" {
-			c.need(len(p.Name) <= 63 && !strings.ContainsFunc(p.Name, notOfPort), path+"/name", "is %s, must have at most 63 small letters, digits and dashes", clip(p.Name))
+			c.need(len(p.Name) <= 63 && !strings.ContainsFunc(p.Name, notOfPort), path+"/name", "is %s, must have at most 63 small letters, digits and dashes", fielderr.Clip(p.Name))
 		}
 		names[p.Name], numbers[p.Port] = true, true
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -475,7 +477,7 @@ func (h *PodHealth) check(a *App) HealthCheck {
 func (p *Pod) validate(a *App) *Error {
 	var c checker
 	c.need(len(p.Containers) >= 1 && len(p.Containers) <= maxList, "/containers", "has %d, must have 1 to %d", len(p.Containers), maxList)
-	c.need(p.Scaling.Kind == "fixed", "/scaling/kind", "is %s, must be fixed", clip(p.Scaling.Kind))
+	c.need(p.Scaling.Kind == "fixed", "/scaling/kind", "is %s, must be fixed", fielderr.Clip(p.Scaling.Kind))
 	c.instances(a)
 	c.podVolumes(p)
 	c.placement(a)
@@ -487,8 +489,8 @@ func (p *Pod) validate(a *App) *Error {
 	names, served := map[string]bool{}, map[int]bool{}
 	for i, part := range p.parts {
 		path, k := fmt.Sprintf("/containers/%d", i), &p.Containers[i]
-		if err := offer.ValidateID("name", k.Name); err != nil || len(k.Name) > 32 || names[k.Name] || checkName(k.Name) != "" {
-			return Invalid(path+"/name", "is %s, must be 1 to 32 small letters, digits and dashes, and must not repeat", clip(k.Name))
+		if err := offer.ValidateID("name", k.Name); err != nil || len(k.Name) > 32 || names[k.Name] || appid.CheckName(k.Name) != "" {
+			return Invalid(path+"/name", "is %s, must be 1 to 32 small letters, digits and dashes, and must not repeat", fielderr.Clip(k.Name))
 		}
 		names[k.Name] = true
 		for n, e := range k.Endpoints {

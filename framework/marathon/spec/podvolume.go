@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
+	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -105,13 +106,13 @@ func (c *checker) podVolumes(p *Pod) {
 	for i := range p.Containers {
 		for j, m := range p.Containers[i].VolumeMounts {
 			path := fmt.Sprintf("/containers/%d/volumeMounts/%d/name", i, j)
-			c.need(p.volume(m.Name) != nil, path, "is %s, must be the name of one of volumes", clip(m.Name))
+			c.need(p.volume(m.Name) != nil, path, "is %s, must be the name of one of volumes", fielderr.Clip(m.Name))
 		}
 	}
 	for i := range p.Volumes {
 		v, path := &p.Volumes[i], fmt.Sprintf("/volumes/%d", i)
-		c.need(offer.ValidateID("name", v.Name) == nil && p.volume(v.Name) == v, path+"/name", "is %s, must be a name without slashes, and must not repeat", clip(v.Name))
-		c.need(v.Host == "" || v.Host[0] == '/', path+"/host", "is %s, must be an absolute path", clip(v.Host))
+		c.need(offer.ValidateID("name", v.Name) == nil && p.volume(v.Name) == v, path+"/name", "is %s, must be a name without slashes, and must not repeat", fielderr.Clip(v.Name))
+		c.need(v.Host == "" || v.Host[0] == '/', path+"/host", "is %s, must be an absolute path", fielderr.Clip(v.Host))
 		c.need(v.Host == "" && (v.Secret == "" || v.Persistent == nil) || v.Secret == "" && v.Persistent == nil, path, "must have at most one of host, persistent and secret")
 	}
 }

@@ -24,7 +24,7 @@ func TestPreferencesAndRunner_ReachTheTask(t *testing.T) {
 	require.Equal(t, want, task.Preferences)
 	require.Equal(t, "wasm", task.Task.Runner)
 
-	pod, bad := spec.ReadPod("/p", []byte(`{"id": "/p", "containers": [{"name": "c", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "x"}}}],
+	pod, bad := strict().Pod("/p", []byte(`{"id": "/p", "containers": [{"name": "c", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "x"}}}],
 		"scheduling": {"placement": {"preferences": [{"fieldName": "disk", "operator": "IS", "value": "ssd"}]}}}`))
 	require.Nil(t, bad)
 	require.Equal(t, want, pod.PreferredRules())

@@ -55,11 +55,3 @@ func (c *checker) ignored(path, reason string) {
 func ReadApp(base *App, group string, body []byte) (Change, *Error) {
 	return (&Reader{Strict: true}).App(base, group, body)
 }
-
-// ReadPod is [Reader.Pod] in strict mode.
-func ReadPod(id string, body []byte) (*App, *Error) { return (&Reader{Strict: true}).Pod(id, body) }
-
-// ReadGroup is [Reader.Group] in strict mode.
-func ReadGroup(id string, body []byte) (*Group, *Error) {
-	return (&Reader{Strict: true}).Group(id, body)
-}

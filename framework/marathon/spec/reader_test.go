@@ -11,6 +11,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
+func strict() *spec.Reader { return &spec.Reader{Strict: true} }
+
 // Each ordinary form gives the same app as its clean form.
 func TestReaderOrdinaryForms(t *testing.T) {
 	const image = `"container":{"docker":{"image":"x"`
@@ -79,7 +81,7 @@ func TestAppTaskAppliesDockerSettings(t *testing.T) {
 }
 
 func TestPodBridgePortsAndVolumes(t *testing.T) {
-	p, err := spec.ReadPod("", []byte(`{"id":"p","role":"db","networks":[{"mode":"container/bridge"}],"secrets":{"key":{"source":"tls/key"}},"environment":{"A":{"secret":"key"}},
+	p, err := strict().Pod("", []byte(`{"id":"p","role":"db","networks":[{"mode":"container/bridge"}],"secrets":{"key":{"source":"tls/key"}},"environment":{"A":{"secret":"key"}},
 		"volumes":[{"name":"data","persistent":{"size":10}},{"name":"key","secret":"key"}],
 		"containers":[{"name":"a","image":{"id":"x","forcePull":true},"endpoints":[{"name":"web","containerPort":80,"hostPort":0,"protocol":["tcp","udp"]}],
 			"healthCheck":{"http":{"endpoint":"web"}},"volumeMounts":[{"name":"data","mountPath":"data"},{"name":"key","mountPath":"key.pem"}]}]}`))

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
@@ -84,6 +85,6 @@ func (c *checker) secrets(path string, secrets map[string]Secret) {
 		c.need(err == nil, path+"/"+key, "%v", err)
 		_, stored := s.Stored()
 		c.need(s.OnChange == "" || strings.EqualFold(s.OnChange, "ignore") || stored && s.Restarts(), path+"/"+key+"/onChange",
-			"is %s, must be ignore, or restart with a source store:NAME", clip(s.OnChange))
+			"is %s, must be ignore, or restart with a source store:NAME", fielderr.Clip(s.OnChange))
 	}
 }

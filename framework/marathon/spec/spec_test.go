@@ -45,7 +45,7 @@ func TestWhatTheOriginalShowsIsTaken(t *testing.T) {
 		"residency":{"relaunchEscalationTimeoutSeconds":3600,"taskLostBehavior":"WAIT_FOREVER"},"unreachableStrategy":"disabled","killSelection":"YOUNGEST_FIRST",
 		"upgradeStrategy":{"maximumOverCapacity":0,"minimumHealthCapacity":0},"version":"2018-01-01T00:00:00.000Z","tasksRunning":1,"tasks":[{"id":"db.1"}]}`)
 	require.Equal(t, &spec.Persistent{Size: 10, Type: "root"}, a.Container.Volumes[0].Persistent)
-	p, err := spec.ReadPod("", []byte(`{"id":"/pod","user":null,"labels":{},"networks":[{"labels":{},"mode":"host","name":null}],"scaling":{"instances":2,"kind":"fixed","maxInstances":null},
+	p, err := strict().Pod("", []byte(`{"id":"/pod","user":null,"labels":{},"networks":[{"labels":{},"mode":"host","name":null}],"scaling":{"instances":2,"kind":"fixed","maxInstances":null},
 		"containers":[{"name":"a","exec":{"command":{"shell":"serve"}},"healthCheck":null,"image":null,"lifecycle":null,"user":null,"endpoints":[],"artifacts":[]}]}`))
 	require.Nil(t, err, "%v", err)
 	require.Equal(t, 2, p.Instances)
@@ -175,15 +175,15 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 	require.Equal(t, 400, err.Status)
 	_, err = spec.ReadApp(spec.NewApp("/web"), "/", []byte(`{"Instances":1}`))
 	require.ErrorContains(t, err, "did you mean instances?")
-	_, err = spec.ReadGroup("/", []byte(deep))
+	_, err = strict().Group("/", []byte(deep))
 	require.ErrorContains(t, err, "deep")
-	_, err = spec.ReadGroup("", []byte(`{"id":"a","apps":[{"id":"/b/x","cmd":"x"}]}`))
+	_, err = strict().Group("", []byte(`{"id":"a","apps":[{"id":"/b/x","cmd":"x"}]}`))
 	require.ErrorContains(t, err, "must be inside the group /a")
-	_, err = spec.ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b","apps":[{"id":"x","cmd":"x","instances":-1}]}]}`))
+	_, err = strict().Group("", []byte(`{"id":"a","groups":[{"id":"b","apps":[{"id":"x","cmd":"x","instances":-1}]}]}`))
 	require.Equal(t, "/groups/0/apps/0/instances", err.Details[0].Path)
-	_, err = spec.ReadGroup("", []byte(`{"id":"a","dependencies":["/b"`+strings.Repeat(`,"/b"`, 100)+`]}`))
+	_, err = strict().Group("", []byte(`{"id":"a","dependencies":["/b"`+strings.Repeat(`,"/b"`, 100)+`]}`))
 	require.ErrorContains(t, err, "/dependencies: has 101, must have at most 100")
-	_, err = spec.ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b"}`+strings.Repeat(`,{"id":"b"}`, 10_000)+`]}`))
+	_, err = strict().Group("", []byte(`{"id":"a","groups":[{"id":"b"}`+strings.Repeat(`,{"id":"b"}`, 10_000)+`]}`))
 	require.ErrorContains(t, err, "/groups/10000: is one too many")
 	for path, body := range map[string]string{
 		"/containers":                       `{"id":"p"}`,
@@ -196,14 +196,14 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		"/scaling/kind":                     `{"id":"p","scaling":{"kind":"auto"},"containers":[{"name":"a"}]}`,
 		"/constraints/0/1":                  `{"id":"p","scheduling":{"placement":{"constraints":[{"fieldName":"x","operator":"NEAR"}]}},"containers":[{"name":"a"}]}`,
 	} {
-		_, err = spec.ReadPod("", []byte(body))
+		_, err = strict().Pod("", []byte(body))
 		require.NotNil(t, err, body)
 		require.Equal(t, path, err.Details[0].Path, body)
 	}
 }
 
 func TestContainersOfAnInstanceShareItsVolumes(t *testing.T) {
-	p, err := spec.ReadPod("", []byte(`{"id":"p","volumes":[{"name":"cache"},{"name":"host","host":"/srv"},{"name":"spare"}],"containers":[
+	p, err := strict().Pod("", []byte(`{"id":"p","volumes":[{"name":"cache"},{"name":"host","host":"/srv"},{"name":"spare"}],"containers":[
 		{"name":"a","exec":{"command":{"shell":"x"}},"volumeMounts":[{"name":"cache","mountPath":"/var/cache"},{"name":"host","mountPath":"/srv"}]},
 		{"name":"b","exec":{"command":{"shell":"x"}},"volumeMounts":[{"name":"cache","mountPath":"in","readOnly":true}]}]}`))
 	require.Nil(t, err, "%v", err)
@@ -279,17 +279,6 @@ func TestABridgedAppHasThePortsOfItsHost(t *testing.T) {
 	require.Len(t, c.App.PortDefinitions, 1)
 }
 
-func TestIDsAreMadeAbsolute(t *testing.T) {
-	for _, x := range [][3]string{{"b", "/a", "/a/b"}, {"/b", "/a", "/b"}, {"../c/", "/a/b", "/a/c"}, {"./c", "/", "/c"}, {"/", "/a", "/"}} {
-		got, err := spec.Canonical(x[0], x[1])
-		require.NoError(t, err)
-		require.Equal(t, x[2], got)
-	}
-	require.Equal(t, "a_b", spec.Safe("/a/b"))
-	require.Equal(t, []string{"/a", "/", ""}, []string{spec.Parent("/a/b"), spec.Parent("/a"), spec.Parent("/")})
-	require.True(t, spec.Under("/a/b", "/a") && !spec.Under("/ab", "/a") && spec.Under("/a", "/"))
-}
-
 func TestAnAppThatListensOnAPortOfItsOwnHasItsOwnNetwork(t *testing.T) {
 	a := readApp(t, `{"id":"/web","container":{"docker":{"image":"nginx","network":"BRIDGE","portMappings":[{"containerPort":80,"hostPort":0},
 		{"containerPort":53,"hostPort":5353,"protocol":"udp,tcp"},{}]}},"healthChecks":[{"protocol":"MESOS_TCP","portIndex":0}]}`)
@@ -319,7 +308,7 @@ func FuzzReadApp(f *testing.F) {
 			task := c.App.Task("x", nil)
 			c.App.Complete(&task.Task, "h", c.App.Ports([]uint64{1, 2, 3}), nil, "")
 		}
-		_, _ = spec.ReadGroup("", body)
-		_, _ = spec.ReadPod("", body)
+		_, _ = strict().Group("", body)
+		_, _ = strict().Pod("", body)
 	})
 }

@@ -4,12 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
 func TestComplete_LaterAttemptKeepsThePodsVolumes(t *testing.T) {
-	p, err := spec.ReadPod("", []byte(`{"id":"p","role":"db","secrets":{"key":{"source":"tls/key"}},
+	p, err := strict().Pod("", []byte(`{"id":"p","role":"db","secrets":{"key":{"source":"tls/key"}},
 		"volumes":[{"name":"data","persistent":{"size":10}},{"name":"run"},{"name":"key","secret":"key"}],
 		"containers":[{"name":"a","image":{"id":"x"},"volumeMounts":[{"name":"data","mountPath":"data","readOnly":true},
 			{"name":"run","mountPath":"run"},{"name":"key","mountPath":"key.pem"}]}]}`))

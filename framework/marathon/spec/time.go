@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // A Time is a moment in milliseconds since 1970. The version of an app, a pod or a group is the Time of its change; zero means none.
@@ -11,21 +13,13 @@ type Time int64
 
 const timeFormat = "2006-01-02T15:04:05.000Z"
 
-// TimeOf cuts t to milliseconds; the zero time is 0.
-func TimeOf(t time.Time) Time {
-	if t.IsZero() {
-		return 0
-	}
-	return Time(t.UnixMilli())
-}
-
 // ParseTime reads what String writes.
 func ParseTime(text string) (Time, error) {
 	t, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil || t.Year() < 1971 || t.Year() > 9999 {
-		return 0, fmt.Errorf("%s is not a time (allowed: such as 2015-09-30T09:09:17.614Z)", clip(text))
+		return 0, fmt.Errorf("%s is not a time (allowed: such as 2015-09-30T09:09:17.614Z)", fielderr.Clip(text))
 	}
-	return TimeOf(t), nil
+	return Time(t.UnixMilli()), nil
 }
 
 // String writes the time as in 2015-09-30T09:09:17.614Z.

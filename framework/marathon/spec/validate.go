@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -94,12 +95,12 @@ func (c *checker) run(a *App) {
 	}
 	c.need(n <= maxText, "/args", "has %d bytes, must have at most %d", n, maxText)
 	c.need(len(a.Args) == 0 || a.Args[0] != "" || image, "/args/0", "is empty, must be a program")
-	c.need(a.Executor == "" || a.Executor == "//cmd", "/executor", "is %s, must be empty or //cmd", clip(a.Executor))
-	c.need(len(a.User) <= offer.MaxID && !strings.ContainsFunc(a.User, control), "/user", "is %s, must be the name of a user", clip(a.User))
+	c.need(a.Executor == "" || a.Executor == "//cmd", "/executor", "is %s, must be empty or //cmd", fielderr.Clip(a.Executor))
+	c.need(len(a.User) <= offer.MaxID && !strings.ContainsFunc(a.User, control), "/user", "is %s, must be the name of a user", fielderr.Clip(a.User))
 	c.environment("/env", a.Env, a.Secrets)
 	c.secrets("/secrets", a.Secrets)
 	_, known := offer.ParseSignal(a.StopSignal)
-	c.need(known || a.StopSignal == "", "/stopSignal", "is %s, must be a signal such as SIGQUIT, or a number from 1 to %d", clip(a.StopSignal), offer.MaxSignal)
+	c.need(known || a.StopSignal == "", "/stopSignal", "is %s, must be a signal such as SIGQUIT, or a number from 1 to %d", fielderr.Clip(a.StopSignal), offer.MaxSignal)
 	c.need(len(a.Labels) <= maxList*10, "/labels", "has %d, must have at most %d", len(a.Labels), maxList*10)
 	for i := range a.Fetch {
 		f := &a.Fetch[i]
@@ -121,7 +122,7 @@ func (c *checker) environment(path string, env map[string]Value, secrets map[str
 		c.noZero(path+"/"+name, v.Text)
 		if v.Secret != "" {
 			_, there := secrets[v.Secret]
-			c.need(there, path+"/"+name+"/secret", "is %s, must be the name of one of secrets", clip(v.Secret))
+			c.need(there, path+"/"+name+"/secret", "is %s, must be the name of one of secrets", fielderr.Clip(v.Secret))
 		}
 	}
 	c.need(n <= 4*maxText, path, "has %d bytes, must have at most %d", n, 4*maxText)
@@ -176,7 +177,7 @@ func (c *checker) constraints(field string, written [][]string, most int, valida
 		if len(k) != 2 && len(k) != 3 {
 			c.add(path, "has %d parts, must have a field, an operator and perhaps a value", len(k))
 		} else if _, err := core.ParseOperator(k[1]); err != nil {
-			c.add(path+"/1", "is %s, must be UNIQUE, CLUSTER, GROUP_BY, LIKE, UNLIKE, MAX_PER or IS", clip(k[1]))
+			c.add(path+"/1", "is %s, must be UNIQUE, CLUSTER, GROUP_BY, LIKE, UNLIKE, MAX_PER or IS", fielderr.Clip(k[1]))
 		} else if err := validate(rule); err != nil {
 			c.add(path, "%v", err)
 		}
@@ -215,7 +216,7 @@ func (c *checker) strategy(a *App) {
 	c.seconds("/backoffSeconds", a.BackoffSeconds, 0, maxSeconds)
 	c.seconds("/maxLaunchDelaySeconds", a.MaxLaunchDelaySeconds, 0, maxSeconds)
 	c.need(a.BackoffFactor >= 1 && a.BackoffFactor <= 100, "/backoffFactor", "is %v, must be 1 to 100", a.BackoffFactor)
-	c.need(a.KillSelection == YoungestFirst || a.KillSelection == OldestFirst, "/killSelection", "is %s, must be %s or %s", clip(a.KillSelection), YoungestFirst, OldestFirst)
+	c.need(a.KillSelection == YoungestFirst || a.KillSelection == OldestFirst, "/killSelection", "is %s, must be %s or %s", fielderr.Clip(a.KillSelection), YoungestFirst, OldestFirst)
 	if g := a.TaskKillGracePeriodSeconds; g != nil {
 		c.seconds("/taskKillGracePeriodSeconds", *g, 0, maxSeconds)
 	}
@@ -244,7 +245,7 @@ func (c *checker) container(a *App) {
 	if k == nil {
 		return
 	}
-	c.need(k.Type == "DOCKER" || k.Type == "MESOS", "/container/type", "is %s, must be DOCKER or MESOS", clip(k.Type))
+	c.need(k.Type == "DOCKER" || k.Type == "MESOS", "/container/type", "is %s, must be DOCKER or MESOS", fielderr.Clip(k.Type))
 	c.need(k.Type != "DOCKER" || k.Docker != nil && k.Docker.Image != "", "/container/docker/image", "is missing")
 	if err := offercheck.ValidateImage(a.taskImage()); err != nil {
 		c.add("/container/docker/image", "%v", err)
@@ -254,17 +255,17 @@ func (c *checker) container(a *App) {
 	for i := range k.Volumes {
 		v, path := &k.Volumes[i], fmt.Sprintf("/container/volumes/%d", i)
 		if p := v.Persistent; p != nil {
-			c.need(p.Type == "root", path+"/persistent/type", "is %s, must be root", clip(p.Type))
-			c.need(p.OnLoss == "" || p.OnLoss == "restart" || p.OnLoss == "wait", path+"/persistent/onLoss", "is %s, must be restart or wait", clip(p.OnLoss))
+			c.need(p.Type == "root", path+"/persistent/type", "is %s, must be root", fielderr.Clip(p.Type))
+			c.need(p.OnLoss == "" || p.OnLoss == "restart" || p.OnLoss == "wait", path+"/persistent/onLoss", "is %s, must be restart or wait", fielderr.Clip(p.OnLoss))
 			c.need(p.Size >= 1 && p.Size <= 1<<30, path+"/persistent/size", "is %d, must be 1 to %d MiB", p.Size, 1<<30)
 			c.need(v.Mode == "RW" && v.HostPath == "" && v.Secret == "", path, "must have the mode RW, and neither hostPath nor secret, to be persistent")
 			continue
 		}
 		if v.Secret != "" {
 			_, there := a.Secrets[v.Secret]
-			c.need(there, path+"/secret", "is %s, must be the name of one of secrets", clip(v.Secret))
+			c.need(there, path+"/secret", "is %s, must be the name of one of secrets", fielderr.Clip(v.Secret))
 		} else {
-			c.need(v.Mode == "RW" || v.Mode == "RO", path+"/mode", "is %s, must be RW or RO", clip(v.Mode))
+			c.need(v.Mode == "RW" || v.Mode == "RO", path+"/mode", "is %s, must be RW or RO", fielderr.Clip(v.Mode))
 		}
 		volumes = append(volumes, v.task("", []byte("secret")))
 		if err := offercheck.ValidateContainer(nil, offer.NetworkHost, volumes); err != nil {

@@ -90,7 +90,7 @@ func (c *Core) checkAbilities(h *change) *spec.Error {
 		if def := h.draft.apps[id].def; def != nil && def.Resident() {
 			if why := c.unableSlave(id, def); why != "" {
 				c.surveyNow() // so that a repetition sees a slave that has just been changed
-				return spec.Errorf(422, "Nothing was changed: %s.", why)
+				return Errorf(422, "Nothing was changed: %s.", why)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func (h *change) exists(format, id string) *spec.Error {
 	if err := h.claim(id); err != nil {
 		return err
 	}
-	return spec.Errorf(409, format, id)
+	return Errorf(409, format, id)
 }
 
 // claimDraft claims everything that the request names, also what would stay as it is.

@@ -33,8 +33,8 @@ func (i *instance) unchecked() bool {
 }
 
 func (c *Core) minUptime(def *spec.App) time.Duration {
-	if seconds := def.UpgradeStrategy.MinUptimeSeconds; seconds != nil {
-		return spec.Seconds(*seconds)
+	if n := def.UpgradeStrategy.MinUptimeSeconds; n != nil {
+		return seconds(*n)
 	}
 	return c.cfg.MinUptime
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
-	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -23,8 +22,8 @@ func (c *Core) backOff(a *app, failedStart bool) {
 		return
 	}
 
-	most := spec.Seconds(d.MaxLaunchDelaySeconds)
-	delay := min(spec.Seconds(d.BackoffSeconds), most)
+	most := seconds(d.MaxLaunchDelaySeconds)
+	delay := min(seconds(d.BackoffSeconds), most)
 	if failedStart {
 		if a.delay > 0 {
 			delay = time.Duration(min(float64(a.delay)*d.BackoffFactor, float64(most)))

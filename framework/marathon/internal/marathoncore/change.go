@@ -5,6 +5,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/kvtable"
 )
 
@@ -40,7 +41,7 @@ func (f *draft) group() string {
 		return groups[0] // it contains the others
 	}
 	if ids := f.ids(); len(ids) == 1 {
-		return spec.Parent(ids[0])
+		return appid.Parent(ids[0])
 	}
 	return "/"
 }
@@ -116,11 +117,11 @@ type change struct {
 func (c *Core) handleRequest(ev Asked) {
 	switch {
 	case !c.loaded:
-		c.refuse(ev, spec.Errorf(503, "The state is being read. Try again in a moment."))
+		c.refuse(ev, Errorf(503, "The state is being read. Try again in a moment."))
 	case c.change == nil:
 		c.serveRequest(ev)
 	case len(c.queued) >= c.cfg.MaxAsked:
-		c.refuse(ev, spec.Errorf(503, "%d requests are already waiting. Try again later.", len(c.queued)))
+		c.refuse(ev, Errorf(503, "%d requests are already waiting. Try again later.", len(c.queued)))
 	default:
 		c.queued = append(c.queued, ev)
 	}
@@ -249,7 +250,7 @@ func checkCommitSize(changes []Change) *spec.Error {
 		bytes += len(changes[n].Key) + len(changes[n].Value)
 	}
 	if len(changes) > kvtable.MaxChanges || bytes > kvtable.MaxCommit {
-		return spec.Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes: split it into smaller requests.",
+		return Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes: split it into smaller requests.",
 			len(changes), bytes, kvtable.MaxChanges, kvtable.MaxCommit)
 	}
 	return nil
@@ -274,7 +275,7 @@ func (c *Core) submitChange(h *change, changes []Change, parts bool) {
 				c.advanceDeployment(d)
 			}
 			c.undoPendingKills(h.draft)
-			c.refuse(h.ask, spec.Errorf(503, "Nothing was changed, since it could not be stored: %s", err))
+			c.refuse(h.ask, Errorf(503, "Nothing was changed, since it could not be stored: %s", err))
 		} else {
 			c.applyChange(h)
 		}
@@ -383,7 +384,7 @@ func (c *Core) findConflicts(h *change) *spec.Error {
 		}
 	}
 	if len(h.conflicts) > 0 && !r.Force {
-		err := spec.Errorf(409, "App is locked by one or more deployments. Override with the option '?force=true'. View details at '/v2/deployments/%s'.",
+		err := Errorf(409, "App is locked by one or more deployments. Override with the option '?force=true'. View details at '/v2/deployments/%s'.",
 			h.conflicts[0].ID)
 		for _, d := range h.conflicts {
 			err.Deployments = append(err.Deployments, spec.Ref{ID: d.ID})

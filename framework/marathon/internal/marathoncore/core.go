@@ -230,7 +230,7 @@ func (c *Core) uuid() string {
 
 // nextVersion returns the current time, raised if necessary above the last version.
 func (c *Core) nextVersion() spec.Time {
-	return max(spec.TimeOf(c.now), c.last+1)
+	return max(TimeOf(c.now), c.last+1)
 }
 
 // markDirty queues an app for reconciliation before the Step ends.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 )
 
 // cyclic is the depth of an app that is in a dependency cycle or depends on one.
@@ -44,7 +45,7 @@ func (g *graph) members(dep string) []string {
 		}
 	})
 	for n, _ := slices.BinarySearch(g.ids, dep); n < len(g.ids) && strings.HasPrefix(g.ids[n], dep); n++ {
-		if id := g.ids[n]; spec.Under(id, dep) && g.draft.apps[id].def != nil {
+		if id := g.ids[n]; appid.Under(id, dep) && g.draft.apps[id].def != nil {
 			ids = append(ids, id)
 		}
 	}
@@ -60,7 +61,7 @@ func (g *graph) depth(id string) int {
 	g.depths[id] = cyclic // until the search returns
 	most := 0
 	for _, dep := range g.dependencies(id) {
-		inside := spec.Under(id, dep)
+		inside := appid.Under(id, dep)
 		least, known := g.behind[dep]
 		if inside || !known {
 			least = 0
@@ -116,7 +117,7 @@ func (g *graph) markNeeded(id string, marks map[string]bool) {
 // dependencies are those of an app and of the groups that contain it.
 func (g *graph) dependencies(id string) []string {
 	all := g.c.defined(g.draft, id).Dependencies
-	for group := spec.Parent(id); group != ""; group = spec.Parent(group) {
+	for group := appid.Parent(id); group != ""; group = appid.Parent(group) {
 		if info := g.c.group(g.draft, group); info != nil && len(info.Dependencies) > 0 {
 			all = append(slices.Clip(all), info.Dependencies...)
 		}
@@ -152,7 +153,7 @@ func (c *Core) emptyDependencies(f *draft, group *spec.Group, tenant *Tenant) (w
 	var visit func(*spec.Group)
 	visit = func(from *spec.Group) {
 		for _, dep := range from.Dependencies {
-			mayKnow := tenant == nil || spec.Under(dep, group.ID) || tenant.Owns(dep)
+			mayKnow := tenant == nil || appid.Under(dep, group.ID) || tenant.Owns(dep)
 			if mayKnow && len(warnings) < maxDependencyWarnings && len(g.members(dep)) == 0 {
 				warnings = append(warnings, fmt.Sprintf("/dependencies: group %s depends on %s, which has no app or pod, so it does not wait "+
 					"(./NAME is inside the group, and NAME is beside it)", from.ID, dep))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/kvtable"
 )
 
@@ -26,7 +27,7 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 	}
 	actsAtOnce := r.Do == Forgive || r.Do == ChangeVolumes || r.Do == Cancel && r.Force
 	if r.DryRun && actsAtOnce {
-		return false, spec.Errorf(400, "Nothing was changed: this request has no dry run.")
+		return false, Errorf(400, "Nothing was changed: this request has no dry run.")
 	}
 	if err := c.checkRequiredVersion(r); err != nil {
 		return false, err
@@ -59,7 +60,7 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 	case Forgive:
 		a, ok := c.apps.Get(r.ID)
 		if !ok || a.waiting == 0 && a.delay == 0 {
-			return false, spec.Errorf(404, "Application %s not found in tasks queue.", r.ID)
+			return false, Errorf(404, "Application %s not found in tasks queue.", r.ID)
 		}
 		c.resetBackoff(a)
 		return true, nil
@@ -70,7 +71,7 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 	case CreatePod, PutPod, DeletePod:
 		return false, c.editPod(h)
 	default:
-		return false, spec.Errorf(400, "verb %d is not known", r.Do)
+		return false, Errorf(400, "verb %d is not known", r.Do)
 	}
 	return false, nil
 }
@@ -83,16 +84,16 @@ func (c *Core) checkRequiredVersion(r *Request) *spec.Error {
 
 	switch def := c.latest(r.ID).def; {
 	case r.Do != Put:
-		return spec.Errorf(400, "Nothing was changed: only a PUT of one app can require a version.")
+		return Errorf(400, "Nothing was changed: only a PUT of one app can require a version.")
 	case def == nil:
 		return noApp(r.ID)
 	case def.Version != r.IfVersion:
-		return spec.Errorf(412, "Nothing was changed: app '%s' has version %s, not %s.", r.ID, def.Version, r.IfVersion)
+		return Errorf(412, "Nothing was changed: app '%s' has version %s, not %s.", r.ID, def.Version, r.IfVersion)
 	}
 	return nil
 }
 
-func noApp(id string) *spec.Error { return spec.Errorf(404, "App '%s' does not exist", id) }
+func noApp(id string) *spec.Error { return Errorf(404, "App '%s' does not exist", id) }
 
 // putApp adds the app that body defines to the draft.
 func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
@@ -187,7 +188,7 @@ func idsOf(apps []json.RawMessage) ([]string, *spec.Error) {
 		}
 		err := json.Unmarshal(one, &name)
 		if err == nil {
-			ids[n], err = spec.Canonical(name.ID, "/")
+			ids[n], err = appid.Canonical(name.ID, "/")
 		}
 		if err != nil || ids[n] == "/" {
 			return nil, spec.Invalid(fmt.Sprintf("/%d/id", n), "must be the id of an app")
@@ -211,14 +212,14 @@ func (c *Core) checkNewApps(h *change, ids []string) *spec.Error {
 	if err := h.claim(ids...); err != nil { // the count says what exists
 		return err
 	}
-	return spec.Errorf(422, "The request creates %d apps at once, must be at most %d: split it into smaller requests.", added, kvtable.MaxChanges)
+	return Errorf(422, "The request creates %d apps at once, must be at most %d: split it into smaller requests.", added, kvtable.MaxChanges)
 }
 
 // killInstances ends instances by their ids, or those of an app on a host.
 func (c *Core) killInstances(h *change) *spec.Error {
 	r, f := &h.ask.Request, h.draft
 	if r.Scale && r.Wipe {
-		return spec.Errorf(400, "You cannot use scale and wipe at the same time.")
+		return Errorf(400, "You cannot use scale and wipe at the same time.")
 	}
 
 	acrossApps := r.ID == "" && r.Instances != nil
@@ -242,7 +243,7 @@ func (c *Core) killInstances(h *change) *spec.Error {
 			continue
 		}
 		if i == nil || r.ID != "" && i.app.id != r.ID {
-			return spec.Errorf(404, "Task '%s' does not exist", id)
+			return Errorf(404, "Task '%s' does not exist", id)
 		}
 		if !i.terminating && !listed[i] {
 			f.kill = append(f.kill, i)
@@ -272,7 +273,7 @@ func (c *Core) cancel(h *change) (done bool, err *spec.Error) {
 	r := &h.ask.Request
 	n := slices.IndexFunc(c.deployments, func(d *deployment) bool { return d.ID == r.ID })
 	if n < 0 {
-		return false, spec.Errorf(404, "DeploymentPlan %s does not exist", r.ID)
+		return false, Errorf(404, "DeploymentPlan %s does not exist", r.ID)
 	}
 	d := c.deployments[n]
 	if err := h.claim(d.ids()...); err != nil {
@@ -319,7 +320,7 @@ func (c *Core) cancelTarget(id string, from spec.Time, automatic bool) (*version
 	}
 	target, ok := a.rollbackTarget(from, rejected)
 	if !ok {
-		return nil, spec.Errorf(409, "Nothing was changed: rollbacks have left every version of %s that was fully available. "+
+		return nil, Errorf(409, "Nothing was changed: rollbacks have left every version of %s that was fully available. "+
 			"Name a version with meros apps rollback %s VERSION, or halt the deployment with force=true.", id, id)
 	}
 	return cmp.Or(target, noVersion), nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 )
 
 // editGroup sets, changes or removes a group with everything in it.
@@ -34,7 +35,7 @@ func (c *Core) editGroup(h *change) *spec.Error {
 	there := c.showsGroup(g.ID)
 	if r.Do == CreateGroup {
 		if c.latest(g.ID).def != nil || g.ID != "/" && c.isGroup(nil, g.ID) {
-			return spec.Errorf(409, "Group %s is already created. Use PUT to change this group.", g.ID)
+			return Errorf(409, "Group %s is already created. Use PUT to change this group.", g.ID)
 		}
 	}
 	switch {
@@ -79,7 +80,7 @@ func (c *Core) scaleGroup(f *draft, group string, by float64) (bad *spec.Error) 
 	return bad
 }
 
-func noGroup(id string) *spec.Error { return spec.Errorf(404, "Group '%s' does not exist", id) }
+func noGroup(id string) *spec.Error { return Errorf(404, "Group '%s' does not exist", id) }
 
 func (c *Core) info(f *draft, id string) spec.GroupInfo {
 	if g := c.group(f, id); g != nil {
@@ -165,13 +166,13 @@ func (c *Core) rollbackGroup(f *draft, group string, at spec.Time) *spec.Error {
 		return spec.Invalid("/version", "is %s, must be one of the versions that are kept, in which the group was there", at)
 	}
 	c.apps.Scan(func(id string, a *app) bool {
-		if v := a.asOf(at); spec.Under(id, group) && v != a.latest() {
+		if v := a.asOf(at); appid.Under(id, group) && v != a.latest() {
 			f.revert(id, v)
 		}
 		return true
 	})
 	c.groups.Scan(func(id string, _ []groupVersion) bool {
-		if g := c.groupAsOf(id, at); spec.Under(id, group) && g != c.group(nil, id) {
+		if g := c.groupAsOf(id, at); appid.Under(id, group) && g != c.group(nil, id) {
 			f.groups[id] = g
 		}
 		return true
@@ -188,11 +189,11 @@ func (c *Core) GroupVersions(group string) []spec.Time {
 	for n := len(c.roots) - 1; n >= 0; n-- {
 		changed := group == "/"
 		c.apps.Ascend(group, func(id string, a *app) bool {
-			changed = changed || spec.Under(id, group) && a.at(c.roots[n]) != nil
+			changed = changed || appid.Under(id, group) && a.at(c.roots[n]) != nil
 			return !changed && strings.HasPrefix(id, group)
 		})
 		c.groups.Ascend(group, func(id string, all []groupVersion) bool {
-			changed = changed || spec.Under(id, group) && slices.ContainsFunc(all, func(v groupVersion) bool { return v.at == c.roots[n] })
+			changed = changed || appid.Under(id, group) && slices.ContainsFunc(all, func(v groupVersion) bool { return v.at == c.roots[n] })
 			return !changed && strings.HasPrefix(id, group)
 		})
 		if changed {
@@ -229,7 +230,7 @@ func (c *Core) Group(id string, at spec.Time, tasks bool) *Group {
 			}
 			all[path] = &Group{ID: path, Dependencies: nonNil(info.Dependencies), EnforceRole: info.EnforceRole, Apps: []App{}, Pods: []any{}, Groups: []*Group{}}
 			if path != id {
-				above := need(spec.Parent(path))
+				above := need(appid.Parent(path))
 				above.Groups = append(above.Groups, all[path])
 			}
 		}
@@ -237,7 +238,7 @@ func (c *Core) Group(id string, at spec.Time, tasks bool) *Group {
 	}
 	top, there := need(id), id == "/"
 	changed := func(g *Group, v spec.Time) {
-		for there = true; ; g = all[spec.Parent(g.ID)] {
+		for there = true; ; g = all[appid.Parent(g.ID)] {
 			g.Version = max(g.Version, v)
 			if g == top {
 				return
@@ -245,7 +246,7 @@ func (c *Core) Group(id string, at spec.Time, tasks bool) *Group {
 		}
 	}
 	c.groups.Ascend(id, func(path string, versions []groupVersion) bool {
-		if n := asOf(versions, at); n >= 0 && versions[n].shown() && spec.Under(path, id) {
+		if n := asOf(versions, at); n >= 0 && versions[n].shown() && appid.Under(path, id) {
 			changed(need(path), versions[n].at)
 		}
 		return strings.HasPrefix(path, id)
@@ -255,8 +256,8 @@ func (c *Core) Group(id string, at spec.Time, tasks bool) *Group {
 		if at != 0 {
 			v = a.asOf(at)
 		}
-		if spec.Under(path, id) && path != id && v.def != nil {
-			g := need(spec.Parent(path))
+		if appid.Under(path, id) && path != id && v.def != nil {
+			g := need(appid.Parent(path))
 			if v.def.Pod != nil {
 				g.Pods = append(g.Pods, v.def.Pod)
 			} else {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 )
 
 // keepEmptiedGroup keeps the group around a deleted app, pod or group, if that was its last member.
@@ -12,7 +13,7 @@ import (
 func (c *Core) keepEmptiedGroup(h *change) {
 	r, f := &h.ask.Request, h.draft
 	deletes := r.Do == Delete || r.Do == DeletePod || r.Do == DeleteGroup
-	if parent := spec.Parent(r.ID); deletes && parent != "" && !c.isGroup(f, parent) {
+	if parent := appid.Parent(r.ID); deletes && parent != "" && !c.isGroup(f, parent) {
 		f.groups[parent], f.emptied = nil, parent
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 )
 
 // In the fixture, /g/x was defined with the dependency ../y when that meant /y, and /old has lost its
@@ -32,7 +33,7 @@ func TestEmptiedGroup_NeedsNoRightAndExpires(t *testing.T) {
 		}
 		w.request(Request{Do: Put, ID: id, Body: []byte(`{"cmd":"serve","instances":0}`), Authorize: onlyTheApp})
 		w.request(Request{Do: Delete, ID: id, Force: true, Authorize: onlyTheApp})
-		require.NotNil(t, w.c.Group(spec.Parent(id), 0, false))
+		require.NotNil(t, w.c.Group(appid.Parent(id), 0, false))
 	}
 	require.LessOrEqual(t, w.c.groups.Len(), kept)
 }

@@ -186,7 +186,7 @@ func TestPutApps_TooManyAreRefusedBeforeTheyAreRead(t *testing.T) {
 	assert.Contains(t, err.Error(), "creates 5000 apps at once, must be at most 4096")
 
 	// The count must not tell a client which of another's apps exist.
-	denied := spec.Errorf(403, "denied")
+	denied := Errorf(403, "denied")
 	err = w.try(Request{Do: PutAll, Body: []byte(listOf(5000, stoppedApp)), Authorize: func(Claim) *spec.Error { return denied }})
 	assert.Equal(t, 403, err.Status)
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -91,7 +90,7 @@ func (c *Core) beginHealth(i *instance) {
 		h := &health{index: n}
 		i.health = append(i.health, h)
 
-		wait := min(spec.Seconds(checks[n].IntervalSeconds), firstProbe)
+		wait := min(seconds(checks[n].IntervalSeconds), firstProbe)
 		if i.adopted { // it has had time to start under the earlier leader
 			wait -= max(c.now.Sub(i.started), 0)
 		}
@@ -136,7 +135,7 @@ func (c *Core) sendRecheck(i *instance, h *health) {
 func (i *instance) healthProbe(h *health) Probe {
 	k := &i.def().HealthChecks[h.index]
 	return Probe{Instance: i.id, Check: h.index, Host: i.at.Hostname, IP: i.ip(), Port: i.def().CheckedPort(k, i.ports), Protocol: k.Protocol, Path: k.Path,
-		Timeout: spec.Seconds(k.TimeoutSeconds), SlaveAddress: i.at.Address}
+		Timeout: seconds(k.TimeoutSeconds), SlaveAddress: i.at.Address}
 }
 
 // ip returns the IP that the instance's slave advertises, or "".
@@ -191,7 +190,7 @@ func (c *Core) handleRegularProbe(i *instance, h *health, ev *Probed) {
 
 	h.rechecking = !ev.OK && (h.rechecking || !h.alive)
 	h.resting = i.needsRest(h)
-	h.due = c.now.Add(spec.Seconds(i.def().HealthChecks[h.index].IntervalSeconds))
+	h.due = c.now.Add(seconds(i.def().HealthChecks[h.index].IntervalSeconds))
 	c.scheduleProbe(i, h)
 }
 
@@ -235,7 +234,7 @@ func (c *Core) applyHealthResult(i *instance, h *health, ev *Probed) {
 		return // it says nothing about the instance
 	}
 
-	h.timedOut = !ev.OK && ev.Status == 0 && !h.first.IsZero() && c.now.Sub(h.sentAt) >= spec.Seconds(k.TimeoutSeconds)
+	h.timedOut = !ev.OK && ev.Status == 0 && !h.first.IsZero() && c.now.Sub(h.sentAt) >= seconds(k.TimeoutSeconds)
 	if ev.OK {
 		if h.first.IsZero() {
 			h.first = c.now
@@ -282,7 +281,7 @@ func (c *Core) countResult(i *instance, h *health, passed bool) bool {
 		h.strikes = 0
 		return false
 	}
-	if !h.graceEnded && c.now.Before(i.started.Add(spec.Seconds(k.GracePeriodSeconds))) {
+	if !h.graceEnded && c.now.Before(i.started.Add(seconds(k.GracePeriodSeconds))) {
 		return false
 	}
 
@@ -344,9 +343,9 @@ func (c *Core) probeReadiness(i *instance) {
 	}
 	r := &i.def().ReadinessChecks[0]
 	// Should the answer get lost, this asks again.
-	i.readinessTimer = c.setTimer(c.now.Add(spec.Seconds(r.TimeoutSeconds+r.IntervalSeconds)), func() { i.readinessTimer = nil; c.probeReadiness(i) })
-	c.effect(Probe{Instance: i.id, Check: Readiness, Host: i.at.Hostname, IP: i.ip(), Port: spec.PortOf(new(i.def().PortNamed(r.PortName)), nil, i.ports),
-		Protocol: r.Protocol, Path: r.Path, Timeout: spec.Seconds(r.TimeoutSeconds)})
+	i.readinessTimer = c.setTimer(c.now.Add(seconds(r.TimeoutSeconds+r.IntervalSeconds)), func() { i.readinessTimer = nil; c.probeReadiness(i) })
+	c.effect(Probe{Instance: i.id, Check: Readiness, Host: i.at.Hostname, IP: i.ip(), Port: i.def().ReadinessPort(r, i.ports),
+		Protocol: r.Protocol, Path: r.Path, Timeout: seconds(r.TimeoutSeconds)})
 }
 
 func (c *Core) handleReadiness(i *instance, ev *Probed) {
@@ -357,7 +356,7 @@ func (c *Core) handleReadiness(i *instance, ev *Probed) {
 	i.readinessTimer = nil
 	c.applyReadiness(i, ev)
 	if !i.ready {
-		interval := spec.Seconds(i.def().ReadinessChecks[0].IntervalSeconds)
+		interval := seconds(i.def().ReadinessChecks[0].IntervalSeconds)
 		i.readinessTimer = c.setTimer(c.now.Add(interval), func() { i.readinessTimer = nil; c.probeReadiness(i) })
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -48,7 +49,7 @@ func (h *idleVolume) instance(pod bool) string {
 	if !pod {
 		return h.ID
 	}
-	return h.ID[:len(spec.Safe(h.App))+len(".")+len(offer.UUID{}.String())] // without the container's name
+	return h.ID[:len(appid.Safe(h.App))+len(".")+len(offer.UUID{}.String())] // without the container's name
 }
 
 func (h *idleVolume) volumeID(n int) string { return launchercore.VolumeID(offer.TaskID(h.ID), n) }

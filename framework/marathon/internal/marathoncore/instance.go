@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/recovery"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
 	"github.com/meros-project/meros/internal/core/taskend"
 	"github.com/meros-project/meros/offer"
@@ -123,7 +124,7 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 	return n > c.cfg.Work
 }
 
-func (c *Core) newInstanceID(a *app) string { return spec.Safe(a.id) + "." + c.uuid() }
+func (c *Core) newInstanceID(a *app) string { return appid.Safe(a.id) + "." + c.uuid() }
 
 // launchInstance submits an instance that was just added to the launcher.
 func (c *Core) launchInstance(i *instance) {
@@ -536,7 +537,7 @@ func (c *Core) recordFailure(i *instance, task offer.TaskID, state offer.State, 
 	a.condition.noteFailure(c.now)
 	i.earnSuccessor() // before a kill for its health, which nobody has asked for
 	a.failure = &Failure{AppID: a.id, Host: i.at.Hostname, Message: message, State: state.String(), TaskID: cmp.Or(string(task), i.id),
-		Timestamp: spec.TimeOf(c.now), Version: i.version.at, SlaveID: string(i.at.Slave)}
+		Timestamp: TimeOf(c.now), Version: i.version.at, SlaveID: string(i.at.Slave)}
 	return entry(failurePrefix+a.id, a.failure)
 }
 

@@ -27,7 +27,7 @@ func (c *Core) awaitLease(i *instance) {
 	if i.unreachableTimer != nil {
 		return
 	}
-	lease := spec.Seconds(i.def().LeaseSeconds)
+	lease := seconds(i.def().LeaseSeconds)
 	i.unreachableTimer = c.setTimer(c.now.Add(lease+offercheck.LeaseMargin(lease)), func() {
 		i.unreachableTimer = nil
 		c.expunge(i)
@@ -50,7 +50,7 @@ func (c *Core) stopLeaseCountdowns() {
 func (c *Core) awaitUnknownLeases(a *app) bool {
 	c.stopTimer(a.leaseTimer)
 	a.leaseTimer = nil
-	lease := spec.Seconds(a.want.def.LeaseSeconds)
+	lease := seconds(a.want.def.LeaseSeconds)
 	if lease == 0 || c.restoredAt.IsZero() {
 		return false
 	}

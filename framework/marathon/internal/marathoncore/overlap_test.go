@@ -47,7 +47,7 @@ func TestOverlap_WhichChecksAllowIt(t *testing.T) {
 		`{"exec":{"command":{"shell":"probe $PORT_API"}}}`: true,
 	} {
 		const container = `"exec":{"command":{"shell":"serve"}},"resources":{"cpus":0.1,"mem":32}`
-		pod, err := spec.ReadPod("/pod", fmt.Appendf(nil, `{"id":"/pod","containers":[{"name":"a",%s},
+		pod, err := (&spec.Reader{Strict: true}).Pod("/pod", fmt.Appendf(nil, `{"id":"/pod","containers":[{"name":"a",%s},
 			{"name":"b",%[1]s,"endpoints":[{"name":"api","hostPort":0}],"healthCheck":%s}]}`, container, check))
 		require.Nil(t, err, check)
 		assert.Equal(t, want, reachOfChecks(pod, "") == onlyItself, check)

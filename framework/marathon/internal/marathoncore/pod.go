@@ -7,6 +7,7 @@ import (
 
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -246,7 +247,7 @@ func (c *Core) editPod(h *change) *spec.Error {
 	before := c.latest(r.ID).def
 	switch isPod := before != nil && before.Pod != nil; {
 	case r.Do == DeletePod && !isPod:
-		return spec.Errorf(404, "Pod '%s' does not exist", r.ID)
+		return Errorf(404, "Pod '%s' does not exist", r.ID)
 	case r.Do == PutPod && before != nil && !isPod:
 		return spec.Invalid("/id", "is %s, must not be that of an app", r.ID)
 	}
@@ -332,7 +333,7 @@ func (c *Core) Pod(id string) (PodStatus, bool) {
 	if !ok || a.latest().def == nil || a.latest().def.Pod == nil {
 		return PodStatus{}, false
 	}
-	now := spec.TimeOf(c.now)
+	now := TimeOf(c.now)
 	v := PodStatus{ID: id, Spec: a.latest().def.Pod, Status: "STABLE", StatusSince: a.latest().at, Instances: []PodInstance{}, TerminationHistory: []Termination{},
 		LastUpdated: now, LastChanged: a.latest().at, VersionAvailable: c.versionAvailable(a)}
 	if n := a.latest().def.Instances; a.want != a.latest() || a.count(available, stale) != n || a.count(0, 0) != n {
@@ -354,7 +355,7 @@ func (c *Core) Pod(id string) (PodStatus, bool) {
 
 // instanceOfTask removes the container's name and the attempt from the ID of a task.
 func (a *app) instanceOfTask(id string) string {
-	prefix := spec.Safe(a.id) + "."
+	prefix := appid.Safe(a.id) + "."
 	uuid, _, _ := strings.Cut(strings.TrimPrefix(id, prefix), ".")
 	return prefix + uuid
 }
@@ -371,9 +372,9 @@ func (i *instance) podView(now spec.Time) PodInstance {
 	case i.placed():
 		status = "STAGING"
 	}
-	since := spec.TimeOf(i.since)
+	since := TimeOf(i.since)
 	if !i.started.IsZero() {
-		since = spec.TimeOf(i.started)
+		since = TimeOf(i.started)
 	}
 	v := PodInstance{ID: i.id, Status: status, StatusSince: since, AgentHostname: i.at.Hostname, AgentID: i.at.Slave, Containers: []ContainerInstance{},
 		SpecReference: "/v2/pods" + i.app.id + "::versions/" + i.version.at.String(), LastUpdated: now, LastChanged: since}
@@ -394,5 +395,5 @@ func (c *Core) PodInstance(id string) (PodInstance, bool) {
 	if i == nil || i.parts == nil {
 		return PodInstance{}, false
 	}
-	return i.podView(spec.TimeOf(c.now)), true
+	return i.podView(TimeOf(c.now)), true
 }

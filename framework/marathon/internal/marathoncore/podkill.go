@@ -60,13 +60,13 @@ func (c *Core) KilledInstance(id string) (v KilledInstance, ok bool) {
 	for n := range i.at.Attributes {
 		agent.Attributes = append(agent.Attributes, i.at.Attributes[n].Name+":"+i.at.Attributes[n].String())
 	}
-	v.State.Condition.Name, v.State.Since, v.State.ActiveSince = condition(i.state), v.StatusSince, spec.TimeOf(i.started)
+	v.State.Condition.Name, v.State.Since, v.State.ActiveSince = condition(i.state), v.StatusSince, TimeOf(i.started)
 	if u := i.def().UnreachableStrategy; !u.Disabled {
 		v.UnreachableStrategy = &u
 	}
 	for _, p := range i.parts {
 		t := killedTask{TaskID: p.id, RunSpecVersion: i.version.at}
-		t.Status.StagedAt, t.Status.StartedAt, t.Status.Condition.Name = spec.TimeOf(p.at.Launched), spec.TimeOf(i.started), condition(p.state)
+		t.Status.StagedAt, t.Status.StartedAt, t.Status.Condition.Name = TimeOf(p.at.Launched), TimeOf(i.started), condition(p.state)
 		network := &t.Status.NetworkInfo
 		network.HostName, network.HostPorts, network.IPAddresses = p.at.Hostname, nonNil(p.ports), i.addresses()
 		v.Tasks[p.id] = t

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/fair"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -150,7 +151,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	if c.namesake(nil, a.id) != "" {
 		out = append(out, offer.Problem{Code: "service-name-shared", Severity: offer.SeverityWarning,
 			Advice: "Create one of the apps again under another ID.",
-			Kind:   "service", Subject: a.id, Message: fmt.Sprintf("shares the name %s.%s with another app, so its clients reach both", spec.Reversed(a.id), offer.ServiceDomain)})
+			Kind:   "service", Subject: a.id, Message: fmt.Sprintf("shares the name %s.%s with another app, so its clients reach both", appid.Reversed(a.id), offer.ServiceDomain)})
 	}
 	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
 	// advice is about a volume that an instance waits for, or about room if nothing else is known
@@ -333,7 +334,7 @@ func (i *instance) healthChecks() []spec.HealthCheck {
 // gracePeriod returns the longest of an instance's health checks.
 func (i *instance) gracePeriod() (longest time.Duration) {
 	for _, k := range i.healthChecks() {
-		longest = max(longest, spec.Seconds(k.GracePeriodSeconds))
+		longest = max(longest, seconds(k.GracePeriodSeconds))
 	}
 	return longest
 }

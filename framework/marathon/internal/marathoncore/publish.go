@@ -17,7 +17,7 @@ type Notice struct {
 type fields = map[string]any
 
 func (c *Core) publish(kind string, f fields) {
-	c.effect(Publish{Notice{kind, spec.TimeOf(c.now), f}})
+	c.effect(Publish{Notice{kind, TimeOf(c.now), f}})
 }
 
 // publishCondition publishes an instance's new condition.

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -22,7 +23,7 @@ func (c *Core) resolveID(h *change) *spec.Error {
 	}
 
 	r.ID = "/" + strings.TrimPrefix(r.ID, "/")
-	canonical, unusual := spec.Canonical(r.ID, "/")
+	canonical, unusual := appid.Canonical(r.ID, "/")
 	if canonical == r.ID {
 		return nil
 	}
@@ -59,7 +60,7 @@ func checkStorable(id string) error {
 	if strings.Contains(id, "@") || !utf8.ValidString(id) { // an @ separates the parts of a stored key
 		return errors.New("must be UTF-8 without @")
 	}
-	if err := offer.ValidateID("task ID", spec.Safe(id)+"."+offer.UUID{}.String()); err != nil {
+	if err := offer.ValidateID("task ID", appid.Safe(id)+"."+offer.UUID{}.String()); err != nil {
 		return fmt.Errorf("must fit into the IDs of its tasks: %w", err)
 	}
 	return nil

@@ -20,7 +20,7 @@ func (Resumed) event() {}
 func (c *Core) onHold() bool { return c.restore != nil && c.restore.onHold }
 
 func refusalOnHold(what string) *spec.Error {
-	return spec.Errorf(409, "The cluster is on hold after a restore, so %s. Review meros status, then run: meros resume", what)
+	return Errorf(409, "The cluster is on hold after a restore, so %s. Review meros status, then run: meros resume", what)
 }
 
 // surveyOnHold keeps the survivors and the announced work up to date, as slaves return.

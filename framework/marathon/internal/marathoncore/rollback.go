@@ -48,7 +48,7 @@ func (c *Core) noteProgress(a *app) {
 
 func (c *Core) extendDeadline(a *app) {
 	c.stopTimer(a.watch.deadline)
-	wait := spec.Seconds(a.want.def.UpgradeStrategy.RollbackAfterSeconds)
+	wait := seconds(a.want.def.UpgradeStrategy.RollbackAfterSeconds)
 	wait = max(wait, c.minUptime(a.want.def)+time.Second) // or no upgrade could succeed
 	a.watch.deadline = c.setTimer(a.condition.excuse.countFrom(c.now).Add(wait), func() {
 		k := &a.condition

@@ -38,7 +38,7 @@ func (c *Core) handleSecrets(list []offer.SecretInfo) {
 	c.secrets = map[string]spec.Time{}
 	for _, s := range list {
 		if !s.Unreadable {
-			c.secrets[s.Name] = spec.TimeOf(s.Updated)
+			c.secrets[s.Name] = TimeOf(s.Updated)
 		}
 	}
 	if !c.loaded || c.change != nil || c.disconnected {
@@ -106,13 +106,13 @@ func (c *Core) needsNewSecrets(a *app) bool {
 		return false
 	}
 	// If the masters' clock is ahead, wait for it: the restart must be newer than the change.
-	return changed != 0 && changed <= spec.TimeOf(c.now) &&
+	return changed != 0 && changed <= TimeOf(c.now) &&
 		!slices.ContainsFunc(a.versions, func(v *version) bool { return v.configVersion >= changed }) &&
 		len(a.instancesWhere(func(i *instance) bool { return !i.terminating && i.launchedBefore(changed) })) > 0
 }
 
 func (i *instance) launchedBefore(t spec.Time) bool {
-	return !i.at.Launched.IsZero() && spec.TimeOf(i.at.Launched) < t
+	return !i.at.Launched.IsZero() && TimeOf(i.at.Launched) < t
 }
 
 // outdatedSecrets names the stored secrets that were set after an instance was launched.

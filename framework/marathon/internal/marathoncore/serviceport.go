@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/servicename"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -49,10 +50,10 @@ func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
 		if def == nil || f.apps[id].configVersion != f.version {
 			continue
 		}
-		if err := servicename.Validate(spec.Reversed(id)); err != nil && from == nil && def.ServesClients() {
+		if err := servicename.Validate(appid.Reversed(id)); err != nil && from == nil && def.ServesClients() {
 			out = append(out, serviceConflict{"/id", fmt.Sprintf("is %s: %v", id, err)})
 		}
-		if name := spec.Reversed(id); from == nil {
+		if name := appid.Reversed(id); from == nil {
 			if other := cmp.Or(c.namesake(f, id), added[name]); other != "" {
 				out = append(out, serviceConflict{"/id", fmt.Sprintf("is %s, must not have the same service name as %s: %s.%s", id, other, name, offer.ServiceDomain)})
 			}
@@ -81,7 +82,7 @@ func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
 // namesake returns another existing app with the same service name, as /db.shop for /shop/db, or "".
 // It skips those that f, which may be nil, deletes.
 func (c *Core) namesake(f *draft, id string) string {
-	for _, other := range c.totals.names[spec.Reversed(id)] {
+	for _, other := range c.totals.names[appid.Reversed(id)] {
 		if other != id && c.defined(f, other) != nil {
 			return other
 		}

@@ -175,9 +175,9 @@ func (c *Core) checkShares(h *change) *spec.Error {
 		switch more := growth[l.of]; {
 		case more <= 0:
 		case (own[l.of]+more-1)/l.unit >= most:
-			return spec.Errorf(403, "You would have too many %s (allowed by the policy's caps: %d).", l.name, most)
+			return Errorf(403, "You would have too many %s (allowed by the policy's caps: %d).", l.name, most)
 		case l.all > 0 && l.all+more > all:
-			return spec.Errorf(403, "There would be too many %s (allowed for all tenants together: %d).", l.name, all)
+			return Errorf(403, "There would be too many %s (allowed for all tenants together: %d).", l.name, all)
 		}
 	}
 	return nil
@@ -195,11 +195,11 @@ func (c *Core) checkDeployments(h *change) *spec.Error {
 			}
 		}
 		if own >= most {
-			return spec.Errorf(403, "%d deployments of your apps are running, which is your limit. Wait for one of them to end, or cancel it.", own)
+			return Errorf(403, "%d deployments of your apps are running, which is your limit. Wait for one of them to end, or cancel it.", own)
 		}
 	}
 	if len(c.deployments)-len(h.conflicts) >= all {
-		return spec.Errorf(403, "%d deployments are running, which is the limit. Wait for one of them to end.", len(c.deployments))
+		return Errorf(403, "%d deployments are running, which is the limit. Wait for one of them to end.", len(c.deployments))
 	}
 	return nil
 }

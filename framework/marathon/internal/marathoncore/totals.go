@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/core/appid"
 )
 
 // totals summarize the latest versions of all apps, so that a request need not visit each app.
@@ -36,7 +37,7 @@ func (t *totals) add(def *spec.App, sign int) {
 		return
 	}
 	t.apps += sign
-	name := spec.Reversed(def.ID)
+	name := appid.Reversed(def.ID)
 	if sign > 0 {
 		t.names[name] = append(t.names[name], def.ID)
 	} else if t.names[name] = slices.DeleteFunc(t.names[name], func(id string) bool { return id == def.ID }); len(t.names[name]) == 0 {

@@ -36,7 +36,7 @@ func trialLength(def *spec.App) time.Duration {
 	var interval time.Duration
 	for _, part := range parts {
 		for _, k := range part.HealthChecks {
-			interval = max(interval, spec.Seconds(k.IntervalSeconds))
+			interval = max(interval, seconds(k.IntervalSeconds))
 		}
 	}
 	probing := min(interval+trialMargin, 3*interval, longestProbing)
@@ -46,8 +46,8 @@ func trialLength(def *spec.App) time.Duration {
 	for _, part := range parts {
 		for _, k := range part.HealthChecks {
 			if k.BySlave() {
-				lastProbe := probing.Truncate(spec.Seconds(k.IntervalSeconds))
-				length = max(length, lastProbe+spec.Seconds(k.TimeoutSeconds)+slaveReportTime)
+				lastProbe := probing.Truncate(seconds(k.IntervalSeconds))
+				length = max(length, lastProbe+seconds(k.TimeoutSeconds)+slaveReportTime)
 			}
 		}
 	}

@@ -54,7 +54,7 @@ func (c *Core) excuseWaitingUpgrades() {
 
 	var trials []runningTrial
 	for _, a := range onTrial {
-		end := c.now.Add(spec.Seconds(c.trialSecondsLeft(a)))
+		end := c.now.Add(seconds(c.trialSecondsLeft(a)))
 		trials = append(trials, runningTrial{app: a, end: end, rooms: c.roomsAfterTrial(a)})
 	}
 	for _, a := range waiting {

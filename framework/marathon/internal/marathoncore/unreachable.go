@@ -1,9 +1,6 @@
 package marathoncore
 
-import (
-	"github.com/meros-project/meros/framework/marathon/spec"
-	"github.com/meros-project/meros/offer"
-)
+import "github.com/meros-project/meros/offer"
 
 // handleUnreachable starts the timers of an instance's unreachable strategy.
 func (c *Core) handleUnreachable(i *instance) {
@@ -22,7 +19,7 @@ func (c *Core) handleUnreachable(i *instance) {
 		i.unreachableTimer = nil
 		c.expunge(i)
 	}
-	inactive, most := spec.Seconds(u.InactiveAfterSeconds), spec.Seconds(u.ExpungeAfterSeconds)
+	inactive, most := seconds(u.InactiveAfterSeconds), seconds(u.ExpungeAfterSeconds)
 	since := c.now
 	i.unreachableTimer = c.setTimer(since.Add(inactive), func() {
 		switch {

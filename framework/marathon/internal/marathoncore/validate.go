@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -194,7 +195,7 @@ func (c *Core) checkDraft(f *draft) *spec.Error {
 		if f.apps[id].def == nil || c.latest(id).def != nil {
 			continue
 		}
-		for g := spec.Parent(id); g != "/"; g = spec.Parent(g) {
+		for g := appid.Parent(id); g != "/"; g = appid.Parent(g) {
 			if c.defined(f, g) != nil {
 				return spec.Invalid("/id", "is %s, but its parent %s is an app, must be a group", id, g)
 			}
@@ -204,7 +205,7 @@ func (c *Core) checkDraft(f *draft) *spec.Error {
 		}
 	}
 	for _, id := range sortedKeys(f.groups) {
-		for g := id; f.groups[id] != nil && g != "/"; g = spec.Parent(g) {
+		for g := id; f.groups[id] != nil && g != "/"; g = appid.Parent(g) {
 			if c.defined(f, g) != nil {
 				return spec.Invalid("/id", "is %s, but %s is an app, must be a group", id, g)
 			}
@@ -220,14 +221,14 @@ func (c *Core) isGroup(f *draft, id string) bool {
 		return true
 	}
 	found := false
-	inside := func(other string, there bool) { found = found || there && other != id && spec.Under(other, id) }
+	inside := func(other string, there bool) { found = found || there && other != id && appid.Under(other, id) }
 	c.apps.Ascend(id+"/", func(other string, _ *app) bool {
 		inside(other, c.defined(f, other) != nil)
-		return !found && spec.Under(other, id)
+		return !found && appid.Under(other, id)
 	})
 	c.groups.Ascend(id+"/", func(other string, _ []groupVersion) bool {
 		inside(other, c.group(f, other) != nil)
-		return !found && spec.Under(other, id)
+		return !found && appid.Under(other, id)
 	})
 	return found
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -42,7 +43,7 @@ type Queued struct {
 
 func (c *Core) taskOf(i *instance) Task {
 	t := Task{ID: i.id, AppID: i.app.id, Host: i.at.Hostname, Ports: nonNil(i.ports), ServicePorts: []int{}, SlaveID: i.at.Slave, State: i.state,
-		StagedAt: spec.TimeOf(i.since), StartedAt: spec.TimeOf(i.started), Version: i.version.at, IPAddresses: i.addresses(), CheckResult: i.check, LocalVolumes: []LocalVolume{},
+		StagedAt: TimeOf(i.since), StartedAt: TimeOf(i.started), Version: i.version.at, IPAddresses: i.addresses(), CheckResult: i.check, LocalVolumes: []LocalVolume{},
 		Region: i.at.Domain.Region, Zone: i.at.Domain.Zone, Role: i.def().Role, Available: i.class&available != 0,
 		Outdated: i.version.configVersion != i.app.latest().configVersion}
 	t.OutdatedSecrets = c.outdatedSecrets(i)
@@ -50,7 +51,7 @@ func (c *Core) taskOf(i *instance) Task {
 		t.TaskID = i.at.Task
 	}
 	if !i.at.Launched.IsZero() {
-		t.StagedAt = spec.TimeOf(i.at.Launched)
+		t.StagedAt = TimeOf(i.at.Launched)
 	}
 	if i.terminating && !i.state.Terminal() {
 		t.State = offer.Killing
@@ -65,7 +66,7 @@ func (c *Core) taskOf(i *instance) Task {
 	for _, h := range i.health {
 		if h.alive || h.failures > 0 {
 			t.HealthCheckResults = append(t.HealthCheckResults, HealthResult{Alive: h.alive, ConsecutiveFailures: h.failures,
-				FirstSuccess: spec.TimeOf(h.first), LastSuccess: spec.TimeOf(h.last), LastFailure: spec.TimeOf(h.failed),
+				FirstSuccess: TimeOf(h.first), LastSuccess: TimeOf(h.last), LastFailure: TimeOf(h.failed),
 				LastFailureCause: h.cause, InstanceID: i.id, TaskID: i.id})
 		}
 	}
@@ -134,7 +135,7 @@ func (c *Core) App(id string, tasks bool) (App, bool) {
 func (c *Core) Apps(group string, tasks bool) []App {
 	out := []App{}
 	c.apps.Ascend(group, func(id string, a *app) bool {
-		if !spec.Under(id, group) {
+		if !appid.Under(id, group) {
 			return group == "/" || len(id) >= len(group) && id[:len(group)] == group
 		}
 		if a.latest().def != nil {
@@ -237,9 +238,9 @@ func (c *Core) Queue() (out []Queued) {
 		if a.want.def == nil || why == "" && a.waiting == 0 && (missing == 0 || !a.backoffUntil.After(c.now)) {
 			return true
 		}
-		q := Queued{App: a.want.def, Count: a.waiting + missing, Since: spec.TimeOf(a.waitingSince), Delay: max(0, a.backoffUntil.Sub(c.now)), Set: a.want.set(), Why: why}
+		q := Queued{App: a.want.def, Count: a.waiting + missing, Since: TimeOf(a.waitingSince), Delay: max(0, a.backoffUntil.Sub(c.now)), Set: a.want.set(), Why: why}
 		if why != "" && a.waitingSince.IsZero() {
-			q.Since = spec.TimeOf(a.condition.shortSince)
+			q.Since = TimeOf(a.condition.shortSince)
 		}
 		a.instances.Scan(func(_ uint64, i *instance) bool {
 			switch {

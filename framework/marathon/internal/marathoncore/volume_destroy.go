@@ -56,5 +56,5 @@ func (h *change) noteDestruction(ids []string) *spec.Error {
 	if more := len(ids) - maxVolumesNamed; more > 0 {
 		named += fmt.Sprintf(" and %d more", more)
 	}
-	return spec.Errorf(400, "Nothing was changed: the request would destroy persistent volumes (%s), but %s", named, r.Doubt)
+	return Errorf(400, "Nothing was changed: the request would destroy persistent volumes (%s), but %s", named, r.Doubt)
 }

@@ -7,6 +7,7 @@ import (
 
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -37,7 +38,7 @@ func (c *Core) beginHold(a *app, q *volumeRequest) *hold {
 	if !q.Target {
 		return k
 	}
-	i := &instance{id: spec.Safe(a.id) + "." + c.uuid(), app: a, version: a.latest()}
+	i := &instance{id: appid.Safe(a.id) + "." + c.uuid(), app: a, version: a.latest()}
 	var t launcher.Task
 	if def := i.def(); def.Pod == nil {
 		t = def.Task(i.id, nil)
@@ -110,7 +111,7 @@ func (c *Core) finishHold(h *change, k *hold, q *volumeRequest) *spec.Error {
 	a := k.app
 	old := a.idleVolume(k.id)
 	if old == nil || !k.stop || k.placing || k.failure != "" {
-		return spec.Errorf(409, "The hold on %s is not ready: its instance must have stopped, and its target must exist.", k.id)
+		return Errorf(409, "The hold on %s is not ready: its instance must have stopped, and its target must exist.", k.id)
 	}
 	next := *old
 	var changes []Change

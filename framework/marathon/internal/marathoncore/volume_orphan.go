@@ -194,11 +194,11 @@ func (c *Core) adoptVolumes(h *change, a *app, id string) (done bool, err *spec.
 	}
 	if n < 0 {
 		c.surveyNow()
-		return false, spec.Errorf(404, "App '%s' has no orphaned volumes with the id %.200q in its role. If their slave has just returned, try again.", a.id, id)
+		return false, Errorf(404, "App '%s' has no orphaned volumes with the id %.200q in its role. If their slave has just returned, try again.", a.id, id)
 	}
 	s := a.survey.unrecorded[n]
 	if !c.fits(a, s) {
-		return false, spec.Errorf(422, "The %d volumes of %s were made for another number of volumes or another container than '%s' has. Copy their data with meros volumes save %s FILE and meros volumes restore VOLUME FILE.", s.Count, id, a.id, s.ID)
+		return false, Errorf(422, "The %d volumes of %s were made for another number of volumes or another container than '%s' has. Copy their data with meros volumes save %s FILE and meros volumes restore VOLUME FILE.", s.Count, id, a.id, s.ID)
 	}
 	adopted := a.recordOf(s, standing{Rank: c.rankBeyond(a, -a.rankDirection())})
 	adopted.Stamp = s.Place()
@@ -214,7 +214,7 @@ func (c *Core) adoptVolumes(h *change, a *app, id string) (done bool, err *spec.
 			return false, errHeld(replaced)
 		}
 		if v.placed() && v.instance.leased() && v.instance.runs() {
-			return false, spec.Errorf(409, "App '%s' has a lease, so its instance on %s must end first. Scale the app to 0, and adopt again.", a.id, replaced)
+			return false, Errorf(409, "App '%s' has a lease, so its instance on %s must end first. Scale the app to 0, and adopt again.", a.id, replaced)
 		}
 		if slices.Contains(c.copiesOf(a, replaced, v.Stamp), s) {
 			adopted.Stamp = c.nextStamp(a, v)

@@ -94,7 +94,7 @@ func (c *Core) Volumes() []Volumes {
 func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 	q := &volumeRequest{}
 	if err := json.Unmarshal(h.ask.Request.Body, q); err != nil {
-		return false, spec.Errorf(400, "Invalid JSON: %.200v", err)
+		return false, Errorf(400, "Invalid JSON: %.200v", err)
 	}
 	a, ok := c.apps.Get(h.ask.Request.ID)
 	if !ok || a.latest().def == nil {
@@ -103,7 +103,7 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 	switch q.Action {
 	case "acknowledge":
 		if a.loss == nil && c.awaitsLostVolumes(a) {
-			return false, spec.Errorf(409, "App '%s' has not restarted, but waits for its lost volumes. %s.", a.id, inventory.RecoverAdvice(c.lostVolume(a)))
+			return false, Errorf(409, "App '%s' has not restarted, but waits for its lost volumes. %s.", a.id, inventory.RecoverAdvice(c.lostVolume(a)))
 		}
 		if a.loss == nil {
 			return true, nil
@@ -135,9 +135,9 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 	case k != nil && k.app == a && !mine && q.Action == "hold":
 		return false, errHeld(k.id)
 	case !mine:
-		return false, spec.Errorf(409, "The hold on %.200q is over: it was not renewed, or Marathon has a new leader.", q.ID)
+		return false, Errorf(409, "The hold on %.200q is over: it was not renewed, or Marathon has a new leader.", q.ID)
 	case k.failure != "":
-		return false, spec.Errorf(409, "The new volumes cannot be created: %s", k.failure)
+		return false, Errorf(409, "The new volumes cannot be created: %s", k.failure)
 	case q.Action == "finish":
 		return false, c.finishHold(h, k, q)
 	case q.Action == "delete":
@@ -152,13 +152,13 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 		}
 	}
 	if a.idleVolume(k.id) == nil && a.instanceOn(k.id) == nil {
-		return false, spec.Errorf(409, "The volumes of %s were lost or deleted meanwhile.", k.id)
+		return false, Errorf(409, "The volumes of %s were lost or deleted meanwhile.", k.id)
 	}
 	return true, nil
 }
 
 func errHeld(id string) *spec.Error {
-	return spec.Errorf(409, "Another command holds the volumes of %s. If it was killed, its hold ends within %v.", id, holdLease)
+	return Errorf(409, "Another command holds the volumes of %s. If it was killed, its hold ends within %v.", id, holdLease)
 }
 
 func (c *Core) admitHold(a *app, q *volumeRequest) (*hold, *spec.Error) {
@@ -167,13 +167,13 @@ func (c *Core) admitHold(a *app, q *volumeRequest) (*hold, *spec.Error) {
 	case c.onHold():
 		return nil, refusalOnHold("volumes cannot be saved, moved, restored or deleted")
 	case !recorded || !a.latest().def.Resident():
-		return nil, spec.Errorf(404, "App '%s' has no volumes with the id %.200q.", a.id, q.ID)
+		return nil, Errorf(404, "App '%s' has no volumes with the id %.200q.", a.id, q.ID)
 	case q.Token == "" || len(q.Token) > offer.MaxID:
 		return nil, spec.Invalid("/token", "has %d bytes, must have 1 to %d", len(q.Token), offer.MaxID)
 	}
 	lost := v.idle != nil && v.idle.lost()
 	if rival := c.rivalOf(a, q.ID, v.Stamp); rival != nil && q.Target && !lost { // the target would outrank the rival
-		return nil, spec.Errorf(409, "Volume %s may have newer data than %s.0. Choose one of them with meros volumes adopt VOLUME first.", rival.ID, q.ID)
+		return nil, Errorf(409, "Volume %s may have newer data than %s.0. Choose one of them with meros volumes adopt VOLUME first.", rival.ID, q.ID)
 	}
 	return c.beginHold(a, q), nil
 }
@@ -182,7 +182,7 @@ func (c *Core) admitHold(a *app, q *volumeRequest) (*hold, *spec.Error) {
 func (c *Core) deleteVolumes(h *change, k *hold, q *volumeRequest) *spec.Error {
 	old := k.app.idleVolume(k.id)
 	if old == nil || !k.stop {
-		return spec.Errorf(409, "The hold on %s is not ready: its instance must have stopped.", k.id)
+		return Errorf(409, "The hold on %s is not ready: its instance must have stopped.", k.id)
 	}
 	if err := h.noteDestruction(k.app.volumeIDs(volumeHolder{idle: old})); err != nil {
 		return err
@@ -204,7 +204,7 @@ func (c *Core) commitVolumes(h *change, changes []Change, apply func(ok bool)) *
 	for _, pending := range c.batch.changes { // its retry would undo these changes
 		if slices.ContainsFunc(changes, func(ch Change) bool { return ch.Key == pending.Key }) {
 			apply(false)
-			return spec.Errorf(503, "An earlier change of these volumes is not stored yet. Try again in a moment.")
+			return Errorf(503, "An earlier change of these volumes is not stored yet. Try again in a moment.")
 		}
 	}
 	c.change = h
@@ -214,7 +214,7 @@ func (c *Core) commitVolumes(h *change, changes []Change, apply func(ok bool)) *
 		if err == "" {
 			c.effect(Answer{Ask: h.ask.Ask, Result: h.result})
 		} else {
-			c.refuse(h.ask, spec.Errorf(503, "Nothing was changed, since it could not be stored: %s", err))
+			c.refuse(h.ask, Errorf(503, "Nothing was changed, since it could not be stored: %s", err))
 		}
 		c.serveQueued()
 	})

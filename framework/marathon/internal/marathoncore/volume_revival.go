@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/internal/inventory"
-	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/core/appid"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -30,7 +30,7 @@ func (c *Core) planPlaceholders(f *draft, awaitData bool) (changes []Change) {
 		}
 
 		for range a.scaleOf(v) {
-			h := &idleVolume{ID: spec.Safe(id) + "." + c.uuid(), App: id, Role: v.def.Role, Gone: true}
+			h := &idleVolume{ID: appid.Safe(id) + "." + c.uuid(), App: id, Role: v.def.Role, Gone: true}
 			if v.def.Pod != nil {
 				h.ID += "." + ownerName(v.def)
 			}

@@ -1,8 +1,12 @@
-package spec
+// Package appid has the rules for the IDs of Marathon's apps, pods and groups, which are paths such
+// as /shop/web.
+package appid
 
 import (
 	"fmt"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // MaxPath is the longest id of an app, a pod or a group, in bytes: the ids of its tasks are longer.
@@ -11,7 +15,7 @@ const MaxPath = 200
 // Canonical makes an id that stands in the group base absolute: /a/b for "b" in "/a", also with "." and ".." on its way. The root is "/".
 func Canonical(id, base string) (string, error) {
 	bad := func(why string) (string, error) {
-		return "", fmt.Errorf("%s %s (allowed: names of small letters, digits, - and . with / between them, at most %d bytes)", clip(id), why, MaxPath)
+		return "", fmt.Errorf("%s %s (allowed: names of small letters, digits, - and . with / between them, at most %d bytes)", fielderr.Clip(id), why, MaxPath)
 	}
 	if len(id) > MaxPath {
 		return bad(fmt.Sprintf("has %d bytes", len(id)))
@@ -36,7 +40,7 @@ func Canonical(id, base string) (string, error) {
 			}
 			parts = parts[:len(parts)-1]
 		default:
-			if why := checkName(part); why != "" {
+			if why := CheckName(part); why != "" {
 				return bad(why)
 			}
 			parts = append(parts, part)
@@ -52,7 +56,8 @@ func Canonical(id, base string) (string, error) {
 // reserved are names that the paths of the interface need.
 var reserved = []string{"restart", "tasks", "versions"}
 
-func checkName(part string) string {
+// CheckName says what is wrong with one name of an id; "" if nothing is.
+func CheckName(part string) string {
 	if part == "" {
 		return "has an empty name"
 	}
