@@ -98,8 +98,7 @@ func exportedAPI(t *testing.T) (found api) {
 		}
 
 		described, err := describePackage(filepath.Join(root, dir))
-		comment, _ := os.ReadFile(filepath.Join(root, dir, "doc.go"))
-		if err != nil || described.IsCommand() || strings.Contains(string(comment), " is an implementation detail; use ") {
+		if err != nil || described.IsCommand() {
 			return nil
 		}
 		p, err := l.Import(path.Join(module, dir))
