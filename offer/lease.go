@@ -1,8 +1,6 @@
 package offer
 
-import (
-	"time"
-)
+import "time"
 
 // The bounds of Task.Lease.
 const (

@@ -41,6 +41,7 @@ func TermsOf(ctx context.Context) (Terms, error) {
 func (t *Table) TableFor(context.Context, Principal) (*Table, error) { return t, nil }
 
 // Principal returns the caller whose terms these are. It is anonymous in the zero value.
+// Its Groups are shared, and must not be changed.
 func (t Terms) Principal() Principal { return t.principal }
 
 func (t Terms) enforced() bool { return t.table != nil && t.table.Enforced() }
