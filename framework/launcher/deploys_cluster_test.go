@@ -201,7 +201,7 @@ func (d *deployment) make(m move) {
 		d.admin(0, queue.Admin{Op: queue.RetryAll})
 		if d.plant == retriesRunKeptSteps {
 			for _, j := range d.list(jobs.Filter{States: []jobs.State{jobs.Failed}}) {
-				d.request(queue.Admin{Op: queue.Retry, ID: j.ID})
+				d.request(queue.Admin{Op: queue.Retry, ID: j.ID, AllSteps: j.Parent != ""})
 			}
 		}
 	case "retry-each":

@@ -174,7 +174,7 @@ func newBatchRetry() *cobra.Command {
 		}
 		switch {
 		case withKept && (len(args) == 0 || !f.empty()):
-			return cmdutil.Usagef("retry: --kept-steps can repeat work, so name each workflow, and leave out the flags that select jobs")
+			return cmdutil.Usagef("retry: --kept-steps can repeat work, so name each workflow or step, and leave out the flags that select jobs")
 		case len(args) == 0 && f.empty():
 			return cmdutil.Usagef("retry: name the jobs, or select them with --failed, --state, --name, --label or --since")
 		case len(args) == 0:
@@ -205,8 +205,9 @@ func newBatchRetry() *cobra.Command {
 	reportCount(cmd, "retried", &retried)
 	cmd.Long = `Run failed or cancelled jobs again, under the same ID and with their full retries. Of an array, the members that
 have succeeded are not repeated. With a JOB the flags select among its members, and without one among all jobs.
-The steps of a workflow are retried with it, except those whose failure it has handled. Steps that keep failing
-get the options and the input that the code gives them now. Steps that fit no slave get only the options.`
+The steps of a workflow are retried with it, except those whose failure it has handled. These need --kept-steps, even
+if you name them. Steps that keep failing get the options and the input that the code gives them now. Steps that fit
+no slave get only the options.`
 	f.add(cmd)
 	cmd.Flags().BoolVar(&failed, "failed", false, "only those that have failed, and not those that were cancelled")
 	cmd.Flags().BoolVar(&withKept, "kept-steps", false, "also run the failed steps that the workflow has handled, even if it has run a fallback")
