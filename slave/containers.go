@@ -248,7 +248,7 @@ func (s *Slave) adopted(e *slavecore.Adopt) {
 	}
 	s.fileStore.Expect(e.Container, s.sandbox(e.Framework, kind, id), e.Files)
 	s.live.add(&isolation.Spec{Container: e.Container, Framework: e.Framework, Task: e.Task, Executor: e.Executor,
-		User: e.User, Sandbox: s.sandbox(e.Framework, kind, id)})
+		User: e.User, Volumes: e.Volumes, Network: e.Network, Runner: e.Runner, Sandbox: s.sandbox(e.Framework, kind, id)})
 }
 
 // dirsOf returns the directories that a container uses, with the sandbox last.

@@ -1,18 +1,26 @@
 package slave
 
 import (
+	"bytes"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/stream"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 func TestSessions_OwnApp(t *testing.T) {
@@ -32,7 +40,7 @@ func TestSessions_OwnApp(t *testing.T) {
 	m.state(id, offer.Running)
 	enters := func(who, framework, container string, task offer.TaskID) bool {
 		ctx := (&access.Checker{Authorizer: policy}).Context(t.Context(), access.Principal{Name: who}, "", "")
-		return access.ExecsOwnApp(ctx, s.appIn(container, access.Object{FrameworkName: framework, Task: task}))
+		return s.appIn(container, access.Object{FrameworkName: framework, Task: task}).admits(ctx)
 	}
 	container := s.live.all("")[0].Container
 	require.True(t, enters("owner", "marathon", container, id))
@@ -48,6 +56,79 @@ func TestSessions_OwnApp(t *testing.T) {
 	m.send(&message.Kill{Framework: "f-1", Task: id})
 	for !take(t, "the task's end", m.updates).Status.State.Terminal() {
 	}
+}
+
+// An operator may deploy an app in a tenant's group that the tenant could not have deployed.
+func TestSessions_OwnAppObeysAdmission(t *testing.T) {
+	t.Parallel()
+	tenants := []string{"tenant", "granted", "unrestricted"}
+	policy, err := access.Compile(&access.Policy{
+		Rules: []access.Rule{
+			{Principals: tenants, Grant: "tenant", Apps: []string{"/shop"}},
+			{Principals: tenants, Actions: []access.Action{access.ExecTask}, Frameworks: []string{access.OwnApps}},
+			{Principals: []string{"granted"}, Actions: []access.Action{access.ExecTask}, Frameworks: []string{"name:marathon"}}},
+		Admission: []access.Admission{
+			{Principals: tenants[:2], HostPaths: []string{"/srv/shop", "/etc:ro"}, Networks: []string{"bridge"}, Runners: []string{"wasm"},
+				Images: []string{}, Limits: map[string]resource.Scalar{"mem": 0}}}, // exec does not lift these two
+	})
+	require.NoError(t, err)
+	mounts := func(path string) func(*offer.Task) {
+		return func(t *offer.Task) { t.Volumes = []offer.Volume{{ContainerPath: "data", HostPath: path}} }
+	}
+	apps := []struct {
+		name    string
+		change  func(*offer.Task)
+		refusal map[string]string // by caller
+	}{
+		{"plain", func(*offer.Task) {}, nil},
+		{"data", mounts("/srv/shop"), nil},
+		{"backup", mounts("/etc"), map[string]string{"tenant": "refuse the host path"}},
+		{"probe", func(t *offer.Task) { t.Network = offer.NetworkHost }, map[string]string{"tenant": "refuse the network"}},
+		{"wasm", func(t *offer.Task) { t.Runner = "wasm" }, map[string]string{"unrestricted": "refuse the runner"}},
+	}
+
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Sessions: true,
+		Runner: &isolationtest.Runner{}, Runners: map[string]isolation.Runner{"wasm": &isolationtest.Runner{}}}
+	s := startSlave(t, cfg)
+	<-s.Ready()
+	idOf := func(app string) string { return "shop_" + app + ".0a1b2c3d-0000-4000-8000-000000000001" }
+	for _, app := range apps {
+		task := command(offer.TaskID(idOf(app.name)), "sleep 1000")
+		task.Network = offer.NetworkBridge
+		app.change(&task)
+		l := launch(task)
+		l.Framework.Name = "marathon"
+		m.send(l)
+		m.state(task.ID, offer.Running)
+	}
+
+	check := func(when string) {
+		for _, app := range apps {
+			for _, caller := range tenants {
+				var body bytes.Buffer
+				require.NoError(t, stream.NewConn(nil, &body).SendJSON(stream.Start, execIn(idOf(app.name), "true")))
+				ctx := (&access.Checker{Authorizer: policy}).Context(t.Context(), access.Principal{Name: caller}, "", "")
+				r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, stream.SessionPath, &body), httptest.NewRecorder()
+				r.Header.Set("Content-Type", stream.SessionType)
+				s.serveSession(w, r)
+
+				want, refusal := http.StatusOK, app.refusal[caller]
+				if refusal != "" {
+					want = http.StatusForbidden
+				}
+				assert.Equal(t, want, w.Code, "%s in %s %s", caller, app.name, when)
+				assert.Contains(t, w.Body.String(), refusal)
+			}
+		}
+	}
+	check("after the launch")
+	s.stop()
+	s = startSlave(t, cfg)
+	<-s.Ready()
+	testenv.Eventually(t, "all are adopted", func() bool { return len(s.live.all("")) == len(apps) })
+	check("after a restart")
 }
 
 func TestKill_SendsTheTasksStopSignal(t *testing.T) {

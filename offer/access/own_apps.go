@@ -1,9 +1,11 @@
 package access
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/meros-project/meros/internal/base/frameworknames"
+	"github.com/meros-project/meros/offer"
 )
 
 // OwnApps, among the frameworks of a rule for ExecTask, stands for the tasks of the Marathon apps and
@@ -13,10 +15,27 @@ const OwnApps = "name:" + ownAppsName
 const ownAppsName = frameworknames.Marathon + "/own"
 
 // ExecsOwnApp reports whether a rule with OwnApps lets the caller into a task, whose user o must name.
-// An operator may have deployed the app as a user that the caller may not be.
-func ExecsOwnApp(ctx context.Context, o Object) bool {
+// An operator may have deployed the app as a user that the caller may not be, or with privileges that
+// the caller's admission rules refuse. Why is set in the second case.
+func ExecsOwnApp(ctx context.Context, o Object, task *offer.Task) (allowed bool, why string) {
 	t, err := TermsOf(ctx)
 	write, app := definitionOf(&o)
-	return err == nil && t.enforced() && write == WriteApp && t.Allows(ExecTask, Object{FrameworkName: ownAppsName}) &&
-		t.Allows(WriteApp, Object{Name: app}) && t.Allows(RunAs, Object{User: o.User})
+	hasRule := err == nil && t.enforced() && t.Allows(ExecTask, Object{FrameworkName: ownAppsName})
+	if !hasRule || write != WriteApp || !t.Allows(WriteApp, Object{Name: app}) || !t.Allows(RunAs, Object{User: o.User}) {
+		return false, ""
+	}
+
+	why = t.refusesPrivileges(task)
+	return why == "", why
+}
+
+// refusesPrivileges applies the admission rules that confine a process: those for host paths, networks
+// and runners. The others, such as limits, protect nothing from a command in a task that already runs.
+func (t Terms) refusesPrivileges(task *offer.Task) string {
+	var confining Admission
+	if n, ok := t.table.terms.admission.find(&t.principal); ok {
+		entry := &t.table.policy.Admission[n]
+		confining = Admission{HostPaths: entry.HostPaths, Networks: entry.Networks}
+	}
+	return cmp.Or(confining.refusesContainer(task, true), t.refusesRunner(task.Runner))
 }

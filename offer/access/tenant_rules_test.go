@@ -144,12 +144,16 @@ func TestTenant_SeesAndEntersOnlyItsOwn(t *testing.T) {
 	ctx, _ := callerUnder(t, rules, "", "a")
 	withoutRule, _ := callerUnder(t, rules, "", "plain")
 	own := access.Object{FrameworkName: "marathon", Task: "a_web" + instance, User: "web"}
-	require.True(t, access.ExecsOwnApp(ctx, own))
-	require.False(t, access.ExecsOwnApp(withoutRule, own))
-	require.False(t, access.ExecsOwnApp(t.Context(), own))
+	enters := func(ctx context.Context, o access.Object) bool {
+		allowed, _ := access.ExecsOwnApp(ctx, o, new(offer.Task))
+		return allowed
+	}
+	require.True(t, enters(ctx, own))
+	require.False(t, enters(withoutRule, own))
+	require.False(t, enters(t.Context(), own))
 	for _, o := range []access.Object{{FrameworkName: "marathon", Task: own.Task, User: "root"}, {FrameworkName: "marathon", Task: "b_web" + instance, User: "web"},
 		{FrameworkName: frameworknames.Batch, Task: "/a", User: "web"}} {
-		require.False(t, access.ExecsOwnApp(ctx, o), o)
+		require.False(t, enters(ctx, o), o)
 	}
 	require.Equal(t, "/a/web", frameworknames.AppOfVolume("a_web"+instance))
 	require.Empty(t, frameworknames.AppOfVolume("db~a"+instance))

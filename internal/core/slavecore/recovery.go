@@ -376,7 +376,8 @@ func (c *Core) recoverTask(t *task) {
 		if command := t.info.Command; command != nil && command.User != "" {
 			user = command.User
 		}
-		c.emit(Adopt{Container: t.container, Framework: t.fw.id, Task: t.info.ID, Files: t.info.Files, User: user})
+		c.emit(Adopt{Container: t.container, Framework: t.fw.id, Task: t.info.ID, Files: t.info.Files, User: user,
+			Volumes: t.info.Volumes, Network: t.info.Network, Runner: t.info.Runner})
 	}
 }
 
