@@ -38,7 +38,7 @@ func (d driver) Restore(s launchercore.Saved) error {
 	return l.askLocked(plain.Clone(s))
 }
 
-// endsKept returns core.Subscribed.EndsKept.
+// endsKept returns launchercore.Subscribed.EndsKept.
 func (l *Launcher) endsKept(s *framework.Session) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

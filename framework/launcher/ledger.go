@@ -39,7 +39,7 @@ type ledger struct {
 type deferred struct {
 	after  uint64
 	effect launchercore.Effect // if nil, update is acknowledged
-	update launchercore.Event  // the core.Updated of a status that the session holds
+	update launchercore.Event  // the launchercore.Updated of a status that the session holds
 }
 
 // last returns the number of the newest outcome.

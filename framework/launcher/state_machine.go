@@ -10,7 +10,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// stateMachine is a *core.Core. The interface keeps the core's types, and the cost of
+// stateMachine is a *launchercore.Core. The interface keeps the core's types, and the cost of
 // compiling them, out of the packages that import this one.
 type stateMachine interface {
 	Step(now time.Time, ev launchercore.Event, out []launchercore.Effect) []launchercore.Effect

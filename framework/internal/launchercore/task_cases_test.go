@@ -19,9 +19,9 @@ func errorText(err error) string {
 
 // Task.Task.Priority is ignored, because Task.Priority replaces it.
 func TestTaskCases(t *testing.T) {
-	taskcases.Run(t, func(task offer.Task) string { return errorText(ValidateTask((&Task{Task: task}), Config{})) }, "Priority")
+	taskcases.Run(t, func(task offer.Task) string { return errorText(ValidateTask(&Task{Task: task}, Config{})) }, "Priority")
 	taskcases.Run(t, func(task offer.Task) string {
-		return errorText(ValidateGroup((&Group{ID: "g", Tasks: []Task{{Task: task}}}), Config{}))
+		return errorText(ValidateGroup(&Group{ID: "g", Tasks: []Task{{Task: task}}}, Config{}))
 	}, "Priority")
 	taskcases.Run(t, func(task offer.Task) string { return errorText(ValidatePrepared(task)) }, "Priority", "ID")
 }

@@ -105,7 +105,7 @@ func (c *Core) admissible(h *change, def *spec.App) *spec.App {
 	if r.Tenant == nil {
 		return def
 	}
-	limited := withDefaults((&Tenant{DiskIO: r.Tenant.DiskIO}), def, nil)
+	limited := withDefaults(&Tenant{DiskIO: r.Tenant.DiskIO}, def, nil)
 	if limited == def || r.Do == Cancel || c.anySlaveLacks(def.ID, offer.AbilityDiskIO) {
 		return limited
 	}
