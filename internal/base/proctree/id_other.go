@@ -36,6 +36,3 @@ const Reaps = false
 
 // BecomeReaper does nothing here.
 func BecomeReaper() error { return nil }
-
-// AwaitChild returns at once: here nothing can wait for a child without reaping it.
-func AwaitChild() error { return nil }
