@@ -21,7 +21,6 @@ const (
 
 	raftSnapshotsDir = "snapshots"
 	raftJournalFile  = "raft.journal"
-	raftLockFile     = "LOCK"
 )
 
 // A restoreDir is a master's directory as the target of a restore.
@@ -121,7 +120,7 @@ func (d restoreDir) moveUp() error {
 		return osfile.SyncDir(string(d))
 	}
 	for _, entry := range entries {
-		if name := entry.Name(); name != raftLogFile && name != raftLockFile {
+		if name := entry.Name(); name != raftLogFile && name != datadir.LockFile {
 			if err := move(name); err != nil {
 				return err
 			}
