@@ -60,9 +60,21 @@ func explainSkippedSteps(cmd *cobra.Command, jobs *jobclient.Client, filter joba
 	switch j := page.Jobs[0]; {
 	case strings.HasSuffix(j.ID, "~cleanup"):
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the flags select the clean-up %s; retry it by its ID", j.ID)
+	case isKeptStep(cmd.Context(), jobs, &j):
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the flags select steps, which are retried with their workflows unless those "+
+			"have handled the failure, as %s has; to run its step anyway: meros batch retry --kept-steps %s", j.Parent, j.ID)
 	case j.Parent != "" && strings.HasPrefix(j.ID, j.Parent+":"):
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the flags select steps, which are retried with their workflows, such as %s", j.Parent)
 	case j.Parent != "" && filter.Parent == "":
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the flags select members of the array %s; name it too, to retry them", j.Parent)
 	}
+}
+
+// isKeptStep reports whether a job is a failed step that no retry of its workflow would run.
+func isKeptStep(ctx context.Context, jobs *jobclient.Client, j *jobapi.Job) bool {
+	if j.State != jobapi.Failed || !strings.HasPrefix(j.ID, j.Parent+":") {
+		return false
+	}
+	parent, err := jobs.Get(ctx, j.Parent)
+	return err == nil && (parent.State == jobapi.Succeeded || slices.Contains(parent.KeptSteps, j.ID))
 }
