@@ -34,6 +34,7 @@ func recordedCluster(t *testing.T) (c *cluster, records map[string]string) {
 		c.slaves = append(c.slaves, startNode(t, c.dir, name, "slave", "--listen", a, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, name),
 			"--hostname", name, "--resources", "cpus:2;mem:512"))
 	}
+	testenv.Eventually(t, "both slaves have registered", func() bool { return len(list[struct{}](t, c.args("slaves")...)) == 2 })
 	return c, records
 }
 
