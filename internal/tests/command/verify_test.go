@@ -56,11 +56,13 @@ func TestRefillDamagedMaster(t *testing.T) {
 	victim, peers := c.masters[addresses[0]], strings.Join(addresses[1:], ",")
 	dir := filepath.Join(c.dir, victim.name)
 	journal := filepath.Join(dir, "raft.journal")
-	testenv.Eventually(t, "the quota is set", func() bool {
-		_, _, code := meros(t, c.args("quota", "precious", "--limit", "cpus:7")...)
-		return code == 0
-	})
-	testenv.Eventually(t, "the master has the entry", func() bool {
+	// A master that starts late gets its first entries with the configuration, which skips the journal.
+	testenv.Eventually(t, "the master has journaled a change of the quota", func() bool {
+		for _, limit := range []string{"cpus:6", "cpus:7"} {
+			if _, _, code := meros(t, c.args("quota", "precious", "--limit", limit)...); code != 0 {
+				return false
+			}
+		}
 		content, _ := os.ReadFile(journal)
 		return bytes.Contains(content, []byte("precious"))
 	})
