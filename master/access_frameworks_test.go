@@ -323,7 +323,7 @@ func TestTerms_TenantsControllerGetsItsServiceAccess(t *testing.T) {
 			s := newSecured(t, kindsPolicy(), master.Config{})
 			slave := s.dial("slave")
 			host := offer.Slave{Hostname: "host", Resources: resource.Must("cpus:4;mem:4096;ports:[31000-31000]")}
-			slave.send(&message.SlaveRegister{Nonce: nonceOf(host), Slave: host, Proof: nonceOf(host), Program: &message.Program{Features: message.AllFeatures}})
+			slave.send(&message.SlaveRegister{Nonce: nonceOf(host), Slave: host, Proof: nonceOf(host), Program: &message.Program{Features: message.AllFeatures, Release: message.Release}})
 			on := next[*message.SlaveRegistered](slave).ID
 			controller := s.dial(c.owner)
 			controller.subscribe(offer.Framework{Name: c.kind, User: c.owner, Roles: []string{"team-" + c.owner},

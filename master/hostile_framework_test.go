@@ -435,7 +435,7 @@ func TestConnectionsThatMixTheirRoles(t *testing.T) {
 	attack(t, "what only a master says", func(t *testing.T, a *arena) {
 		for _, m := range []message.Message{&message.Launch{}, &message.Kill{}, &message.SlaveRegistered{ID: "s-1"}, &message.Subscribed{ID: "f-1"}, &message.Offers{},
 			&message.Ping{}, &message.FrameworkShutdown{Framework: "f-1"}, &message.Error{Final: true}, &message.Leader{Known: true, Address: "evil:1"},
-			&message.ExecutorSubscribe{}, &message.Operated{}, &message.Heartbeat{}} {
+			&message.ExecutorSubscribe{}, &message.Operate{Verb: message.VerbTeardown, Framework: "f-1"}, &message.Operated{}, &message.Heartbeat{}} {
 			for _, subscribed := range []bool{false, true} {
 				p := a.dial()
 				if subscribed {

@@ -41,23 +41,22 @@ func TestOldNodes_Greetings(t *testing.T) {
 	slave := func(p *message.Program) message.Message {
 		return &message.SlaveRegister{Nonce: offer.UUID{1}, Slave: offer.Slave{Hostname: "node", Resources: each}, Program: p}
 	}
-	framework := func(m message.Subscribe) message.Message {
-		m.Framework = offer.Framework{Name: "node", Roles: []string{"*"}}
-		return &m
+	framework := func(release uint32) message.Message {
+		return &message.Subscribe{Framework: offer.Framework{Name: "node", Roles: []string{"*"}}, Release: release}
 	}
 	for name, tc := range map[string]struct {
 		greeting, want message.Message
 	}{
 		"SlaveWithoutProgram": {slave(nil), &message.SlaveRefused{}},
-		"SlaveOfFewFeatures":  {slave(&message.Program{Features: message.FeatureBase - 1}), &message.SlaveRefused{}},
-		"SlaveOfOldNumber":    {slave(&message.Program{Features: message.AllFeatures, Release: message.Release - 2}), &message.SlaveRefused{}},
-		"SlaveWithoutNumber":  {slave(&message.Program{Features: message.AllFeatures}), &message.SlaveRegistered{}},
+		"SlaveWithoutNumber":  {slave(&message.Program{Features: 1<<12 - 1}), &message.SlaveRefused{}},
+		"SlaveOfOldNumber":    {slave(&message.Program{Release: message.Release - 2}), &message.SlaveRefused{}},
+		"SlaveOfLastRelease":  {slave(&message.Program{Release: message.Release - 1}), &message.SlaveRegistered{}},
 		"NewerSlave":          {slave(&message.Program{Release: message.Release + 1}), &message.SlaveRegistered{}},
 
-		"FrameworkWithoutHashes": {framework(message.Subscribe{Windowed: true}), &message.Error{}},
-		"FrameworkOfOldNumber":   {framework(message.Subscribe{SignalHashes: true, Release: message.Release - 2}), &message.Error{}},
-		"FrameworkWithoutNumber": {framework(message.Subscribe{SignalHashes: true}), &message.Subscribed{}},
-		"NewerFramework":         {framework(message.Subscribe{Release: message.Release + 1}), &message.Subscribed{}},
+		"FrameworkWithoutNumber": {framework(0), &message.Error{}},
+		"FrameworkOfOldNumber":   {framework(message.Release - 2), &message.Error{}},
+		"FrameworkOfLastRelease": {framework(message.Release - 1), &message.Subscribed{}},
+		"NewerFramework":         {framework(message.Release + 1), &message.Subscribed{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBarePeer(t, func(t *testing.T, m *master.Master, p *peer, send func(message.Message)) {
@@ -66,7 +65,7 @@ func TestOldNodes_Greetings(t *testing.T) {
 				require.NoError(t, err)
 				require.IsType(t, tc.want, answer.Message)
 
-				const step = "upgrade it to release 13 or 14"
+				const step = "upgrade it to release 14 or 15"
 				problems := listedProblems(t, m)
 				switch refusal := answer.Message.(type) {
 				case *message.SlaveRefused:
@@ -98,14 +97,5 @@ func TestOldNodes_RefusedSlaveKeepsItsConnection(t *testing.T) {
 			require.IsType(t, &message.SlaveRefused{}, answer.Message)
 			require.Contains(t, answer.Message.(*message.SlaveRefused).Message, "too old")
 		}
-	})
-}
-
-func TestOldNodes_OperateIsRefused(t *testing.T) {
-	withBarePeer(t, func(t *testing.T, _ *master.Master, p *peer, send func(message.Message)) {
-		send(&message.Operate{Seq: 7, Verb: message.VerbSetWeight, Role: "a", Weight: 3000})
-		answer := next[*message.Operated](p)
-		require.EqualValues(t, 7, answer.Seq)
-		require.Equal(t, offer.ReasonUnsupported, answer.Reason)
 	})
 }

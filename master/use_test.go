@@ -52,7 +52,7 @@ func meteredCluster(t *testing.T) (*secured, offer.FrameworkID, []*meteredSlave)
 	var slaves []*meteredSlave
 	for i, app := range []string{"alice_web", "bob_db", "bob_old"} {
 		slave := &meteredSlave{peer: s.dial("slave"), task: offer.TaskID(app + "." + offer.UUID{1}.String())}
-		program := &message.Program{Features: message.AllFeatures}
+		program := &message.Program{Features: message.AllFeatures, Release: message.Release}
 		if app == "bob_old" {
 			program.Features &^= message.FeatureUse
 		}

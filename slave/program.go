@@ -3,7 +3,6 @@ package slave
 import (
 	"slices"
 
-	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/host/supervisor"
 )
@@ -27,8 +26,6 @@ func (s *Slave) program() *message.Program {
 	var err error
 	if p.Build, err = supervisor.Build(); err != nil {
 		s.cfg.Logger.Warn("failed to identify the program's build; warm workers may keep running old code after a deploy", "err", err)
-	} else {
-		p.Build += envelope.BuildSuffix
 	}
 	tooLong := func(name string) bool { return len(name) > message.MaxFunctionBytes }
 	if len(p.Functions) > message.MaxFunctions || slices.ContainsFunc(p.Functions, tooLong) {

@@ -149,7 +149,7 @@ func (d *deployment) build(digest string, runners map[string]inlinecall.Runner) 
 		defer func() { d.crashed = false }()
 		return d.crashed
 	}
-	return &sim.Build{Digest: digest + envelope.BuildSuffix, Functions: slices.Sorted(maps.Keys(runners)), Results: run, Crashed: crashed}
+	return &sim.Build{Digest: digest, Functions: slices.Sorted(maps.Keys(runners)), Results: run, Crashed: crashed}
 }
 
 func runnerOf[In, Out any](t *testing.T, f *task.Function[In, Out]) inlinecall.Runner {

@@ -157,7 +157,7 @@ func (d *deployment) newWorker(info offer.Executor) executor.Executor {
 		return nil
 	}
 	_, build, _ := strings.Cut(string(info.ID), "+")
-	digest, _, _ := strings.Cut(build, envelope.BuildSuffix)
+	digest, _, _ := strings.Cut(build, "~") // a suspect's worker has a suffix
 	program := d.real.programs[digest]
 	if program == nil { // the slave has no functions
 		program = task.Funcs()[warmcall.Worker]

@@ -24,8 +24,7 @@ func TestPlan_RollbackKeepingScale(t *testing.T) {
 
 	for keepScale, want := range map[bool]int{true: 5, false: 2} {
 		var plan struct {
-			KeepScale bool
-			Changes   []struct {
+			Changes []struct {
 				After struct {
 					Cmd       string
 					Instances int
@@ -33,7 +32,6 @@ func TestPlan_RollbackKeepingScale(t *testing.T) {
 			}
 		}
 		send("POST", fmt.Sprint("/v2/plan/apps?force=true&keepScale=", keepScale), `[{"id":"/web","version":"`+first.Version+`"}]`, &plan)
-		require.Equal(t, keepScale, plan.KeepScale)
 		require.Len(t, plan.Changes, 1)
 		require.Equal(t, "old", plan.Changes[0].After.Cmd)
 		require.Equal(t, want, plan.Changes[0].After.Instances)

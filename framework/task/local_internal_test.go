@@ -42,7 +42,7 @@ type localRig struct {
 func withRig(t *testing.T, step func(context.Context, int) (int, error), test func(*testing.T, *localRig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &localRig{t: t, session: new(executor.Session), statuses: make(chan offer.Status, 100), options: Options{Warm: true}}
-		r.given = envelope.Attempt{Job: "w", Level: envelope.Level, Workflow: true, Permit: &envelope.Permit{Worker: "worker"}}
+		r.given = envelope.Attempt{Job: "w", Workflow: true, Permit: &envelope.Permit{Worker: "worker"}}
 		r.step = Func("step", func(ctx context.Context, in int) (int, error) {
 			r.runs.Add(1)
 			return step(ctx, in)

@@ -175,7 +175,7 @@ func TestRelay_KeepsAMalformedQuery(t *testing.T) {
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = fmt.Fprint(w, r.URL.RawQuery) }))
 	defer leader.Close()
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprintf(w, `{"frameworks":[{"name":"web","connected":true,"webui_url":%q}]}`, leader.URL)
+		_, _ = fmt.Fprintf(w, `{"frameworks":[{"name":"web","connected":true,"webui_url":%q,"stand_by":true}]}`, leader.URL)
 	}))
 	defer master.Close()
 	cfg := framework.Config{Name: "web", StandBy: true, Masters: []string{master.Listener.Addr().String()}}

@@ -70,7 +70,7 @@ func (s *servingSlave) register(conn *transport.Conn, nonce offer.UUID, info off
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.conn = conn
-	program := &message.Program{Features: message.AllFeatures &^ message.FeatureUse}
+	program := &message.Program{Features: message.AllFeatures &^ message.FeatureUse, Release: message.Release}
 	if info.ID == "" {
 		s.send(&message.SlaveRegister{Nonce: nonce, Slave: info, Program: program})
 		return

@@ -28,7 +28,7 @@ func (u *unit) keepCheckpoint() {
 
 func (u *unit) ensureCarried() *envelope.Attempt {
 	if u.carried == nil {
-		u.carried = &envelope.Attempt{Job: u.id, Level: envelope.Level}
+		u.carried = &envelope.Attempt{Job: u.id}
 	}
 	return u.carried
 }
@@ -90,7 +90,6 @@ func (c *Core) restoreCarried(u *unit, p *Progress) {
 	if p.Envelope == "" || err != nil { // the function then starts afresh
 		return
 	}
-	carried.Level = envelope.Level
 	u.carried = &carried
 	if u.phase == waiting {
 		u.wake()

@@ -68,7 +68,7 @@ func TestSleep_OutlastsATakeoverAndALoss(t *testing.T) {
 	require.NoError(t, json.Unmarshal(fixture, &stored))
 	require.Equal(t, stored.NotBefore, outcome.Progress.NotBefore)
 
-	want := &envelope.Attempt{Job: "call", Level: envelope.Level, NoParking: true, Checkpoint: []byte("7"), Answers: []envelope.Answer{{ID: "nap"}}}
+	want := &envelope.Attempt{Job: "call", NoParking: true, Checkpoint: []byte("7"), Answers: []envelope.Answer{{ID: "nap"}}}
 	for _, s := range []*sleeper{first, newSleeper(t, *outcome.Progress), newSleeper(t, stored)} {
 		require.Nil(t, s.launchAfter(59*time.Minute))
 		require.Equal(t, want, s.launchAfter(time.Minute))

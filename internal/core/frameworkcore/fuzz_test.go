@@ -47,7 +47,7 @@ func (x *chaos) one() {
 			x.conn++
 			x.step(Connected{Conn: x.conn})
 		}
-		x.master(&message.Subscribed{ID: "f-1", Demands: x.pick(2) == 0, Marks: true})
+		x.master(&message.Subscribed{ID: "f-1", Demands: x.pick(2) == 0})
 	case 4, 5:
 		m := &message.Offers{}
 		for range 1 + x.pick(3) {

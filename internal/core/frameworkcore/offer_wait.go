@@ -105,9 +105,6 @@ func (c *Core) reviveAfterWait(formerRoles []string) {
 		return
 	}
 
-	if len(formerRoles) > 0 { // Release 13 reads no Revive of a role whose update it has yet to commit.
-		c.send(&message.UpdateFramework{Framework: c.framework, Suppressed: c.suppressedAtMaster()})
-	}
 	for _, role := range wanted {
 		c.send(&message.Revive{Roles: []string{role}})
 	}

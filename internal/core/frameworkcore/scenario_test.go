@@ -311,7 +311,7 @@ func (w *world) runSession(cmd string, a args) bool {
 	case "up":
 		w.conn++
 		w.step(Connected{Conn: w.conn})
-		w.master(&message.Subscribed{ID: "f-1", Heartbeat: 15 * time.Second, Demands: a.has("demands"), StoreParts: a.has("parts"), Marks: true})
+		w.master(&message.Subscribed{ID: "f-1", Heartbeat: 15 * time.Second, Demands: a.has("demands")})
 		w.out.Reset()
 	case "handler":
 		w.handler = strings.TrimPrefix(a.pos(0), "willing")
@@ -339,7 +339,7 @@ func (w *world) runMaster(cmd string, a args) bool {
 		w.reign = uint64(a.num("n", 1))
 		w.cluster = offer.ClusterID(a.str("cluster", string(w.cluster)))
 	case "subscribed":
-		w.master(&message.Subscribed{ID: offer.FrameworkID(a.pos(0)), Heartbeat: 15 * time.Second, Demands: a.has("demands"), StoreParts: a.has("parts"), Marks: !a.has("unmarked"),
+		w.master(&message.Subscribed{ID: offer.FrameworkID(a.pos(0)), Heartbeat: 15 * time.Second, Demands: a.has("demands"),
 			OnHold: a.has("hold")})
 	case "offers":
 		m := &message.Offers{}

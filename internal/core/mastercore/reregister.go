@@ -340,10 +340,10 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 // exceed a frame.
 func (c *Core) sendRegistered(s *slave, missing []message.TaskRef) {
 	if len(missing) == 0 {
-		c.send(s.conn, &message.SlaveRegistered{Services: true, Digests: true, ID: s.info.ID, PingLimit: c.pingLimit(), Lending: s.asksToLend()})
+		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID, PingLimit: c.pingLimit(), Lending: s.asksToLend()})
 	}
 	for part := range splitBySize(missing, c.cfg.MaxLaunchBytes, message.SizeOfTaskRef) {
-		c.send(s.conn, &message.SlaveRegistered{Services: true, Digests: true, ID: s.info.ID, Reconcile: part, PingLimit: c.pingLimit(), Lending: s.asksToLend()})
+		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID, Reconcile: part, PingLimit: c.pingLimit(), Lending: s.asksToLend()})
 	}
 }
 

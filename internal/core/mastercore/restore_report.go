@@ -1,13 +1,10 @@
 package mastercore
 
 import (
-	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	holdapi "github.com/meros-project/meros/offer/hold"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // HoldCode is the code of the problem of a cluster on hold.
@@ -107,16 +104,8 @@ func (c *Core) resumeIsUnknown(only uint32) bool {
 
 // unreported reports whether it is unknown what a held framework will start and end.
 func (f *framework) unreported() bool {
-	announced := f.hasAnnounced || f.oldBundled || len(f.announced(resumeStartsCode)) > 0
+	announced := f.hasAnnounced || len(f.announced(resumeStartsCode)) > 0
 	return f.conn == 0 || !announced
-}
-
-// isOldBundled recognizes the bundled frameworks of release 13, which say nothing if they have no work
-// to announce. One that is missed only costs a confirmation. This goes with release 13.
-func isOldBundled(m *message.Subscribe) bool {
-	f := &m.Framework
-	servesJobs := slices.ContainsFunc(f.Labels, func(l resource.Label) bool { return l.Key == "meros.jobs-api" })
-	return m.Release == 0 && (servesJobs || f.ServesKind() || f.Name == "marathon" || f.Name == "chronos")
 }
 
 // holdIsSettling reports whether reports may be on their way: from slaves that the registry lacks, or

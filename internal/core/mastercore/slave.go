@@ -272,7 +272,7 @@ func ownerOf(proof offer.UUID) registry.Key {
 func (c *Core) slaveRegister(id ConnID, cn *conn, m *message.SlaveRegister) {
 	switch {
 	case cn.kind == connSlave && c.slaves.mut(cn.of).conn == id:
-		c.send(id, &message.SlaveRegistered{Services: true, Digests: true, ID: c.slaves.mut(cn.of).info.ID, PingLimit: c.pingLimit(), // asked twice
+		c.send(id, &message.SlaveRegistered{ID: c.slaves.mut(cn.of).info.ID, PingLimit: c.pingLimit(), // asked twice
 			Lending: c.slaves.get(cn.of).asksToLend()})
 		return
 	case m.Slave.ID != "":

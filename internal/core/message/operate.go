@@ -61,7 +61,7 @@ type Quota struct {
 	Guarantee, Limit resource.Quantities
 }
 
-// Operated refuses an Operate.
+// Operated is no longer sent. Its kind stays taken.
 type Operated struct {
 	Seq     uint64
 	Reason  offer.Reason

@@ -47,8 +47,6 @@ type FollowServices struct {
 	Confirm []Confirmation  // of other slaves' guards
 	Known   []offer.SlaveID // the slaves that it wants a Peer for
 
-	// The rest is ignored unless the master's welcome has Digests set.
-
 	HeldPorts uint64 // with Begin: DigestOfPorts of the service ports that the slave has
 	// Run precedes Begin, from a slave that filters. It is above 1, and changes with the slave's
 	// process and IP.

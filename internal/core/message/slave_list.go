@@ -2,7 +2,7 @@ package message
 
 import "github.com/meros-project/meros/offer"
 
-// ListSlaves asks for a page of slaves. A framework may send it only if Subscribed.Slaves is set.
+// ListSlaves asks for a page of slaves.
 type ListSlaves struct {
 	From   uint32 // zero, or the Next of the page before
 	Digest uint64 // of this page as the framework has it; zero if it has none

@@ -30,7 +30,7 @@ const MaxStoreParts = 12
 
 // HasSeveralParts reports whether Commits holds consecutive parts of one commit, beginning with Part.
 // Their sequence numbers end with Seq. The last part of a commit is never among them, so they change
-// no key, and the session may abandon them. It needs Subscribed.StoreParts.
+// no key, and the session may abandon them.
 func (m *CommitStore) HasSeveralParts() bool { return !m.Last && len(m.Commits) > 1 }
 
 // ReadStore reads a page of the framework's store: entries whose keys begin with Prefix or, with One set, that whose key is Prefix. Answered by
@@ -41,7 +41,7 @@ type ReadStore struct {
 	From   kvtable.Place
 	One    bool
 	// View replaces the fields above, except Seq. The master answers it from a view, beside the calls
-	// that go through the log, whose numbers it does not share. It needs Subscribed.StoreViews.
+	// that go through the log, whose numbers it does not share.
 	View *kvtable.Query
 }
 

@@ -2,7 +2,7 @@ package message
 
 import "github.com/meros-project/meros/offer"
 
-// ListVolumes asks for a page of volumes. A framework may send it only if Subscribed.Volumes is set.
+// ListVolumes asks for a page of volumes.
 type ListVolumes struct {
 	Serial uint64 // the answer repeats it
 	From   uint32 // zero, or the Next of the page before

@@ -40,7 +40,8 @@ func TestGolden(t *testing.T) {
 			now := hex.EncodeToString(b)
 			known := lines[name]
 			delete(lines, name)
-			if *rewrite && !slices.Contains(known, now) {
+			isNewest := len(known) > 0 && known[len(known)-1] == now
+			if *rewrite && !isNewest {
 				added += fmt.Sprintln(name, now)
 				known = append(known, now)
 			}

@@ -78,7 +78,7 @@ func (c *Core) answerPolls() {
 // answerPoll answers with a page of changes. Unless it must, it does not answer with none.
 func (c *Core) answerPoll(p *poll, must bool) bool {
 	l, q := &c.changes, &p.Request
-	reply := Reply{HasMetadata: true}
+	var reply Reply
 	if q.Cursor.Leader != l.leader || max(q.Cursor.Sequence, q.Cursor.Began) < l.forgotten {
 		q.Cursor, reply.Reset = Cursor{Leader: l.leader, Began: l.last}, true
 	}

@@ -181,7 +181,7 @@ func TestIDs_ForgetWaitsForTheStore(t *testing.T) {
 	require.NoError(t, *second)
 }
 
-// Release 13 deletes the fence when it leads, and may then forget an ID without freeing its hash.
+// A store may lack the fence, because older launchers deleted it and then left stale hashes.
 func TestIDs_AreVoidWithoutTheirFence(t *testing.T) {
 	w := forgetfulWorld(t)
 	w.runMany("a", 2, nil)

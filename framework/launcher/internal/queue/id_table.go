@@ -14,9 +14,7 @@ const (
 	// idsPrefix is followed by the number of an idBlock.
 	idsPrefix = Prefix + "ids/"
 	// idsFenceKey holds the number of the first valid block, in decimal. Without it no block is valid.
-	//
-	// Release 13 reads it as the share of an idle tenant, and deletes it as soon as it leads. That voids
-	// the hashes, which it would not free on a Forget. No role begins with '-'.
+	// It is stored among the tenants' shares, but no role begins with '-'.
 	idsFenceKey = sharePrefix + "-ids"
 
 	// blockWeight closes a block. Until then, each commit that adds to the block writes all of it.

@@ -403,7 +403,7 @@ func (w *world) settle() {
 func (w *world) offer() {
 	w.statuses++
 	w.stepCore(launchercore.Offered{Offers: []offer.Offer{{ID: offer.OfferID(fmt.Sprint(w.statuses)), SlaveID: "s", Hostname: "host",
-		Role: "*", Build: cmp.Or(w.build, "0123456789ab") + envelope.BuildSuffix, Resources: resource.Must(fmt.Sprint("cpus:", w.cpus))}}})
+		Role: "*", Build: cmp.Or(w.build, "0123456789ab"), Resources: resource.Must(fmt.Sprint("cpus:", w.cpus))}}})
 }
 
 func (w *world) pass(d time.Duration) {
