@@ -10,8 +10,11 @@ type ServiceAccess uint8
 
 // The kinds of access. A task with AccessCluster or AccessTenant is private: it has no service port,
 // and runs only on slaves that filter connections.
+//
+// A slave that listens on one address serves a service port at its other addresses only if the task
+// has AccessAnyone.
 const (
-	AccessDefault ServiceAccess = iota // that of the framework's admission rule, or else AccessAnyone
+	AccessDefault ServiceAccess = iota // that of the framework's admission rule, or else open
 	AccessAnyone                       // any host that can reach the task's slave
 	AccessCluster                      // the tasks on slaves that filter connections
 	AccessTenant                       // those of them in the task's role, or in a role below it

@@ -37,8 +37,9 @@ type Admission struct {
 	// ServicePorts are ports or ranges such as "10080-10089". If it is nil, a tenant's Marathon apps may
 	// have any from 1024 up, and the tasks of its own frameworks none.
 	ServicePorts []string `json:"service_ports,omitzero"`
-	// ServiceAccess is given to new and changed Marathon apps and pods with ports that set none, and to
-	// the tasks of the principal's own frameworks that have offer.AccessDefault and no service port.
+	// ServiceAccess is given to new and changed Marathon apps and pods with ports that set none. Batch
+	// jobs, and the tasks of controllers and of the principal's own frameworks, get it if they have
+	// offer.AccessDefault and no service port. AccessAnyone only spares an app the choice.
 	ServiceAccess offer.ServiceAccess `json:"service_access,omitzero"`
 	// Endless, if false, refuses tasks that are marked as services, which a role's default time limit does
 	// not bind. Marathon's apps are. Defaults to true.

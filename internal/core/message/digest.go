@@ -88,6 +88,9 @@ func DigestOfPorts(ports []ServicePort) (sum uint64) {
 		if p.UDP {
 			number |= 1
 		}
+		if p.Narrow {
+			number |= 1 << 17
+		}
 		sum += hashOf(p.Name, number)
 	}
 	return sum

@@ -96,6 +96,9 @@ type ServicePort struct {
 	Port uint16
 	UDP  bool
 	Name string
+	// Narrow keeps the port off the addresses at which a slave itself does not listen. It is set
+	// unless an instance has offer.AccessAnyone. Slaves store it.
+	Narrow bool `json:",omitzero"`
 }
 
 func (*SetReady) Kind() Kind       { return KindSetReady }

@@ -89,9 +89,10 @@ func (c *codec) endpointPort(v *offer.EndpointPort) {
 }
 
 func (c *codec) servicePort(v *message.ServicePort) {
-	o := c.open(3)
+	o := c.open(4)
 	number(c, &v.Port)
 	c.flag(&v.UDP)
 	text(c, &v.Name)
+	c.flag(&v.Narrow)
 	c.shut(o)
 }
