@@ -274,3 +274,41 @@ func TestBackups_LeaderStopsBesideADeadMount(t *testing.T) {
 		<-mount.revived
 	})
 }
+
+func TestBackups_StatusShowsTheProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		place := newBackupPlace(t)
+		x := newSecured(t, nil, master.Config{Backups: place.settings(master.Backups{}), Files: filestore.Dir(t.TempDir())})
+		id := x.dial("admin").subscribe(offer.Framework{Name: "f", FailoverTimeout: time.Hour})
+		place.after(time.Second)
+		for _, content := range []string{"one", "two", "three"} {
+			ref, _ := x.storeFile(content)
+			x.m.PutInStore(t, id, content, []byte(ref))
+		}
+		var held atomic.Bool
+		release := make(chan struct{})
+		place.set(func(_ context.Context, verb, key string) error {
+			if verb == "put" && strings.Contains(key, "/files/") && !held.Swap(true) {
+				<-release
+			}
+			return nil
+		})
+		status := func() string {
+			synctest.Wait()
+			_, answer := x.ask("admin", "GET /backups", "")
+			return answer
+		}
+
+		written := make(chan error)
+		go func() {
+			_, err := x.m.Backup(t.Context())
+			written <- err
+		}()
+		time.Sleep(time.Second)
+		require.Regexp(t, `"began":.*"files_done": ?2,\s*"files_total": ?3`, status())
+
+		close(release)
+		require.NoError(t, <-written)
+		require.NotContains(t, status(), "began")
+	})
+}

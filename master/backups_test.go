@@ -251,7 +251,7 @@ func TestBackups_HavePinnedFilesAndListVolumes(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, [][]byte{secretKey}, opened.SecretKeys)
 		restored := t.TempDir()
-		require.NoError(t, opened.RestoreFiles(t.Context(), filestore.Dir(restored), info.ClusterID))
+		require.NoError(t, opened.RestoreFiles(t.Context(), filestore.Dir(restored), info.ClusterID, nil))
 		paths, _ := filepath.Glob(filepath.Join(restored, info.ClusterID, "*", digest))
 		require.Len(t, paths, 1)
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -146,6 +147,7 @@ func (f *backupRestoreFlags) config(cmd *cobra.Command) (cfg embedded.Config, er
 	}
 	cfg = embedded.Config{NoSlave: true, NoConsole: true, Listen: n.listen, Advertise: n.advertise, Name: n.gossip.cluster,
 		Masters: n.masters, SecretFile: n.secretFile}
+	cfg.Master.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)) // for the progress
 	if err := errors.Join(n.access.configure(&cfg.Master), n.files.configure(&cfg.Master)); err != nil {
 		return cfg, err
 	}

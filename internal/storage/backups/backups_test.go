@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
@@ -30,6 +31,7 @@ var firstDay = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // A strictPlace insists on the stated size, as a bucket does, and records what is written.
 type strictPlace struct {
 	filestore.Dir
+	mu      sync.Mutex
 	written []string
 }
 
@@ -41,7 +43,9 @@ func (p *strictPlace) Put(ctx context.Context, key string, size int64, r io.Read
 	if int64(len(content)) != size {
 		return fmt.Errorf("%d bytes, but %d were announced", len(content), size)
 	}
+	p.mu.Lock()
 	p.written = append(p.written, key)
+	p.mu.Unlock()
 	if err := os.MkdirAll(filepath.Dir(p.path(key)), 0o700); err != nil {
 		return err
 	}
@@ -91,7 +95,7 @@ func (f *fixture) begin(state string, files ...File) *Writer {
 	w := NewWriter(f.place, recipients, []byte("salt"), f.next)
 	require.NoError(f.t, w.WriteState(f.t.Context(), text(state)))
 	for _, file := range files {
-		require.NoError(f.t, w.AddFile(f.t.Context(), file))
+		require.NoError(f.t, w.AddFiles(f.t.Context(), nil, file))
 	}
 	return w
 }
@@ -170,10 +174,10 @@ func TestWriter_RoundTrip(t *testing.T) {
 	assert.Equal(t, "the state", readState(t, b))
 
 	to := &strictPlace{Dir: filestore.Dir(t.TempDir())}
-	require.NoError(t, b.RestoreFiles(t.Context(), to, "other"))
+	require.NoError(t, b.RestoreFiles(t.Context(), to, "other", nil))
 	assert.Equal(t, want, contentOf(t, to))
 	to.written = nil
-	require.NoError(t, b.RestoreFiles(t.Context(), to, "other"))
+	require.NoError(t, b.RestoreFiles(t.Context(), to, "other", nil))
 	assert.Empty(t, to.written, "a repeat writes nothing")
 
 	for key, content := range contentOf(t, f.place) {
@@ -504,7 +508,7 @@ func TestOpen_Fixture(t *testing.T) {
 	assert.Equal(t, fixtureHead, b.Head)
 	assert.Equal(t, "the state", readState(t, b))
 	to := filestore.Dir(t.TempDir())
-	require.NoError(t, b.RestoreFiles(t.Context(), to, "c"))
+	require.NoError(t, b.RestoreFiles(t.Context(), to, "c", nil))
 	assert.Equal(t, map[string]string{"c/" + looseKey(1): "a file", "c/0000000000000001/packs/A.pack": "a pack"}, contentOf(t, to))
 
 	recipients, err := ParseRecipients(key.Public())

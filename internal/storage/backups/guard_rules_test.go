@@ -86,7 +86,7 @@ func TestWriter_ListsNoBackupAfterAFailedWrite(t *testing.T) {
 	f := newFixture(t)
 	w := f.begin("state")
 	w.place = failingOn(f.place, "List", "files", errReset)
-	require.ErrorIs(t, w.AddFile(t.Context(), fileOf(looseKey(1), "one")), errReset)
+	require.ErrorIs(t, w.AddFiles(t.Context(), nil, fileOf(looseKey(1), "one")), errReset)
 }
 
 func TestWriter_TriesOnlySmallerFilesAfterARefusal(t *testing.T) {
@@ -95,15 +95,15 @@ func TestWriter_TriesOnlySmallerFilesAfterARefusal(t *testing.T) {
 	require.False(t, w.FilledPlace(), "the file was at fault")
 
 	w.place = failingOn(f.place, "Put", "files", errReset)
-	require.NoError(t, w.AddFile(t.Context(), fileOf(looseKey(1), "four")))
+	require.NoError(t, w.AddFiles(t.Context(), nil, fileOf(looseKey(1), "four")))
 	require.True(t, w.FilledPlace())
 	w.place = f.place
-	require.NoError(t, w.AddFile(t.Context(), fileOf(looseKey(2), "four")))
-	require.NoError(t, w.AddFile(t.Context(), fileOf(looseKey(3), "one")))
+	require.NoError(t, w.AddFiles(t.Context(), nil, fileOf(looseKey(2), "four")))
+	require.NoError(t, w.AddFiles(t.Context(), nil, fileOf(looseKey(3), "one")))
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, w.AddFile(ended, fileOf(looseKey(4), "1")), context.Canceled)
+	require.ErrorIs(t, w.AddFiles(ended, nil, fileOf(looseKey(4), "1")), context.Canceled)
 	info, err := w.Finish(t.Context(), Head{})
 	require.NoError(t, err)
 	require.Equal(t, []int64{1, 3, 3}, []int64{info.Files, info.FileBytes, info.FilesMissing})
@@ -161,18 +161,18 @@ func TestRestoreFiles_RepairsTheStoreFromSoundCopies(t *testing.T) {
 	b, err := Open(t.Context(), failingOn(f.place, "Get", copies[1], errReset), info, f.key)
 	require.NoError(t, err)
 	require.NoError(t, b.VerifyState(t.Context()))
-	_, err = b.DropDamagedFiles(t.Context())
+	_, err = b.DropDamagedFiles(t.Context(), nil)
 	require.ErrorIs(t, err, errReset, "a failing place is no damage")
 	b.place = f.place
-	require.ErrorIs(t, b.RestoreFiles(t.Context(), to, "c"), ErrDamaged)
+	require.ErrorIs(t, b.RestoreFiles(t.Context(), filestore.Dir(t.TempDir()), "c", nil), ErrDamaged)
 
-	damaged, err := b.DropDamagedFiles(t.Context())
+	damaged, err := b.DropDamagedFiles(t.Context(), nil)
 	require.NoError(t, err)
 	require.Len(t, damaged, 1)
 	for _, call := range []string{"Size", "Put"} {
-		require.ErrorIs(t, b.RestoreFiles(t.Context(), failingOn(to, call, "", errReset), "c"), errReset)
+		require.ErrorIs(t, b.RestoreFiles(t.Context(), failingOn(to, call, "", errReset), "c", nil), errReset)
 	}
-	require.NoError(t, b.RestoreFiles(t.Context(), to, "c"))
+	require.NoError(t, b.RestoreFiles(t.Context(), to, "c", nil))
 	require.Equal(t, map[string]string{"c/" + looseKey(2): "sound"}, contentOf(t, to))
 
 	require.NoError(t, os.Remove(f.place.path(stateKey(info))))

@@ -11,6 +11,7 @@ import (
 	"hash"
 	"io"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -266,6 +267,21 @@ func (l Listing) newest() (Info, error) {
 		}
 	}
 	return newest, nil
+}
+
+// Unfinished returns the ID of the last backup that has no list and is no older than a listed one, or
+// "". It is still being written, or its leader has stopped.
+func (l Listing) Unfinished(ctx context.Context, place filestore.Store, listed Info) (id string, err error) {
+	since := listed.Taken.UTC().Format(nameLayout)
+	err = place.List(ctx, allDataDir, func(key string, _ int64) {
+		dir := path.Dir(key)
+		other := Info{Series: path.Base(path.Dir(dir)), ID: path.Base(dir)}
+		isState := key == stateKey(other) && namePattern().MatchString(other.ID)
+		if isState && other.ID >= since && !slices.Contains(l.keys, listKey(other)) {
+			id = max(id, other.ID)
+		}
+	})
+	return id, err
 }
 
 // CheckOwner refuses a place that has backups, but none of this cluster. So a stray backup does not

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/master/filestore"
@@ -19,7 +20,7 @@ const (
 )
 
 // Supervise returns place with a limit on the rate of writing, and a context that ends if the place
-// makes no progress for ten minutes. Call stop when the work is done. The store is for one goroutine.
+// makes no progress for ten minutes. Call stop when the work is done.
 func Supervise(ctx context.Context, place filestore.Store) (_ context.Context, _ filestore.Store, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	watchdog := time.AfterFunc(maxSilence, func() { cancel(fmt.Errorf("no progress for %v", maxSilence)) })
@@ -32,7 +33,20 @@ func Supervise(ctx context.Context, place filestore.Store) (_ context.Context, _
 type supervised struct {
 	filestore.Store
 	watchdog *time.Timer
-	paidAt   time.Time // when the bytes so far are within the rate
+
+	mu     sync.Mutex
+	paidAt time.Time // when the bytes so far are within the rate
+}
+
+// charge returns how long a writer of n further bytes must wait.
+func (s *supervised) charge(n int) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if earliest := time.Now().Add(-burst); s.paidAt.Before(earliest) {
+		s.paidAt = earliest
+	}
+	s.paidAt = s.paidAt.Add(time.Duration(n) * time.Second / bytesPerSecond)
+	return time.Until(s.paidAt)
 }
 
 func (s *supervised) progress() { s.watchdog.Reset(maxSilence) }
@@ -71,12 +85,7 @@ type pacedReader struct {
 func (p *pacedReader) Read(b []byte) (int, error) {
 	const maxRead = 64 << 10
 	n, err := p.r.Read(b[:min(len(b), maxRead)])
-	s := p.s
-	s.progress()
-	if earliest := time.Now().Add(-burst); s.paidAt.Before(earliest) {
-		s.paidAt = earliest
-	}
-	s.paidAt = s.paidAt.Add(time.Duration(n) * time.Second / bytesPerSecond)
-	time.Sleep(time.Until(s.paidAt))
+	p.s.progress()
+	time.Sleep(p.s.charge(n))
 	return n, err
 }

@@ -19,8 +19,8 @@ func TestWriter_LeavesRoomForTheState(t *testing.T) {
 	f := newFixture(t)
 	w := f.begin(strings.Repeat("s", 1<<20))
 	w.free = func(context.Context, filestore.Store) (int64, error) { return 3 << 20, nil }
-	require.NoError(t, w.AddFile(t.Context(), fileOf(looseKey(1), strings.Repeat("x", 1<<20))))
-	require.NoError(t, w.AddFile(t.Context(), fileOf(looseKey(2), "small")))
+	require.NoError(t, w.AddFiles(t.Context(), nil, fileOf(looseKey(1), strings.Repeat("x", 1<<20))))
+	require.NoError(t, w.AddFiles(t.Context(), nil, fileOf(looseKey(2), "small")))
 	info, err := w.Finish(t.Context(), Head{})
 	require.NoError(t, err)
 	require.Contains(t, info.FilesError, "no room for the 1048576 bytes")
@@ -82,13 +82,13 @@ func TestBucket_ArchivedCopiesAndAbandonedUploads(t *testing.T) {
 
 	b, err := Open(ctx, place, info, f.key)
 	require.NoError(t, err)
-	damaged, err := b.DropDamagedFiles(ctx)
+	damaged, err := b.DropDamagedFiles(ctx, nil)
 	require.NoError(t, err)
 	require.Len(t, damaged, 1)
 
 	w := f.begin("2")
 	w.place = place
-	require.NoError(t, w.AddFile(ctx, file))
+	require.NoError(t, w.AddFiles(ctx, nil, file))
 	require.Equal(t, bucket.archived, f.place.takeCopies())
 
 	_, err = Prune(ctx, place, testSeries, Retention{}, confirmed)

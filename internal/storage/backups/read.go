@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"slices"
 
 	"github.com/meros-project/meros/internal/base/lazy"
@@ -132,12 +133,9 @@ func (b *Backup) Verify(ctx context.Context) error {
 	if err := b.VerifyState(ctx); err != nil {
 		return err
 	}
-	for _, name := range b.files {
-		if err := discard(b.openFile(ctx, name)); err != nil {
-			return b.wrap(err)
-		}
-	}
-	return nil
+	return b.wrap(eachFile(ctx, len(b.files), nil, func(ctx context.Context, i int) error {
+		return discard(b.openFile(ctx, b.files[i]))
+	}))
 }
 
 // VerifyState is Verify without the files.
@@ -147,16 +145,26 @@ func (b *Backup) VerifyState(ctx context.Context) error {
 
 // DropDamagedFiles verifies every file, and returns an error for each damaged or archived one.
 // RestoreFiles then leaves those out. A failure of the place is no damage, and drops nothing.
-func (b *Backup) DropDamagedFiles(ctx context.Context) (damaged []error, err error) {
+func (b *Backup) DropDamagedFiles(ctx context.Context, progress Progress) (damaged []error, err error) {
+	damage := make([]error, len(b.files))
+	err = eachFile(ctx, len(b.files), progress, func(ctx context.Context, i int) error {
+		err := discard(b.openFile(ctx, b.files[i]))
+		if errors.Is(err, ErrDamaged) || errors.Is(err, filestore.ErrArchived) {
+			damage[i] = err
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return nil, b.wrap(err)
+	}
+
 	var sound []fileName
-	for _, name := range b.files {
-		switch err := discard(b.openFile(ctx, name)); {
-		case err == nil:
+	for i, name := range b.files {
+		if damage[i] != nil {
+			damaged = append(damaged, damage[i])
+		} else {
 			sound = append(sound, name)
-		case errors.Is(err, ErrDamaged), errors.Is(err, filestore.ErrArchived):
-			damaged = append(damaged, err)
-		default:
-			return nil, b.wrap(err)
 		}
 	}
 	b.files = sound
@@ -175,21 +183,33 @@ func discard(o *object, err error) error {
 
 // RestoreFiles puts the files into a file store, in the directory of a cluster. It skips those that
 // are there, so it may be repeated.
-func (b *Backup) RestoreFiles(ctx context.Context, to filestore.Store, clusterID string) error {
-	for _, name := range b.files {
-		if err := b.restoreFile(ctx, name, to, clusterID); err != nil {
-			return b.wrap(err)
+func (b *Backup) RestoreFiles(ctx context.Context, to filestore.Store, clusterID string, progress Progress) error {
+	largeCopy := make(chan struct{}, 1) // full while a large file is copied
+	return b.wrap(eachFile(ctx, len(b.files), progress, func(ctx context.Context, i int) error {
+		err := b.restoreFile(ctx, b.files[i], maxSmallFile, to, clusterID)
+		if !errors.Is(err, errLargeFile) {
+			return err
 		}
-	}
-	return nil
+
+		// It is opened again in its turn, because a bucket ends a download that stands still.
+		largeCopy <- struct{}{}
+		defer func() { <-largeCopy }()
+		return b.restoreFile(ctx, b.files[i], math.MaxInt64, to, clusterID)
+	}))
 }
 
-func (b *Backup) restoreFile(ctx context.Context, name fileName, to filestore.Store, clusterID string) error {
+var errLargeFile = errors.New("the file is too large to be copied beside others")
+
+func (b *Backup) restoreFile(ctx context.Context, name fileName, maxSize int64, to filestore.Store, clusterID string) error {
 	o, err := b.openFile(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer o.Close()
+	if o.size > maxSize {
+		return errLargeFile
+	}
+
 	key := clusterID + "/" + o.label
 	size, err := to.Size(ctx, key)
 	if err == nil && size >= o.size { // a pack only loses files, so the larger one has them all

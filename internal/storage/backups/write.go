@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"sync"
 
 	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/base/shareddir"
@@ -18,20 +19,26 @@ import (
 // maxFilesError is the most characters of Info.FilesError.
 const maxFilesError = 500
 
-// A Writer writes one backup: WriteState, AddFile for each file, and Finish. Until Finish returns
+// A Writer writes one backup: WriteState, AddFiles and Finish. Until Finish returns
 // there is no backup, and Prune deletes what an abandoned Writer leaves.
 type Writer struct {
 	place      filestore.Store
 	recipients Recipients
 	namingKey  []byte
-	info       Info
-	files      []fileName
-	lacking    string                                                // the whole reason, of which info.FilesError is the public part
 	stored     map[fileName]int64                                    // the size of each copy in the series; nil until a file is added
 	free       func(context.Context, filestore.Store) (int64, error) // the place's free bytes
+	largeCopy  chan struct{}                                         // full while a large file is copied
+
+	mu       sync.Mutex // guards the rest during AddFiles
+	info     Info
+	files    []fileName
+	lacking  string // the whole reason, of which info.FilesError is the public part
+	promised int64  // the bytes of the copies in flight, which the place may still count as free
 	// refusedSize is that of the smallest file that the place has refused, or math.MaxInt64. Only
 	// smaller ones are tried after it, so a place that is full or down costs few attempts.
 	refusedSize int64
+	hasCopied   bool // a copy was begun
+	refusedEnd  bool // the head or the list could not be written
 }
 
 // NewWriter begins the backup that info describes. It fills in the ID, the keys and the sizes. The
@@ -40,7 +47,7 @@ func NewWriter(place filestore.Store, recipients Recipients, salt []byte, info I
 	info.ID = NewName(info.Taken)
 	info.Keys = recipients.Abbreviated()
 	return &Writer{place: place, recipients: recipients, namingKey: recipients.namingKey(salt), info: info,
-		free: freeBytes, refusedSize: math.MaxInt64}
+		free: freeBytes, largeCopy: make(chan struct{}, 1), refusedSize: math.MaxInt64}
 }
 
 // WriteState calls state twice, because a bucket needs the size in advance.
@@ -84,16 +91,24 @@ type File struct {
 	Open func() (io.ReadCloser, int64, error)
 }
 
-// AddFile copies a file unless the series has a whole copy that is not archived. A file that cannot be
-// read or does not fit is counted as missing, because the state is worth having without it.
-func (w *Writer) AddFile(ctx context.Context, f File) error {
-	if len(w.files) == maxFiles {
-		w.Lack(1, fmt.Errorf("a backup holds at most %d files", maxFiles))
+// AddFiles copies the files of which the series has no whole copy that is not archived. A file that
+// cannot be read or does not fit is counted as missing, because the state is worth having without it.
+func (w *Writer) AddFiles(ctx context.Context, progress Progress, files ...File) error {
+	if excess := len(w.files) + len(files) - maxFiles; excess > 0 {
+		w.Lack(int64(excess), fmt.Errorf("a backup holds at most %d files", maxFiles))
+		files = files[:len(files)-excess]
+	}
+	if len(files) == 0 {
 		return nil
 	}
+
 	if err := w.listCopies(ctx); err != nil {
 		return err
 	}
+	return eachFile(ctx, len(files), progress, func(ctx context.Context, i int) error { return w.addFile(ctx, files[i]) })
+}
+
+func (w *Writer) addFile(ctx context.Context, f File) error {
 	name := nameOf(w.namingKey, f.Key)
 	// A larger copy is of a pack that has lost unused files since. A smaller one is truncated.
 	if w.stored[name] < w.recipients.objectSize(f.Key, f.Size) {
@@ -109,6 +124,9 @@ func (w *Writer) AddFile(ctx context.Context, f File) error {
 			return nil
 		}
 	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.files = append(w.files, name)
 	w.info.Files++
 	w.info.FileBytes += f.Size
@@ -139,20 +157,58 @@ func (w *Writer) reserve() int64 {
 	return 2*w.info.StateBytes + 3*headAndList
 }
 
-// FilledPlace reports whether the place has refused a file, so that the others may have taken all its room.
-func (w *Writer) FilledPlace() bool { return w.refusedSize != math.MaxInt64 }
+// FilledPlace reports whether new copies may have taken all the room: the place has refused a file, or
+// has refused the head or the list after a copy.
+func (w *Writer) FilledPlace() bool {
+	return w.refusedSize != math.MaxInt64 || w.hasCopied && w.refusedEnd
+}
 
 var errSilentPlace = errors.New("the place does not answer")
 
+// promiseRoom sets room aside for a copy, unless too few of the place's free bytes are left.
+func (w *Writer) promiseRoom(f File, free int64) (release func(), ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	needed := w.recipients.objectSize(f.Key, f.Size)
+	if f.Size >= w.refusedSize || needed+w.promised+w.reserve() > free {
+		return nil, false
+	}
+
+	w.hasCopied = true
+	w.promised += needed
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.promised -= needed
+	}, true
+}
+
+func (w *Writer) noteRefusal(size int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.refusedSize = min(w.refusedSize, size)
+}
+
 func (w *Writer) copyFile(ctx context.Context, name fileName, f File) error {
+	if f.Size > maxSmallFile {
+		select {
+		case w.largeCopy <- struct{}{}:
+			defer func() { <-w.largeCopy }()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+
 	free, err := w.free(ctx, w.place)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errSilentPlace, err)
 	}
-	needed := w.recipients.objectSize(f.Key, f.Size) + w.reserve()
-	if f.Size >= w.refusedSize || needed > free {
+	release, ok := w.promiseRoom(f, free)
+	if !ok {
 		return fmt.Errorf("the place has no room for the %d bytes of %s beside the next backups", f.Size, f.Key)
 	}
+	defer release()
+
 	content, size, err := f.Open()
 	if err != nil {
 		return err
@@ -164,7 +220,7 @@ func (w *Writer) copyFile(ctx context.Context, name fileName, f File) error {
 		return fmt.Errorf("%w: %w", errSilentPlace, err)
 	}
 	if err != nil && source.err == nil {
-		w.refusedSize = f.Size
+		w.noteRefusal(f.Size)
 	}
 	return cmp.Or(source.err, err)
 }
@@ -175,6 +231,8 @@ var digestPattern = lazy.Regexp(`[0-9a-f]{64}`)
 // Lack records that the backup lacks files. The first reason is stored in plain text, without
 // digests. Finish returns it with them.
 func (w *Writer) Lack(files int64, reason error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.info.FilesMissing += files
 	if w.info.FilesError == "" {
 		w.lacking = fmt.Sprintf("%.*s", maxFilesError, reason.Error())
@@ -198,6 +256,7 @@ func (w *Writer) Finish(ctx context.Context, head Head) (Info, error) {
 	}
 	key := headKey(w.info)
 	if err := w.recipients.put(ctx, w.place, key, key, int64(len(text)), bytes.NewReader(text)); err != nil {
+		w.refusedEnd = true
 		return Info{}, err
 	}
 	content, stop := pipe(func(to io.Writer) error {
@@ -206,6 +265,7 @@ func (w *Writer) Finish(ctx context.Context, head Head) (Info, error) {
 	})
 	defer stop()
 	if err := w.place.Put(ctx, listKey(w.info), int64(size), content); err != nil {
+		w.refusedEnd = true
 		return Info{}, fmt.Errorf("write %s: %w", listKey(w.info), err)
 	}
 	info := w.info

@@ -78,7 +78,7 @@ func requireLargeFileInBackup(t *testing.T, bucket filestore.Store, key backup.K
 		info.Index++
 		w := backups.NewWriter(bucket, recipients, []byte("salt"), info)
 		require.NoError(t, w.WriteState(ctx, emptyState{}))
-		require.NoError(t, w.AddFile(ctx, file))
+		require.NoError(t, w.AddFiles(ctx, nil, file))
 		_, err = w.Finish(ctx, backups.Head{})
 		require.NoError(t, err)
 	}

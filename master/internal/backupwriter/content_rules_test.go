@@ -50,10 +50,10 @@ func TestHead_LetsARestoreCertifyANewMaster(t *testing.T) {
 func TestPinnedFiles_YieldToTheState(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		store, objects := filestore.Dir(t.TempDir()), map[string]int64{}
-		for _, content := range []string{"one", "two"} {
+		for _, content := range strings.Fields("a b c d e f g h i j k l m n o p q r s t") {
 			key := fmt.Sprintf("%016x/%x", 1, sha256.Sum256([]byte(content)))
-			objects[key] = 3
-			require.NoError(t, store.Put(t.Context(), "cluster/"+key, 3, strings.NewReader(content)))
+			objects[key] = 1
+			require.NoError(t, store.Put(t.Context(), "cluster/"+key, 1, strings.NewReader(content)))
 		}
 		server := fileserver.New(fileserver.Config{Store: store, Cluster: func() string { return "cluster" }})
 		recipients, err := backups.ParseRecipients(r.key.Public())
@@ -62,16 +62,16 @@ func TestPinnedFiles_YieldToTheState(t *testing.T) {
 		copied := func(noRoom bool) int64 {
 			out := backups.NewWriter(r.place, recipients, nil, backups.Info{Series: "series"})
 			files := pinnedFiles{server: server, objects: objects, budget: time.Second, noRoom: noRoom}
-			require.NoError(t, files.copyTo(t.Context(), out))
+			require.NoError(t, files.copyTo(t.Context(), out, nil))
 			info, err := out.Finish(t.Context(), backups.Head{})
 			require.NoError(t, err)
-			require.EqualValues(t, 2, info.Files+info.FilesMissing)
+			require.EqualValues(t, 20, info.Files+info.FilesMissing)
 			return info.Files
 		}
 
 		require.EqualValues(t, 0, copied(true))
-		require.EqualValues(t, 1, copied(false), "the budget ends")
-		require.EqualValues(t, 2, copied(false), "the next backup goes on")
+		require.EqualValues(t, 16, copied(false), "the budget ends during the copies that began at once")
+		require.EqualValues(t, 20, copied(false), "the next backup goes on")
 	})
 }
 

@@ -162,8 +162,14 @@ func (s *Service) Status() masterhttp.BackupStatus {
 	}
 	state := schedule.snapshot()
 	newest := schedule.newest(state)
-	return masterhttp.BackupStatus{Configured: true, LastID: newest.ID, LastTaken: newest.Taken,
+	status := masterhttp.BackupStatus{Configured: true, LastID: newest.ID, LastTaken: newest.Taken,
 		CAPending: caStateVersion(s.env.Items.Current()) != state.last.Authority}
+	if writing := schedule.writer.progress.Load(); writing != nil {
+		status.Began = writing.began
+		status.FilesDone = writing.done
+		status.FilesTotal = writing.total
+	}
+	return status
 }
 
 // Figures returns the metrics.

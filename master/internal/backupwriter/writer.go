@@ -45,6 +45,13 @@ type backupWriter struct {
 	sharer atomic.Pointer[backups.Info]
 	// scanLimit is the time for finding the pinned files; zero until a scan has needed more than its budget.
 	scanLimit time.Duration
+	progress  atomic.Pointer[backupProgress] // nil unless a backup is being written
+}
+
+// A backupProgress counts the files of the backup that is being written.
+type backupProgress struct {
+	began       time.Time
+	done, total int
 }
 
 func newBackupWriter(cfg Settings, env Env, term *duty.Term) *backupWriter {
@@ -172,6 +179,8 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 	if err != nil {
 		return backups.Info{}, err
 	}
+	w.progress.Store(&backupProgress{began: info.Taken})
+	defer w.progress.Store(nil)
 	files := w.pinFiles(ctx, view)
 	files.noRoom = w.stateFirst
 
@@ -181,7 +190,7 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 	// This is the view's last use, so the state that it holds can be freed while files are copied.
 	err = out.WriteState(ctx, snapshots.Of(view))
 	if err == nil {
-		err = files.copyTo(ctx, out)
+		err = files.copyTo(ctx, out, w.reportProgress(info.Taken, len(files.objects)))
 	}
 	if err == nil {
 		err = w.requireSamePlace(ctx)
@@ -194,6 +203,16 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 	}
 	w.stateFirst = err != nil && out.FilledPlace()
 	return info, withStall(ctx, err)
+}
+
+// reportProgress returns a function that shows the count of files in the status and in the log.
+func (w *backupWriter) reportProgress(began time.Time, files int) backups.Progress {
+	w.progress.Store(&backupProgress{began: began, total: files})
+	log := backups.LogProgress(w.term.Log, "writing a backup")
+	return func(done, total int) {
+		w.progress.Store(&backupProgress{began: began, done: done, total: total})
+		log(done, total)
+	}
 }
 
 // secretsTag is empty unless the masters are replicas.
@@ -305,11 +324,12 @@ func (w *backupWriter) pinFiles(ctx context.Context, view *registry.View) pinned
 	return files
 }
 
-func (p pinnedFiles) copyTo(ctx context.Context, out *backups.Writer) error {
+func (p pinnedFiles) copyTo(ctx context.Context, out *backups.Writer, progress backups.Progress) error {
 	if p.err != nil {
 		out.Lack(0, p.err)
 	}
 	deadline := time.Now().Add(p.budget)
+	files := make([]backups.File, 0, len(p.objects))
 	for _, key := range slices.Sorted(maps.Keys(p.objects)) {
 		size := p.objects[key]
 		open := func() (io.ReadCloser, int64, error) {
@@ -321,11 +341,9 @@ func (p pinnedFiles) copyTo(ctx context.Context, out *backups.Writer) error {
 			}
 			return p.server.OpenObject(ctx, key, size)
 		}
-		if err := out.AddFile(ctx, backups.File{Key: key, Size: size, Open: open}); err != nil {
-			return err
-		}
+		files = append(files, backups.File{Key: key, Size: size, Open: open})
 	}
-	return nil
+	return out.AddFiles(ctx, progress, files...)
 }
 
 // prune deletes what failed attempts have left, and this series' expired backups. None expires on hold.

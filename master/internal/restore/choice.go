@@ -29,9 +29,24 @@ func (r *restoration) chooseBackup(ctx context.Context) (err error) {
 	if !r.target.Copy && info.Cluster != r.env.ClusterName {
 		return fmt.Errorf("%w: backup %s is of cluster %q, but --cluster (in Go: Config.Name) is %q", backups.ErrForeign, info.ID, info.Cluster, r.env.ClusterName)
 	}
+	r.warnOfUnfinished(ctx, info)
 	r.result.Backup = info
 	r.backup, err = backups.Open(ctx, r.opts.From, info, r.opts.Key)
 	return err
+}
+
+// warnOfUnfinished does not refuse: a disaster often interrupts a backup, and there is no better choice.
+func (r *restoration) warnOfUnfinished(ctx context.Context, chosen backups.Info) {
+	if r.opts.Backup != "" {
+		return
+	}
+	unfinished, _ := r.listing.Unfinished(ctx, r.opts.From, chosen) // the next step reports a failing place
+	if unfinished == "" {
+		return
+	}
+	age := max(0, time.Since(chosen.Taken)).Round(time.Second)
+	r.warn("the newer backup %s is unfinished, and cannot be restored; backup %s is %v old, has %d files of jobs, "+
+		"and lacks all that was confirmed after %s", unfinished, chosen.ID, age, chosen.Files, chosen.Taken.UTC().Format(time.RFC3339))
 }
 
 // checkOverlap refuses to choose between clusters that have lately run side by side.

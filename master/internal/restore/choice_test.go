@@ -36,3 +36,23 @@ func TestCheckOverlap(t *testing.T) {
 		require.Len(t, r.result.Warnings, c.warnings, c)
 	}
 }
+
+func TestFromBackup_WarnsOfANewerUnfinishedBackup(t *testing.T) {
+	withLostCluster(t, func(t *testing.T, c *lostCluster) {
+		abandon := func() string {
+			info := c.backUp()
+			require.NoError(t, c.place.Delete(t.Context(), "backups/"+info.Series+"/"+info.ID))
+			return info.ID
+		}
+		abandon()
+		chosen := c.backUp()
+		c.requireRestored()
+
+		unfinished := abandon()
+		result := c.requireRestored("the newer backup " + unfinished + " is unfinished")
+		require.Contains(t, result.Warnings[0], "backup "+chosen.ID+" is 1h0m0s old, has 0 files")
+
+		c.opts.Backup = chosen.ID
+		c.requireRestored()
+	})
+}

@@ -4,6 +4,7 @@ package restore
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -22,6 +23,7 @@ type Env struct {
 	ValueDir     string
 	MemoryBudget int64
 	SecretKeys   []offer.Secret
+	Log          *slog.Logger
 
 	CopyID        offer.ClusterID       // the ID that a copy gets
 	InitialPolicy []registry.ItemChange // for a cluster that gets its first CA

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -66,7 +67,7 @@ func withLostCluster(t *testing.T, test func(*testing.T, *lostCluster)) {
 			next: backups.Info{Series: backups.NewName(time.Now()), Cluster: "prod", ClusterID: "prod-1"},
 			head: backups.Head{Masters: []backups.Master{{Address: "m1:5050"}}},
 			opts: Options{Key: key}}
-		c.env = Env{ClusterName: "prod", Advertise: "m1:5050", Place: c.place, CopyID: "copy-1",
+		c.env = Env{ClusterName: "prod", Advertise: "m1:5050", Place: c.place, Log: slog.New(slog.DiscardHandler), CopyID: "copy-1",
 			InitialPolicy: []registry.ItemChange{items.Put(items.PolicyKind, items.PolicyKey, 0, "initial")}}
 		c.target.Seed = func(_ context.Context, _ uint64, snapshot election.Snapshot) error {
 			c.seeded = viewOfSnapshot(t, snapshot)
@@ -172,7 +173,7 @@ func (c *lostCluster) backUp(contents ...string) backups.Info {
 	for i, content := range contents {
 		size := int64(len(content))
 		open := func() (io.ReadCloser, int64, error) { return io.NopCloser(strings.NewReader(content)), size, nil }
-		require.NoError(c.t, w.AddFile(ctx, backups.File{Key: fmt.Sprintf("%016x/%064x", 1, i), Size: size, Open: open}))
+		require.NoError(c.t, w.AddFiles(ctx, nil, backups.File{Key: fmt.Sprintf("%016x/%064x", 1, i), Size: size, Open: open}))
 	}
 	info, err := w.Finish(ctx, c.head)
 	require.NoError(c.t, err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,6 +32,9 @@ var copiedKinds = []string{items.PolicyKind, items.FilesKind, "time-limits", "ex
 func FromBackup(ctx context.Context, env Env, opts Options, target Target) (Result, error) {
 	if opts.From == nil && !target.Copy {
 		opts.From = env.Place
+	}
+	if env.Log == nil {
+		env.Log = slog.New(slog.DiscardHandler)
 	}
 	r := &restoration{env: env, opts: opts, target: target}
 	if env.ValueDir != "" {
@@ -128,7 +132,7 @@ const maxNamedFiles = 5
 // verifyFiles offers a way around damage, because all backups of a series share the copy of a file.
 func (r *restoration) verifyFiles(ctx context.Context) error {
 	b := r.backup
-	damaged, err := b.DropDamagedFiles(ctx)
+	damaged, err := b.DropDamagedFiles(ctx, backups.LogProgress(r.env.Log, "verifying the backup"))
 	if len(damaged) == 0 {
 		return err
 	}
@@ -254,7 +258,8 @@ func (r *restoration) write(ctx context.Context) error {
 	}
 	view := r.state.View()
 	if r.files != nil {
-		if err := r.backup.RestoreFiles(ctx, r.files, string(view.ClusterID())); err != nil {
+		progress := backups.LogProgress(r.env.Log, "restoring the backup")
+		if err := r.backup.RestoreFiles(ctx, r.files, string(view.ClusterID()), progress); err != nil {
 			return err
 		}
 	}
