@@ -6,14 +6,21 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/shellword"
 )
 
-// MasterOwner returns the user as whom the master in dir runs. Each start of a Raft master replaces
+// IsRootsMaster reports whether dir has a master that last ran as root.
+func IsRootsMaster(dir string) bool {
+	uid, known := masterOwner(dir)
+	return known && uid == 0
+}
+
+// masterOwner returns the user as whom the master in dir runs. Each start of a Raft master replaces
 // its rollback guard, so that file tells more than the identity, which stays the first user's.
-func MasterOwner(dir string) (uid int, known bool) { return ownerOfFirst(dir, "guard", "identity") }
+func masterOwner(dir string) (uid int, known bool) { return ownerOfFirst(dir, "guard", "identity") }
 
 // CheckMaster refuses root if the master in dir is another user's. Dir may be empty or missing.
 func CheckMaster(dir string) error {
@@ -23,14 +30,20 @@ func CheckMaster(dir string) error {
 		return nil // a restore gives its files to the directory's owner, who need not be the master's user
 	}
 
-	uid, _ := MasterOwner(dir)
-	return check("master", dir, uid)
+	uid, _ := masterOwner(dir)
+	return check("master", dir, uid, dir)
 }
 
 // CheckSlave is CheckMaster for a slave, whose journal each start replaces.
 func CheckSlave(dir string) error {
 	uid, _ := ownerOfFirst(dir, "meta/journal")
-	return check("slave", dir, uid)
+
+	// The content of sandboxes and volumes must keep its owners.
+	own := []string{filepath.Join(dir, "meta")}
+	if _, hasRuntimeDir := ownerOfFirst(dir, "run"); hasRuntimeDir {
+		own = append(own, filepath.Join(dir, "run"))
+	}
+	return check("slave", dir, uid, own...)
 }
 
 func ownerOfFirst(dir string, names ...string) (uid int, known bool) {
@@ -46,20 +59,14 @@ func ownerOfFirst(dir string, names ...string) (uid int, known bool) {
 	return 0, false
 }
 
-func check(node, dir string, owner int) error {
-	if os.Geteuid() != 0 || owner == 0 {
+// check refuses root for another owner's node. Root needs the directories in own to run that node.
+func check(node, dir string, owner int, own ...string) error {
+	if os.Geteuid() != 0 || owner == 0 || createsFilesAs(own[0], owner) {
 		return nil
 	}
-	// The content of a slave's sandboxes and volumes must keep its owners.
-	own := dir
-	if node == "slave" {
-		own = filepath.Join(dir, "meta")
-	}
-	if createsFilesAs(own, owner) {
-		return nil
-	}
+	takeOver := shellword.Join(slices.Concat([]string{"chown", "-RH", "root"}, own)...)
 	return fmt.Errorf("the %s in %s belongs to user %d, whom a start as root would lock out; start it as that user or, "+
-		"to run it as root from now on, run: %s", node, dir, owner, shellword.Join("chown", "-RH", "root", own))
+		"to run it as root from now on, run: %s", node, dir, owner, takeOver)
 }
 
 // createsFilesAs reports whether the files that this process creates in dir get that owner. Root's

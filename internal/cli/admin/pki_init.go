@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/connection"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/nodedir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -71,7 +72,7 @@ func (f *initFlags) run(cmd *cobra.Command) error {
 	if errors.Is(err, pki.ErrInitialized) {
 		return fmt.Errorf("%s has credentials already: meros token create makes new tokens, and meros ca recover restores an admin's access", f.workDir)
 	}
-	if err == nil {
+	if err == nil && !nodedir.IsRootsMaster(f.workDir) {
 		err = server.KeepOwner(f.workDir)
 	}
 	if err != nil {

@@ -75,8 +75,7 @@ func (f *quorumFlags) run(cmd *cobra.Command) error {
 		}
 		return conn, err
 	}
-	owner, known := nodedir.MasterOwner(f.workDir)
-	runsAsRoot := known && owner == 0
+	runsAsRoot := nodedir.IsRootsMaster(f.workDir)
 	done, err := raft.RecoverQuorum(cmd.Context(), raft.Config{Dir: f.workDir, Cluster: f.cluster}, dial)
 	if !runsAsRoot {
 		err = errors.Join(err, KeepOwner(f.workDir))

@@ -4,14 +4,17 @@ package command
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
-	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -58,16 +61,54 @@ func TestRoot_RefusesAnotherUsersWorkDir(t *testing.T) {
 				return nil
 			})
 
-			// Root has run the node since the user did.
-			for _, name := range rewritten {
-				require.NoError(t, os.Chown(filepath.Join(work, name), 0, 0))
+			// The advice works as printed. With meros dev it comes for the master and the slave in turn.
+			for refusals := 1; ; refusals++ {
+				_, advice, _ := strings.Cut(lastLine(string(out)), "from now on, run: ")
+				require.NotEmpty(t, advice, string(out))
+				require.NoError(t, exec.Command("sh", "-c", advice).Run(), advice)
+
+				n := startNode(t, dir, fmt.Sprint("again-", refusals), args...)
+				if comesUp(t, n, ports[0]) {
+					break
+				}
+				out = []byte(n.said())
+				require.Less(t, refusals, len(rewritten), string(out))
 			}
-			n := startNode(t, dir, "again", args...)
-			defer n.kill()
-			testenv.Eventually(t, "the node listens", func() bool {
-				conn, err := net.Dial("tcp", ports[0])
-				return err == nil && conn.Close() == nil
-			})
 		})
 	}
+}
+
+// comesUp waits until the node answers a probe or exits, and then kills it.
+func comesUp(t *testing.T, n *node, address string) (answers bool) {
+	defer n.kill()
+	prober := http.Client{Timeout: time.Second}
+	testenv.Eventually(t, "the node answers or exits", func() bool {
+		response, err := prober.Get("http://" + address + "/health")
+		answers = err == nil && response.Body.Close() == nil
+		return answers || !n.process.Running()
+	})
+	return answers
+}
+
+// A container's bind mount often belongs to a user of the host.
+func TestInit_LeavesRootsMasterToRoot(t *testing.T) {
+	testenv.Root(t)
+	t.Parallel()
+	dir, address := folder(t), reservePorts(t, 1)[0]
+	work := filepath.Join(dir, "work")
+	require.NoError(t, os.Mkdir(work, 0o700))
+	require.NoError(t, os.Chown(work, 1, 1))
+	args := []string{"master", "--work-dir", work, "--listen", address}
+	first := startNode(t, dir, "first", args...)
+	testenv.Eventually(t, "the master has run", func() bool {
+		_, err := os.Stat(filepath.Join(work, "guard"))
+		return err == nil
+	})
+	first.kill()
+
+	_, errs, code := meros(t, "init", "--work-dir", work, "--advertise", address)
+	require.Zero(t, code, errs)
+
+	secured := startNode(t, dir, "secured", args...)
+	require.True(t, comesUp(t, secured, address), secured.said())
 }
