@@ -135,8 +135,9 @@ func (e *Elector) awaitRefill(n *node) {
 		case <-time.After(pause):
 		case <-warn.C:
 			e.log.Warn("this master started without a log, and does not vote until a leader has sent it one. " +
-				"Start the other masters. If most have lost their directories, see meros recover-quorum --help. " +
-				"If they have a leader, check that meros members lists this master's id, " + e.nodeID)
+				"Start the other masters. If half or more have lost their directories, as one of two has, the rest " +
+				"cannot elect a leader: stop all, and follow meros recover-quorum --help on an intact one. " +
+				"If there is a leader, check that meros members lists this master's id, " + e.nodeID)
 		}
 	}
 }

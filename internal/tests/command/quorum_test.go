@@ -104,6 +104,33 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	require.Contains(t, errs, "--work-dir")
 }
 
+// The emptied master does not vote, and the other cannot elect itself.
+func TestRecoverQuorum_AfterOneOfTwoMastersIsEmptied(t *testing.T) {
+	testenv.Integration(t) // waits for timeouts in real time
+	t.Parallel()
+	c := startCluster(t, 2, 1)
+	release := c.steady()
+	addresses := strings.Split(c.seeds, ",")
+	intact, emptied := c.masters[addresses[0]], c.masters[addresses[1]]
+	emptiedDir := filepath.Join(c.dir, emptied.name)
+	emptied.kill()
+	require.NoError(t, os.RemoveAll(emptiedDir))
+	emptied.start()
+	testenv.Eventually(t, "the log names the way on", func() bool { return strings.Contains(emptied.said(), "as one of two has") })
+
+	emptied.kill()
+	intact.kill()
+	_, errs, code := meros(t, "recover-quorum", "--work-dir", filepath.Join(c.dir, intact.name))
+	require.Zero(t, code, errs)
+	intact.start()
+	require.NoError(t, os.RemoveAll(emptiedDir))
+	c.join(emptied.name, addresses[1])
+
+	require.Len(t, c.voters(), 2)
+	testenv.Eventually(t, "the command is known", func() bool { return c.running("steady") == 1 })
+	release()
+}
+
 // The operator chooses among survivors by their logs, which only a master's certificate may ask for.
 func TestRecoverQuorumAsksWithTheMastersCredentials(t *testing.T) {
 	testenv.Integration(t)
