@@ -143,10 +143,10 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 		}
 		job.interactive = true
 		var mu sync.Mutex
-		job.shared = &sharedInput{from: t.in}
+		job.shared = cmdutil.NewFanout(t.in)
 		job.newOutput = func(stdout io.Writer, incomplete *atomic.Bool) taskOutput {
 			lines := [2]*lineWriter{{mu: &mu, out: stdout}, {mu: &mu, out: stderr}}
-			return job.shared.attach(*t, files(lines[0], lines[1], incomplete), lines)
+			return attachMember(job.shared, *t, files(lines[0], lines[1], incomplete), lines)
 		}
 	case f.count > 1:
 		var mu sync.Mutex

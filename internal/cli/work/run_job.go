@@ -34,7 +34,7 @@ type runJob struct {
 	hasSlaves   func(context.Context) bool
 	masters     *client.Client
 	interactive bool
-	shared      *sharedInput // the input of an interactive gang, or nil
+	shared      *cmdutil.Fanout // the input of an interactive gang, or nil
 	notices     io.Writer
 	newOutput   func(stdout io.Writer, incomplete *atomic.Bool) taskOutput
 	unwritten   <-chan error // has why the output cannot be written
@@ -305,7 +305,7 @@ func (j *runJob) interrupted(st *offer.Status) bool {
 	if st == nil || j.killed || j.members[j.ranks[st.TaskID]].late {
 		return false
 	}
-	inputIsWhole := !j.interactive || j.shared != nil && !j.shared.isConsumed()
+	inputIsWhole := !j.interactive || j.shared != nil && !j.shared.IsConsumed()
 	return st.State == offer.Dropped || displaced(st) && inputIsWhole
 }
 

@@ -50,6 +50,10 @@ func TestSurroundings(t *testing.T) {
 			printf '#!/bin/bash\nmodule load $1; printenv a.b db.word; ! env | grep ^_MEROS\n' >script
 			meros submit --wait --inherit-env -e a.b=1 --secret word,env=db.word --chdir . --stdout out script solver >&2; cat out`,
 			"loaded solver\n1\nsesame\n"},
+		{"ranks-that-read-in-turn", `head -c 30M /dev/zero >in
+			export turns='until [ $SLURM_PROCID = 0 -o -e read ]; do sleep 0.1; done; wc -c; : >read'
+			timeout 60 srun -n2 sh -c "$turns" <in; rm read; job 'timeout 60 srun sh -c "$turns" <in' -n2`,
+			"31457280\n31457280\n31457280\n31457280\n"},
 		{"ranks-of-meros-run", `meros run --mpi --count 2 -e a.b=1 -- env | grep -e ^a.b= -e ^_MEROS`, "a.b=1\na.b=1\n"},
 		{"ranks-of-a-script", `printf '#!/bin/bash\nprintenv a.b >>out\n' >script
 			meros submit --wait --mpi --count 2 -e a.b=1 --chdir . script >&2; cat out`, "1\n1\n"},
