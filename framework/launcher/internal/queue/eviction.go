@@ -160,7 +160,8 @@ func (q *Queue) evictAny(failedToo bool) bool {
 }
 
 // evictForSubmission follows the refusal of a commit with submissions, by the heap's guard or by the
-// store. It expires one batch of records, and reports whether the commit is worth a second try.
+// store. It expires what the commit lacks or one batch of records, whichever is more, and reports whether
+// the commit is worth a second try.
 func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	r, w := &q.retention, &q.journal
 	if w.evicted || why == LowDisk { // deleting frees no disk space before the next snapshot
@@ -176,8 +177,11 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	before, _, _ := measure()
 	needed := int64(b.bytes + len(b.jobs)*reservedBytes)
 	wanted := max(2*needed, before/32)
+	var lacking int64
 	if why == Full { // steps may also have filled the last sixteenth, which no submission gets
 		wanted += min(int64(r.steps.bytes), q.storeLimit/16)
+		lacking = q.lackingRoom(b)
+		lacking += lacking / 4 // an expired record leaves its ID behind
 	}
 
 	pending := len(w.deletions)
@@ -185,7 +189,8 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	for range 2 * len(q.jobs) { // unread results are passed over once
 		ended, failures, all := measure()
 		deletions := len(w.deletions)
-		enough := freed >= wanted || deletions-pending >= commitChanges
+		isBatch := freed >= wanted || deletions-pending >= commitChanges
+		enough := isBatch && freed >= lacking
 		failedToo := failures > max(ended, all)/2 // they keep half of the store, whatever the backlog
 		if enough || ended <= all/minorShare || !q.evictAny(failedToo) {
 			break
@@ -201,6 +206,20 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	// The heap is read only by a collection, so the guard would not see the room yet.
 	w.unguarded = why == LowMemory && freed >= needed
 	return true
+}
+
+// lackingRoom estimates how many bytes must go before the store takes a commit with submissions.
+func (q *Queue) lackingRoom(b *batch) int64 {
+	padding := int64(q.journal.reserved * reservedBytes)
+	// Results may have used all of the padding, and the last sixteenth.
+	most := int64(b.bytes+len(b.jobs)*entryOverhead) + padding + q.storeLimit/16
+	if q.storeLimit == 0 {
+		return most
+	}
+
+	_, ended := q.retention.listed()
+	used := int64(ended+q.retention.spared.bytes) + q.charged + int64(q.ids.weight)*storedIDBytes
+	return min(used+padding-q.storeLimit/16*15, most)
 }
 
 // refusal returns the error of the submissions that were last taken back.

@@ -65,6 +65,53 @@ func TestStoreRoom_ExpiredFailuresAreReported(t *testing.T) {
 	require.Equal(t, 20-w.q.retention.failed.count, w.memoryLow.Expired)
 }
 
+// newPaddedWorld has a store of this size, in which submissions need their padding.
+func newPaddedWorld(t *testing.T, limit int) *world {
+	w := newWorld(t)
+	w.cfg.Memory, w.cfg.KeepFor = unlimited, 24*time.Hour
+	w.total, w.padded, w.terse = 1000, true, true
+	w.setLimit(limit)
+	w.lead()
+	return w
+}
+
+// runAndRead runs a batch of calls, reads their results, and lets those grow old.
+func (w *world) runAndRead(name string, n, resultBytes int) {
+	w.must(Action{}, calls(name, n)...)
+	for w.q.open > 0 {
+		w.endAll(offer.Finished, []byte(strings.Repeat("1", resultBytes)))
+		w.pass(time.Second)
+	}
+	for i := range n {
+		w.request(Action{Wait: fmt.Sprint(name, i)}, nil, func(_ Answer, err error) { require.NoError(w.t, err) })
+	}
+	w.pass(2 * w.cfg.KeepAtLeast)
+}
+
+// The results of one batch use the padding, and take more room than the deletions of one commit free.
+func TestStoreRoom_OldResultsMakeRoom(t *testing.T) {
+	for name, next := range map[string]int{"for a batch": 1000, "for one job": 1} {
+		t.Run(name, func(t *testing.T) {
+			w := newPaddedWorld(t, 2<<20)
+			for round := range 5 {
+				w.runAndRead(fmt.Sprint("small", round, "-"), 1000, 1)
+			}
+			w.runAndRead("large", 1000, 400)
+			w.runAndRead("next", next, 1)
+
+			require.Nil(t, w.q.jobs["small0-0"], "the store was never full")
+			require.NotNil(t, w.q.jobs["large0"], "more results went than needed")
+		})
+	}
+}
+
+func TestStoreRoom_ARefusedBatchLeavesNoPadding(t *testing.T) {
+	w := newPaddedWorld(t, 512<<10)
+	_, err := w.ask(Action{}, calls("many", 600)...)
+	require.ErrorIs(t, *err, w.cfg.ErrFull)
+	w.runAndRead("few", 10, 1)
+}
+
 // newSharedStore has a store of this size, in which tenant b has five failed jobs. Steps return 50 kB.
 func newSharedStore(t *testing.T, limit int) *world {
 	w := newWorld(t)

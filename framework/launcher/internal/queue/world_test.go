@@ -37,6 +37,7 @@ type world struct {
 	inFlight  *Commit
 	slowStore bool // commits wait for finishCommit
 	limit     int  // if not zero, commits that leave more bytes than this are refused; submissions get 15/16
+	padded    bool // submissions must also leave room for their Reserve, as in package headroom
 	storeFull bool // commits that write are refused
 	wasFull   bool // and one was
 	drawn     bool // commits that succeed use the headroom
@@ -340,6 +341,9 @@ func (w *world) finishCommit() {
 	limit := w.limit
 	if c.Submits {
 		limit -= limit / 16
+	}
+	if c.Submits && w.padded {
+		limit = max(limit-c.Reserve*reservedBytes, 1)
 	}
 	if w.apply(c); limit > 0 && w.storedBytes() > limit {
 		w.store = before
