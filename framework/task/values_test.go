@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 type payment struct {
@@ -56,7 +57,41 @@ func TestWith_KeepsRetrySecretsAndLease(t *testing.T) {
 	require.Equal(t, []any{once, 1, time.Duration(0), 0}, after(task.Options{Warm: true}))
 	require.Equal(t, []any{&launcher.Retry{}, 0, time.Hour, 0},
 		after(task.Options{Retry: &launcher.Retry{}, Secrets: []offer.SecretRef{}, Lease: time.Hour}))
+}
 
-	_, err := careful.With(task.Options{Warm: true, Local: true}).Task("a", order{})
-	require.ErrorContains(t, err, "Losses is Never")
+func TestWith_InheritsNothingInvalid(t *testing.T) {
+	t.Parallel()
+	once := launcher.Retry{Failures: 2, Losses: launcher.Never}
+	grows := launcher.Retry{Failures: 2, MaxMemory: resource.Units(512), MemoryFactor: 3}
+	fixed := launcher.Retry{Failures: 2}
+	large := resource.Must("cpus:1;mem:1024")
+	for name, tc := range map[string]struct {
+		earlier launcher.Retry
+		options task.Options
+		want    launcher.Retry
+	}{
+		"Local":       {once, task.Options{Warm: true, Local: true}, once},
+		"Borrow":      {once, task.Options{Borrow: true}, once},
+		"MoreMemory":  {grows, task.Options{Resources: large}, fixed},
+		"NoMemory":    {grows, task.Options{Resources: resource.Must("cpus:1")}, fixed},
+		"LessMemory":  {grows, task.Options{}, grows},
+		"SmallerPart": {grows, task.Options{Resources: large, Warm: true, Concurrency: 4}, grows},
+	} {
+		t.Run(name, func(t *testing.T) {
+			first := obey.With(task.Options{Retry: &tc.earlier})
+			made, err := first.With(tc.options).Task("a", order{})
+			require.NoError(t, err)
+			require.Equal(t, tc.want, *made.Retry)
+			l, err := launcher.New(launcher.Config{})
+			require.NoError(t, err)
+			require.NoError(t, l.Submit(made))
+
+			made, err = first.Task("a", order{})
+			require.NoError(t, err)
+			require.Equal(t, tc.earlier, *made.Retry)
+		})
+	}
+
+	_, err := obey.With(task.Options{Retry: &once, Lease: time.Minute}).With(task.Options{Local: true}).Task("a", order{})
+	require.ErrorContains(t, err, "only together with Warm")
 }
