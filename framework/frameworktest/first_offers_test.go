@@ -131,14 +131,36 @@ func TestFirstOffers_OptOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, _ := startSingleton(t)
+			idle := &singleton{hasTask: true}
+			f := c.Start(framework.Config{Name: "next", StandBy: true, StoresAttempts: tc.stores}, idle)
+			c.Until(time.Minute, func() bool { return len(idle.offered) > 0 })
+
 			c.CrashSlave(0, time.Hour)
 			c.KillLeader(time.Second)
-			f := c.Start(framework.Config{Name: "next", StandBy: true, StoresAttempts: tc.stores}, tc.scheduler)
+			f.Restart(tc.scheduler)
 			c.Run(10 * time.Second)
 			assert.Len(t, f.Processes(), tc.starts)
 			c.Until(time.Minute, func() bool { return len(f.Processes()) == 1 })
 		})
 	}
+}
+
+// A framework that has never run has no tasks on the slave that is away. Its restart under the same
+// leader need not wait for that slave either, and still hears of its task first.
+func TestFirstOffers_NewFramework(t *testing.T) {
+	t.Parallel()
+	c, _ := startSingleton(t)
+	c.CrashSlave(0, time.Hour)
+	c.KillLeader(time.Second)
+	f := c.Start(framework.Config{Name: "next", StandBy: true}, &singleton{})
+	c.Run(6 * time.Second)
+	require.Len(t, f.Processes(), 1)
+
+	next := &singleton{}
+	f.Restart(next)
+	c.Run(6 * time.Second)
+	assert.NotEmpty(t, next.offered)
+	assert.Len(t, f.Processes(), 1)
 }
 
 func TestConfig_Suppressed(t *testing.T) {

@@ -32,7 +32,7 @@ func (c *Core) reconcileImplicitly(n uint32, f *framework, cn *conn, mark uint64
 		}
 		slot = t.ownerNext
 	}
-	c.keepReconcileOpen(f.conn, cn)
+	c.keepReconcileOpen(f, cn)
 	if mark != 0 {
 		cn.ensureFlow().mark = mark
 		c.queueFollowUp(n, f, cn.flow).slots = slots // they include all that were waiting

@@ -5,13 +5,15 @@ import "github.com/meros-project/meros/internal/core/message"
 // An implicit reconciliation stays open while slaves may re-register, since the master cannot know
 // their tasks yet. Each task that they bring is reported. The mark follows the last of them.
 
-// keepReconcileOpen opens a connection's reconciliation if some slave has yet to return.
-func (c *Core) keepReconcileOpen(id ConnID, cn *conn) {
-	if c.counts.recovering == 0 || cn.ensureFlow().open {
+// keepReconcileOpen opens a connection's reconciliation if a slave that may have tasks of the
+// framework has yet to return.
+func (c *Core) keepReconcileOpen(f *framework, cn *conn) {
+	knowsAllTasks := c.counts.recovering == 0 || f.admittedHere
+	if knowsAllTasks || cn.ensureFlow().open {
 		return
 	}
 	cn.flow.open = true
-	c.openReconciles = append(c.openReconciles, id)
+	c.openReconciles = append(c.openReconciles, f.conn)
 }
 
 // reportLateTask adds a task that a slave has brought to its framework's open reconciliation.

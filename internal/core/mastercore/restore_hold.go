@@ -77,7 +77,7 @@ func (c *Core) checkOnHold(m *message.Operate) *offer.Refusal {
 
 // checkTeardown refuses the teardown of a held framework that may have tasks from before the restore.
 func (c *Core) checkTeardown(f *framework) *offer.Refusal {
-	if !f.onHold || f.admittedOnHold || c.restored.record.Copy {
+	if !f.onHold || f.admittedHere || c.restored.record.Copy {
 		return nil
 	}
 	return refusalOnHold("tear down " + string(f.info.ID))
