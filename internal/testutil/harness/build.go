@@ -24,6 +24,9 @@ func BuildMeros(ctx context.Context, path string) error {
 	return Build(ctx, path, "./cmd/meros")
 }
 
+// LastRelease is the commit from which a rolling upgrade must work. .ci/run names it too.
+const LastRelease = "096da2fe4"
+
 // BuildRelease puts the meros command of a commit at path. Its flags are fixed, to share the build cache.
 func BuildRelease(ctx context.Context, path, commit string) error {
 	const script = `tree=$1.source && mkdir "$tree" && git archive "$2" | tar -x -C "$tree" &&

@@ -11,8 +11,6 @@ import (
 	"github.com/meros-project/meros/framework/store"
 )
 
-func init() { appCommand = runApp }
-
 // runApp runs the tenant's launcher "team-jobs", or else a controller, in an app of Marathon.
 func runApp(name string) error {
 	cfg := framework.Config{Name: name, Logger: slog.Default()}

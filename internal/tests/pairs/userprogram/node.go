@@ -84,11 +84,7 @@ func warmUp(ctx context.Context, jobs *launcher.Launcher, t launcher.Task) error
 
 // runGroupArray runs an array of two groups, each with two copies of a task.
 func runGroupArray(ctx context.Context, jobs *launcher.Launcher, id string, t launcher.Task) error {
-	group := launcher.Group{ID: id}
-	// This file is also compiled with an older release, which lacks the field.
-	if err := json.Unmarshal([]byte(`{"Array": {"First": 1, "Last": 2}}`), &group); err != nil {
-		return err
-	}
+	group := launcher.Group{ID: id, Array: &launcher.Array{First: 1, Last: 2}}
 	for _, rank := range []string{"-0", "-1"} {
 		t.Task.ID = offer.TaskID(id + rank)
 		group.Tasks = append(group.Tasks, t)

@@ -12,9 +12,6 @@ import (
 	"github.com/meros-project/meros/slave"
 )
 
-// appCommand is set by app.go, which is left out for the older release.
-var appCommand func(name string) error
-
 // Supervise takes the place of slave.Supervise in the command's main. It adds the functions, and
 // the commands "node", "app" and "echo".
 func Supervise(slave.Funcs) {
@@ -26,7 +23,7 @@ func Supervise(slave.Funcs) {
 	case "node":
 		log.Fatal(runNode(os.Args[2:]))
 	case "app":
-		log.Fatal(appCommand(os.Args[2]))
+		log.Fatal(runApp(os.Args[2]))
 	case "echo":
 		log.Fatal(serveEcho(":" + os.Getenv("PORT0")))
 	}
