@@ -50,6 +50,10 @@ type Status struct {
 	Limitation      resource.Resources // what was exceeded, with a limitation reason
 	Check           *CheckResult       // the latest result of Task.Check; nil if the task has none
 	Labels          []resource.Label   // from a custom executor; they share the size limit of Message and Data
+
+	// Outdated is set for a running task with Endless whose slave was restarted with another build of
+	// the program, if the task or its executor is a Function. The task still runs the earlier code.
+	Outdated bool `json:",omitzero"`
 }
 
 // Fate sorts the status into one of five states, by what a scheduler may conclude about the work:

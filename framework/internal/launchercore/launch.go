@@ -30,7 +30,7 @@ func (c *Core) accept(s *slot) {
 		}
 		m.at.Ports = slices.Collect(l.ports.Values())
 		c.beginAttempt(m)
-		if u.gated && m.class.function != "" {
+		if m.class.function != "" && (u.gated || m.task.Task.Endless) {
 			m.build = s.build
 		}
 		c.indexAttempt(m)

@@ -73,8 +73,8 @@ type Outcome struct {
 	Progress *Progress `json:",omitempty"`
 	// MemoryRetries counts the retries with more memory so far; see Retry.MaxMemory.
 	MemoryRetries int `json:",omitempty"`
-	// Build is the offer.Offer.Build of the attempt's slave, for a function call of a launcher with a
-	// store. It is empty if another instance has launched the attempt.
+	// Build is the offer.Offer.Build of the attempt's slave, for an endless function, or a call of a
+	// launcher with a store. It is empty if another instance has launched the attempt.
 	Build string `json:",omitempty"`
 }
 

@@ -46,6 +46,7 @@ const (
 	taskLeaseExpired                       // the master ended it for an expired lease; see hidesStatus
 	taskSuspect                            // its framework was told that it is unreachable, because its slave's disk hangs
 	taskBorrows                            // its cpus and mem are a loan, as of when it last began to hold them
+	taskOutdated                           // the latest status has Outdated
 )
 
 // epoch is the beginning of 1970.
@@ -263,7 +264,10 @@ func (r *task) setStatus(st *offer.Status, latest offer.State) {
 	if !st.Time.IsZero() {
 		r.time = st.Time.UnixNano()
 	}
-	r.flags &^= taskHealthy | taskUnhealthy | taskExit
+	r.flags &^= taskHealthy | taskUnhealthy | taskExit | taskOutdated
+	if st.Outdated {
+		r.flags |= taskOutdated
+	}
 	if st.Healthy != nil {
 		if *st.Healthy {
 			r.flags |= taskHealthy
@@ -349,7 +353,7 @@ func (r *task) status(slaveID offer.SlaveID) offer.Status {
 	check, rest := cutResult(r.extra)
 	container, message := cutContainer(rest)
 	st := offer.Status{TaskID: r.id(), SlaveID: slaveID, ExecutorID: r.executor(), State: r.state, Source: r.source, Reason: r.reason,
-		Message: message, UUID: r.uuid, Check: check}
+		Message: message, UUID: r.uuid, Check: check, Outdated: r.has(taskOutdated)}
 	if r.time != 0 {
 		st.Time = epoch.Add(time.Duration(r.time))
 	}

@@ -43,7 +43,7 @@ func (e *executor) started() *ExecutorStarted {
 }
 
 func (t *task) compact(out []Record) []Record {
-	l := &Launched{Framework: t.fw.info, Role: t.role, Task: t.info, Container: t.container, Group: t.groupID, At: t.at}
+	l := &Launched{Framework: t.fw.info, Role: t.role, Task: t.info, Container: t.container, Group: t.groupID, At: t.at, Build: t.build}
 	if t.exec != nil {
 		l.Executor = t.exec.info.ID
 	}

@@ -134,6 +134,9 @@ func (c *Core) subscribe(conn uint64, m *message.ExecutorSubscribe) {
 		return
 	}
 	c.resendLaunches(e, m)
+	for t := range e.tasks.all {
+		c.reportOutdated(t)
+	}
 }
 
 // resendLaunches queues the tasks that never reached the executor, and repeats the kills.
@@ -219,6 +222,7 @@ func (c *Core) executorUpdate(e *executor, st offer.Status) {
 		st.Time = c.now
 	}
 	st.Container = e.where
+	st.Outdated = !st.State.Terminal() && c.isOutdated(t)
 	interrupted := st.State == offer.Failed && t.kill != nil && t.kill.reason == offer.ReasonSlaveRestarted
 	killed := st.State == offer.Killed && t.kill != nil
 	if (killed || interrupted) && st.Reason == offer.ReasonNone {

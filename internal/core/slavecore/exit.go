@@ -25,6 +25,7 @@ func (c *Core) started(ev Started) {
 	if t.state == offer.Staging || t.state == offer.Starting {
 		c.update(t, c.report(t, offer.Running, offer.ReasonNone, ""), nil)
 	}
+	c.reportOutdated(t)
 	if t.kill != nil && !t.state.Terminal() {
 		c.signalTask(t)
 	}

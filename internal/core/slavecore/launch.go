@@ -73,12 +73,13 @@ func (c *Core) accept(framework *framework, role string, info *offer.Task, execu
 	if executor != nil && executor.ID != "" {
 		t.exec = c.ensureExecutor(framework, role, executor)
 	}
+	t.build = c.buildFor(t)
 	t.checks = newChecks(t)
 	c.assignContainer(t, &storage.container)
 	c.addTask(t)
 
 	record := &Launched{Framework: framework.info, Role: role, Task: t.info, Container: t.container,
-		Group: groupID, Members: uint32(members), At: t.at}
+		Group: groupID, Members: uint32(members), At: t.at, Build: t.build}
 	if t.exec != nil {
 		record.Executor = t.exec.info.ID
 	}

@@ -144,7 +144,7 @@ func (c *Core) replayLaunched(r *Launched) {
 	if f.tasks.get(r.Task.ID) != nil {
 		return
 	}
-	t := &task{fw: f, info: r.Task, role: r.Role, container: r.Container, groupID: r.Group, state: offer.Staging}
+	t := &task{fw: f, info: r.Task, role: r.Role, container: r.Container, groupID: r.Group, build: r.Build, state: offer.Staging}
 	if !r.At.IsZero() {
 		// The journal holds only the date. With a monotonic reading, the task's age stays right
 		// when the clock is set later.

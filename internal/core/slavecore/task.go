@@ -43,6 +43,7 @@ type task struct {
 	exec      *executor
 	group     *group
 	groupID   uint64
+	build     string        // see Launched.Build
 	at        time.Time     // when it was accepted
 	observed  time.Duration // how long a slave that lends has seen it run
 

@@ -53,6 +53,7 @@ type Launched struct {
 	At        time.Time        // when it was accepted: MaxCompletion counts from here
 	Members   uint32           // the size of its group, whose records are adjacent; may be zero
 	Uptime    time.Duration    // At by the clock since boot, which the shell adds; zero if not known
+	Build     string           // the slave's, if the task is an endless function; empty if not known
 }
 
 // Updated appends a status to the task's stream. It is on disk before the status is sent or

@@ -117,11 +117,11 @@ func TestAStatusOfAnotherVersionIsWrittenAnew(t *testing.T) {
 	older := as(4, func(*codec) {}).(*message.StatusUpdate)
 	require.Equal(t, st, older.Status)
 	require.Empty(t, older.Encoded)
-	newer := as(18, func(c *codec) {
+	newer := as(19, func(c *codec) {
 		number(c, &st.Source)
 		number(c, &st.Reason)
 		text(c, &st.Message)
-		rest(c, 11)
+		rest(c, 12)
 	}).(*message.StatusUpdate)
 	require.Equal(t, st, newer.Status)
 	require.Empty(t, newer.Encoded)

@@ -51,7 +51,7 @@ var journal = [256]kind[slaverecord.Record]{
 		c.uuid(&v.Proof)
 	}),
 	slaverecord.RecordReign: line(1, func(c *codec, v *slaverecord.Reign) { number(c, &v.Reign) }),
-	slaverecord.RecordLaunched: line(9, func(c *codec, v *slaverecord.Launched) {
+	slaverecord.RecordLaunched: line(10, func(c *codec, v *slaverecord.Launched) {
 		c.launchedFor(&v.Framework)
 		text(c, &v.Role)
 		always(c, &v.Task, (*codec).task)
@@ -61,6 +61,7 @@ var journal = [256]kind[slaverecord.Record]{
 		c.moment(&v.At)
 		number(c, &v.Members)
 		signed(c, &v.Uptime)
+		text(c, &v.Build)
 	}),
 	slaverecord.RecordUpdated: line(2, func(c *codec, v *slaverecord.Updated) {
 		text(c, &v.Framework)

@@ -130,3 +130,27 @@ func TestStandIns_PauseAfterARefusal(t *testing.T) {
 	in, _ = w.Input("owned")
 	require.False(t, in.NoStandIns)
 }
+
+func TestLoad_OpensFixtureWithOutdatedCopy(t *testing.T) {
+	w := openFile(t, "testdata/store-outdated.txt", "", 2, nil)
+	in, _ := w.Input("shop")
+	require.True(t, in.Tasks[0].Status.Outdated)
+	require.Equal(t, "0123456789ab", in.Histories[0].Build)
+}
+
+// An earlier release may have acknowledged the slave's status, so the master's answer counts too.
+func TestOutdated_IsSetByAnybodyAndClearedByTheSlave(t *testing.T) {
+	const id = "script~shop~web-1~in69ofpnhm"
+	w := openShop(t, 2, nil)
+	outdatedAfter := func(st offer.Status) bool {
+		w.step(Reported{1, []launcher.Outcome{{Kind: launcher.Changed, Task: id, Progress: &launcher.Progress{},
+			Placed: launcher.Placed{Task: id, Slave: "s-1"}, Status: st}}})
+		in, _ := w.Input("shop")
+		return in.Tasks[0].Status.Outdated
+	}
+
+	require.True(t, outdatedAfter(offer.Status{State: offer.Running, Outdated: true}))
+	require.True(t, outdatedAfter(offer.Status{State: offer.Unreachable}))
+	require.True(t, outdatedAfter(offer.Status{State: offer.Running}))
+	require.False(t, outdatedAfter(offer.Status{State: offer.Running, UUID: offer.UUID{1}}))
+}
