@@ -25,7 +25,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// The archives in testdata/v6 to v13 have a backup, its key, and a replica that was restored from it and is
+// The archives in testdata/v6 to v14 have a backup, its key, and a replica that was restored from it and is
 // still on hold. Each was written in a checkout of its release, with this file and TestMain copied into it:
 //
 //	go test -tags integration . -run StoredHold -write-fixture hold.tar.gz
@@ -154,7 +154,7 @@ func TestStoredHold(t *testing.T) {
 		writeStoredHold(t, testenv.WorkDir(t), *writeFixture)
 		return
 	}
-	for _, version := range []string{"v6", "v7", "v8", "v9", "v10", "v11", "v12", "v13"} {
+	for _, version := range []string{"v6", "v7", "v8", "v9", "v10", "v11", "v12", "v13", "v14"} {
 		t.Run(version, func(t *testing.T) { openStoredHold(t, version) })
 	}
 }
