@@ -22,28 +22,60 @@ func IsRootsMaster(dir string) bool {
 // its rollback guard, so that file tells more than the identity, which stays the first user's.
 func masterOwner(dir string) (uid int, known bool) { return ownerOfFirst(dir, "guard", "identity") }
 
-// CheckMaster refuses root if the master in dir is another user's. Dir may be empty or missing.
-func CheckMaster(dir string) error {
+// CheckMaster is Check for a master alone.
+func CheckMaster(dir string) error { return Check(dir, "") }
+
+// CheckSlave is Check for a slave alone.
+func CheckSlave(dir string) error { return Check("", dir) }
+
+// Check refuses root if the master or the slave in these directories is another user's. Either
+// directory may be empty or missing.
+func Check(masterDir, slaveDir string) error {
+	foreign := slices.DeleteFunc([]node{masterIn(masterDir), slaveIn(slaveDir)}, node.mayStart)
+	if len(foreign) == 0 {
+		return nil
+	}
+
+	takeOver := []string{"chown", "-RH", "root"}
+	for _, n := range foreign {
+		takeOver = append(takeOver, n.needs...)
+	}
+	first := foreign[0]
+	return fmt.Errorf("the %s in %s belongs to user %d, whom a start as root would lock out; start it as that user or, "+
+		"to run it as root from now on, run: %s", first.kind, first.dir, first.owner, shellword.Join(takeOver...))
+}
+
+// A node is the master or the slave in a directory.
+type node struct {
+	kind, dir string
+	owner     int
+	needs     []string // the directories that its user must own
+}
+
+func (n node) mayStart() bool {
+	return os.Geteuid() != 0 || n.owner == 0 || createsFilesAs(n.needs[0], n.owner)
+}
+
+func masterIn(dir string) node {
 	_, hasRaftLog := ownerOfFirst(dir, "raft.db")
 	_, hasRun := ownerOfFirst(dir, "guard")
 	if hasRaftLog && !hasRun {
-		return nil // a restore gives its files to the directory's owner, who need not be the master's user
+		return node{} // a restore gives its files to the directory's owner, who need not be the master's user
 	}
 
 	uid, _ := masterOwner(dir)
-	return check("master", dir, uid, dir)
+	return node{kind: "master", dir: dir, owner: uid, needs: []string{dir}}
 }
 
-// CheckSlave is CheckMaster for a slave, whose journal each start replaces.
-func CheckSlave(dir string) error {
-	uid, _ := ownerOfFirst(dir, "meta/journal")
+func slaveIn(dir string) node {
+	uid, _ := ownerOfFirst(dir, "meta/journal") // each start replaces it
 
 	// The content of sandboxes and volumes must keep its owners.
-	own := []string{filepath.Join(dir, "meta")}
+	needs := []string{filepath.Join(dir, "meta")}
 	if _, hasRuntimeDir := ownerOfFirst(dir, "run"); hasRuntimeDir {
-		own = append(own, filepath.Join(dir, "run"))
+		needs = append(needs, filepath.Join(dir, "run"))
 	}
-	return check("slave", dir, uid, own...)
+	return node{kind: "slave", dir: dir, owner: uid, needs: needs}
 }
 
 func ownerOfFirst(dir string, names ...string) (uid int, known bool) {
@@ -57,16 +89,6 @@ func ownerOfFirst(dir string, names ...string) (uid int, known bool) {
 		}
 	}
 	return 0, false
-}
-
-// check refuses root for another owner's node. Root needs the directories in own to run that node.
-func check(node, dir string, owner int, own ...string) error {
-	if os.Geteuid() != 0 || owner == 0 || createsFilesAs(own[0], owner) {
-		return nil
-	}
-	takeOver := shellword.Join(slices.Concat([]string{"chown", "-RH", "root"}, own)...)
-	return fmt.Errorf("the %s in %s belongs to user %d, whom a start as root would lock out; start it as that user or, "+
-		"to run it as root from now on, run: %s", node, dir, owner, takeOver)
 }
 
 // createsFilesAs reports whether the files that this process creates in dir get that owner. Root's

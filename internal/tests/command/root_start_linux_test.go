@@ -4,7 +4,7 @@ package command
 
 import (
 	"context"
-	"fmt"
+	"crypto/tls"
 	"io/fs"
 	"net/http"
 	"os"
@@ -24,7 +24,7 @@ import (
 func TestRoot_RefusesAnotherUsersWorkDir(t *testing.T) {
 	testenv.Root(t)
 	t.Parallel()
-	for node, rewritten := range map[string][]string{"master": {"guard"}, "slave": {"meta/journal"}, "dev": {"slave/meta/journal", "master/identity"}} {
+	for node, written := range map[string][]string{"master": {"guard"}, "slave": {"meta/journal", "run"}, "dev": {"slave/meta/journal", "slave/run", "master/identity"}} {
 		t.Run(node, func(t *testing.T) {
 			t.Parallel()
 			const owner = 1
@@ -36,7 +36,7 @@ func TestRoot_RefusesAnotherUsersWorkDir(t *testing.T) {
 				n := startNode(t, dir, name, args...)
 				defer n.kill()
 				testenv.Eventually(t, "the node has written its files", func() bool {
-					return !slices.ContainsFunc(rewritten, func(name string) bool {
+					return !slices.ContainsFunc(written, func(name string) bool {
 						_, err := os.Stat(filepath.Join(work, name))
 						return err != nil
 					})
@@ -61,33 +61,22 @@ func TestRoot_RefusesAnotherUsersWorkDir(t *testing.T) {
 				return nil
 			})
 
-			// The advice works as printed. With meros dev it comes for the master and the slave in turn.
-			for refusals := 1; ; refusals++ {
-				_, advice, _ := strings.Cut(lastLine(string(out)), "from now on, run: ")
-				require.NotEmpty(t, advice, string(out))
-				require.NoError(t, exec.Command("sh", "-c", advice).Run(), advice)
-
-				n := startNode(t, dir, fmt.Sprint("again-", refusals), args...)
-				if comesUp(t, n, ports[0]) {
-					break
-				}
-				out = []byte(n.said())
-				require.Less(t, refusals, len(rewritten), string(out))
-			}
+			_, advice, _ := strings.Cut(lastLine(string(out)), "from now on, run: ")
+			require.NoError(t, exec.Command("sh", "-c", advice).Run(), advice)
+			requireStart(t, startNode(t, dir, "again", args...), "http://"+ports[0])
 		})
 	}
 }
 
-// comesUp waits until the node answers a probe or exits, and then kills it.
-func comesUp(t *testing.T, n *node, address string) (answers bool) {
+// requireStart fails unless the node answers a probe, and then kills it.
+func requireStart(t *testing.T, n *node, url string) {
 	defer n.kill()
-	prober := http.Client{Timeout: time.Second}
+	prober := http.Client{Timeout: time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	testenv.Eventually(t, "the node answers or exits", func() bool {
-		response, err := prober.Get("http://" + address + "/health")
-		answers = err == nil && response.Body.Close() == nil
-		return answers || !n.process.Running()
+		response, err := prober.Get(url + "/health")
+		return err == nil && response.Body.Close() == nil || !n.process.Running()
 	})
-	return answers
+	require.True(t, n.process.Running(), n.said())
 }
 
 // A container's bind mount often belongs to a user of the host.
@@ -109,6 +98,5 @@ func TestInit_LeavesRootsMasterToRoot(t *testing.T) {
 	_, errs, code := meros(t, "init", "--work-dir", work, "--advertise", address)
 	require.Zero(t, code, errs)
 
-	secured := startNode(t, dir, "secured", args...)
-	require.True(t, comesUp(t, secured, address), secured.said())
+	requireStart(t, startNode(t, dir, "secured", args...), "https://"+address)
 }
