@@ -47,7 +47,8 @@ func (l *Launcher) SignalProcess(ctx context.Context, id string, s offer.Signal)
 // Skip lets a parked call go on past the difference that Job.Why shows: the stored input of the step
 // stands, or the call need not reach the stored steps, waits and clean-ups that it has left out.
 // Skipped steps are not cancelled, and skipped clean-ups still run after a failure. If the call is parked
-// for a signal that does not decode, Skip drops that signal, and the wait begins again.
+// for a signal that does not decode, Skip drops that signal, and the wait begins again. If it is parked
+// for a field, Skip is SkipField for this call alone.
 //
 // A call that is in a wait runs again at once. It goes on if the deployed code no longer has that wait,
 // and otherwise waits until the same time as before.

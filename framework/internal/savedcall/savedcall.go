@@ -20,12 +20,16 @@ type file struct {
 	*Call
 }
 
-// A Call is a function call. One that has ended has only the fields up to Outcome.
+// A Call is a function call. One that has ended has only the fields up to SkippedFields.
 type Call struct {
 	ID       string           `json:"id"`
 	Function string           `json:"function"`
 	Input    string           `json:"input"`
 	Outcome  envelope.Outcome `json:"outcome"`
+	// ChecksFields, RawInput and SkippedFields are those of the call's envelope.Attempt and its Waiver.
+	ChecksFields  bool     `json:"checks_fields,omitempty"`
+	RawInput      bool     `json:"raw_input,omitempty"`
+	SkippedFields []string `json:"skipped_fields,omitempty"`
 
 	Headers    map[string]string `json:"headers,omitempty"`
 	Checkpoint []byte            `json:"checkpoint,omitempty"`

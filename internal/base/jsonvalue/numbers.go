@@ -17,9 +17,15 @@ func Unmarshal(text []byte, into any) error {
 	if err := json.Unmarshal(text, into); err != nil {
 		return err
 	}
+	restoreAll(text, into)
+	return nil
+}
+
+// restoreAll follows the decoding of text.
+func restoreAll(text []byte, into any) {
 	v := reflect.ValueOf(into)
 	if !shapeOf(v.Type()).hasAny || !hasLongNumber(text) {
-		return nil
+		return
 	}
 	exact := reflect.New(v.Type().Elem())
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -27,7 +33,6 @@ func Unmarshal(text []byte, into any) error {
 	if d.Decode(exact.Interface()) == nil { // it needs what into held before, such as a value in an interface
 		restoreIntegers(v, exact)
 	}
-	return nil
 }
 
 func hasLongNumber(text []byte) bool {

@@ -27,8 +27,7 @@ func newBatchControls() []*cobra.Command {
 		batchControl("hold JOB...", "Keep jobs from starting until they are released; an attempt that runs goes on", "held", (*jobclient.Client).Hold),
 		batchChangeCommand("release JOB...", "Let held jobs start", releaseBatchJobs),
 		batchControl("requeue JOB...", "Kill running jobs and queue them again, without using up a retry", "requeued", (*jobclient.Client).Requeue),
-		selectingControl("skip [JOB...]", "Let workflows go on past a changed input, or past history or a wait that their code no longer has", "queued again",
-			"This skips a mismatch in every parked workflow that the flags select; a renamed step then runs again", (*jobclient.Client).Skip, isParkedOrInWait),
+		newBatchSkip(),
 		selectingControl("abandon [JOB...]", "Cancel workflows and any other jobs, without running their clean-ups", "cancelled without its clean-ups",
 			"This cancels every job that the flags select, also those that are not workflows, and runs no clean-ups", (*jobclient.Client).Abandon,
 			func(j jobapi.Job) bool { return j.Reason != jobapi.ReasonCancelled }),
@@ -72,7 +71,16 @@ func batchControl(use, short, done string, do func(*jobclient.Client, context.Co
 // that fit, and no steps: a step that is cancelled can start the clean-ups of its workflow.
 func selectingControl(use, short, done, warning string, do func(*jobclient.Client, context.Context, string) error, fits func(jobapi.Job) bool) *cobra.Command {
 	var f batchFilter
-	cmd := batchChangeCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+	cmd := batchChangeCommand(use, short, selectAndChange(&f, done, warning, do, fits))
+	f.add(cmd)
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+// selectAndChange returns the run of a selectingControl.
+func selectAndChange(f *batchFilter, done, warning string, do func(*jobclient.Client, context.Context, string) error,
+	fits func(jobapi.Job) bool) func(*cobra.Command, *jobclient.Client, []string) error {
+	return func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
 		change := func(j jobapi.Job) error {
 			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
 		}
@@ -98,10 +106,7 @@ func selectingControl(use, short, done, warning string, do func(*jobclient.Clien
 			return err
 		}
 		return changeSelected(cmd, slices.DeleteFunc(found, func(j jobapi.Job) bool { return j.State.Ended() || !fits(j) }), change)
-	})
-	f.add(cmd)
-	cmdutil.AddYes(cmd)
-	return cmd
+	}
 }
 
 // isParkedOrInWait includes a parked call that is being probed, which only its last attempt shows.

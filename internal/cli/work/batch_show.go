@@ -151,6 +151,12 @@ func wayOn(cmd *cobra.Command, j *jobapi.Job) (rows [][]string) {
 			{"Way on:", "to give the step its new input, run: meros batch retry " + target},
 			{"Or:", "to keep its stored input, run: meros batch skip " + target},
 		}
+	case parkedFor(envelope.ParkedForField):
+		rows = [][]string{
+			{"Way on:", "deploy a build that has the field, and the call goes on by itself"},
+			{"Or:", "to drop the field's value, run: meros batch skip " + target},
+			{"Or:", "to drop it from all calls of the function, run the command that meros status shows"},
+		}
 	case parkedFor(envelope.ParkedForSignal):
 		rows = [][]string{
 			{"Way on:", "deploy code that can read the signal, and the call goes on by itself"},

@@ -106,6 +106,7 @@ func playJobs(h *host) {
 
 	h.call(l.CancelAll, filter())
 	h.call(l.RetryAll, filter())
+	h.call(l.SkipField, "f", "Cents")
 }
 
 func playStore(h *host) {

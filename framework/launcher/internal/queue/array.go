@@ -96,7 +96,8 @@ func (q *Queue) addMember(array *record) {
 	if own.array.Parallel > 0 {
 		o.limit = core.Limit{Key: "\x00" + array.id, Running: own.array.Parallel}
 	}
-	q.addJob(&record{id: id, template: array.template, data: array.data, secret: array.secret, options: o, provisional: true}, false)
+	q.addJob(&record{id: id, template: array.template, data: array.data, secret: array.secret, options: o, origin: array.origin,
+		provisional: true}, false)
 }
 
 func indexed(id string, index int) string { return id + "_" + strconv.Itoa(index) }

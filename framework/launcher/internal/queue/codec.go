@@ -128,6 +128,7 @@ func text[T ~string](c *coder, v *T) {
 	}
 }
 
+// flags may gain further ones without a new version: a reader ignores those that it does not know.
 func (c *coder) flags(flags ...*bool) {
 	bits := 0
 	for i, f := range flags {
@@ -231,7 +232,7 @@ func (j *record) codeHead(c *coder, template *uint64) {
 	number(c, &j.seq)
 	number(c, &j.submitted)
 	number(c, template)
-	c.flags(&j.tied, &j.noHash)
+	c.flags(&j.tied, &j.noHash, &j.origin.ChecksFields, &j.origin.RawInput)
 }
 
 func (j *record) codeTail(c *coder) {

@@ -17,6 +17,6 @@ func TestPeriodic_StoredMalformedCronKeepsItsMeaning(t *testing.T) {
 	require.Equal(t, w.start.Add(30*time.Minute), list[1].Next)
 
 	for _, p := range list {
-		require.ErrorContains(t, w.q.schedules.set(&p, nil), "allowed:")
+		require.ErrorContains(t, w.q.schedules.set(&p, nil, FromProgram), "allowed:")
 	}
 }

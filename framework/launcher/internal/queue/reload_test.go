@@ -48,6 +48,7 @@ var moves = slices.Concat(
 		"call NEW as=caller", "leave caller", "wait JOB", "lookup JOB", "forget JOB",
 		"postpone ATTEMPT for=TIME", "progress ATTEMPT checkpoint=c", "park ATTEMPT program=p", "refuse ATTEMPT", "lose ATTEMPT",
 		"suspend ATTEMPT SUSPENSION workflow=1", "suspend ATTEMPT SUSPENSION workflow=1 input=1", "skip JOB", "cancel_without_cleanups JOB",
+		"submit NEW SHAPE from=program", "decline ATTEMPT program=p", "skip_field name=f field=Cents",
 		"retry JOB all=1", "retry_all", "cancel_all name=g", "pause g", "unpause g",
 		"hold JOB", "release JOB", "update JOB priority=1 timeout=1h", "requeue JOB", "signal_process JOB number=10", "send JOB signal=s",
 		"set_periodic p every=8s overlap=OVERLAP owner=ann", "pause_periodic p", "resume_periodic p", "delete_periodic p",
@@ -213,7 +214,7 @@ func (p *player) withRound(line string) string {
 
 func (p *player) canPlay(fields []string) bool {
 	switch fields[0] {
-	case "finish", "fail", "suspend", "postpone", "progress", "park", "refuse", "lose":
+	case "finish", "fail", "suspend", "postpone", "progress", "park", "decline", "refuse", "lose":
 		_, runs := p.running[offer.TaskID(fields[1])]
 		return runs
 	case "commit":

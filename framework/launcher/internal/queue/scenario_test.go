@@ -138,6 +138,7 @@ func (p *player) play(fields []string) {
 		}
 	}
 	ask := func(a Action, specs ...Spec) {
+		a.Origin = map[string]Origin{"program": FromProgram, "http": FromHTTP}[p.args["from"]]
 		p.callers[p.args["as"]] = p.request(a, specs, func(answer Answer, err error) { p.print(strings.TrimSpace(verb+" "+id), &a, answer, err) })
 	}
 	var specs []Spec
@@ -207,7 +208,7 @@ func (p *player) play(fields []string) {
 			Cron: strings.ReplaceAll(p.args["cron"], "_", " "), Overlap: job.Overlap(p.args["overlap"]), Task: p.task("")}}})
 	case "send":
 		ask(Action{Admin: &Admin{Op: Send, ID: id, Signal: p.signal()}, Share: p.share()})
-	case "park", "refuse":
+	case "park", "refuse", "decline":
 		p.playStall(verb, offer.TaskID(id))
 	case "read":
 		p.read(offer.TaskID(id))
@@ -216,7 +217,7 @@ func (p *player) play(fields []string) {
 			p.reportAs(verb, offer.TaskID(each))
 		}
 	default:
-		ask(Action{Admin: &Admin{Op: Op(verb), ID: id, Query: p.query(), AllSteps: p.args["all"] != ""}})
+		ask(Action{Admin: &Admin{Op: Op(verb), ID: id, Query: p.query(), AllSteps: p.args["all"] != "", Field: p.args["field"]}})
 	}
 }
 
@@ -270,7 +271,7 @@ func (p *player) print(what string, asked *Action, a Answer, err error) {
 		for _, periodic := range d.Periodics {
 			parts = append(parts, fmt.Sprint(periodic.Name, ":", periodic.Next.Sub(p.start)))
 		}
-		if op := asked.Admin.Op; op == RetryAll || op == CancelAll {
+		if op := asked.Admin.Op; op == RetryAll || op == CancelAll || op == SkipField {
 			parts = append(parts, strconv.Itoa(d.Changed))
 		}
 		if d.Next != "" {

@@ -19,19 +19,23 @@ import (
 
 var writeParkedFixture = flag.String("write-parked-fixture", "", "write the records of TestPark_OpensFixture to this new file")
 
-// playStall plays the verbs park and refuse.
+// playStall plays the verbs park, decline and refuse.
 func (p *player) playStall(verb string, id offer.TaskID) {
 	r := envelope.Report{Kind: envelope.Unknown}
-	if verb == "park" {
+	switch verb {
+	case "decline":
+		r = envelope.Report{Kind: envelope.BadInput, Fault: envelope.FaultField, Text: "it lacks a field", Program: p.args["program"],
+			Difference: &envelope.Waiver{Fields: []string{cmp.Or(p.args["field"], "Cents")}}}
+	case "park":
 		r = envelope.Report{Kind: envelope.Postponed, Fault: cmp.Or(p.args["fault"], envelope.FaultChanged), Text: "it differs", Program: p.args["program"]}
 	}
 	p.report(id, offer.Failed, r.Encode())
 }
 
-// stallAtRandom has the random histories cover both causes.
+// stallAtRandom has the random histories cover all causes.
 func (w *world) stallAtRandom(id offer.TaskID, random *rand.Rand) {
 	p := &player{world: w, args: map[string]string{"program": fmt.Sprint(random.IntN(2))}}
-	p.playStall([]string{"park", "refuse"}[random.IntN(2)], id)
+	p.playStall([]string{"park", "refuse", "decline"}[random.IntN(3)], id)
 }
 
 func (p *player) given(id offer.TaskID) envelope.Attempt {
