@@ -1,9 +1,11 @@
 package slave
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/meros-project/meros/internal/host/services"
 )
@@ -28,8 +30,12 @@ type DiscoveryConfig struct {
 	Subnet netip.Prefix
 	// Resolvers answer for other names, each an IP or IP:PORT. Defaults to those in /etc/resolv.conf.
 	Resolvers []string
-	// LoopbackOnly serves service ports at 127.0.0.1 alone. Defaults to false: at every address.
+	// LoopbackOnly serves service ports at 127.0.0.1 alone, whatever their access. Defaults to false.
 	LoopbackOnly bool
+	// AllAddresses serves every service port at every address of the host. Defaults to false: if the
+	// slave listens on one address that is not loopback, other hosts reach a service port only there
+	// and at the IP of Advertise, unless the service has offer.AccessAnyone.
+	AllAddresses bool
 	// Members returns the addresses of hosts outside the cluster, by lower-case name: "db" resolves as
 	// db.serf.meros. It is called every 2 s, and its result must not change afterwards. Defaults to none.
 	Members func() map[string][]netip.Addr
@@ -41,7 +47,26 @@ func (c Config) discovery() services.Config {
 		Bridge: c.Bridge.Subnet, Logger: c.Logger}
 }
 
+// serviceAddresses returns where other hosts reach the narrow service ports, or nil for everywhere.
+func (c Config) serviceAddresses(ln net.Listener) []netip.Addr {
+	if ln == nil || c.Discovery.AllAddresses {
+		return nil
+	}
+	listen, err := netip.ParseAddrPort(ln.Addr().String())
+	if err != nil || listen.Addr().IsUnspecified() || listen.Addr().IsLoopback() {
+		return nil
+	}
+	addresses := []netip.Addr{listen.Addr().Unmap()}
+	if advertise, err := netip.ParseAddrPort(c.Advertise); err == nil {
+		addresses = append(addresses, advertise.Addr().Unmap())
+	}
+	return slices.Compact(addresses)
+}
+
 func (c Config) validateDiscovery() error {
+	if c.Discovery.LoopbackOnly && c.Discovery.AllAddresses {
+		return errors.New("slave: config: Discovery has both LoopbackOnly and AllAddresses (allowed: one of them)")
+	}
 	if err := c.discovery().Validate(); err != nil {
 		return fmt.Errorf("slave: config: Discovery: %w", err)
 	}

@@ -89,6 +89,7 @@ func (s *Slave) volumesEnv() volumes.Env {
 
 func (s *Slave) openNetwork(ctx context.Context) error {
 	services := s.cfg.discovery()
+	services.Addresses = s.cfg.serviceAddresses(s.listener)
 	services.Standby = supervising.Load()
 	return s.network.Open(ctx, tasknet.Env{
 		WorkDir:      s.workDir.Path,

@@ -4,6 +4,7 @@ id: /ingress
 instances: 2
 cpus: 0.5
 mem: 512
+# nginx answers at every address of the slaves, also the public ones.
 access: anyone
 env:
   DOMAIN: apps.example.org

@@ -23,5 +23,7 @@ apps:
     instances: 2
     cpus: 0.1
     mem: 64
+    # Only the proxy answers at the slaves' public addresses too.
+    access: anyone
     portDefinitions: [{name: http, port: 10080}]
     healthChecks: [{protocol: MESOS_TCP, delaySeconds: 0, intervalSeconds: 1}]

@@ -35,7 +35,8 @@ func (o *rollOptions) runIn(ctx context.Context, r *report, base *harness.Cluste
 	}
 	steps := []func(context.Context, *report, *shopcluster.Cluster) error{o.roll, o.propagation, o.throughput}
 	if o.private {
-		c.ShopYAML = strings.ReplaceAll(c.ShopYAML, "    cpus:", "    role: shop\n    access: tenant\n    cpus:")
+		private := strings.NewReplacer("    access: anyone\n", "", "    cpus:", "    role: shop\n    access: tenant\n    cpus:")
+		c.ShopYAML = private.Replace(c.ShopYAML)
 		steps = append(steps, o.versusOpen)
 	}
 	if _, err := c.Meros(ctx, c.ShopYAML, "apply", "-"); err != nil {

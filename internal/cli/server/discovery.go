@@ -30,6 +30,18 @@ func (f *discoveryFlags) add(cmd *cobra.Command, mode, dns string) {
 	flags.StringVar(&f.subnet, "discovery-subnet", "", "unused IPv4 `SUBNET` for the virtual IPs of names; by default a free /20 of 198.18.0.0/15")
 }
 
+// allServiceAddresses reads the flag --service-addresses.
+func allServiceAddresses(flag string) (bool, error) {
+	mode := cmp.Or(flag, os.Getenv("MEROS_SERVICE_ADDRESSES"), "listen")
+	switch strings.ToLower(mode) {
+	case "listen":
+		return false, nil
+	case "all":
+		return true, nil
+	}
+	return false, cmdutil.BadFlag("service-addresses", mode, "must be listen or all")
+}
+
 func (f *discoveryFlags) config() (cfg slave.DiscoveryConfig, err error) {
 	mode := cmp.Or(f.mode, os.Getenv("MEROS_DISCOVERY"), f.byDefault)
 	switch strings.ToLower(mode) {

@@ -51,6 +51,7 @@ type slaveFlags struct {
 	calls          []string
 	isolation      isolationFlags
 	discovery      discoveryFlags
+	serviceAddrs   string
 	ready          int
 	images         imageFlags
 	gpus           gpuFlags
@@ -118,6 +119,8 @@ limits, with at least one cpu.`,
 	flags.Int64Var(&f.isolation.totalMemory, "total-task-mem", 0, "`MB` of memory for all tasks together, -1 for no limit; by default it leaves 256 to 1024 MB of the\nmachine for the slave; needs the cgroup isolator")
 	f.isolation.add(cmd)
 	f.discovery.add(cmd, "off", slave.DefaultDNS)
+	flags.StringVar(&f.serviceAddrs, "service-addresses", "", "`MODE` of serving service ports to other hosts: all for every address, or listen for those of --listen and\n"+
+		"--advertise unless the service's access is anyone; by default $MEROS_SERVICE_ADDRESSES, or listen")
 	flags.IntVar(&f.ready, "ready-supervisors", 2, "`number` of further tasks for which a running supervisor keeps room, so that they start faster; 0 for none")
 	f.images.add(cmd)
 	f.gpus.add(cmd)
@@ -295,6 +298,9 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 		hideFromTasks(&cfg, file)
 	}
 	if cfg.Discovery, err = f.discovery.config(); err != nil {
+		return cfg, err
+	}
+	if cfg.Discovery.AllAddresses, err = allServiceAddresses(f.serviceAddrs); err != nil {
 		return cfg, err
 	}
 	if cfg.Fetch, err = f.fetch(); err != nil {

@@ -83,8 +83,9 @@ func TestServices_PortsAreNotSentToASlaveThatHasThem(t *testing.T) {
 	begin := func(held ...message.ServicePort) *message.Services {
 		return sentFor[*message.Services](w, 2, &message.FollowServices{Begin: true, HeldPorts: message.DigestOfPorts(held)})[0]
 	}
-	db := message.ServicePort{Port: 10000, Name: "db"}
+	db := message.ServicePort{Port: 10000, Name: "db", Narrow: true}
 	require.Equal(t, []message.ServicePort{db}, begin().Ports)
+	require.Equal(t, []message.ServicePort{db}, begin(message.ServicePort{Port: 10000, Name: "db"}).Ports, "a copy without the mark")
 	require.Equal(t, &message.Services{Reset: true, KeepPorts: true}, begin(db))
 	w.launch(3, w.serviceTask("t2", "web", 10001))
 	stale := begin(db)

@@ -43,8 +43,13 @@ func portKeyOf(p offer.EndpointPort) portKey {
 	return portKey(p.ServicePort) << 1
 }
 
-func (k portKey) givenTo(name string) message.ServicePort {
-	return message.ServicePort{Port: uint16(k >> 1), UDP: k&1 != 0, Name: name}
+// givenTo returns the port as its first claim holds it, or as released if there is no claim.
+func (k portKey) givenTo(claims []portClaim) message.ServicePort {
+	p := message.ServicePort{Port: uint16(k >> 1), UDP: k&1 != 0}
+	if len(claims) > 0 {
+		p.Name, p.Narrow = claims[0].name, claims[0].public == 0
+	}
+	return p
 }
 
 // A portClaim counts the instances of a name that ask for a service port. The first claim holds
@@ -53,6 +58,7 @@ func (k portKey) givenTo(name string) message.ServicePort {
 type portClaim struct {
 	name      string
 	instances int
+	public    int // the instances that have offer.AccessAnyone
 }
 
 // claimPorts adds an instance to the claims on its service ports, or with -1 takes it off.
@@ -64,7 +70,7 @@ func (c *Core) claimPorts(l *listing, n int) {
 		key := portKeyOf(p)
 		claims, _ := c.services.ports.Get(key)
 		claims = slices.Clone(claims) // views share them
-		contested := len(claims) > 1
+		contested, held := len(claims) > 1, key.givenTo(claims)
 		i := slices.IndexFunc(claims, func(x portClaim) bool { return x.name == l.name })
 		if i < 0 {
 			i = len(claims)
@@ -76,21 +82,22 @@ func (c *Core) claimPorts(l *listing, n int) {
 		}
 		before := claims[i].instances
 		claims[i].instances += n
+		if l.public {
+			claims[i].public += n
+		}
 		if claims[i].instances == 0 {
 			claims = slices.Delete(claims, i, i+1)
 		}
 		if len(claims) > 1 || contested {
 			c.services.holders.changed = true
 		}
-		holder := ""
 		if len(claims) == 0 {
 			c.services.ports.Delete(key)
 		} else {
 			c.services.ports.Set(key, claims)
-			holder = claims[0].name
 		}
-		if i == 0 && (before == 0 || holder != l.name) {
-			c.publishPort(key.givenTo(holder))
+		if now := key.givenTo(claims); i == 0 && (before == 0 || now != held) {
+			c.publishPort(now)
 		}
 	}
 }
@@ -126,10 +133,10 @@ func (c *Core) releaseReservedPorts() {
 		case len(claims) == 0 || claims[0].instances > 0:
 		case len(claims) == 1:
 			c.services.ports.Delete(key)
-			c.publishPort(key.givenTo(""))
+			c.publishPort(key.givenTo(nil))
 		default:
 			c.services.ports.Set(key, claims[1:])
-			c.publishPort(key.givenTo(claims[1].name))
+			c.publishPort(key.givenTo(claims[1:]))
 		}
 	}
 	c.services.holders.reserved = nil
@@ -147,7 +154,7 @@ func (c *Core) storePortHolders() {
 	c.releaseReservedPorts()
 	var list []storedHolder
 	c.services.ports.Scan(func(key portKey, claims []portClaim) bool {
-		if p := key.givenTo(claims[0].name); len(claims) > 1 {
+		if p := key.givenTo(claims); len(claims) > 1 {
 			list = append(list, storedHolder{p.Port, p.UDP, p.Name})
 		}
 		return len(list) < maxStoredHolders

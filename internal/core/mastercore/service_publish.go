@@ -78,7 +78,9 @@ func (sv *services) listPorts() *portList {
 	if sv.allPorts == nil {
 		l := &portList{}
 		sv.ports.Scan(func(key portKey, claims []portClaim) bool {
-			l.ports = append(l.ports, key.givenTo(claims[0].name))
+			if claims[0].instances > 0 { // else its holder is not back, and its access is unknown
+				l.ports = append(l.ports, key.givenTo(claims))
+			}
 			return true
 		})
 		l.digest = message.DigestOfPorts(l.ports)

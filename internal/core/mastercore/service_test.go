@@ -77,7 +77,7 @@ func showServices(m *message.Services) (text string) {
 		}
 	}
 	for _, p := range m.Ports {
-		text += fmt.Sprintf(" %d:%s", p.Port, p.Name)
+		text += fmt.Sprintf(" %d:%s", p.Port, p.Name) + flag(p.Name != "" && !p.Narrow, "public")
 	}
 	return text
 }
@@ -285,7 +285,7 @@ func TestServices_ContestedPortSurvivesFailover(t *testing.T) {
 	const taken = "service port 10000 of a is not served: it is taken by another service"
 	w.lead()
 	w.expect(w.comeBackWith(1, a, message.ServiceState{}), taken)
-	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 all a -t1 peer 10000:b")
+	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 all a -t1 peer") // the slave keeps the port as it has it
 	require.Contains(t, w.comeBackWith(2, b, message.ServiceState{}), "c1 reset all a = -t1 peer b = -t2 peer 10000:b")
 
 	// A holder that has ended meanwhile loses the port once every slave is back.
@@ -294,6 +294,29 @@ func TestServices_ContestedPortSurvivesFailover(t *testing.T) {
 	w.comeBackWith(2, w.serviceTask("t3", "c", 0), message.ServiceState{})
 	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 reset all a = -t1 peer c = -t3 peer 10000:a")
 	require.Zero(t, w.state.Items().Len())
+}
+
+// A port is public while an instance of its holder has the access anyone.
+func TestServices_PortIsNarrowByDefault(t *testing.T) {
+	w := newServiceWorld(t, 4)
+	public := func(id, name string) offer.Task {
+		task := w.serviceTask(id, name, 10000)
+		task.Discovery.Access = offer.AccessAnyone
+		return task
+	}
+	end := func(slave ConnID, id offer.TaskID) []string {
+		return w.send(slave, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: id, State: offer.Failed}, Latest: offer.Failed})
+	}
+	w.send(1, &message.FollowServices{Begin: true})
+	w.expect(w.launch(1, w.serviceTask("t1", "a", 10000)), "c1 a -t1", "c1 10000:a")
+	w.expect(w.launch(2, public("t2", "b")), "service port 10000 of b is not served: it is taken by another service", "c1 b -t2")
+	w.expect(w.launch(3, public("t3", "a")), "c1 a -t3", "c1 10000:a public")
+	w.expect(end(3, "t3"), "c1 a -t3", "c1 10000:a")
+	w.expect(end(1, "t1"), "c1 a gone -t1", "c1 10000:b public")
+
+	w.lead()
+	w.comeBackWith(2, public("t2", "b"), message.ServiceState{})
+	w.expect(w.send(2, &message.FollowServices{Begin: true}), "c2 all b -t2 peer 10000:b public")
 }
 
 func TestServices_PodIsOneInstance(t *testing.T) {

@@ -55,6 +55,23 @@ func TestChangeLog_FixturesOpen(t *testing.T) {
 	require.Equal(t, filter.state, newFilter(FilterConfig{File: changedFilterFixture}).state)
 }
 
+func TestChangeLog_NarrowPortsFixtureOpens(t *testing.T) {
+	const fixture = "testdata/narrow-endpoints-v1.json"
+	cat := newCatalog(testSubnet)
+	cat.updatePorts([]message.ServicePort{{Port: 10000, Name: "db", Narrow: true}, {Port: 10001, Name: "web"}})
+	first := cat.snapshot()
+	cat.updatePorts([]message.ServicePort{{Port: 10001, Name: "web", Narrow: true}})
+
+	if _, err := os.Stat(fixture); *writeFixture && err != nil {
+		log := changeLog[catalog, catalogChange]{path: fixture, diff: (*catalog).changeSince}
+		require.NoError(t, log.save(first))
+		require.NoError(t, log.save(cat))
+	}
+	got, err := loadCatalog(fixture, testSubnet)
+	require.NoError(t, err)
+	require.Equal(t, cat, got)
+}
+
 func TestChangeLog_ReadsBackEveryState(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	log := changeLog[catalog, catalogChange]{path: filepath.Join(t.TempDir(), catalogFile), diff: (*catalog).changeSince}
@@ -67,7 +84,7 @@ func TestChangeLog_ReadsBackEveryState(t *testing.T) {
 	for range 300 { // enough to be folded in several times
 		name, task := fmt.Sprint("app-", r.IntN(4)), offer.TaskID(fmt.Sprint(r.IntN(3)))
 		all := []*message.Services{fullCopy(name), changes(name, down(task)), changes(name, up(task, "10.0.0.1", uint16(r.IntN(9)))),
-			{Updates: []message.ServiceUpdate{{Name: name, Replace: true}}}, {Ports: []message.ServicePort{{Port: uint16(r.IntN(3)), Name: name}}}}
+			{Updates: []message.ServiceUpdate{{Name: name, Replace: true}}}, {Ports: []message.ServicePort{{Port: uint16(r.IntN(3)), Name: name, Narrow: r.IntN(2) == 0}}}}
 		now = now.Add(5 * time.Hour)
 		c.update(all[r.IntN(len(all))], now)
 		c.expire(now)

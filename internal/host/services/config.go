@@ -26,6 +26,9 @@ type Config struct {
 	LoopbackOnly bool         // serve service ports at 127.0.0.1 only
 	Bridge       netip.Prefix // its containers may resolve other names too
 
+	// Addresses are the only ones at which other hosts reach a narrow service port. Empty means all.
+	Addresses []netip.Addr
+
 	// Standby keeps a process that answers DNS while the slave is down. The program must call
 	// RunStandby if IsStandby.
 	Standby bool

@@ -188,6 +188,67 @@ func TestKernel_MovesUDPFlows(t *testing.T) {
 	require.Equal(t, "new", h.nameOn(flow))
 }
 
+func TestKernel_NarrowPorts(t *testing.T) {
+	h := newTestHosts(t, "n")
+	const private, public = "192.0.2.1:10000", "192.0.2.11:10000"
+	h.in(h.slave, exec.Command("ip", "address", "add", "192.0.2.11/32", "dev", "lo").Run)
+	// Redirects would use up the slave's ICMP messages, which refuse datagrams.
+	h.in(h.slave, func() error { return os.WriteFile("/proc/sys/net/ipv4/icmp_ratemask", []byte("0"), 0) })
+	cfg := Config{Name: "test", Dir: t.TempDir(), Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")}}
+	h.open(cfg)
+	h.listen(h.other, 31000, "instance")
+	instance := up("a", "192.0.2.2", 31000)
+	instance.Endpoint.Ports = append(instance.Endpoint.Ports, offer.EndpointPort{UDP: true, Number: 31000, VirtualPort: 5432, ServicePort: 10000})
+	mark := func(narrow bool) {
+		h.take(&message.Services{Ports: []message.ServicePort{{Port: 10000, Name: "db", Narrow: narrow}, {Port: 10000, UDP: true, Name: "db", Narrow: narrow}}})
+	}
+	answers := func(from netns.Space, address string) {
+		t.Helper()
+		for _, network := range []string{"tcp4", "udp4"} {
+			conn, err := h.dial(from, network, address)
+			require.NoError(t, err)
+			require.Equal(t, "instance", h.nameOn(conn))
+		}
+	}
+	h.take(fullCopy("db", instance))
+	mark(false)
+	answers(h.client, public)
+
+	mark(true)
+	h.refused(h.client, public)
+	flow, err := h.dial(h.client, "udp4", public)
+	require.NoError(t, err)
+	require.NoError(t, flow.SetDeadline(time.Now().Add(20*time.Second)))
+	fmt.Fprintln(flow)
+	_, err = flow.Read(make([]byte, 9))
+	require.ErrorIs(t, err, syscall.ECONNREFUSED)
+	answers(h.client, private)
+	answers(h.slave, public)
+	_, err = h.dial(h.slave, "tcp4", "127.0.0.1:10000")
+	require.NoError(t, err, "the relay listens")
+
+	h.server.Close()
+	h.open(cfg)
+	h.refused(h.client, public) // after a restart, without a master
+	mark(false)
+	answers(h.client, public)
+
+	mark(true)
+	rename := func(from, to string) {
+		script := fmt.Sprintf("ip link set %s down; ip link set %[1]s name %s up", from, to)
+		h.in(h.slave, exec.Command("sh", "-ec", script).Run)
+	}
+	rename("eth0", "mb-test") // which makes the client a task on the bridge
+	answers(h.client, public)
+	rename("mb-test", "eth0")
+	h.refused(h.client, public)
+
+	h.server.Close()
+	cfg.Addresses = nil
+	h.open(cfg)
+	answers(h.client, public)
+}
+
 func TestKernel_LeavesTakenPortsAlone(t *testing.T) {
 	h := newTestHosts(t, "c")
 	h.listen(h.slave, 10000, "host")

@@ -35,6 +35,7 @@ type frontend struct {
 type ruleset struct {
 	backends map[frontend][]netip.AddrPort // sorted; none means that connections are refused
 	relayed  []uint16                      // sorted; TCP service ports that go to the relay if backends lacks them
+	narrow   map[port]bool                 // service ports that other hosts reach only at Config.Addresses
 }
 
 // backend returns where connections to a port of an endpoint go.
@@ -83,7 +84,7 @@ func (c *Config) serviceBackends(s *service, at port) (out []netip.AddrPort) {
 
 // rulesFor derives the rules from a catalog. Service ports in taken are left to the host.
 func (c *Config) rulesFor(cat *catalog, taken map[port]string) ruleset {
-	r := ruleset{backends: map[frontend][]netip.AddrPort{}}
+	r := ruleset{backends: map[frontend][]netip.AddrPort{}, narrow: map[port]bool{}}
 	for _, s := range cat.Services {
 		for i := range s.Endpoints {
 			for _, p := range s.Endpoints[i].Ports {
@@ -98,6 +99,9 @@ func (c *Config) rulesFor(cat *catalog, taken map[port]string) ruleset {
 		at := port{p.Port, p.UDP}
 		if taken[at] != "" {
 			continue
+		}
+		if p.Narrow && len(c.Addresses) > 0 {
+			r.narrow[at] = true
 		}
 		if !p.UDP {
 			r.relayed = append(r.relayed, p.Port)
@@ -153,16 +157,25 @@ func (l layout) removal() string {
 
 // base returns the script that replaces the table by one without services. Its hooks come before
 // the bridge's. A connection is refused by sending it to port 1 of the resolver's address.
-func (l layout) base(loopbackOnly bool) string {
+//
+// Loopback and the tasks on the host's network pass the output hook, so no port is narrow for them.
+func (l layout) base(cfg *Config) string {
 	relayAt := "fib daddr type local"
-	if loopbackOnly {
+	if cfg.LoopbackOnly {
 		relayAt = "ip daddr 127.0.0.1 iif lo"
+	}
+	elsewhere := fmt.Sprintf("ip daddr != %s", l.subnet)
+	for _, ip := range cfg.Addresses {
+		if ip.Is4() {
+			elsewhere += fmt.Sprintf(" ip daddr != %s", ip)
+		}
 	}
 	return l.removal() + fmt.Sprintf(`table ip %[1]s {
 	map names { type ipv4_addr . inet_proto . inet_service : verdict; }
 	map ports { type inet_proto . inet_service : verdict; }
 	set tcp_ports { type inet_service; }
 	set udp_ports { type inet_service; }
+	set narrow { type inet_proto . inet_service; }
 	set relayed { type inet_service; timeout %[6]ds; }
 	set tried { type ipv4_addr . inet_service; flags dynamic, timeout; timeout %[9]dms; size 65535; }
 	set answered { type ipv4_addr . inet_service; flags dynamic, timeout; timeout %[10]dms; size 65535; }
@@ -191,6 +204,7 @@ func (l layout) base(loopbackOnly bool) string {
 	}
 	chain prerouting {
 		type nat hook prerouting priority -110
+		iifname != "mb-*" %[11]s meta l4proto . th dport @narrow accept
 		jump dispatch
 		ip daddr != 127.0.0.0/8 %[7]s tcp dport @relayed dnat to %[3]s:%[5]d
 	}
@@ -217,7 +231,7 @@ func (l layout) base(loopbackOnly bool) string {
 	}
 }
 `, l.table, l.subnet, l.subnet.Addr().Next(), l.dns, l.relay, int(relayTimeout.Seconds()), relayAt, strings.TrimSuffix(relayAt, " iif lo"),
-		triedFor.Milliseconds(), answeredFor.Milliseconds())
+		triedFor.Milliseconds(), answeredFor.Milliseconds(), elsewhere)
 }
 
 // script returns the commands that turn the old rules into r, which nft applies atomically.
@@ -245,7 +259,25 @@ func (l layout) script(r, old ruleset) string {
 		}
 	}
 	b.WriteString(l.changeRelayed(r.relayed, old.relayed))
+	b.WriteString(l.changeNarrow("delete", old.narrow, r.narrow))
+	b.WriteString(l.changeNarrow("add", r.narrow, old.narrow))
 	return b.String()
+}
+
+// changeNarrow returns the command that adds or deletes the narrow ports that except lacks.
+func (l layout) changeNarrow(verb string, ports, except map[port]bool) string {
+	var keys []string
+	for p := range ports {
+		if !except[p] {
+			_, key := frontend{port: p}.element()
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return ""
+	}
+	slices.Sort(keys)
+	return fmt.Sprintf("%s element ip %s narrow { %s }\n", verb, l.table, strings.Join(keys, ", "))
 }
 
 // changeRelayed returns the commands that turn one sorted list of relayed ports into another.

@@ -95,7 +95,7 @@ func Open(ctx context.Context, cfg Config) (_ *Server, err error) {
 	trial.table += "_trial"
 	backends := []netip.AddrPort{netip.AddrPortFrom(s.resolver(), 1), netip.AddrPortFrom(s.resolver(), 2)}
 	rules := ruleset{backends: map[frontend][]netip.AddrPort{{port: port{number: 1}}: backends}}
-	if err := nft(ctx, trial.base(cfg.LoopbackOnly)+trial.script(rules, ruleset{})+trial.removal()); err != nil {
+	if err := nft(ctx, trial.base(&cfg)+trial.script(rules, ruleset{})+trial.removal()); err != nil {
 		return nil, err
 	}
 	// In place: running tasks have this file mounted.
@@ -380,7 +380,7 @@ func (s *Server) program(ctx context.Context, next ruleset) error {
 		s.rules = nil
 	}
 	if s.rules == nil {
-		if err := s.apply(ctx, s.layout.base(s.cfg.LoopbackOnly)+s.layout.script(next, ruleset{})); err != nil {
+		if err := s.apply(ctx, s.layout.base(&s.cfg)+s.layout.script(next, ruleset{})); err != nil {
 			return err
 		}
 		s.refreshed = time.Now()

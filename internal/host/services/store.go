@@ -100,12 +100,11 @@ func (c *catalog) changeSince(old *catalog) *catalogChange {
 		}
 	}
 	if !slices.Equal(old.Ports, c.Ports) {
-		for at, name := range diffMaps(holdersOf(old.Ports), holdersOf(c.Ports), equal) {
-			p := message.ServicePort{Port: at.number, UDP: at.udp}
-			if name != nil {
-				p.Name = *name
+		for at, p := range diffMaps(holdersOf(old.Ports), holdersOf(c.Ports), equal) {
+			if p == nil {
+				p = &message.ServicePort{Port: at.number, UDP: at.udp}
 			}
-			change.Ports = append(change.Ports, p)
+			change.Ports = append(change.Ports, *p)
 		}
 	}
 	if c.All == old.All && len(change.Services)+len(change.Ports)+len(change.Members) == 0 {
@@ -114,10 +113,10 @@ func (c *catalog) changeSince(old *catalog) *catalogChange {
 	return change
 }
 
-func holdersOf(ports []message.ServicePort) map[port]string {
-	holders := make(map[port]string, len(ports))
+func holdersOf(ports []message.ServicePort) map[port]message.ServicePort {
+	holders := make(map[port]message.ServicePort, len(ports))
 	for _, p := range ports {
-		holders[port{p.Port, p.UDP}] = p.Name
+		holders[port{p.Port, p.UDP}] = p
 	}
 	return holders
 }

@@ -8,7 +8,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -65,6 +67,7 @@ func TestShop(t *testing.T) {
 		return regexp.MustCompile(`(?s)proxy.bridged.meros +1/1.*web.bridged.meros +3/3`).MatchString(out)
 	})
 	c.everyPortAnswers(shopcluster.Slaves...)
+	c.onlyTheProxyIsPublic()
 	_, err = c.Meros(t.Context(), `{"id": "/other", "cmd": "true", "portDefinitions": [{"port": 10080}]}`, "apply", "-")
 	require.ErrorContains(t, err, "is 10080 for /other, must be a service port that no other app has")
 
@@ -183,6 +186,22 @@ func (c cluster) everyPortAnswers(slaves ...string) {
 			require.Contains(c.t, c.get(c.Host(slave), "127.0.0.1:"+port), want, "localhost:%s on %s", port, slave)
 		}
 	}
+}
+
+// onlyTheProxyIsPublic gives s1 an address at which it does not listen.
+func (c cluster) onlyTheProxyIsPublic() {
+	c.t.Helper()
+	public := netip.MustParseAddr(shopcluster.IP("s1")).As4()
+	public[3] = 200
+	ip := netip.AddrFrom4(public).String()
+	require.NoError(c.t, c.Host("s1").Do(exec.Command("ip", "address", "add", ip+"/32", "dev", "lo").Run))
+
+	require.Contains(c.t, c.get(c.Outside, ip+":10080"), "web v2: visit")
+	for _, port := range []string{"5432", "8000", "10081"} {
+		_, err := shopcluster.Dial(c.Outside, "tcp4", ip+":"+port)
+		require.ErrorIs(c.t, err, syscall.ECONNREFUSED, port)
+	}
+	require.Contains(c.t, c.get(c.Outside, shopcluster.IP("s1")+":8000"), "web v2: visit")
 }
 
 func (c cluster) get(from netns.Space, address string) string {

@@ -63,6 +63,9 @@ func (n *Network) Open(ctx context.Context, env Env) error {
 		n.discovery.server = server
 		n.discovery.address.Store(new(server.DNS()))
 		n.env.Log.Info("serving the names of services", "dns", server.DNS())
+		if len(cfg.Addresses) > 0 {
+			n.env.Log.Info("other hosts reach service ports only at these addresses, unless the service's access is anyone", "addresses", cfg.Addresses)
+		}
 		n.openFilter(ctx)
 		return nil
 	}
