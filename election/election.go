@@ -93,6 +93,9 @@ type Env struct {
 	Listener net.Listener
 	// Dial opens such a connection to another master. Nil if the elector needs none.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Secure says that the cluster uses TLS. An elector that keeps the log in another system should then
+	// refuse to create a log that any client of that system can read. Defaults to false.
+	Secure bool
 	// Logger defaults to none.
 	Logger *slog.Logger
 }

@@ -58,14 +58,15 @@ type Restored struct {
 
 // Restore creates a cluster of one master, on hold, from a backup. Most programs call meros.Restore
 // or meros.Copy instead. Of cfg it uses ClusterName, Advertise, Backups, Files, LocalFiles,
-// ValueDir, MemoryBudget, SecretKeys, and Logger, which gets the progress.
+// ValueDir, MemoryBudget, SecretKeys, TLS, Election, and Logger, which gets the progress.
 // It writes nothing until the whole backup has been verified, and may be repeated
 // after an error.
 func Restore(ctx context.Context, cfg Config, opts RestoreOptions, target RestoreTarget) (Restored, error) {
 	name := cmp.Or(cfg.ClusterName, "meros")
 	env := restore.Env{ClusterName: name, Advertise: cfg.Advertise, Place: cfg.Backups.Place,
 		Files: cfg.Files, LocalFiles: cfg.LocalFiles, ValueDir: cfg.ValueDir, MemoryBudget: cfg.MemoryBudget,
-		SecretKeys: cfg.SecretKeys, Log: cfg.Logger, CopyID: newClusterID(name), InitialPolicy: defaultPolicyChanges()}
+		SecretKeys: cfg.SecretKeys, Log: cfg.Logger, TLS: cfg.TLS != nil, Election: cfg.Election,
+		CopyID: newClusterID(name), InitialPolicy: defaultPolicyChanges()}
 	result, err := restore.FromBackup(ctx, env, restore.Options(opts), restore.Target(target))
 	return Restored(result), err
 }

@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/go-zookeeper/zk"
@@ -32,6 +33,20 @@ func (s *session) identify() error {
 	return err
 }
 
+// anonymous reports whether the server knows this session by neither a password nor a certificate.
+// Any client may read and change the nodes that it creates.
+func (s *session) anonymous() bool { return s.address.User == "" && !s.certified }
+
+// checkCredentials refuses a session that would create an open path.
+func (s *session) checkCredentials() error {
+	if !s.anonymous() {
+		return nil
+	}
+	return fmt.Errorf("zookeeper: the cluster uses TLS, but any client of ZooKeeper could read and change its log in %s; "+
+		"choose a user and a password, and give them to every master as in --zk zk://USER:PASSWORD@HOST:PORT/PATH (in Go: Config.Address), "+
+		"or use --zk-tls-cert with servers that have ssl.clientAuth=need", s.address.Path)
+}
+
 // private returns the ACL of a new persistent node. With certificates that is the cluster's ACL,
 // because the other masters may have other subjects.
 func (s *session) private() []zk.ACL {
@@ -55,7 +70,7 @@ func (s *session) ephemeral() []zk.ACL {
 
 // public returns the ACL of a node that only this master may change, and that all may read.
 func (s *session) public() []zk.ACL {
-	if s.address.User == "" && !s.certified {
+	if s.anonymous() {
 		return zk.WorldACL(zk.PermAll)
 	}
 	return readable(zk.AuthACL(zk.PermAll))

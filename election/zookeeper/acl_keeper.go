@@ -18,8 +18,11 @@ import (
 // aclInterval is the pause between two attempts to bring the ACLs up to date.
 const aclInterval = time.Second
 
-// Problems lists a path that is open in spite of this master's credentials, and Config.Subjects
-// that are not in effect. Only the leader reports them.
+// passwordAdvice stops all masters, because the first leader with a password locks the others out.
+const passwordAdvice = "Choose a user and a password. Stop all masters, and start each with them, as in --zk zk://USER:PASSWORD@HOST:PORT/PATH. Tasks keep running."
+
+// Problems lists a path that is open in spite of the cluster's TLS or this master's credentials, and
+// Config.Subjects that are not in effect. Only the leader reports them.
 func (e *Elector) Problems() []offer.Problem {
 	if p := e.aclProblem.Load(); p != nil {
 		return []offer.Problem{*p}
@@ -65,7 +68,10 @@ func (k aclKeeper) run() {
 func (k aclKeeper) update() (*offer.Problem, error) {
 	hasDigest := k.e.address.User != ""
 	if !hasDigest && !k.e.cfg.hasCertificate() {
-		return nil, nil
+		if !k.e.env.Secure { // the masters' own port admits anyone, too
+			return nil, nil
+		}
+		return k.openProblem("", passwordAdvice), nil
 	}
 	current, _, err := k.s.getACL(k.e.base())
 	switch {

@@ -46,6 +46,20 @@ func (p securePath) exposed(nodes map[string]string) (paths []string) {
 	return paths
 }
 
+func withTLS(env *election.Env) { env.Secure = true }
+
+// requireNotCreated starts a master of a cluster with TLS, which must leave the path alone.
+func (p securePath) requireNotCreated(cfg Config) {
+	m := startMember(p.t, 0, cfg, withTLS)
+	err := m.end()
+	m.ended <- err
+	require.ErrorContains(p.t, err, "zk://USER:PASSWORD@")
+	require.ErrorContains(p.t, m.elector.CheckCredentials(p.t.Context()), "zk://USER:PASSWORD@")
+	exists, _, err := client(p.t, p.server, "").Exists(p.path)
+	require.NoError(p.t, err)
+	require.False(p.t, exists)
+}
+
 func awaitProblem(t *testing.T, m *member, message string) (advice string) {
 	testenv.Eventually(t, "a problem", func() bool { return len(m.elector.Problems()) > 0 })
 	problem := m.elector.Problems()[0]
@@ -181,6 +195,33 @@ func TestACL(t *testing.T) {
 		testenv.Eventually(t, "the path is closed", func() bool { return len(p.exposed(nodes)) == 0 })
 	})
 
+	t.Run("SecureClusterCreatesNoOpenPath", func(t *testing.T) {
+		p := securePath{t, ca, s, "/secure"}
+		p.requireNotCreated(p.plain())
+		m := startMember(t, 0, p.config("a"), withTLS)
+		m.next()
+		require.NoError(t, m.elector.CheckCredentials(t.Context()))
+	})
+
+	t.Run("SecureClusterReportsOpenPath", func(t *testing.T) {
+		p := securePath{t, ca, s, "/existing"}
+		old := startMember(t, 0, p.plain())
+		require.NoError(t, propose(t, old.next(), "1"))
+		require.Empty(t, old.elector.Problems())
+		require.NoError(t, old.stop())
+
+		m := startMember(t, 0, p.plain(), withTLS)
+		require.NoError(t, propose(t, m.next(), "2"))
+		require.Contains(t, awaitProblem(t, m, "any client"), "USER:PASSWORD")
+		require.NoError(t, m.stop())
+
+		nodes := treeAt(t, client(t, s, ""), p.path)
+		m = startMember(t, 0, Config{Address: "zk://meros:secret@" + s.address + p.path, SessionTimeout: patience}, withTLS)
+		agree(t, "2", m)
+		testenv.Eventually(t, "the path is closed", func() bool { return len(p.exposed(nodes)) == 0 })
+		require.Empty(t, m.elector.Problems())
+	})
+
 	t.Run("DigestClosesPreparedPath", func(t *testing.T) {
 		p := securePath{t, ca, s, "/prepared"}
 		anyone := client(t, s, "")
@@ -202,6 +243,7 @@ func TestACL_ServerIgnoresCertificates(t *testing.T) {
 	options := ca.stores(t)
 	options.Config = "ssl.clientAuth=none\n"
 	p := securePath{t, ca, startServers(t, options)[0], "/ignored"}
+	p.requireNotCreated(p.config("a"))
 	m := startMember(t, 0, p.config("a"))
 	require.NoError(t, propose(t, m.next(), "1"))
 	require.Contains(t, awaitProblem(t, m, "any client"), "ssl.clientAuth")

@@ -28,8 +28,9 @@
 //
 // With a digest, the nodes admit that user. With a certificate alone they have the ACL of
 // PATH/meros, which admits the founder's subject or those in Config.Subjects. With neither, any
-// client may change them. Anyone may read who leads. [Elector.Problems] reports a path that is
-// still open although the masters have certificates.
+// client may change them, so a master that uses TLS refuses to create the path. Anyone may read who
+// leads. [Elector.Problems] reports a path that is still open although the masters use TLS or have
+// certificates.
 //
 // # Leadership
 //

@@ -27,7 +27,7 @@ type member struct {
 	ended   chan error
 }
 
-func startMember(t testing.TB, n int, cfg Config) *member {
+func startMember(t testing.TB, n int, cfg Config, adjust ...func(*election.Env)) *member {
 	m := &member{t: t, ledger: &electiontest.Ledger{}, ended: make(chan error, 1)}
 	e, err := New(cfg)
 	require.NoError(t, err)
@@ -35,6 +35,9 @@ func startMember(t testing.TB, n int, cfg Config) *member {
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	env := election.Env{StateMachine: m.ledger, Opening: m.ledger.Opening, Advertise: fmt.Sprintf("127.0.0.1:%d", 5050+n), Level: uint32(7 + n)}
+	for _, f := range adjust {
+		f(&env)
+	}
 	go func() { m.ended <- e.Run(ctx, env) }()
 	t.Cleanup(func() { _ = m.stop() })
 	return m

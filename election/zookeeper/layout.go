@@ -49,6 +49,9 @@ func (e *Elector) settle(s *session) error {
 		if e.known != "" {
 			return fmt.Errorf("%w: %s is empty, but this master last saw registry %s there; to create a new cluster, start it with an empty data directory", ErrForeign, e.address, e.known)
 		}
+		if err := s.checkCredentials(); err != nil && e.env.Secure {
+			return err
+		}
 		if err := e.found(s, owner{Format: format, Cluster: e.cfg.Cluster, ID: newID()}); err != nil {
 			return s.explain(root, err)
 		}

@@ -56,6 +56,13 @@ func (e *Elector) HasCluster(ctx context.Context) (bool, error) {
 	return found, nil
 }
 
+// CheckCredentials returns an error if any client of the ensemble could read and change a path that
+// Seed creates. meros.Restore calls it for a cluster that uses TLS. It changes nothing, and waits for
+// an unreachable ensemble until ctx ends.
+func (e *Elector) CheckCredentials(ctx context.Context) error {
+	return e.withSession(ctx, (*session).checkCredentials)
+}
+
 // withSession calls use with a session of its own, which ends with ctx.
 func (e *Elector) withSession(ctx context.Context, use func(*session) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)

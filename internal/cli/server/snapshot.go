@@ -170,9 +170,14 @@ func startAdvice(self election.Peer, workDir string) string {
 	return advice
 }
 
+func hasAuthority(state election.Snapshot) bool {
+	s, ok := state.(interface{ HasAuthority() bool })
+	return ok && s.HasAuthority()
+}
+
 // warnIfSecured names the further steps that a cluster with the built-in CA needs.
 func warnIfSecured(cmd *cobra.Command, state election.Snapshot) {
-	if s, ok := state.(interface{ HasAuthority() bool }); !ok || !s.HasAuthority() {
+	if !hasAuthority(state) {
 		return
 	}
 	out := cmd.ErrOrStderr()
@@ -213,6 +218,11 @@ func (f *restoreFlags) restoreZK(cmd *cobra.Command, path string) error {
 		elector, err := zookeeper.New(config)
 		if err != nil {
 			return err
+		}
+		if hasAuthority(state) {
+			if err := elector.CheckCredentials(ctx); err != nil {
+				return err
+			}
 		}
 		if err := elector.Seed(ctx, saved.Index, state); err != nil {
 			return err

@@ -45,7 +45,7 @@ func refuseWithoutMasters(t *testing.T, kind string) {
 		servers, err := zkserver.Start(zkserver.Options{Dir: t.TempDir()})
 		require.NoError(t, err)
 		defer zkserver.Close(servers)
-		args = append(args, "--zk", zkserver.URL(servers, "/meros"))
+		args = append(args, "--zk", zkserver.ProtectedURL(servers, "/meros"))
 	}
 	master := startNode(t, c.dir, "master", append(args, c.tls...)...)
 	slave := startNode(t, c.dir, "slave", c.args("slave", "--listen", free[1], "--work-dir", filepath.Join(c.dir, "slave"), "--isolation", "process")...)

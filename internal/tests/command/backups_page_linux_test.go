@@ -210,6 +210,32 @@ func TestBackupRestore_Files(t *testing.T) {
 	}
 }
 
+// A cluster with TLS is neither founded nor restored in a path that any client of ZooKeeper may read.
+func TestBackupRestore_ZooKeeperNeedsAPassword(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	zk, u, dir := startZooKeeper(t, zkserver.Options{}), newUser(t), folder(t)
+	keys, place, address := filepath.Join(dir, "key"), t.TempDir(), reservePorts(t, 1)[0]
+	public := strings.TrimSpace(u.must("backup", "key", keys))
+	open, protected := "zk://"+zk.Address, "zk://meros:secret@"+zk.Address
+	const refusal = "any client of ZooKeeper could read"
+
+	first := filepath.Join(dir, "first")
+	u.must("init", "--work-dir", first, "--listen", address)
+	master := []string{"master", "--listen", address, "--work-dir", first, "--backup", place, "--backup-key", public, "--zk"}
+	u.fails(refusal, append(master, open+"/first")...)
+	lost := startNode(t, dir, "first", append(master, protected+"/first")...)
+	testenv.Eventually(t, "there is a backup", func() bool { _, err := u.try("backup", "create"); return err == nil })
+	snapshot := filepath.Join(dir, "snapshot")
+	u.must("snapshot", "save", snapshot)
+	lost.kill()
+
+	u.fails(refusal, "snapshot", "restore", snapshot, "--zk", open+"/second")
+	restore := []string{"backup", "restore", place, "--key-file", keys, "--listen", address, "--work-dir", filepath.Join(dir, "second"), "--zk"}
+	u.fails(refusal, append(restore, open+"/second")...)
+	u.must(append(restore, protected+"/second")...)
+}
+
 func TestBackupRestore_ZooKeeper(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()

@@ -90,7 +90,7 @@ func newSecret() string { return rand.Text() + rand.Text() + "\n" }
 
 func (s *site) chooseZooKeeperPath() {
 	if s.kind == zooKeeper {
-		s.zk = zkserver.URL(s.w.zooKeeper, fmt.Sprint("/meros-", s.w.next()))
+		s.zk = zkserver.ProtectedURL(s.w.zooKeeper, fmt.Sprint("/meros-", s.w.next()))
 	}
 }
 

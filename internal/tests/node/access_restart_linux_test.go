@@ -125,7 +125,7 @@ func startMastersOnZooKeeper(t *testing.T) *securedCluster {
 		n.prepare = func(cfg *meros.Config) {
 			cfg.Credentials, err = pki.Open(bounded(t), open)
 			require.NoError(t, err)
-			cfg.Master.Election, err = zookeeper.New(zookeeper.Config{Address: zkserver.URL(servers, "/test"), SessionTimeout: 4 * time.Second})
+			cfg.Master.Election, err = zookeeper.New(zookeeper.Config{Address: zkserver.ProtectedURL(servers, "/test"), SessionTimeout: 4 * time.Second})
 			require.NoError(t, err)
 		}
 		c.masters = append(c.masters, n.start())

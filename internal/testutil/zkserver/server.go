@@ -171,6 +171,11 @@ func startAll(list []*Server) error {
 	return nil
 }
 
+// ProtectedURL is URL with a user and a password, which masters with TLS need.
+func ProtectedURL(list []*Server, path string) string {
+	return strings.Replace(URL(list, path), "zk://", "zk://meros:secret@", 1)
+}
+
 // URL is the address of a path on these servers.
 func URL(list []*Server, path string) string {
 	var a []string

@@ -24,6 +24,8 @@ type Env struct {
 	MemoryBudget int64
 	SecretKeys   []offer.Secret
 	Log          *slog.Logger
+	TLS          bool
+	Election     election.Elector
 
 	CopyID        offer.ClusterID       // the ID that a copy gets
 	InitialPolicy []registry.ItemChange // for a cluster that gets its first CA

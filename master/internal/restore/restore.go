@@ -42,7 +42,7 @@ func FromBackup(ctx context.Context, env Env, opts Options, target Target) (Resu
 		defer r.values.Files.Close()
 	}
 	steps := []func(context.Context) error{r.check, r.chooseBackup, r.chooseFileStore, r.readState, r.checkAbandoned,
-		r.verifyFiles, r.prepareState, r.write}
+		r.verifyFiles, r.prepareState, r.checkElector, r.write}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return Result{}, err
@@ -248,6 +248,16 @@ func (r *restoration) checkAddresses(authority savedAuthority) {
 		r.warn("slaves, frameworks and logins look for the masters at %s, and none of these addresses remains; "+
 			"restart slaves and frameworks with --master %s", strings.Join(known, ", "), r.env.Advertise)
 	}
+}
+
+// checkElector keeps the state of a cluster with TLS out of a ZooKeeper path that any client may read.
+func (r *restoration) checkElector(ctx context.Context) error {
+	elector, ok := r.env.Election.(interface{ CheckCredentials(context.Context) error })
+	usesTLS := r.env.TLS || r.credentials != nil
+	if !ok || !usesTLS {
+		return nil
+	}
+	return elector.CheckCredentials(ctx)
 }
 
 func (r *restoration) write(ctx context.Context) error {
