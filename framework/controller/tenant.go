@@ -38,18 +38,19 @@ func (in *instance) shareOf(terms access.Terms) *core.Share {
 }
 
 // authorize checks a pass's new tasks against the present policy, as if each caller launched them. It
-// may have to ask a master. The tasks get each default from the first caller who has one.
+// may have to ask a master. The tasks get each default from the first caller who has one, but
+// their access from the object, so that a change of the policy closes no service by itself.
 func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Authorized {
 	verdict, o := core.Authorized{Token: e.Token, Name: e.Name, Starts: e.Starts}, in.policyObject(e.Name)
 	contexts, terms := make([]context.Context, len(e.Callers)), make([]access.Terms, len(e.Callers))
-	var defaults taskdefaults.Defaults
+	defaults := taskdefaults.Defaults{Access: e.Access}
 	for i, c := range e.Callers {
 		var err error
 		if contexts[i], terms[i], err = in.actAs(ctx, c, o); err != nil {
 			verdict.Err = "Start: " + err.Error()
 			return verdict
 		}
-		httpaccess.Defaults(terms[i], access.WriteObject, o.Name).Fill(&defaults.Role, &defaults.User, &defaults.DiskIO, &defaults.Access)
+		httpaccess.Defaults(terms[i], access.WriteObject, o.Name).Fill(&defaults.Role, &defaults.User, &defaults.DiskIO, nil)
 		verdict.Share = cmp.Or(verdict.Share, in.shareOf(terms[i]))
 	}
 	tenant := slices.IndexFunc(terms, access.Terms.Capped) // the owner, or else the editor

@@ -51,6 +51,22 @@ func TestTenant_DiskIODefault(t *testing.T) {
 	require.Equal(t, 500, verdict.Starts[0].Task.Task.DiskIO.IOPS)
 }
 
+func TestTenant_ServiceAccessIsTheObjects(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["a"], "grant": "admin"}],
+		"admission": [{"principals": ["a"], "service_access": "tenant"}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
+	for _, stored := range []offer.ServiceAccess{offer.AccessDefault, offer.AccessTenant} {
+		task := &launcher.Task{Task: offer.Task{Discovery: &offer.Discovery{Name: "db", Ports: []offer.DiscoveryPort{{Number: FirstPort}}}}}
+		starts := []core.Start{{Key: "k", Template: core.Template{Task: task}}}
+		verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: []core.Caller{{Name: "a"}}, Starts: starts, Access: stored})
+		require.Empty(t, verdict.Err)
+		require.Equal(t, stored, verdict.Starts[0].Task.Task.Discovery.Access)
+	}
+}
+
 func TestTenant_SharedVolumes(t *testing.T) {
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["root"], "grant": "admin"},
 		{"principals": ["alice", "amy"], "grant": "tenant", "roles": ["a"], "users": ["*"], "objects": ["*"]},

@@ -82,6 +82,18 @@ func TestAdmit_GivesDiskIO(t *testing.T) {
 	require.Equal(t, offer.DiskIO{Bandwidth: 50}, task.Task.DiskIO)
 }
 
+func TestAdmit_GivesServiceAccess(t *testing.T) {
+	a, r := admitting(t, `"service_access": "tenant"`)
+	admitted := func(own offer.ServiceAccess) offer.ServiceAccess {
+		task := Task{Task: offer.Task{ID: "1", Command: &offer.Command{Value: "serve"},
+			Discovery: &offer.Discovery{Name: "notebook", Access: own, Ports: []offer.DiscoveryPort{{Number: 31000}}}}}
+		require.NoError(t, a.admitAlone(r, &task))
+		return task.Task.Discovery.Access
+	}
+	require.Equal(t, offer.AccessTenant, admitted(offer.AccessDefault))
+	require.Equal(t, offer.AccessAnyone, admitted(offer.AccessAnyone))
+}
+
 func TestAdmit_GivesHostRoots(t *testing.T) {
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
 		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": ["ann"], "jobs": ["a-*"]}],

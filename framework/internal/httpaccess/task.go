@@ -13,12 +13,11 @@ import (
 )
 
 // Defaults returns what the policy gives the caller's job or object of a name; write is the action that
-// changes it. The policy's service_access is only for apps and the caller's own frameworks.
+// changes it.
 func Defaults(terms access.Terms, write access.Action, name string) taskdefaults.Defaults {
 	d := taskdefaults.Of(terms)
 	d.Role = terms.Role(write, name)
 	d.User = terms.User(write, name)
-	d.Access = offer.AccessDefault
 	return d
 }
 

@@ -108,6 +108,7 @@ type (
 		Callers []Caller
 		Senders []Caller
 		Starts  []Start
+		Access  offer.ServiceAccess // see Record.Access
 	}
 	// Continue gives the launcher the stored leader epoch, before the first Launch.
 	Continue struct{ Epoch uint64 }
