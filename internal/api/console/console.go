@@ -125,7 +125,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r = r.Clone(r.Context())
-	if s.allowPeer(w, r) {
+	if s.allowPeer(w, r) || refuseStaleTab(w, r) {
 		return
 	}
 	// A page of another origin cannot send this type without a preflight, which only masters pass.

@@ -92,10 +92,12 @@ func (s *Server) allowPeer(w http.ResponseWriter, r *http.Request) bool {
 	h.Set("Access-Control-Expose-Headers", noteHeader)
 	h.Add("Vary", "Origin")
 	// The page sends its session as a token, because the cookie is bound to its own master's host.
+	// This host's cookie may be another user's.
+	r.Header.Del("Cookie")
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-		r.Header.Del("Cookie")
 		r.AddCookie(&http.Cookie{Name: sessionCookie, Value: token})
 	}
+	r.Header.Set(tabHeader, sessionID(r))
 	if r.Method != http.MethodOptions {
 		return false
 	}

@@ -33,6 +33,7 @@ type frame struct {
 	Session                 bool // the reader came by a sign-in link
 	Static                  bool // there is nothing to follow
 	Masters, Token          string
+	SessionID               string
 	Data                    any
 
 	status   int
@@ -105,10 +106,11 @@ func (s *Server) servePage(w http.ResponseWriter, r *http.Request, p page) {
 	if peers := s.peerOrigins(r.Context()); len(peers) > 0 && f.status != http.StatusUnauthorized {
 		f.Masters, f.Token = strings.Join(peers, " "), sessionOf(r)
 	}
-	s.writeDocument(w, f)
+	s.writeDocument(w, r, f)
 }
 
-func (s *Server) writeDocument(w http.ResponseWriter, f *frame) {
+func (s *Server) writeDocument(w http.ResponseWriter, r *http.Request, f *frame) {
+	f.SessionID = sessionID(r)
 	html, err := s.render(new(bytes.Buffer), f, "document")
 	if err != nil {
 		replyError(w, err)

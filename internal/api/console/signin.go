@@ -2,7 +2,9 @@ package console
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -11,7 +13,12 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-const sessionCookie = "meros_console"
+const (
+	sessionCookie = "meros_console"
+	// tabHeader has the sessionID with which a tab was loaded. The cookie may have changed since.
+	// In an answer, it says that the tab must reload.
+	tabHeader = "Meros-Session"
+)
 
 // sessionOf returns the token of a browser that came by a sign-in link, or "".
 func sessionOf(r *http.Request) string {
@@ -19,6 +26,43 @@ func sessionOf(r *http.Request) string {
 		return c.Value
 	}
 	return ""
+}
+
+// sessionID names the request's session without giving its token away.
+func sessionID(r *http.Request) string {
+	token := sessionOf(r)
+	if token == "" {
+		return "none"
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(token)))
+}
+
+// refuseStaleTab answers a tab that shows another session than the cookie's, and reports whether it
+// did. The tab would otherwise act as a user whom it does not show.
+func refuseStaleTab(w http.ResponseWriter, r *http.Request) bool {
+	if shown := r.Header.Get(tabHeader); shown == "" || shown == sessionID(r) {
+		return false
+	}
+	w.Header().Set(tabHeader, "changed")
+	w.Header().Set("Cache-Control", "no-store")
+	replyError(w, failf(http.StatusUnauthorized, "This browser has signed in or out since the page was loaded. Reload it."))
+	return true
+}
+
+// replaceSession ends a sign-in: it revokes the session that the browser had, which open tabs may
+// still hold, sets the cookie, and leads to a page.
+func (s *Server) replaceSession(w http.ResponseWriter, r *http.Request, token string, expires time.Time, page string) {
+	if old := sessionOf(r); old != "" {
+		ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+		defer cancel()
+		if err := s.src.EndSignIn(ctx, old); err != nil {
+			s.refuse(w, r, failf(http.StatusUnauthorized, "This browser's earlier session could not be revoked. Sign in again."))
+			return
+		}
+	}
+	s.setHeaders(w, r)
+	s.setSession(w, token, expires)
+	redirect(w, page)
 }
 
 // setSession sets the cookie or, with no token, deletes it. It has no Path, so a browser binds it
@@ -54,8 +98,10 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, next http.
 		err = failf(gate.status, "You have exceeded your rate limit. Try again.")
 	case gate.status == http.StatusUnauthorized:
 		err = failf(gate.status, "Your credentials are missing, have expired or were revoked.")
-		if token != "" {
+		// The answer to a tab's script could delete the cookie of the sign-in that has just revoked this one.
+		if token != "" && r.Header.Get(tabHeader) == "" {
 			s.setSession(w, "", time.Time{})
+			r.Header.Del("Cookie")
 		}
 	}
 	s.refuse(w, r, err)
@@ -69,7 +115,7 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	f := s.problem(r, err)
 	f.Static = f.Static || r.URL.Path == "/ui/signin" // a stream would try the code again
-	s.writeDocument(w, f)
+	s.writeDocument(w, r, f)
 }
 
 // A gateWriter discards the answer to a request that has not passed authentication or has not
@@ -130,7 +176,6 @@ func (s *Server) serveLink(w http.ResponseWriter, r *http.Request) {
 
 // serveSignIn exchanges the code of a link for a cookie.
 func (s *Server) serveSignIn(w http.ResponseWriter, r *http.Request) {
-	r.Header.Del("Cookie") // an old session must not stand in the way of a new one
 	if s.src.Forward(w, r) {
 		return
 	}
@@ -145,9 +190,7 @@ func (s *Server) serveSignIn(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, failf(http.StatusUnauthorized, "This link has expired or has been used."))
 		return
 	}
-	s.setHeaders(w, r)
-	s.setSession(w, token, expires)
-	redirect(w, "./")
+	s.replaceSession(w, r, token, expires, "./")
 }
 
 // serveSignOut revokes the session. ServeHTTP has deleted its cookie.

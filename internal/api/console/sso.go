@@ -41,9 +41,7 @@ func (s *Server) serveSSO(w http.ResponseWriter, r *http.Request) {
 		s.refuseSSO(w, r, err)
 		return
 	}
-	s.setHeaders(w, r)
-	s.setSession(w, token, expires)
-	redirect(w, cmp.Or(pageAskedFor(r), "./"))
+	s.replaceSession(w, r, token, expires, cmp.Or(pageAskedFor(r), "./"))
 }
 
 func begunSSO(r *http.Request) (begun url.Values) {

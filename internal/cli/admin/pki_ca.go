@@ -36,7 +36,7 @@ Without a subcommand, list the certificates that have not expired.`
 	renew := cmdutil.ClientCommand("renew", "Renew your own certificate from meros login, and refresh its context", renewCertificate)
 	cmdutil.AddJSON(renew)
 	cmd.AddCommand(
-		cmdutil.ClientCommand("pem", "Print the trusted CA certificates, for curl, Prometheus or a browser", printAuthorities),
+		cmdutil.ClientCommand("pem", "Print the trusted CA certificates, for clients such as curl or Prometheus", printAuthorities),
 		revoke, rotate, retire, renew, newRecoverAdmin())
 	return cmd
 }

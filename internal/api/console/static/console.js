@@ -105,9 +105,13 @@ async function go(href, mode) {
 }
 
 async function signOut() {
+  stop.abort(); // the stream would reload the page as soon as the cookie is gone
   const { revoked, forgotten, why } = await endSession();
   if (revoked) return location.replace(resolve(pathOf(location.href)));
-  if (!forgotten) return toast(`You are still signed in. ${why}`);
+  if (!forgotten) {
+    listen();
+    return toast(`You are still signed in. ${why}`);
+  }
   await go(location.href, "replace");
   toast(`This browser is signed out, but its session could not be revoked. ${why}`);
 }

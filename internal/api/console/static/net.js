@@ -9,6 +9,9 @@ const peers = home.pathname === "/ui/" ? meta("masters").split(" ").filter((p) =
 const bases = [home, ...peers.map((p) => new URL("/ui/", p))];
 let current = 0;
 
+/** Names the page's session in a request. In an answer, it says that the cookie is another session's. */
+const sessionHeader = "Meros-Session";
+
 /** Milliseconds without an answer or a heartbeat after which a master counts as dead. */
 export const silence = 12000;
 
@@ -22,7 +25,8 @@ export const atHome = () => current === 0;
 export const resolve = (path) => new URL(path, bases[current]).href;
 
 /**
- * Sends a request. If the master does not answer, the next request goes to another one.
+ * Sends a request with the session that the page was loaded with, and reloads the page if the browser
+ * now has another. If the master does not answer, the next request goes to another one.
  * @param {string} path relative to the console's root
  * @param {RequestInit} [options]
  * @param {number} [used] index of the master to ask
@@ -33,11 +37,15 @@ export async function request(path, options = {}, used = current) {
   if (options.method === "POST") headers.set("Content-Type", "application/json");
   // The cookie is bound to the first master's host.
   if (used !== 0 && meta("session")) headers.set("Authorization", `Bearer ${meta("session")}`);
+  if (used === 0 && meta("session-id")) headers.set(sessionHeader, meta("session-id"));
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), silence);
   const signal = AbortSignal.any(options.signal ? [options.signal, timeout.signal] : [timeout.signal]);
   try {
-    return await fetch(new URL(path, bases[used]).href, { ...options, headers, signal, credentials: "include" });
+    const response = await fetch(new URL(path, bases[used]).href, { ...options, headers, signal, credentials: "include" });
+    if (!response.headers.has(sessionHeader)) return response;
+    location.reload();
+    return new Promise(() => {}); // an error would send the caller on to another master
   } catch (error) {
     if (!options.signal?.aborted) leave(used);
     throw error;
@@ -80,6 +88,7 @@ export async function endSession() {
       const response = await request("signout", { method: "POST" }, master);
       current = master;
       result.forgotten ||= master === 0;
+      if (master === 0) document.querySelector("meta[name=session-id]")?.setAttribute("content", "none");
       result.revoked = response.ok || response.status === 401;
       if (result.revoked) break;
       result.why = (await response.json()).message;
