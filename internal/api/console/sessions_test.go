@@ -16,7 +16,7 @@ import (
 
 func TestSessions_ATabActsOnlyAsTheUserItShows(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Config{Nodes: 3})
+	c := clustertest.Start(t, clustertest.Config{Masters: 3})
 	leader := c.Leader()
 	browser := newReader(t, c, (leader+1)%3) // a follower must pass the old cookie on
 	// signIn returns the new cookie, and the ID with which a tab is then loaded.

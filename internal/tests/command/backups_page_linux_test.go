@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -221,10 +222,11 @@ func TestBackupRestore_ZooKeeperNeedsAPassword(t *testing.T) {
 	const refusal = "any client of ZooKeeper could read"
 
 	first := filepath.Join(dir, "first")
-	u.must("init", "--work-dir", first, "--listen", address)
+	printed := regexp.MustCompile(`(?m)^  meros .*`).FindAllString(u.must("init", "--work-dir", first, "--listen", address), -1)
 	master := []string{"master", "--listen", address, "--work-dir", first, "--backup", place, "--backup-key", public, "--zk"}
 	u.fails(refusal, append(master, open+"/first")...)
 	lost := startNode(t, dir, "first", append(master, protected+"/first")...)
+	u.must(splitWords(t, printed[len(printed)-1])[1:]...) // meros login
 	testenv.Eventually(t, "there is a backup", func() bool { _, err := u.try("backup", "create"); return err == nil })
 	snapshot := filepath.Join(dir, "snapshot")
 	u.must("snapshot", "save", snapshot)
