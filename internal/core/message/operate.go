@@ -34,7 +34,7 @@ const (
 )
 
 // Operate is one operator's call; only the fields that the verb names are read.
-// On a node connection, a master refuses it by an Operated with the same Seq.
+// A master does not accept it on a node connection.
 type Operate struct {
 	Seq       uint64
 	Verb      Verb

@@ -181,7 +181,6 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	if why == Full { // steps may also have filled the last sixteenth, which no submission gets
 		wanted += min(int64(r.steps.bytes), q.storeLimit/16)
 		lacking = q.lackingRoom(b)
-		lacking += lacking / 4 // an expired record leaves its ID behind
 	}
 
 	pending := len(w.deletions)
@@ -208,18 +207,25 @@ func (q *Queue) evictForSubmission(b *batch, why StoreResult) bool {
 	return true
 }
 
-// lackingRoom estimates how many bytes must go before the store takes a commit with submissions.
+// lackingRoom estimates how many bytes of records must go before the store takes a commit with
+// submissions. It is zero if the commit would not fit without them either.
 func (q *Queue) lackingRoom(b *batch) int64 {
+	r := &q.retention
 	padding := int64(q.journal.reserved * reservedBytes)
-	// Results may have used all of the padding, and the last sixteenth.
-	most := int64(b.bytes+len(b.jobs)*entryOverhead) + padding + q.storeLimit/16
-	if q.storeLimit == 0 {
-		return most
-	}
+	// At worst, results have used all of the padding and the last sixteenth.
+	lacking := int64(b.bytes+len(b.jobs)*entryOverhead) + padding + q.storeLimit/16
 
-	_, ended := q.retention.listed()
-	used := int64(ended+q.retention.spared.bytes) + q.charged + int64(q.ids.weight)*storedIDBytes
-	return min(used+padding-q.storeLimit/16*15, most)
+	_, ended := r.listed()
+	if q.storeLimit > 0 {
+		used := int64(ended+r.spared.bytes) + q.charged + int64(q.ids.weight)*storedIDBytes
+		excess := used + padding - q.storeLimit/16*15
+		kept := max(q.storeLimit/minorShare, int64(r.failed.bytes))
+		if excess > int64(ended)-kept {
+			return 0
+		}
+		lacking = min(lacking, excess)
+	}
+	return lacking + lacking/4 // an expired record leaves its ID behind
 }
 
 // refusal returns the error of the submissions that were last taken back.

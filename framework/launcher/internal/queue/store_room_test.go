@@ -105,6 +105,22 @@ func TestStoreRoom_OldResultsMakeRoom(t *testing.T) {
 	}
 }
 
+func TestStoreRoom_ABatchThatNeverFitsCostsFewResults(t *testing.T) {
+	w := newPaddedWorld(t, 2<<20)
+	for round := range 4 {
+		w.runAndRead(fmt.Sprint("small", round, "-"), 1000, 1)
+	}
+	before := len(w.q.jobs)
+
+	huge := calls("huge", 10)
+	for i := range huge {
+		huge[i].Task.Data = []byte(strings.Repeat("i", 95_000))
+	}
+	_, err := w.ask(Action{}, huge...)
+	require.ErrorIs(t, *err, w.cfg.ErrFull)
+	require.GreaterOrEqual(t, len(w.q.jobs), before-commitChanges)
+}
+
 func TestStoreRoom_ARefusedBatchLeavesNoPadding(t *testing.T) {
 	w := newPaddedWorld(t, 512<<10)
 	_, err := w.ask(Action{}, calls("many", 600)...)
