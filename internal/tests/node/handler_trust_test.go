@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
+	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -101,8 +102,8 @@ func TestHandler_TrustsNoStranger(t *testing.T) {
 				ownRule bool
 			}{
 				"master":        {node.Handler(), "/state", "/health", false},
-				"service":       {node.Handler(), "/service/jobs/metrics", "/health", false},
-				"worker":        {worker.Handler(), "/service/jobs/metrics", "/health", true},
+				"service":       {node.Handler(), "/service/jobs/metrics", "/service/jobs/ping", false},
+				"worker":        {worker.Handler(), "/service/jobs/metrics", "/service/jobs/ping", true},
 				"Marathon":      {m.Handler(), "/metrics", "/ping", false},
 				"Chronos":       {c.Handler(), "/scheduler/jobs", "/ping", false},
 				"ClusterAccess": {checked.Handler(), "/metrics", "/ping", true},
@@ -129,4 +130,21 @@ func TestHandler_TrustsNoStranger(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The program's handler may serve anything at /ping.
+func TestHandler_GuardsThePingOfAProgramsHandler(t *testing.T) {
+	t.Parallel()
+	node := newNode(t, meros.Config{NoSlave: true})
+	require.NoError(t, node.Register("mine", func(ctx context.Context, env service.Env) error {
+		env.Handle(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		<-ctx.Done()
+		return nil
+	}))
+	run(t, node)
+
+	const ping = "/service/mine/ping"
+	testenv.Eventually(t, "it serves", func() bool { return origin{}.status(node.Handler(), ping) == http.StatusOK })
+	stranger := origin{client: "198.51.100.2:9", server: &net.TCPAddr{IP: net.IPv4(198, 51, 100, 1), Port: 80}}
+	require.Equal(t, http.StatusUnauthorized, stranger.status(node.Handler(), ping))
 }
