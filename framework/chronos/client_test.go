@@ -1,6 +1,7 @@
 package chronos_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -92,6 +93,20 @@ func TestEnsureJob_UnlikeAddJobRepeatsNoOneOffJob(t *testing.T) {
 		x.until(func() bool { return x.job(name).SuccessCount == 2 })
 		require.Equal(t, chronos.NoEpsilon, x.job(name).Epsilon)
 	}
+}
+
+func TestClient_AcceptsAFileThatKeepsAnArchivePacked(t *testing.T) {
+	jobs, ctx := startSite(t, chronos.Config{}).client(), t.Context()
+	j := chronos.NewJob("a", "true")
+	const file = `{"schedule":"R/2100-01-01T00:00:00Z/P1D","fetch":[{"uri":"http://h/a.tgz","extract":false},{"uri":"http://h/b.tgz"}]}`
+	require.NoError(t, json.Unmarshal([]byte(file), &j))
+	require.NoError(t, jobs.AddJob(ctx, j))
+	require.NoError(t, jobs.EnsureJob(ctx, j))
+
+	stored, err := jobs.Job(ctx, "a")
+	require.NoError(t, err)
+	require.False(t, stored.Fetch[0].Extract)
+	require.True(t, stored.Fetch[1].Extract)
 }
 
 func TestClient_RefusesAnArchiveThatOmitsExtract(t *testing.T) {

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"encoding/json"
+
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -89,6 +91,19 @@ type App struct {
 	ReadinessCheckResults []*Readied `json:"readinessCheckResults,omitempty"`
 	LastTaskFailure       *Failure   `json:"lastTaskFailure,omitempty"`
 	TaskStats             *TaskStats `json:"taskStats,omitempty"`
+}
+
+// UnmarshalJSON decodes the definition and what is known of it.
+func (a *App) UnmarshalJSON(b []byte) error {
+	type plain App
+	all := struct {
+		*plain
+		UnmarshalJSON struct{} `json:"-"` // hides the method of spec.App, which knows only the definition
+	}{plain: (*plain)(a)}
+	if err := json.Unmarshal(b, &all); err != nil || a.App == nil {
+		return err
+	}
+	return a.App.UnmarshalJSON(b) // it notes the deliberate values
 }
 
 // Action is what a deployment does about one app or pod.

@@ -67,8 +67,8 @@ type App struct {
 
 	// HostRoots are the access.Terms.HostRoots of whoever wrote this configuration. Marathon sets them.
 	HostRoots []string `json:"-"`
-	// Deliberate describes the zeros and small amounts that the app had when a marathon.Client read it, so
-	// that Put does not take them for omissions. The client sets it.
+	// Deliberate describes the zeros and small amounts that were read from JSON, so that ValidateLiterals
+	// does not take them for omissions. Every way of decoding an app sets it.
 	Deliberate []string `json:"-"`
 
 	endpointPorts []int // of a pod's container: the service port of each endpoint

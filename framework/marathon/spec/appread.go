@@ -144,7 +144,10 @@ func (o *object) app(base *App, group string) *App {
 	// Said to clients, without effect since Marathon 1.5, or only for custom executors.
 	o.ignore("version", "versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks", "readinessCheckResults",
 		"tasksAvailable", "versionAvailable", "lastTaskFailure", "taskStats", "storeUrls", "residency", "executorResources")
-	return a.WithAccess(a.Access)
+
+	out := a.WithAccess(a.Access)
+	out.markDeliberate(func(field string) bool { return slices.Contains(o.given, field) })
+	return out
 }
 
 // id reads an id; what is known already is not changed by it.

@@ -85,6 +85,11 @@ type ReadinessCheck struct {
 	PreserveLastResponse    bool   `json:"preserveLastResponse"`
 }
 
+var (
+	defaultHealthCheck = HealthCheck{Protocol: HTTP, GracePeriodSeconds: 300, IntervalSeconds: 60, TimeoutSeconds: 20, MaxConsecutiveFailures: 3, DelaySeconds: 15}
+	defaultCheck       = Check{IntervalSeconds: 60, TimeoutSeconds: 20, DelaySeconds: 15}
+)
+
 func (o *object) optional(name string, to **int) {
 	var n int
 	if o.integer(name, &n) {
@@ -100,7 +105,7 @@ func (o *object) healthChecks(to *[]HealthCheck) {
 }
 
 func (o *object) healthCheck() HealthCheck {
-	h := HealthCheck{Protocol: HTTP, GracePeriodSeconds: 300, IntervalSeconds: 60, TimeoutSeconds: 20, MaxConsecutiveFailures: 3, DelaySeconds: 15}
+	h := defaultHealthCheck
 	o.upper("protocol", &h.Protocol)
 	o.urlPath(&h.Path)
 	o.optional("portIndex", &h.PortIndex)
@@ -123,7 +128,7 @@ func (o *object) healthCheck() HealthCheck {
 }
 
 func (o *object) check() *Check {
-	c := &Check{IntervalSeconds: 60, TimeoutSeconds: 20, DelaySeconds: 15}
+	c := new(defaultCheck)
 	port := func(to **CheckPort) func(*object) {
 		return func(o *object) {
 			p := &CheckPort{}

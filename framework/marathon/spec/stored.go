@@ -7,7 +7,7 @@ import "encoding/json"
 func LoadApp(id string, stored []byte) (*App, error) {
 	a := NewApp(id)
 	a.PortDefinitions = nil // a bridged app stores none
-	if err := json.Unmarshal(stored, a); err != nil {
+	if err := a.UnmarshalJSON(stored); err != nil {
 		return nil, err
 	}
 	return a, nil

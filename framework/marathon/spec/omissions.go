@@ -1,25 +1,21 @@
-package marathon
+package spec
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
-	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer/resource"
 )
-
-// Zero is a deliberate 0 in an app that is given to a [Client], which cannot tell a plain 0 from an
-// omitted field. It is for the capacities of a [spec.UpgradeStrategy], the times of a [spec.Check], and
-// GracePeriodSeconds, MaxConsecutiveFailures and DelaySeconds of a [spec.HealthCheck].
-const Zero = -1
 
 // An omission is a valid but unintended value that results if a Go program leaves out a field or a unit.
 type omission struct{ path, why string }
 
-func findOmissions(app *spec.App) (found []omission) {
+// field returns the top-level field of the JSON that has the value.
+func (o omission) field() string { return strings.Split(o.path, "/")[1] }
+
+func findOmissions(app *App) (found []omission) {
 	amount := func(path string, value resource.Scalar, lacksUnit bool) {
 		if lacksUnit {
 			found = append(found, omission{path,
@@ -90,31 +86,43 @@ func isBareMiB(mib resource.Scalar) bool {
 	return fractional && (mib < resource.Units(8) || wholeGiB)
 }
 
-// markDeliberate notes what looks like omissions in an app that Marathon has sent. It accepts nil.
-func markDeliberate(app *spec.App) {
-	if app == nil {
-		return
+// splitOmissions separates the omissions that a.Deliberate excuses from the others.
+func (a *App) splitOmissions() (excused, others []omission) {
+	unused := slices.Clone(a.Deliberate)
+	for _, o := range findOmissions(a) {
+		// Not by path, because an edit may move a health check.
+		if i := slices.Index(unused, o.why); i >= 0 {
+			unused = slices.Delete(unused, i, i+1)
+			excused = append(excused, o)
+		} else {
+			others = append(others, o)
+		}
 	}
-	for _, o := range findOmissions(app) {
-		app.Deliberate = append(app.Deliberate, o.why)
+	return excused, others
+}
+
+// markDeliberate excuses what looks like omissions in the top-level fields that were just read from JSON.
+func (a *App) markDeliberate(wasRead func(field string) bool) {
+	excused, others := a.splitOmissions()
+	read := slices.DeleteFunc(others, func(o omission) bool { return !wasRead(o.field()) })
+
+	a.Deliberate = nil
+	for _, o := range append(excused, read...) {
+		a.Deliberate = append(a.Deliberate, o.why)
 	}
 }
 
-// refuseOmissions fails for an app's omissions, except those that it had when it was read.
-func refuseOmissions(app *spec.App) error {
-	stored := slices.Clone(app.Deliberate)
-	var problems []spec.Problem
-	for _, o := range findOmissions(app) {
-		// Not by path, because an edit may move a health check.
-		if i := slices.Index(stored, o.why); i >= 0 {
-			stored = slices.Delete(stored, i, i+1)
-			continue
-		}
-		problems = append(problems, spec.Problem{Path: o.path, Errors: []string{o.why}})
-	}
-
-	if len(problems) == 0 {
+// ValidateLiterals refuses values that are valid, but result if a Go program leaves out a field or a
+// unit. It accepts what was read from JSON. A marathon.Client calls it before it sends an app.
+func (a *App) ValidateLiterals() *Error {
+	_, slips := a.splitOmissions()
+	if len(slips) == 0 {
 		return nil
 	}
-	return &Error{Status: http.StatusUnprocessableEntity, Message: "Object is not valid", Details: problems}
+
+	refusal := &Error{Status: 422, Message: "Object is not valid"}
+	for _, o := range slips {
+		refusal.Details = append(refusal.Details, Problem{Path: o.path, Errors: []string{o.why}})
+	}
+	return refusal
 }
