@@ -287,7 +287,7 @@ func (c *Core) cancel(h *change) (done bool, err *spec.Error) {
 	r.Force = true // the deployment conflicts with its own rollback
 	automatic := h.ask.reason != ""
 	for _, id := range d.ids() {
-		target, err := c.cancelTarget(id, d.From[id], automatic)
+		target, err := c.cancelTarget(id, d.From[id])
 		if err != nil {
 			return false, err
 		}
@@ -306,16 +306,19 @@ func (c *Core) cancel(h *change) (done bool, err *spec.Error) {
 	return false, nil
 }
 
-// cancelTarget returns an app's rollbackTarget, or noVersion if the deployment has created the app. A
-// client that cancels a rollback withdraws that rollback's rejection too.
-func (c *Core) cancelTarget(id string, from spec.Time, automatic bool) (*version, *spec.Error) {
+// cancelTarget returns an app's rollbackTarget, or noVersion if the deployment has created the app.
+// Cancelling a rollback withdraws that rollback's rejection too.
+func (c *Core) cancelTarget(id string, from spec.Time) (*version, *spec.Error) {
 	a, ok := c.apps.Get(id)
 	if !ok || from == 0 {
 		return noVersion, nil
 	}
 
-	rejected := a.latest().rejected
-	if !automatic {
+	latest := a.latest()
+	rejected := latest.rejected
+	if c.mayUndoRollback(a) {
+		rejected = c.rejectedNow(a)
+	} else if isRelease := latest.configVersion == latest.at; !isRelease {
 		rejected = a.asOf(from).rejected
 	}
 	target, ok := a.rollbackTarget(from, rejected)

@@ -213,7 +213,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 		remedy := "Correct the new version, or roll it back."
 		if a.lastAvailable(a.want.at) == nil {
 			remedy = "Correct the new version. No earlier one is known to have been fully available."
-		} else if a.lastGood(a.want.at, a.latest().rejected) == nil {
+		} else if a.lastGood(a.want.at, c.rejectedNow(a)) == nil {
 			remedy = "Correct the new version, or name an earlier one. Rollbacks have left all that were fully available."
 		}
 		out = append(out, offer.Problem{Code: "deployment-stuck", Severity: severity,

@@ -27,13 +27,17 @@ func (c *Core) noteRejections(f *draft) {
 		from := a.latest()
 		returns := to.configVersion != f.version && to.configVersion != from.configVersion
 		rejects := returns && from.def != nil && to.def != nil && !to.def.SameConfig(from.def)
+		inherited := from.rejected
+		if to.configVersion != from.configVersion && c.mayUndoRollback(a) { // or a fix that fails would lead back to it
+			inherited = c.rejectedNow(a)
+		}
 
 		for _, v := range a.versions {
 			if v.def == nil || to.rejected.has(v) {
 				continue
 			}
 			// A restart, or a second release of one definition, has a configVersion of its own.
-			if from.rejected.has(v) || rejects && (v == from || v.available && v.def.SameConfig(from.def)) {
+			if inherited.has(v) || rejects && (v == from || v.available && v.def.SameConfig(from.def)) {
 				to.rejected = append(to.rejected, v.configVersion)
 			}
 		}
@@ -54,8 +58,13 @@ func (a *app) clearRejection() {
 }
 
 // GoodVersions is AvailableVersions without the configurations that a rollback has left, unless they
-// have been fully available again since.
+// have been fully available again since. While a rollback fails, it has the configuration that last
+// served instead of that rollback's.
 func (c *Core) GoodVersions(id string) []spec.Time {
-	a, _ := c.apps.Get(id)
-	return slices.DeleteFunc(c.AvailableVersions(id), func(at spec.Time) bool { return a.latest().rejected.has(a.at(at)) })
+	a, ok := c.apps.Get(id)
+	if !ok {
+		return []spec.Time{}
+	}
+	rejected := c.rejectedNow(a)
+	return slices.DeleteFunc(c.AvailableVersions(id), func(at spec.Time) bool { return rejected.has(a.at(at)) })
 }

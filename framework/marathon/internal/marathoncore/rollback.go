@@ -17,8 +17,8 @@ type progressWatch struct {
 }
 
 // watchProgress starts the deadline of an upgrade that asks for automatic rollback, and ends an
-// earlier one. A rollback has no deadline, or two bad versions would replace each other for ever.
-// The deadline is not stored: a new leader starts it again.
+// earlier one. The reversal of a cancelled deployment has no deadline, or two bad versions would replace
+// each other for ever. The deadline is not stored: a new leader starts it again.
 func (c *Core) watchProgress(a *app) {
 	c.stopWatch(a)
 	if c.onHold() {
@@ -64,6 +64,9 @@ func (c *Core) extendDeadline(a *app) {
 func (c *Core) rollBackStalled(a *app) {
 	c.extendDeadline(a) // for another try, should the rollback not be stored
 	if a.upgraded() || c.disconnected {
+		return
+	}
+	if a.inRollback() && !c.mayUndoRollback(a) {
 		return
 	}
 
