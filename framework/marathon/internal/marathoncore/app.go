@@ -66,6 +66,9 @@ type version struct {
 	available bool
 	rejected  rejections
 	size      int // bytes in the store; zero until a tenant's share needs it
+	// heldSince is the request in which this release began to wait for that of a dependency. It is zero if
+	// it has not waited, and once its upgrade has begun.
+	heldSince spec.Time
 	// created is when the app got persistent volumes; zero without, or if an early release stored the
 	// version.
 	created spec.Time
@@ -226,6 +229,9 @@ func (c *Core) setTarget(a *app, v *version, m mode) {
 		a.earnByScaling(v.def.Instances - a.want.def.Instances)
 	}
 	a.want, a.mode = v, m
+	if m == restarting {
+		c.endWait(a)
+	}
 	a.ceiling = 0
 	a.overlaps = false
 	a.killOrder = nil

@@ -91,21 +91,22 @@ func (c *Core) noteAvailableVersion(a *app) {
 		return
 	}
 	v.available = true
+	v.heldSince = 0
 	a.clearRejection()
-	c.newlyAvailable = append(c.newlyAvailable, a)
+	c.remarked = append(c.remarked, a)
 }
 
-// storeAvailableVersions persists the marks of this Step. One that is not stored is made again by
-// the next leader, if the version is still running.
-func (c *Core) storeAvailableVersions() {
+// storeMarks persists the marks that this Step has changed on versions. The next leader repeats a
+// change that was not stored, if the version is still running or being deployed.
+func (c *Core) storeMarks() {
 	var changes []Change
-	for _, a := range c.newlyAvailable {
+	for _, a := range c.remarked {
 		// A deletion in a full store rewrites the same key, and must not be overwritten.
-		if v := a.latest(); v.available && (c.change == nil || c.change.draft.apps[a.id] == nil) {
+		if v := a.latest(); v.def != nil && (c.change == nil || c.change.draft.apps[a.id] == nil) {
 			changes = append(changes, v.entry(a.id, 0))
 		}
 	}
-	c.newlyAvailable = nil
+	c.remarked = nil
 	if len(changes) > 0 {
 		c.commit(distinct(changes), true, func(string) {})
 	}

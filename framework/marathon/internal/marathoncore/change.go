@@ -182,6 +182,7 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 	if err := c.holdBack(h); err != nil {
 		return err
 	}
+	c.noteWaits(f)
 	c.noteRejections(f)
 	h.result.Warnings = h.reader.Warnings
 	if made := h.result.App; made != nil {

@@ -47,10 +47,10 @@ type Core struct {
 
 	pendingKills []*instance // killed once they are stored as terminating
 
-	newlyAvailable []*app                        // whose latest version has become fully available in this Step
-	bySlave        map[offer.SlaveID][]*instance // the placed instances; never ranged over
-	drains         recovery.Drains
-	drainTimer     *timer // ends the drains that a new subscription has not confirmed
+	remarked   []*app                        // whose latest version has become fully available, or ended its wait, in this Step
+	bySlave    map[offer.SlaveID][]*instance // the placed instances; never ranged over
+	drains     recovery.Drains
+	drainTimer *timer // ends the drains that a new subscription has not confirmed
 
 	reviewed ordered.Map[string, *app] // the apps that may have problems
 	review   *timer
@@ -140,7 +140,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.fireTimers()
 	c.reconcileDirty()
 	c.commitPendingKills()
-	c.storeAvailableVersions()
+	c.storeMarks()
 	c.askForVolumes()
 	out, c.out = c.out, nil
 	return out

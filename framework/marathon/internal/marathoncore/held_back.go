@@ -2,12 +2,66 @@ package marathoncore
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
 // An app is held back while its release waits for a dependency, and after that deployment was replaced
 // or cancelled. The release may need the dependency's new version, so a scaling must not deploy it.
+// The release's version records the wait in heldSince, until its upgrade begins.
+
+// noteWaits marks the releases of a draft that wait for the release of a dependency. An app that is only
+// scaled while it is held back keeps its mark.
+func (c *Core) noteWaits(f *draft) {
+	var releases []string
+	marks := map[string]bool{}
+	for _, id := range f.ids() {
+		from, to := c.latest(id), f.apps[id]
+		switch {
+		case to.def == nil || to.def.Instances == 0:
+		case f.heldBack[id] || f.amends != nil:
+			to.heldSince = from.heldSince
+		case to.configVersion != from.configVersion || !c.appOf(id).released():
+			releases = append(releases, id)
+			marks[id] = true
+		}
+	}
+	if len(releases) < 2 {
+		return
+	}
+
+	g := c.graph(f)
+	for _, id := range releases {
+		isAwaited := func(other string) bool { return other != id && g.dependsOn(other, marks) }
+		if slices.ContainsFunc(g.dependencies(id), func(dep string) bool { return slices.ContainsFunc(g.members(dep), isAwaited) }) {
+			f.apps[id].heldSince = f.version
+		}
+	}
+}
+
+// released reports whether an app's latest configuration is the one that was last fully available.
+func (a *app) released() bool {
+	latest := a.latest()
+	served := a.lastAvailable(latest.at)
+	return latest.available || served != nil && served.configVersion == latest.configVersion
+}
+
+// endWait clears the mark of a release whose upgrade begins.
+func (c *Core) endWait(a *app) {
+	if a.want.heldSince != 0 {
+		a.want.heldSince = 0
+		c.remarked = append(c.remarked, a)
+	}
+}
+
+// withholdsRelease reports whether an app's release has had to wait, and has not begun to replace the
+// old instances.
+func (a *app) withholdsRelease() bool {
+	release := a.latest()
+	outdated := a.want.configVersion != release.configVersion || a.count(stale, terminating|inactive) > 0
+	return release.heldSince != 0 && outdated
+}
 
 // holdBack finds the held-back apps that a draft only scales. It refuses a scaling up that would start
 // instances of the release.
@@ -46,12 +100,10 @@ func (c *Core) holdBack(h *change) *spec.Error {
 }
 
 // staysHeldBack reports whether an app is held back, and a draft has no new configuration of a
-// dependency, which the release would follow. The cause of a wait is not stored. So any dependency
-// counts that has changed together with the release, or since.
+// dependency, which the release would follow. The cause of the wait is over once every dependency has
+// been fully available in the configuration that the release waited for, and still has it.
 func (c *Core) staysHeldBack(a *app, f *draft) bool {
-	release := a.latest().configVersion
-	outdated := a.want.configVersion != release || a.count(stale, terminating|inactive) > 0
-	if !outdated || a.mode == restarting {
+	if !a.withholdsRelease() {
 		return false
 	}
 
@@ -64,7 +116,9 @@ func (c *Core) staysHeldBack(a *app, f *draft) bool {
 		if v := f.apps[id]; v != nil && v.configVersion == f.version {
 			return false
 		}
-		held = held || c.latest(id).at >= release
+		dependency := c.appOf(id)
+		reconfigured := dependency.latest().def.VersionInfo.LastConfigChangeAt > a.latest().heldSince
+		held = held || reconfigured || !dependency.released()
 	}
 	return held
 }
@@ -85,13 +139,13 @@ func (c *Core) ceilingOf(a *app) int {
 
 // versionAvailable tells clients that the deployment of an app's latest version has succeeded. The
 // scaling of a held-back app does so with old instances, which prove nothing about the release.
-func (c *Core) versionAvailable(a *app) bool {
+func (a *app) versionAvailable() bool {
 	v := a.latest()
 	if v.available || v.def == nil || a.deployment != nil {
 		return v.available
 	}
 	scaled := v.def.VersionInfo.LastScalingAt > v.def.VersionInfo.LastConfigChangeAt
-	return scaled && a.count(available, 0) >= v.def.Instances && c.staysHeldBack(a, &draft{})
+	return scaled && a.count(available, 0) >= v.def.Instances && a.withholdsRelease()
 }
 
 // applyAmendment follows the commit of a draft that amends a waiting app. Its step may have begun

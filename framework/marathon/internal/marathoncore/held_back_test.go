@@ -231,3 +231,90 @@ func TestHeldBack_NotByADependencyThatWasNotReleased(t *testing.T) {
 	w.force(`"instances":3`)
 	require.Equal(t, restarting, w.c.appOf("/web").mode)
 }
+
+// The upgrade of /web had begun when it was halted, so it waits for nothing.
+func TestHeldBack_NotAfterItsUpgradeHasBegun(t *testing.T) {
+	halts := map[string]func(*world){
+		"Alone": func(w *world) { w.force(`"cmd":"v2"`) },
+		"AfterItsDependency": func(w *world) {
+			w.releaseWithScale("v2", "v2", 1)
+			w.play("place; run api2; kill-done api1")
+		},
+		"BehindAScaling": func(w *world) {
+			w.request(Request{Do: PutAll, Body: []byte(`[{"id":"/api","instances":3},{"id":"/web","cmd":"v2"}]`)})
+		},
+	}
+	for name, release := range halts {
+		for _, failover := range []string{"pass 1s", "next-leader"} {
+			t.Run(name+"/"+failover, func(t *testing.T) {
+				w := privateWorld(t)
+				w.releaseWithScale("v1", "v1", 1)
+				w.play("place; run api1; place; run web1")
+				release(w)
+				w.play("cancel force")
+				w.request(Request{Do: Put, ID: "/api", Force: true, Body: []byte(`{"instances":2}`)})
+				w.play(failover)
+
+				w.force(`"instances":3`)
+				require.Empty(t, w.warnings)
+				require.Equal(t, restarting, w.c.appOf("/web").mode)
+			})
+		}
+	}
+}
+
+// The release of /web has had to wait, so its mark must go when its upgrade begins.
+func TestHeldBack_NotByALaterReleaseOfItsDependency(t *testing.T) {
+	w := privateWorld(t)
+	w.releaseWithScale("v1", "v1", 1)
+	w.play("place; run api1; place; run web1")
+	w.releaseWithScale("v2", "v2", 1)
+	w.play("place; run api2; kill-done api1; cancel force; next-leader")
+	w.request(Request{Do: Put, ID: "/api", Body: []byte(`{"cmd":"v3"}`)})
+
+	w.force(`"instances":3`)
+	require.Equal(t, restarting, w.c.appOf("/web").mode)
+}
+
+// The release is halted while /web waits, and a scaling of /api then finishes the upgrade of /api.
+func TestHeldBack_UntilItsDependencyIsReleased(t *testing.T) {
+	w := privateWorld(t)
+	w.releaseWithScale("v1", "v1", 1)
+	w.play("place; run api1; place; run web1")
+	w.releaseWithScale("v2", "v2", 1)
+	w.play("cancel force")
+	w.request(Request{Do: Put, ID: "/api", Body: []byte(`{"instances":2}`)})
+	require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":3}`)}), "held back")
+
+	w.play("kill-done api2; place; run api3 api4; kill-done api1")
+	w.force(`"instances":3`)
+	require.Equal(t, restarting, w.c.appOf("/web").mode)
+}
+
+func TestHeldBack_OutlastsTheVersionsOfItsDependency(t *testing.T) {
+	w := waitingWeb(t)
+	w.rollBackAPI()
+	for n := range 60 {
+		w.request(Request{Do: Put, ID: "/api", Force: true, Body: fmt.Appendf(nil, `{"instances":%d}`, 2-n%2)})
+	}
+	w.play("next-leader")
+	require.Contains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"instances":4}`)}), "held back")
+}
+
+// In each fixture, one instance of /web runs "v1", and its release "v2" has three. Those named unmarked
+// are stores of release 14, which did not record a wait.
+func TestLoad_HeldBackFixtures(t *testing.T) {
+	for name, held := range map[string]bool{
+		"store-left-behind.json":          true,
+		"store-left-behind-unmarked.json": true,
+		"store-waiting-unmarked.json":     true,
+		"store-halted-unmarked.json":      false, // and its dependency was scaled
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := loadFixture(t, name)
+			w.request(Request{Do: Put, ID: "/web", Force: true, Body: []byte(`{"instances":2}`)})
+			require.Equal(t, held, w.c.appOf("/web").mode != restarting)
+			require.Equal(t, held, w.staying("v2") == "")
+		})
+	}
+}

@@ -335,7 +335,7 @@ func (c *Core) Pod(id string) (PodStatus, bool) {
 	}
 	now := TimeOf(c.now)
 	v := PodStatus{ID: id, Spec: a.latest().def.Pod, Status: "STABLE", StatusSince: a.latest().at, Instances: []PodInstance{}, TerminationHistory: []Termination{},
-		LastUpdated: now, LastChanged: a.latest().at, VersionAvailable: c.versionAvailable(a)}
+		LastUpdated: now, LastChanged: a.latest().at, VersionAvailable: a.versionAvailable()}
 	if n := a.latest().def.Instances; a.want != a.latest() || a.count(available, stale) != n || a.count(0, 0) != n {
 		v.Status = "DEGRADED"
 	}

@@ -53,6 +53,9 @@ type storedVersion struct {
 	Created   spec.Time  `json:"created,omitzero"`
 	HostRoots []string   `json:"hostRoots,omitempty"`
 	Rejected  rejections `json:"rejected,omitempty"`
+	// HeldSince is in milliseconds. A version that was never fully available has it even if it is zero,
+	// unless an earlier release stored the version.
+	HeldSince *int64 `json:"heldSince,omitempty"`
 }
 
 // A privateVersion is how a version with private ports is stored. It is an array, which made earlier
@@ -66,6 +69,9 @@ func (v *version) entry(id string, gone spec.Time) Change {
 		if gone == 0 {
 			s.Info, s.Available = v.def.VersionInfo, v.available
 			s.Created = v.created
+		}
+		if gone == 0 && !v.available {
+			s.HeldSince = new(int64(v.heldSince))
 		}
 		s.HostRoots = v.def.HostRoots
 		if v.def.Pod != nil {
@@ -209,6 +215,11 @@ func (c *Core) loadVersion(e Entry) error {
 		return err
 	}
 	v := &version{at: at, configVersion: s.Since, available: s.Available, rejected: s.Rejected, created: s.Created}
+	if s.HeldSince != nil {
+		v.heldSince = spec.Time(*s.HeldSince)
+	} else if !s.Available {
+		v.heldSince = s.Since // it may have waited, so its dependencies decide
+	}
 	switch {
 	case s.App != nil:
 		v.def, err = spec.LoadApp(id, s.App)

@@ -92,7 +92,7 @@ func NewApp(def *spec.App) App {
 
 func (c *Core) appView(a *app, def *spec.App, tasks bool) App {
 	v := NewApp(def)
-	v.LastTaskFailure, v.TasksAvailable, v.VersionAvailable = a.failure, a.count(available, 0), c.versionAvailable(a)
+	v.LastTaskFailure, v.TasksAvailable, v.VersionAvailable = a.failure, a.count(available, 0), a.versionAvailable()
 	if tasks {
 		v.Tasks = []Task{}
 	}
