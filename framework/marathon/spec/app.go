@@ -67,6 +67,9 @@ type App struct {
 
 	// HostRoots are the access.Terms.HostRoots of whoever wrote this configuration. Marathon sets them.
 	HostRoots []string `json:"-"`
+	// Unpublished is set for a tenant's app that declares no port and was not asked for its Access. Its
+	// default port has a number, but the slaves do not serve it as a service port. Marathon sets it.
+	Unpublished bool `json:"-"`
 	// Deliberate describes the zeros and small amounts that were read from JSON, so that ValidateLiterals
 	// does not take them for omissions. Every way of decoding an app sets it.
 	Deliberate []string `json:"-"`

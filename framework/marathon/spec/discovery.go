@@ -94,7 +94,8 @@ func (a *App) servicePorts(i int, p Port) (virtual, service uint16) {
 	if p.Labels["VIP_0"] != "" {
 		virtual = 0
 	}
-	if a.Access.Private() || a.fixed(i) == p.Port { // in the second case the instance itself listens there
+	listensThere := a.fixed(i) == p.Port
+	if a.Access.Private() || a.Unpublished || listensThere {
 		service = 0
 	}
 	return virtual, service

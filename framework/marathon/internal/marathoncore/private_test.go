@@ -1,6 +1,7 @@
 package marathoncore
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"testing"
@@ -239,4 +240,97 @@ func TestServiceName_OneAppHasIt(t *testing.T) {
 	w.request(Request{Do: Delete, ID: "/db.shop", Force: true})
 	w.pass(problemInterval)
 	require.Empty(t, w.c.problems)
+}
+
+func TestPrivate_ATenantsAppWithoutAPortIsNotPublished(t *testing.T) {
+	const refusal = "serves clients; set it to"
+	tenant := tenantWith(1024, 100)
+	tenant.NeedsAccess = true
+	worker := func(t *testing.T) *world {
+		w := privateWorld(t)
+		require.Contains(t, w.putApp(tenant, "/t/worker", `"instances":1`), "launch ")
+		return w
+	}
+	patch := func(w *world, by *Tenant, body string) string {
+		return w.request(Request{Do: Put, ID: "/t/worker", Force: true, CheckServices: true, Tenant: by, Body: []byte(body)})
+	}
+	servicePort := func(w *world, id string) int { return int(w.completed(id).Discovery.Ports[0].ServicePort) }
+
+	t.Run("ItKeepsItsNumber", func(t *testing.T) {
+		w := worker(t)
+		require.Zero(t, servicePort(w, "/t/worker"))
+		require.Contains(t, w.completed("/t/worker").Command.Environment, offer.Variable{Name: "PORT_10000", Value: "1"})
+		require.Contains(t, w.completed("/t/worker").Command.Environment, offer.Variable{Name: "PORT", Value: "1"})
+
+		w.putApp(nil, "/operators", `"instances":1`)
+		require.Equal(t, 10001, servicePort(w, "/operators"))
+	})
+	t.Run("AStoredAppStaysPublished", func(t *testing.T) {
+		w := privateWorld(t)
+		w.putApp(tenantWith(1024, 100), "/t/old", `"instances":1`)
+		w.putApp(tenant, "/t/old", `"mem":64`)
+		require.Equal(t, 10000, servicePort(w, "/t/old"))
+	})
+
+	for name, change := range map[string]func(*world){
+		"Scaling":    func(w *world) { patch(w, tenant, `{"instances":2}`) },
+		"Restart":    func(w *world) { w.play("restart /t/worker") },
+		"NewFile":    func(w *world) { w.putApp(tenant, "/t/worker", `"mem":64`) },
+		"NextLeader": func(w *world) { w.begin() },
+		"Operator":   func(w *world) { w.putApp(nil, "/t/worker", `"healthChecks":[{}]`) },
+		"GetThenPut": func(w *world) {
+			shown, _ := w.c.App("/t/worker", false)
+			body := bytes.Replace(entry("", shown).Value, []byte(`"mem":128`), []byte(`"mem":64`), 1)
+			require.Contains(w.t, w.request(Request{Do: Put, ID: "/t/worker", Force: true, Replace: true, Tenant: tenant, Body: body}), "launch ")
+		},
+		"PortRemovedAndBack": func(w *world) {
+			patch(w, tenant, `{"portDefinitions":[]}`)
+			w.putApp(tenant, "/t/worker", `"mem":64`)
+		},
+		"CancelledOpening": func(w *world) {
+			patch(w, tenant, `{"access":"anyone"}`)
+			w.play("cancel")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := worker(t)
+			change(w)
+			require.Zero(t, servicePort(w, "/t/worker"))
+		})
+	}
+
+	for _, fields := range []string{`"portDefinitions":[{"name":"http"}]`, `"portDefinitions":[{"name":"default","port":10007}]`, `"cmd":"serve $PORT"`} {
+		t.Run(fields, func(t *testing.T) {
+			w := worker(t)
+			require.Contains(t, patch(w, tenant, "{"+fields+"}"), refusal)
+			require.Contains(t, patch(w, tenant, "{"+fields+`,"access":"anyone"}`), "launch ")
+			require.NotZero(t, servicePort(w, "/t/worker"))
+		})
+	}
+	t.Run("ANewAppDeclaresItsDefaultPort", func(t *testing.T) {
+		const mapped = `"networks":[{"mode":"container/bridge"}],"container":{"type":"MESOS","portMappings":[{"name":"default","containerPort":80}]}`
+		for _, fields := range []string{`"portDefinitions":[{"name":"default","port":10007}]`, mapped} {
+			require.Contains(t, privateWorld(t).putApp(tenant, "/t/new", fields), refusal)
+		}
+	})
+	t.Run("AnOperatorsCheckSparesNoQuestion", func(t *testing.T) {
+		w := worker(t)
+		patch(w, nil, `{"healthChecks":[{}]}`)
+		require.Contains(t, patch(w, tenant, `{"mem":64}`), "launch ")
+		require.Contains(t, patch(w, tenant, `{"portDefinitions":[{"name":"http"}]}`), refusal)
+	})
+	t.Run("TheTenantGetsADefault", func(t *testing.T) {
+		w := worker(t)
+		open := tenantWith(1024, 100)
+		open.Access = offer.AccessAnyone
+		patch(w, open, `{"instances":2}`)
+		require.Zero(t, servicePort(w, "/t/worker"))
+		patch(w, open, `{"mem":64}`)
+		require.Equal(t, 10000, servicePort(w, "/t/worker"))
+	})
+	t.Run("AnOperatorDeclaresAPort", func(t *testing.T) {
+		w := worker(t)
+		patch(w, nil, `{"portDefinitions":[{"name":"http"}]}`)
+		require.Equal(t, 10000, servicePort(w, "/t/worker"))
+	})
 }

@@ -55,7 +55,8 @@ type storedVersion struct {
 	Rejected  rejections `json:"rejected,omitempty"`
 	// HeldSince is in milliseconds. A version that was never fully available has it even if it is zero,
 	// unless an earlier release stored the version.
-	HeldSince *int64 `json:"heldSince,omitempty"`
+	HeldSince   *int64 `json:"heldSince,omitempty"`
+	Unpublished bool   `json:"unpublished,omitempty"`
 }
 
 // A privateVersion is how a version with private ports is stored. It is an array, which made earlier
@@ -73,7 +74,7 @@ func (v *version) entry(id string, gone spec.Time) Change {
 		if gone == 0 && !v.available {
 			s.HeldSince = new(int64(v.heldSince))
 		}
-		s.HostRoots = v.def.HostRoots
+		s.HostRoots, s.Unpublished = v.def.HostRoots, v.def.Unpublished
 		if v.def.Pod != nil {
 			s.Pod = entry("", v.def.Pod).Value
 		} else {
@@ -230,7 +231,7 @@ func (c *Core) loadVersion(e Entry) error {
 		return err
 	}
 	if v.def != nil {
-		v.def.HostRoots = s.HostRoots
+		v.def.HostRoots, v.def.Unpublished = s.HostRoots, s.Unpublished
 		v.def = v.def.Versioned(v.at, s.Info)
 	}
 	a := c.appOf(id)

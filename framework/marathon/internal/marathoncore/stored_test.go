@@ -97,3 +97,10 @@ func TestLoad_RejectionFixture(t *testing.T) {
 	require.Len(t, w.c.AvailableVersions("/web"), 2)
 	require.Equal(t, []string{"2 good"}, w.goodVersions())
 }
+
+// The fixture is a store as this package first wrote it for a tenant's app that declares no port.
+func TestLoad_UnpublishedFixture(t *testing.T) {
+	w := loadFixture(t, "store-unpublished.json")
+	require.Equal(t, []int{10000}, w.c.latest("/t/worker").def.ServicePorts())
+	require.Zero(t, w.completed("/t/worker").Discovery.Ports[0].ServicePort)
+}

@@ -2,11 +2,9 @@ package marathoncore
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
-	"github.com/meros-project/meros/offer"
 )
 
 // storeMiB is the default size of a framework's store.
@@ -57,36 +55,6 @@ func withDefaults(t *Tenant, def, from *spec.App) *spec.App {
 		def = def.WithDefaultDiskIO(diskIO)
 	}
 	return def
-}
-
-// mustChooseAccess reports whether an app, with its defaults, would begin to serve everybody although
-// nobody said so. From is nil for a new app.
-func mustChooseAccess(t *Tenant, def, from *spec.App) bool {
-	serves := func(a *spec.App) bool {
-		return a.ServesClients() || a.Pod != nil && a.HasPorts() // a pod has no default port
-	}
-	switch {
-	case t == nil || !t.NeedsAccess || def.Access != offer.AccessDefault:
-		return false
-	case from == nil:
-		return serves(def) || commandUsesPort(def)
-	}
-	return serves(def) && !serves(from) && !commandUsesPort(from)
-}
-
-// commandUsesPort reports whether an app has a port, and its cmd or args name a variable that holds
-// the default one.
-func commandUsesPort(a *spec.App) bool {
-	const nameCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
-	command := a.Cmd + " " + strings.Join(a.Args, " ")
-	for _, text := range strings.Split(command, "$")[1:] {
-		text = strings.TrimPrefix(text, "{")
-		switch strings.TrimSuffix(text, strings.TrimLeft(text, nameCharacters)) {
-		case "PORT", "PORT0", "PORTS", "PORT_DEFAULT":
-			return a.HasPorts()
-		}
-	}
-	return false
 }
 
 // allowsRole reports whether an app may name a role. The client's right to it is claimed

@@ -61,13 +61,15 @@ func (c *Core) normalizeDraft(f *draft, r *Request) *spec.Error {
 		if err := c.checkResidentChange(from.def, &def); err != nil && back == 0 {
 			return err
 		}
+		declares := declaresPort(&def, from.def)
 		if err := c.assignServicePorts(&def, from.def, &ports); err != nil {
 			return err
 		}
 		if back == 0 {
 			def = *withDefaults(tenant, &def, from.def) // it compares the assigned ports too
+			def.Unpublished = staysUnpublished(tenant, &def, from.def, declares)
 		}
-		if back == 0 && mustChooseAccess(tenant, &def, from.def) {
+		if back == 0 && mustChooseAccess(tenant, &def, from.def, declares) {
 			return spec.Invalid("/access", "is not set, but %s serves clients; set it to tenant, cluster or anyone to say who can connect (a service port needs anyone); "+
 				"an operator can set a default in the policy's admission rules, such as service_access: anyone", id)
 		}
