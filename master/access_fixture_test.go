@@ -53,6 +53,7 @@ type secured struct {
 	network *memtransport.Network
 	m       *master.Master
 	tls     map[string]*tls.Config
+	certify func(name, builtInGroup string, teams ...string) *tls.Config
 	tokens  map[string]string
 	clients map[string]*http.Transport
 
@@ -77,10 +78,17 @@ func newSecured(t *testing.T, p *access.Policy, cfg master.Config) *secured {
 	ca := sign(&x509.Certificate{Subject: pkix.Name{CommonName: "ca"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)
 	pool := x509.NewCertPool()
 	pool.AddCert(ca)
-	for name, group := range certified {
-		cert := sign(&x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{"m", cmp.Or(group, "host") + ".test"}}, ca)
-		s.tls[name] = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}, RootCAs: pool, ClientCAs: pool,
+	s.certify = func(name, group string, teams ...string) *tls.Config {
+		subject := pkix.Name{CommonName: name}
+		for _, team := range teams {
+			subject.OrganizationalUnit = append(subject.OrganizationalUnit, "meros-group:"+team)
+		}
+		cert := sign(&x509.Certificate{Subject: subject, DNSNames: []string{"m", cmp.Or(group, "host") + ".test"}}, ca)
+		return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}, RootCAs: pool, ClientCAs: pool,
 			CurvePreferences: []tls.CurveID{tls.X25519}}
+	}
+	for name, group := range certified {
+		s.tls[name] = s.certify(name, group)
 	}
 	cfg.Election, cfg.Listen, cfg.Network, cfg.TLS, cfg.TLSDomain = election.Standalone(), masterAddress, s.network, s.tls["master"], "test"
 	cfg.PingInterval, cfg.MesosCompat = time.Hour, true

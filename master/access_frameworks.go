@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -36,7 +35,7 @@ func (p *peer) admitFramework(ctx context.Context, f offer.Framework) (offer.Fra
 		return f, err
 	}
 	var withheld []string
-	if required := requiredRoles(&f); required < len(f.Roles) && offercheck.ValidateRoles(f.Roles) == nil {
+	if required := len(visibility.RequiredRoles(&f)); required < len(f.Roles) && offercheck.ValidateRoles(f.Roles) == nil {
 		kept := slices.Clone(f.Roles[:required])
 		for _, role := range f.Roles[required:] {
 			o := access.Object{Role: role}
@@ -54,18 +53,6 @@ func (p *peer) admitFramework(ctx context.Context, f offer.Framework) (offer.Fra
 	defer p.mu.Unlock()
 	p.withheld = withheld
 	return f, nil
-}
-
-// requiredRoles returns how many of a framework's roles, from the first, are not optional.
-func requiredRoles(f *offer.Framework) int {
-	for _, l := range f.Labels {
-		if l.Key == message.RequiredRolesLabel {
-			if n, err := strconv.Atoi(l.Value); err == nil && n > 0 {
-				return n
-			}
-		}
-	}
-	return len(f.Roles)
 }
 
 // checkFrameworkCap refuses a new framework of a principal that has too many.

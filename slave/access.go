@@ -38,8 +38,12 @@ func (s *Slave) objectOfPath(ctx context.Context, virtual string) access.Object 
 	if err != nil {
 		return access.Object{}
 	}
-	o := s.objectOf(ctx, offer.FrameworkID(elements[1]))
-	o.Task = offer.TaskID(elements[3])
+	framework, id := offer.FrameworkID(elements[1]), offer.TaskID(elements[3])
+	if elements[2] == "tasks" {
+		return s.objectOf(ctx, framework, id)
+	}
+	o := s.objectOf(ctx, framework, "") // a task may have an executor's ID, but not its role
+	o.Task = id
 	return o
 }
 
@@ -50,9 +54,7 @@ func (s *Slave) objectOfContainer(ctx context.Context, container string) access.
 	if container == "" || len(specs) == 0 {
 		return access.Object{}
 	}
-	o := s.objectOf(ctx, specs[0].Framework)
-	o.Task = specs[0].Task
-	return o
+	return s.objectOf(ctx, specs[0].Framework, specs[0].Task)
 }
 
 // visibleView returns the view without the frameworks, operations and reservation details that the
@@ -62,7 +64,7 @@ func (s *Slave) visibleView(ctx context.Context) *slavecore.View {
 	if v != nil {
 		v.Slave.Resources = visibility.Resources(ctx, v.Slave.Resources)
 		v.Frameworks = slices.DeleteFunc(v.Frameworks, func(f slavecore.FrameworkView) bool {
-			return !access.Can(ctx, access.ViewFramework, visibility.OfFramework(*f.Framework))
+			return !access.Can(ctx, access.ViewFramework, visibility.OfFramework(withRoles(f)))
 		})
 		if !access.Can(ctx, access.ViewFramework, access.Object{}) {
 			v.Operations = slices.DeleteFunc(v.Operations, func(o slavecore.OperationView) bool {
@@ -83,7 +85,7 @@ func (s *Slave) taskFilter(ctx context.Context) func(offer.FrameworkID, offer.Ta
 	frameworks := map[offer.FrameworkID]*offer.Framework{}
 	if v := s.view(ctx); v != nil {
 		for _, f := range v.Frameworks {
-			frameworks[f.ID] = f.Framework
+			frameworks[f.ID] = new(withRoles(f))
 		}
 	}
 	return func(id offer.FrameworkID, task offer.TaskID) bool {

@@ -28,6 +28,7 @@ func TestAccessOfEveryRoute(t *testing.T) {
 	callers := map[string]access.Principal{
 		"owner":    {Name: "alice", Groups: []string{access.GroupFramework}},
 		"other":    {Name: "bob", Groups: []string{access.GroupFramework}},
+		"namesake": {Name: "alice", Groups: []string{"team-b"}},
 		"viewer":   {Name: "prometheus", Groups: []string{access.GroupViewer}},
 		"operator": {Name: "ops", Groups: []string{access.GroupOperator}},
 		"slave":    {Name: "node-2", Groups: []string{access.GroupSlave}},
@@ -35,7 +36,8 @@ func TestAccessOfEveryRoute(t *testing.T) {
 	}
 	policy, err := access.Compile(&access.Policy{Rules: []access.Rule{
 		{Principals: []string{"group:operator"}, Grant: "admin"}, {Principals: []string{"group:viewer"}, Grant: "viewer"},
-		{Principals: []string{"group:slave"}, Grant: "slave"}, {Principals: []string{"group:framework"}, Grant: "tenant"}}})
+		{Principals: []string{"group:slave"}, Grant: "slave"}, {Principals: []string{"group:framework"}, Grant: "tenant", Roles: []string{"*"}},
+		{Principals: []string{"group:team-b"}, Grant: "tenant", Roles: []string{"team-b"}}}})
 	require.NoError(t, err)
 	var mu sync.Mutex
 	var audited []access.Record
@@ -70,7 +72,7 @@ func TestAccessOfEveryRoute(t *testing.T) {
 	}
 
 	type row struct{ route, query, kind, body, allowed string }
-	const sandbox, owners, readers = "/frameworks/f-1/tasks/t-1", "owner operator", "owner other viewer operator"
+	const sandbox, owners, readers = "/frameworks/f-1/tasks/t-1", "owner operator", "owner other namesake viewer operator"
 	var session bytes.Buffer
 	require.NoError(t, stream.NewConn(nil, &session).SendJSON(stream.Start, execIn("t-1", "true")))
 	rows := []row{
@@ -116,7 +118,7 @@ func TestAccessOfEveryRoute(t *testing.T) {
 		for caller := range callers {
 			status, text := ask(caller, method, path+r.query, r.kind, r.body)
 			require.Equal(t, slices.Contains(strings.Fields(r.allowed), caller), status != 401 && status != 403, "%s, %s %s: %d %s", caller, r.route, r.body, status, text)
-			if caller == "other" {
+			if caller == "other" || caller == "namesake" {
 				require.False(t, status == 200 && strings.Contains(text, "t-1"), "%s shows a foreign task: %s", r.route, text)
 			}
 		}
@@ -140,7 +142,7 @@ func TestAccessOfEveryRoute(t *testing.T) {
 	status, _ = ask("other", "GET", "/files/read?path=/frameworks/f-2/tasks/t-2/stdout", "", "")
 	require.Equal(t, 200, status, "an ended task stays its owner's")
 
-	fixture, err := os.ReadFile("testdata/" + ownerFile)
+	fixture, err := os.ReadFile("testdata/roles/" + ownerFile)
 	require.NoError(t, err)
 	written, err := os.ReadFile(filepath.Join(dir, "slaves/s-1/frameworks/f-1", ownerFile))
 	require.NoError(t, err)

@@ -40,7 +40,7 @@ func TestSessions_OwnApp(t *testing.T) {
 	m.state(id, offer.Running)
 	enters := func(who, framework, container string, task offer.TaskID) bool {
 		ctx := (&access.Checker{Authorizer: policy}).Context(t.Context(), access.Principal{Name: who}, "", "")
-		return s.appIn(container, access.Object{FrameworkName: framework, Task: task}).admits(ctx)
+		return s.appIn(ctx, container, access.Object{FrameworkName: framework, Task: task}).admits(ctx)
 	}
 	container := s.live.all("")[0].Container
 	require.True(t, enters("owner", "marathon", container, id))
@@ -64,7 +64,8 @@ func TestSessions_OwnAppObeysAdmission(t *testing.T) {
 	tenants := []string{"tenant", "granted", "unrestricted"}
 	policy, err := access.Compile(&access.Policy{
 		Rules: []access.Rule{
-			{Principals: tenants, Grant: "tenant", Apps: []string{"/shop"}},
+			{Principals: tenants, Grant: "tenant", Apps: []string{"/shop"}, Secrets: []string{"shop"}},
+			{Principals: []string{"unrestricted"}, Grant: "tenant", Secrets: []string{"ops"}, TaskPrincipals: []string{"ops"}},
 			{Principals: tenants, Actions: []access.Action{access.ExecTask}, Frameworks: []string{access.OwnApps}},
 			{Principals: []string{"granted"}, Actions: []access.Action{access.ExecTask}, Frameworks: []string{"name:marathon"}}},
 		Admission: []access.Admission{
@@ -74,6 +75,9 @@ func TestSessions_OwnAppObeysAdmission(t *testing.T) {
 	require.NoError(t, err)
 	mounts := func(path string) func(*offer.Task) {
 		return func(t *offer.Task) { t.Volumes = []offer.Volume{{ContainerPath: "data", HostPath: path}} }
+	}
+	uses := func(secret string) func(*offer.Task) {
+		return func(t *offer.Task) { t.Secrets = []offer.SecretRef{{Name: secret, Variable: "PASSWORD", Ticket: "t"}} }
 	}
 	apps := []struct {
 		name    string
@@ -85,6 +89,9 @@ func TestSessions_OwnAppObeysAdmission(t *testing.T) {
 		{"backup", mounts("/etc"), map[string]string{"tenant": "refuse the host path"}},
 		{"probe", func(t *offer.Task) { t.Network = offer.NetworkHost }, map[string]string{"tenant": "refuse the network"}},
 		{"wasm", func(t *offer.Task) { t.Runner = "wasm" }, map[string]string{"unrestricted": "refuse the runner"}},
+		{"db", uses("shop/db"), nil},
+		{"agent", uses("ops/key"), map[string]string{"tenant": "secret.use"}},
+		{"scaler", func(t *offer.Task) { t.Principal = offer.PrincipalRef{Name: "ops", Ticket: "t"} }, map[string]string{"tenant": "principal.use"}},
 	}
 
 	network := memtransport.New()

@@ -7,11 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/storage/history"
-	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/jobfiles"
 	"github.com/meros-project/meros/slave/internal/probes"
 	"github.com/meros-project/meros/slave/internal/sandboxfiles"
@@ -118,9 +116,6 @@ func (s *Slave) openHistory() (*taskhistory.History, error) {
 		Files:   s.files,
 		SlaveID: s.ID,
 		Cutoff:  s.running.cutoff,
-		Live: func(ctx context.Context, framework offer.FrameworkID, id offer.TaskID) *slavecore.Run {
-			run, _ := askCore(ctx, s, func(c *slavecore.Core) *slavecore.Run { return c.Live(framework, id) })
-			return run
-		},
+		Live:    s.liveRun,
 	})
 }

@@ -17,11 +17,11 @@ const (
 
 	ViewCluster   Action = "cluster.view"   // list slaves, roles, quotas and masters
 	ViewMetrics   Action = "metrics.view"   // read metrics and usage statistics
-	ViewFramework Action = "framework.view" // see a framework, its tasks and demands: Owner, Framework, FrameworkName
+	ViewFramework Action = "framework.view" // see a framework, its tasks and demands: Owner, Role, Framework, FrameworkName
 
 	Subscribe Action = "framework.subscribe" // run a framework in a role: Role
 	RunAs     Action = "task.run"            // start a task, app or job as an operating system user: User
-	Teardown  Action = "framework.teardown"  // remove a framework: Owner, Framework, FrameworkName
+	Teardown  Action = "framework.teardown"  // remove a framework: Owner, Role, Framework, FrameworkName
 	KillTask  Action = "task.kill"           // kill a task from outside its framework: likewise
 	ReadTask  Action = "task.read"           // read a task's files, output, environment and secrets: likewise
 	ExecTask  Action = "task.exec"           // run a command in a task, or attach to it: likewise
@@ -42,7 +42,7 @@ const (
 
 	UsePrincipal Action = "principal.use" // let a task call the masters as a principal: Name
 
-	UseService    Action = "service.use"    // call the API that a framework serves through the masters: Owner, Framework, FrameworkName
+	UseService    Action = "service.use"    // call the API that a framework serves through the masters: Owner, Role, Framework, FrameworkName
 	ManageService Action = "service.manage" // change the leader, log level or settings of Marathon or Chronos
 	RegisterSlave Action = "slave.register" // join the cluster as a slave
 	ManageSlaves  Action = "slave.manage"   // drain, deactivate, mark gone, schedule maintenance
@@ -59,7 +59,9 @@ const (
 // An Object is what an action is performed on. Fields that do not apply are empty. Where a field that
 // decides is empty, the object stands for all of its kind, and only a rule for all of them allows it.
 type Object struct {
-	// Role is a resource role.
+	// Role is a resource role. For a framework or its tasks it lists their roles, separated by spaces,
+	// and is "**" if they are not known. They are the Owner's own only if it may subscribe in all of
+	// these. If it is empty, the name alone decides that.
 	Role string `json:"role,omitempty"`
 	// User is an operating system user. For RunAs, empty means the slave's default user.
 	User string `json:"user,omitempty"`
@@ -77,8 +79,8 @@ type Object struct {
 
 // String describes o for a message.
 func (o Object) String() string {
-	if o.Framework != "" {
-		o.FrameworkName, o.Owner = "", "" // a caller who is denied must not learn them
+	if o.Framework != "" && (o.Owner != "" || o.FrameworkName != "") {
+		o.FrameworkName, o.Owner, o.Role = "", "", "" // a caller who is denied must not learn them
 	}
 	var parts []string
 	for _, f := range [...][2]string{{"role", o.Role}, {"user", o.User}, {"name", o.Name}, {"task", string(o.Task)},

@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/offer"
@@ -15,8 +16,8 @@ const OwnApps = "name:" + ownAppsName
 const ownAppsName = frameworknames.Marathon + "/own"
 
 // ExecsOwnApp reports whether a rule with OwnApps lets the caller into a task, whose user o must name.
-// An operator may have deployed the app as a user that the caller may not be, or with privileges that
-// the caller's admission rules refuse. Why is set in the second case.
+// An operator may have deployed the app as a user that the caller may not be, or with secrets, a
+// principal or privileges that the caller could not give it. Why is set in the second case.
 func ExecsOwnApp(ctx context.Context, o Object, task *offer.Task) (allowed bool, why string) {
 	t, err := TermsOf(ctx)
 	write, app := definitionOf(&o)
@@ -25,8 +26,21 @@ func ExecsOwnApp(ctx context.Context, o Object, task *offer.Task) (allowed bool,
 		return false, ""
 	}
 
-	why = t.refusesPrivileges(task)
+	why = cmp.Or(t.refusesCredentials(task), t.refusesPrivileges(task))
 	return why == "", why
+}
+
+// refusesCredentials names a stored secret or a principal of a task that the caller may not use.
+func (t Terms) refusesCredentials(task *offer.Task) string {
+	for _, secret := range task.Secrets {
+		if !t.Allows(UseSecret, Object{Name: secret.Name}) {
+			return fmt.Sprintf("the task has the secret %q, which needs %s", secret.Name, UseSecret)
+		}
+	}
+	if name := task.Principal.Name; name != "" && !t.Allows(UsePrincipal, Object{Name: name}) {
+		return fmt.Sprintf("the task has the principal %q, which needs %s", name, UsePrincipal)
+	}
+	return ""
 }
 
 // refusesPrivileges applies the admission rules that confine a process: those for host paths, networks

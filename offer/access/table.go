@@ -85,14 +85,15 @@ func (t *Table) Decide(p Principal, a Action, o Object) Decision {
 	if action < 0 {
 		return Decision{}
 	}
-	rule := find(t.subjects[subjectName{false, p.Name}], &p, action, &o)
+	own := t.owns(&p, actionTable[action].scope, &o)
+	rule := find(t.subjects[subjectName{false, p.Name}], &p, action, &o, own)
 	for _, g := range p.Groups {
 		if t.builtIn && g == GroupCertified && !p.HasEveryRole() {
 			continue // without a policy, a certificate that names roles has only those
 		}
-		rule = first(rule, find(t.subjects[subjectName{true, g}], &p, action, &o))
+		rule = first(rule, find(t.subjects[subjectName{true, g}], &p, action, &o, own))
 	}
-	rule = first(rule, find(t.subjects[subjectName{true, "*"}], &p, action, &o))
+	rule = first(rule, find(t.subjects[subjectName{true, "*"}], &p, action, &o, own))
 	if rule == 0 && o.Task != "" && (a == ViewFramework || a == ReadTask || a == KillTask) {
 		// Whoever may write an app or a job decides what its tasks run, so may see them and their files,
 		// and kill them.
@@ -103,6 +104,25 @@ func (t *Table) Decide(p Principal, a Action, o Object) Decision {
 	return Decision{Allowed: rule != 0, Rule: int(rule)}
 }
 
+// owns reports whether an object is the caller's own. Two tenants may each have a member of one name,
+// so a framework's principal must also be allowed its roles.
+func (t *Table) owns(p *Principal, on scope, o *Object) bool {
+	if on == onUser {
+		return p.User != "" && o.User == p.User
+	}
+	if on != onFramework || p.Name == "" || o.Owner != p.Name {
+		return false
+	}
+	for rest := o.Role; rest != ""; {
+		var role string
+		role, rest, _ = strings.Cut(rest, " ")
+		if !t.Decide(*p, Subscribe, Object{Role: role}).Allowed {
+			return false
+		}
+	}
+	return true
+}
+
 func first(a, b int32) int32 {
 	if a == 0 || b != 0 && b < a {
 		return b
@@ -111,12 +131,12 @@ func first(a, b int32) int32 {
 }
 
 // find returns the first rule of one subject that allows an action, or zero.
-func find(s *subject, p *Principal, action int, o *Object) int32 {
+func find(s *subject, p *Principal, action int, o *Object, own bool) int32 {
 	if s == nil {
 		return 0
 	}
 	rule, on := s.all[action], actionTable[action].scope
-	if on == onFramework && p.Name != "" && o.Owner == p.Name || on == onUser && p.User != "" && o.User == p.User {
+	if own {
 		rule = first(rule, s.own[action])
 	}
 	if s.listed&(1<<action) == 0 {

@@ -3,11 +3,14 @@
 package visibility
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/internal/base/frameworknames"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -15,7 +18,27 @@ import (
 
 // OfFramework returns the object for a framework and its tasks.
 func OfFramework(f offer.Framework) access.Object {
-	return access.Object{Framework: f.ID, FrameworkName: f.Name, Owner: f.Principal}
+	return access.Object{Framework: f.ID, FrameworkName: f.Name, Owner: f.Principal, Role: JoinRoles(RequiredRoles(&f))}
+}
+
+// UnknownRole stands for roles that are not known. Only a caller who may use every role has it.
+const UnknownRole = "**"
+
+// JoinRoles returns access.Object.Role for work in some roles. No roles mean that they are not known.
+func JoinRoles(roles []string) string { return cmp.Or(strings.Join(roles, " "), UnknownRole) }
+
+// RequiredRoles returns the roles that a framework cannot do without, which are its first. The others
+// come and go with the policy, as Marathon's do with its tenants.
+func RequiredRoles(f *offer.Framework) []string {
+	for _, l := range f.Labels {
+		if l.Key != message.RequiredRolesLabel {
+			continue
+		}
+		if n, err := strconv.Atoi(l.Value); err == nil && n > 0 {
+			return f.Roles[:min(n, len(f.Roles))]
+		}
+	}
+	return f.Roles
 }
 
 // OfTask returns the object for one task of a framework.

@@ -44,7 +44,7 @@ type Record struct {
 
 // Object returns the task as an authorizer sees it.
 func (r *Record) Object() access.Object {
-	return access.Object{Framework: r.Framework, FrameworkName: r.FrameworkName, Owner: r.Owner, Task: r.ID, Slave: r.Slave}
+	return access.Object{Framework: r.Framework, FrameworkName: r.FrameworkName, Owner: r.Owner, Role: r.Role, Task: r.ID, Slave: r.Slave}
 }
 
 // A Key identifies a record, and places it in the order of all records.

@@ -109,6 +109,17 @@ func (s *Store) Answer(ctx context.Context, slave offer.SlaveID, m *message.Hist
 	return answer
 }
 
+// Roles returns the roles of the newest records that match, each once. It skips files that cannot be read.
+func (s *Store) Roles(ctx context.Context, q *Query) (roles []string) {
+	records, _ := s.search(ctx, q)
+	for i := range records {
+		if role := records[i].Role; !slices.Contains(roles, role) {
+			roles = append(roles, role)
+		}
+	}
+	return roles
+}
+
 // search returns the newest records that match, up to one more than the limit. With an error, they are
 // those of the files that could be read.
 func (s *Store) search(ctx context.Context, q *Query) ([]Record, error) {

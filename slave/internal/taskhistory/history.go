@@ -24,6 +24,8 @@ const (
 	historySyncEvery = time.Second
 	// maxHistoryQueries is how many queries of the leader may wait.
 	maxHistoryQueries = 512
+	// maxRoleRecords is how many records Roles reads.
+	maxRoleRecords = 100
 )
 
 // Env is what a History needs from the slave.
@@ -104,6 +106,12 @@ func (h *History) RecordEnd(e *slavecore.Ended) {
 		r.Ended = e.At
 	}
 	h.store.Add(&r, e.OwnSandbox)
+}
+
+// Roles returns the roles in which a task has ended here. Without a task, they are those of the
+// framework's newest records.
+func (h *History) Roles(ctx context.Context, framework offer.FrameworkID, task offer.TaskID) []string {
+	return h.store.Roles(ctx, &history.Query{Framework: framework, ID: task, Limit: maxRoleRecords})
 }
 
 // QueueQuery runs on the goroutine that reads from the master, and does not wait.
