@@ -50,12 +50,7 @@ func (m *Master) groupWarning(groups []string) string {
 		if policy == nil || group == access.GroupMaster {
 			return ca.IsBuiltInGroup(group)
 		}
-		return slices.ContainsFunc(policy.Rules, func(r access.Rule) bool {
-			return slices.ContainsFunc(r.Principals, func(p string) bool {
-				kind, name, _ := strings.Cut(p, ":")
-				return name == group && strings.EqualFold(kind, "group")
-			})
-		})
+		return slices.ContainsFunc(policy.Rules, func(r access.Rule) bool { return namesGroup(r, group) })
 	})
 	if len(unnamed) == 0 {
 		return ""

@@ -85,7 +85,7 @@ func (s *Service) CAStatus() (pki.Status, error) {
 		if !usable || !trusted[h.Issuer] {
 			continue
 		}
-		c := pki.Certificate{ID: h.ID, Principal: h.Principal, Groups: h.Groups,
+		c := pki.Certificate{ID: h.ID, Principal: h.Principal, Groups: h.Groups, Token: h.Token,
 			Address: h.Address, Issuer: h.Issuer, Expires: h.Expires, Revoked: revoked, Ended: h.Ended}
 		if h.MayRenewExpired() { // never that of a master or an admin
 			c.DepartedSlave = departed[h.ID]

@@ -103,6 +103,8 @@ type Certificate struct {
 	Groups    []string `json:"groups,omitempty"`
 	// Address is the one that the node advertised when it joined.
 	Address string `json:"address,omitempty"`
+	// Token is the ID of the join token that its holder used, if any.
+	Token string `json:"token,omitempty"`
 	// Issuer is the Fingerprint of the authority that signed it.
 	Issuer  string    `json:"issuer"`
 	Expires time.Time `json:"expires"`
