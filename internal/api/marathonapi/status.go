@@ -31,6 +31,7 @@ type Status struct {
 	Unreachable      int `json:"unreachable,omitempty"`        // instances on slaves that the masters cannot reach
 	TrialSecondsLeft int `json:"trial_seconds_left,omitempty"` // while an upgrade is on trial
 
+	Role          string          `json:"-"`
 	AvailableNew  int             `json:"-"` // available, and of the current configuration
 	Proven        bool            `json:"-"` // all instances of Version were once available
 	RollbackAfter time.Duration   `json:"-"`
@@ -113,7 +114,7 @@ func (u Upgrade) rollbackAfter() time.Duration {
 }
 
 func (a App) status() Status {
-	s := Status{Ref: AppRef(a.ID), Instances: a.Instances, Version: a.Version, LastFailure: a.LastTaskFailure,
+	s := Status{Ref: AppRef(a.ID), Role: a.Role, Instances: a.Instances, Version: a.Version, LastFailure: a.LastTaskFailure,
 		Available: a.TasksAvailable, Proven: a.VersionAvailable, RollbackAfter: a.UpgradeStrategy.rollbackAfter()}
 	if len(a.HealthChecks) > 0 {
 		s.Healthy = new(a.TasksHealthy)
@@ -138,7 +139,7 @@ func (a App) status() Status {
 }
 
 func (p Pod) status() Status {
-	s := Status{Ref: Ref{p.ID, KindPod}, Instances: p.Spec.Scaling.Instances, Version: p.Spec.Version,
+	s := Status{Ref: Ref{p.ID, KindPod}, Role: p.Spec.Role, Instances: p.Spec.Scaling.Instances, Version: p.Spec.Version,
 		Proven: p.VersionAvailable, RollbackAfter: p.Spec.Scheduling.Upgrade.rollbackAfter()}
 	for _, i := range p.Instances {
 		s.Slaves = append(s.Slaves, i.AgentID)

@@ -35,9 +35,9 @@ func scopeOf(p *access.Policy, name string) (tenantScope, error) {
 			r.Principals = rules[0].Principals
 			rules = append(rules, r)
 		}
-		if kind, shared := strings.CutPrefix(r.Name, kindRule); shared && kindName().MatchString(kind) {
-			rules[0].Objects = append(rules[0].Objects, kind+"/"+name+"-*")
-		}
+	}
+	for _, kind := range sharedKinds(p) {
+		rules[0].Objects = append(rules[0].Objects, kind+"/"+name+"-*")
 	}
 	table, err := access.Compile(&access.Policy{Rules: rules})
 	return tenantScope{name, table, tenantsOf(p)}, err

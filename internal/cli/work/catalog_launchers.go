@@ -8,20 +8,10 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
-	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
 )
-
-// LaunchersCommand is CatalogCommand for a command that asks only launchers.
-func LaunchersCommand(use, short string, run func(*cobra.Command, *client.Client, Catalog, []string) error) *cobra.Command {
-	return restCommand(use, short, nil, func(cmd *cobra.Command, s *restSession, args []string) error {
-		return run(cmd, s.master, Catalog{cmd, s}, args)
-	})
-}
 
 // Launchers returns the names of the registered launchers, connected or not. It leaves out a program's
 // launcher if private is true of its roles.
@@ -46,6 +36,11 @@ func (c Catalog) Launchers(private func(roles []string) bool) (names []string, e
 // Schedules returns the schedules of some launchers.
 func (c Catalog) Schedules(launchers []string) ([]Item, error) {
 	return c.askLaunchers(launchers, scheduleItems)
+}
+
+// BatchJobs returns the top-level jobs of some launchers, also those that have ended.
+func (c Catalog) BatchJobs(launchers []string) ([]Item, error) {
+	return c.askLaunchers(launchers, queuedItems)
 }
 
 // Queued returns the schedules, the paused names and the top-level jobs of some launchers.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/framework/chronos"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -23,8 +24,10 @@ type Item struct {
 	Name  string `json:"name"` // of an object, KIND/NAME
 	State string `json:"state"`
 
+	// Role is empty for the framework's default role, and where the list does not tell.
+	Role string `json:"-"`
 	// These fields are for a launcher's items.
-	Launcher, JobName, Role string `json:"-"`
+	Launcher, JobName string `json:"-"`
 }
 
 // A Catalog lists the work that is defined in a cluster.
@@ -46,6 +49,42 @@ func CatalogCommand(use, short string, run func(*cobra.Command, *client.Client, 
 func (c Catalog) Items() ([]Item, error) {
 	items, failures := c.session.definedWork(c.cmd, 0)
 	return items, errors.Join(failures...)
+}
+
+// Definitions returns the apps, the pods and the Chronos jobs with their roles, and the objects of some
+// kinds. It fails if a registered framework does not answer.
+func (c Catalog) Definitions(kinds []string) ([]Item, error) {
+	ctx := c.cmd.Context()
+	items, err := c.session.appItems(ctx)
+	failures := []error{unlessAbsent("Marathon", err)}
+
+	api, err := c.session.find(ctx, chronosName)
+	var jobs []chronos.Job
+	if err == nil {
+		jobs, err = listJobs(ctx, api)
+	}
+	for _, j := range jobs {
+		items = append(items, Item{Kind: kindJob, Name: j.Name, Role: j.Role})
+	}
+	failures = append(failures, unlessAbsent("Chronos", err))
+
+	for _, kind := range kinds {
+		objects, err := c.session.objectsOf(ctx, kind)
+		items = append(items, objects...)
+		if !errors.Is(err, errNoKind) {
+			failures = append(failures, unlessAbsent("the controller of "+kind, err))
+		}
+	}
+	return items, errors.Join(failures...)
+}
+
+// unlessAbsent names the framework in an error. One that the cluster does not have is no failure.
+func unlessAbsent(whom string, err error) error {
+	missing, isMissing := errors.AsType[notRunning](err)
+	if err == nil || isMissing && !missing.away {
+		return nil
+	}
+	return fmt.Errorf("cannot ask %s: %w", whom, err)
 }
 
 // Kinds returns the names of the controllers' frameworks.
@@ -84,9 +123,8 @@ func (s *restSession) definedWork(cmd *cobra.Command, batchLimit int) (items []I
 	ask := func(whom string, list func(context.Context) ([]Item, error)) {
 		found, err := list(ctx)
 		items = append(items, found...)
-		missing, isMissing := errors.AsType[notRunning](err)
-		if err != nil && (!isMissing || missing.away) {
-			failures = append(failures, fmt.Errorf("cannot ask %s: %w", whom, err))
+		if err := unlessAbsent(whom, err); err != nil {
+			failures = append(failures, err)
 		}
 	}
 	ask("Marathon", s.appItems)
@@ -128,7 +166,7 @@ func (s *restSession) appItems(ctx context.Context) (items []Item, err error) {
 	}
 	apps, err := api.marathon().Statuses(ctx, "")
 	for _, a := range apps {
-		items = append(items, Item{Kind: a.Kind, Name: a.ID, State: a.Summary()})
+		items = append(items, Item{Kind: a.Kind, Name: a.ID, State: a.Summary(), Role: a.Role})
 	}
 	return items, err
 }
