@@ -19,11 +19,18 @@ func (l *Launcher) Submit(tasks ...Task) error {
 		if field := launchercore.QueueFieldOfTask(&t); field != "" {
 			return fmt.Errorf("task %.60q has %s: %w", t.Task.ID, field, ErrNoStore)
 		}
-		if err := l.ask(launchercore.Submitted{Task: plain.Clone(t)}); err != nil {
+		if err := l.ask(launchercore.Submitted{Task: plain.Clone(t), ChecksFields: l.submitsNewWork()}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// submitsNewWork is false during Config.Load, whose tasks an earlier release may have stored.
+func (l *Launcher) submitsNewWork() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.takeover.loading
 }
 
 // ValidateTask returns the error with which a launcher whose Config.Core is cfg would refuse a task,
@@ -45,7 +52,7 @@ func (l *Launcher) SubmitGroup(g Group) error {
 	case launchercore.QueueFieldOfGroup(&g) != "":
 		return fmt.Errorf("group %.60q has %s: %w", g.ID, launchercore.QueueFieldOfGroup(&g), ErrNoStore)
 	}
-	return l.ask(launchercore.SubmittedGroup{Group: plain.Clone(g)})
+	return l.ask(launchercore.SubmittedGroup{Group: plain.Clone(g), ChecksFields: l.submitsNewWork()})
 }
 
 // Adopt takes over a task that an earlier process launched; call it from Config.Load. At is the

@@ -39,7 +39,7 @@ func blamedSlaves(t *testing.T, atOnce int, burst bool, fails func(slave offer.S
 	for round := range 40 {
 		for i := 0; i < 3*atOnce && (!burst || round%4 == 0); i++ {
 			calls++
-			step(Submitted{Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("t", calls)), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "x"}}}})
+			step(Submitted{Task: Task{Task: offer.Task{ID: offer.TaskID(fmt.Sprint("t", calls)), Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "x"}}}})
 		}
 		var offers []offer.Offer
 		for i := range 4 {

@@ -21,6 +21,8 @@ type Saved struct {
 	// KeepHome has a Task go on waiting for its volumes when their slave is marked gone, until the
 	// framework kills it. Otherwise its next attempt gets empty ones.
 	KeepHome bool
+	// ChecksFields is as in Restored.
+	ChecksFields bool
 }
 
 // Continued says that the program persists all outcomes, and has them carry Progress. RolledBack says
@@ -74,7 +76,7 @@ func (c *Core) restoreSaved(s Saved) {
 		}
 	}
 	u := c.restore(Restored{Task: s.Task, Group: s.Group, Attempts: p.Attempts, Failures: p.Failures, Losses: p.Losses, At: s.At,
-		MemoryRetries: p.MemoryRetries, NotBefore: p.NotBefore, Unsure: c.rolledBack}, taskcheck.Stored)
+		MemoryRetries: p.MemoryRetries, NotBefore: p.NotBefore, Unsure: c.rolledBack, ChecksFields: s.ChecksFields}, taskcheck.Stored)
 	if u == nil {
 		return
 	}

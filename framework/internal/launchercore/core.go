@@ -126,9 +126,9 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	case VolumesListed:
 		c.handleVolumes(ev.List)
 	case Submitted:
-		c.submit(ev.Task)
+		c.submit(ev)
 	case SubmittedGroup:
-		c.submitGroup(ev.Group)
+		c.submitGroup(ev)
 	case Adopted:
 		c.adopt(ev)
 	case Restored:

@@ -33,9 +33,15 @@ type (
 	// Operated brings the outcome of an operation.
 	Operated struct{ Status offer.OperationStatus }
 	// Submitted is a task that should run. It is answered with a Refused effect if it is not taken.
-	Submitted struct{ Task Task }
+	Submitted struct {
+		Task         Task
+		ChecksFields bool // as in Restored
+	}
 	// SubmittedGroup is a group that should run, answered as Submitted.
-	SubmittedGroup struct{ Group Group }
+	SubmittedGroup struct {
+		Group        Group
+		ChecksFields bool
+	}
 	// Adopted is a task that runs already, answered as Submitted.
 	Adopted struct {
 		Task  Task
@@ -65,6 +71,8 @@ type (
 		AppendsRetries bool
 		// Wrap is for the next attempt; nil leaves the task's Data as it is.
 		Wrap Wrap
+		// ChecksFields sets envelope.Attempt.ChecksFields in the attempts of functions that have no Wrap.
+		ChecksFields bool
 		// Avoid has slaves whose programs could not run the task. The next attempt prefers others.
 		Avoid []offer.SlaveID
 	}

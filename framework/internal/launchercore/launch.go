@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -46,7 +47,8 @@ func (c *Core) accept(s *slot) {
 		u.fillVariables(&t)
 		m.wrapCommand(&t)
 		keys = u.appendKeyRequest(keys, &t)
-		if t.Function != "" || warmcall.Is(&t) {
+		isCall := t.Function != "" || warmcall.Is(&t)
+		if isCall {
 			c.noteBuild(s.build)
 		}
 		if warmcall.Is(&t) {
@@ -57,6 +59,8 @@ func (c *Core) accept(s *slot) {
 		}
 		if u.wrap != nil {
 			t.Data, u.wrap = u.wrap(t.Data, s.build), nil
+		} else if isCall && u.checksFields {
+			t.Data = envelope.MarkChecked(t.Data, s.build)
 		}
 		tasks = append(tasks, t)
 	}

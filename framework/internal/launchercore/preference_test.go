@@ -73,16 +73,16 @@ func TestTiers_ChooseAmongPlainOffers(t *testing.T) {
 	want := map[offer.TaskID]string{"1": "disk:ssd", "2": "rack:c", "3": "rack:b"}
 	tasks := []Task{preferring("1", ssd), preferring("2"), preferring("3")}
 	for _, policy := range []Policy{Spread, BestFit, Pack} {
-		got := placeOnTiers(t, policy, slaves, tiers, Submitted{tasks[0]}, Submitted{tasks[1]}, Submitted{tasks[2]})
+		got := placeOnTiers(t, policy, slaves, tiers, Submitted{Task: tasks[0]}, Submitted{Task: tasks[1]}, Submitted{Task: tasks[2]})
 		require.Equal(t, want, got, policy)
-		require.Equal(t, want, placeOnTiers(t, policy, slaves, tiers, SubmittedGroup{Group{ID: "g", Tasks: tasks}}), policy)
+		require.Equal(t, want, placeOnTiers(t, policy, slaves, tiers, SubmittedGroup{Group: Group{ID: "g", Tasks: tasks}}), policy)
 	}
 }
 
 func TestTiers_DoNotKeepAGroupWaiting(t *testing.T) {
 	bound := preferring("bound")
 	bound.Constraints = []Constraint{{Field: "rack", Op: Is, Value: "b"}}
-	group := SubmittedGroup{Group{ID: "g", Tasks: []Task{preferring("free"), bound}}}
+	group := SubmittedGroup{Group: Group{ID: "g", Tasks: []Task{preferring("free"), bound}}}
 	got := placeOnTiers(t, BestFit, []string{"rack:a", "rack:b"}, []uint8{3, 0}, group)
 	require.Equal(t, map[offer.TaskID]string{"free": "rack:a", "bound": "rack:b"}, got)
 }

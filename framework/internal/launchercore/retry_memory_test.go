@@ -48,14 +48,14 @@ func hungryTask(id offer.TaskID, retry *Retry) Task {
 
 func TestRetry_GrowsMemory(t *testing.T) {
 	task := hungryTask("a", &Retry{Failures: 1, MaxMemory: resource.Units(500)})
-	sizes, last := runOutOfMemory(t, Submitted{task})
+	sizes, last := runOutOfMemory(t, Submitted{Task: task})
 	require.Equal(t, []string{"100", "200", "400", "500", "500"}, sizes)
 	require.Equal(t, []int{3, 2}, []int{last.MemoryRetries, last.Failures})
 
 	sizes, _ = runOutOfMemory(t, Saved{Task: &task, Progress: Progress{Attempts: 2, MemoryRetries: 2}})
 	require.Equal(t, []string{"400", "500", "500"}, sizes)
 
-	sizes, _ = runOutOfMemory(t, SubmittedGroup{Group{ID: "g", Tasks: []Task{hungryTask("a", nil), hungryTask("b", nil)},
+	sizes, _ = runOutOfMemory(t, SubmittedGroup{Group: Group{ID: "g", Tasks: []Task{hungryTask("a", nil), hungryTask("b", nil)},
 		Retry: &Retry{MaxMemory: resource.Units(300), MemoryFactor: 3}}})
 	require.Equal(t, []string{"100", "100", "300", "300"}, sizes)
 }

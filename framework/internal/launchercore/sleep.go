@@ -73,7 +73,7 @@ func (u *unit) wake() {
 	u.asleep = false
 	if u.carried != nil {
 		given := *u.carried
-		given.NoParking = true
+		given.NoParking, given.ChecksFields = true, u.checksFields
 		u.wrap = given.Wrap
 	}
 }

@@ -45,9 +45,13 @@ func (c *Core) checkCapacity(n int) *offer.Refusal {
 	return nil
 }
 
-func (c *Core) submit(t Task) { c.restore(Restored{Task: &t}, taskcheck.New) }
+func (c *Core) submit(ev Submitted) {
+	c.restore(Restored{Task: &ev.Task, ChecksFields: ev.ChecksFields}, taskcheck.New)
+}
 
-func (c *Core) submitGroup(g Group) { c.restore(Restored{Group: &g}, taskcheck.New) }
+func (c *Core) submitGroup(ev SubmittedGroup) {
+	c.restore(Restored{Group: &ev.Group, ChecksFields: ev.ChecksFields}, taskcheck.New)
+}
 
 // admitTask makes the unit of a task, or refuses it.
 func (c *Core) admitTask(t *Task, scope taskcheck.Scope) (*unit, *offer.Refusal) {
@@ -101,6 +105,7 @@ func (c *Core) restore(ev Restored, scope taskcheck.Scope) *unit {
 	c.restoreMemory(u, ev.MemoryRetries)
 	u.gated, u.wrap = ev.Gated, ev.Wrap
 	u.appendsRetries = ev.AppendsRetries
+	u.checksFields = ev.ChecksFields
 	c.setSeniority(u, ev.Seniority)
 	if warmcall.IsSuspect(&u.first.task.Task) {
 		c.markCrashSuspect(u)

@@ -41,6 +41,7 @@ type unit struct {
 	asleep  bool              // it backs off for a sleep of that function
 
 	appendsRetries bool // see Restored.AppendsRetries
+	checksFields   bool // see Restored.ChecksFields
 
 	endWithFirst bool
 	requeued     int // the attempt that was ended by Requeued, or 0
