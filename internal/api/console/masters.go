@@ -84,20 +84,17 @@ func (s *Server) allowPeer(w http.ResponseWriter, r *http.Request) bool {
 	if !s.FromPeer(r) {
 		return false
 	}
+	origin := r.Header.Get("Origin")
+	if _, host, _ := strings.Cut(origin, "://"); !strings.EqualFold(host, r.Host) { // this master's own pages send Origin too
+		useSessionOfPeerPage(r)
+	}
 	h := w.Header()
-	h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+	h.Set("Access-Control-Allow-Origin", origin)
 	r.Header.Del("Origin")
 	r.Header.Del("Sec-Fetch-Site")
 	h.Set("Access-Control-Allow-Credentials", "true")
 	h.Set("Access-Control-Expose-Headers", noteHeader)
 	h.Add("Vary", "Origin")
-	// The page sends its session as a token, because the cookie is bound to its own master's host.
-	// This host's cookie may be another user's.
-	r.Header.Del("Cookie")
-	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-		r.AddCookie(&http.Cookie{Name: sessionCookie, Value: token})
-	}
-	r.Header.Set(tabHeader, sessionID(r))
 	if r.Method != http.MethodOptions {
 		return false
 	}
@@ -105,4 +102,14 @@ func (s *Server) allowPeer(w http.ResponseWriter, r *http.Request) bool {
 	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type")
 	w.WriteHeader(http.StatusNoContent)
 	return true
+}
+
+// useSessionOfPeerPage replaces this host's cookie, which may be another user's. A page of another
+// master sends its session as a token, because its cookie is bound to that master's host.
+func useSessionOfPeerPage(r *http.Request) {
+	r.Header.Del("Cookie")
+	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
+		r.AddCookie(&http.Cookie{Name: sessionCookie, Value: token})
+	}
+	r.Header.Set(tabHeader, sessionID(r))
 }

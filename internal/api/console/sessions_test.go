@@ -44,7 +44,10 @@ func TestSessions_ATabActsOnlyAsTheUserItShows(t *testing.T) {
 
 	second, secondID := signIn(browser.with("Cookie", first), access.GroupViewer)
 	require.NotEqual(t, firstID, secondID, "a namesake")
-	stale := browser.with("Cookie", second).with("Meros-Session", firstID).with("Content-Type", "application/json")
+	own := browser.with("Cookie", second).with("Origin", browser.base).with("Content-Type", "application/json")
+	status, _ := own.with("Meros-Session", secondID).post("/ui/drain?id=s-1", "")
+	require.Equal(t, http.StatusForbidden, status, "the master's own page acts as its cookie's viewer")
+	stale := own.with("Meros-Session", firstID)
 	for _, action := range []string{"drain?id=s-1", "signout"} {
 		answer, _ := stale.do(http.MethodPost, "/ui/"+action, "")
 		require.Equal(t, http.StatusUnauthorized, answer.StatusCode, action)
