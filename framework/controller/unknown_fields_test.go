@@ -46,6 +46,16 @@ func TestKeepUnknown(t *testing.T) {
 	require.Equal(t, `{"y":2,"z":1}`, string(got), "the strict decoder must see what the caller has changed")
 }
 
+// A pass must be able to change the fields of an embedded struct that has a tag and an unexported type.
+func TestKeepUnknown_KnowsATaggedEmbeddedStruct(t *testing.T) {
+	type status struct {
+		inner `json:"step"`
+	}
+	got, err := keepUnknown("status", []byte(`{"step":{"n":1}}`), []byte(`{"step":{"n":2}}`), reflect.TypeFor[status]())
+	require.NoError(t, err)
+	require.Equal(t, `{"step":{"n":2}}`, string(got))
+}
+
 func TestAdmit_LetsANewerCallerClearAField(t *testing.T) {
 	s := &schema{spec: reflect.TypeFor[inner](), status: reflect.TypeFor[int](), admitKnown: new(Kind[inner, int]).admit}
 	spec, _, err := s.admit(&core.Record{Spec: []byte(`{"x":1,"y":1}`), Status: []byte("0")}, []byte(`{"N":2.0,"y":1}`), true)
