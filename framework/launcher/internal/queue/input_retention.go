@@ -18,7 +18,7 @@ func (j *record) dropInput(keep int) (saved int) {
 	case j.data.len() <= keep || j.isArray() || j.opts().parent != "":
 		return 0
 	case cold == nil:
-		j.history().hash = contentHash(j.template.text, j.options, j.data.bytes())
+		j.history().hash = j.hashWith(j.data.bytes())
 	case cold.hash == nil:
 		return 0
 	default:

@@ -110,7 +110,7 @@ func (j *record) cool() {
 		head, _ := j.encodeFrame()
 		c := &coldInput{length: int32(j.data.len()), head: j.storedHead, prefix: keptprefix.Condition(head, j.data.hot)}
 		if j.state == succeeded && j.opts().parent == "" {
-			c.hash = contentHash(j.template.text, j.options, j.data.hot)
+			c.hash = j.hashWith(j.data.hot)
 		}
 		if crc32.ChecksumIEEE(head) == j.storedHead {
 			j.data = payload{cold: c}
