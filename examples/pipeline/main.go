@@ -38,7 +38,11 @@ func main() {
 }
 
 func run(ctx context.Context, customers []string, out io.Writer) error {
-	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+	everySecond, err := canary.Schedule(task.Schedule{Every: time.Second}, struct{}{})
+	if err != nil {
+		return err
+	}
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster(), Schedules: []job.Periodic{everySecond}})
 	if err != nil {
 		return err
 	}
@@ -55,9 +59,6 @@ func run(ctx context.Context, customers []string, out io.Writer) error {
 	defer stop(nil)
 	wg.Go(func() { stop(node.Run(ctx)) })
 
-	if err := canary.Periodic(ctx, jobs, task.Schedule{Every: time.Second}, struct{}{}); err != nil {
-		return err
-	}
 	for _, customer := range customers {
 		if err := poster.Submit(ctx, jobs, "poster-"+customer, Poster{Customer: customer, Width: 72, Height: 24}); err != nil {
 			return err

@@ -15,7 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/offer/resource"
@@ -137,12 +139,26 @@ func TestTotalWords(t *testing.T) {
 	require.Equal(t, "word-count", run.Calls["book:chapter-1"].Function)
 }
 
+func TestDocsSnippetOfSchedulesRuns(t *testing.T) {
+	t.Parallel()
+	nightly, err := wordCount.Schedule(task.Schedule{Cron: "30 2 * * *"}, "every night")
+	if err != nil {
+		log.Fatal(err)
+	}
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster(), Schedules: []job.Periodic{nightly}})
+	require.NoError(t, err)
+
+	lead(t, clustertest.Start(t, clustertest.Config{}), jobs)
+	require.Equal(t, []string{"word-count"}, scheduleNames(t, jobs))
+}
+
 func TestDocsSnippetsOfJobsRun(t *testing.T) {
 	t.Parallel()
 	ctx, jobs := start(t)
 	var err error
 	err = wordCount.At(time.Now().Add(time.Hour)).Submit(ctx, jobs, "later", "not yet")
-	err = errors.Join(err, wordCount.Periodic(ctx, jobs, task.Schedule{Cron: "30 2 * * *"}, "every night"))
+	require.NoError(t, err)
+	err = wordCount.Periodic(ctx, jobs, task.Schedule{Name: "digest-ann", Cron: "0 7 * * *"}, "Ann's news")
 	require.NoError(t, err)
 	firstWord := func(text string) string { return strings.SplitN(text, " ", 2)[0] }
 	polite := wordCount.LimitBy(firstWord, launcher.Limit{Running: 2, Starts: 100, Per: time.Minute})

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
 )
 
@@ -24,10 +26,22 @@ func ExampleFunction_Submit() {
 	fmt.Println(wordCount.Wait(ctx, workQueue, "essay-17"))
 }
 
-// A function is called every hour, also across failovers.
-func ExampleFunction_Periodic() {
-	err := wordCount.Periodic(context.Background(), workQueue, task.Schedule{Every: time.Hour}, "every hour")
+// The program declares its schedules. A deploy that lacks one removes it.
+func ExampleFunction_Schedule() {
+	hourly, err := wordCount.Schedule(task.Schedule{Every: time.Hour}, "every hour")
 	if err != nil {
+		log.Fatal(err)
+	}
+	workQueue, err = launcher.New(launcher.Config{Store: store.InCluster(), Schedules: []job.Periodic{hourly}})
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// A customer asks for a daily call, which goes on until Launcher.DeletePeriodic.
+func ExampleFunction_Periodic() {
+	daily := task.Schedule{Name: "digest-ann", Cron: "0 7 * * *"}
+	if err := wordCount.Periodic(context.Background(), workQueue, daily, "Ann's news"); err != nil {
 		log.Fatal(err)
 	}
 }

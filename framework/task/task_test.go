@@ -122,6 +122,11 @@ func TestMain(m *testing.M) {
 func startLauncher(t *testing.T, c *clustertest.Cluster) (l *launcher.Launcher, stop func()) {
 	l, err := launcher.New(launcher.Config{Store: store.InCluster()})
 	require.NoError(t, err)
+	return l, lead(t, c, l)
+}
+
+// lead runs a launcher, which leads once no other instance does.
+func lead(t *testing.T, c *clustertest.Cluster, l *launcher.Launcher) (stop func()) {
 	cfg := c.Framework("functions")
 	cfg.StandBy = true
 	ctx, cancel := context.WithCancel(context.Background())
@@ -132,7 +137,7 @@ func startLauncher(t *testing.T, c *clustertest.Cluster) (l *launcher.Launcher, 
 		require.NoError(t, <-ended)
 	})
 	t.Cleanup(stop)
-	return l, stop
+	return stop
 }
 
 func start(t *testing.T) (context.Context, *launcher.Launcher) {

@@ -98,6 +98,7 @@ func playJobs(h *host) {
 	f = h.callAs("task.Function.With", f.With, task.Options{Resources: small(), Labels: labels(), Retry: &launcher.Retry{Failures: 1}}).(function)
 	limited := h.callAs("task.Function.LimitBy", f.LimitBy, func(in []string) string { return in[0] }, launcher.Limit{Running: 1}).(function)
 	h.callAs("task.Function.Periodic", limited.Periodic, l, task.Schedule{Every: time.Hour}, []string{"input"})
+	h.callAs("task.Function.Schedule", limited.Schedule, task.Schedule{Every: time.Hour}, []string{"input"})
 	f = h.callAs("task.Function.After", f.After, []string{"huge"}).(function)
 	h.callAs("task.Function.Task", f.Task, "call", []string{"input"})
 	h.callAs("task.Function.Submit", f.Submit, l, "call", []string{"input"})

@@ -31,12 +31,13 @@ func docsRegister(node *meros.Node, out **launcher.Launcher) error {
 	return node.Register("jobs", jobs.Serve)
 }
 
-func docsPeriodic(ctx context.Context, jobs *launcher.Launcher) error {
+func docsPeriodic() (*launcher.Launcher, error) {
 	nightly := launcher.Task{Task: offer.Task{Name: "backup", Resources: resource.Must("cpus:1;mem:256"),
 		Command: &offer.Command{Shell: true, Value: "echo backing up"}}}
 	nightly.Deadline = 6 * time.Hour
-	err := jobs.SetPeriodic(ctx, job.Periodic{Name: "backup", Cron: "30 2 * * *", Zone: "Europe/Berlin", Overlap: job.OverlapSkip, Task: nightly})
-	return err
+	backup := job.Periodic{Name: "backup", Cron: "30 2 * * *", Zone: "Europe/Berlin", Overlap: job.OverlapSkip, Task: nightly}
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster(), Schedules: []job.Periodic{backup}})
+	return jobs, err
 }
 
 func docsRepair(ctx context.Context, jobs *launcher.Launcher) error {
@@ -69,10 +70,12 @@ func TestDocs(t *testing.T) {
 		require.Contains(t, words(string(source)), words(block[1]))
 	}
 
+	_, err = docsPeriodic()
+	require.NoError(t, err)
+
 	var jobs [2]*launcher.Launcher
 	c := clustertest.Start(t, clustertest.Config{Slaves: 2, Setup: func(i int, n *meros.Node) { require.NoError(t, docsRegister(n, &jobs[i])) }})
 	for _, l := range jobs {
-		require.NoError(t, docsPeriodic(t.Context(), l))
 		require.NoError(t, docsRepair(t.Context(), l))
 	}
 

@@ -80,6 +80,7 @@ func (q *Queue) LoadOutline(now time.Time, o *Outline, epoch uint64, out []Effec
 			}
 		}
 	}
+	q.applyList()
 	if !q.hold.active {
 		q.effect(Ready{})
 	}
@@ -162,6 +163,8 @@ func (q *Queue) decodeSetting(e keyvalue.Entry, templates map[uint64]*template) 
 		err = q.loadShare(strings.Clone(key[len(sharePrefix):]), string(e.Value))
 	case strings.HasPrefix(key, periodicPrefix):
 		err = q.schedules.load(e.Value)
+	case strings.HasPrefix(key, unlistedPrefix):
+		err = q.schedules.loadUnlisted(strings.Clone(key[len(unlistedPrefix):]), e.Value)
 	case strings.HasPrefix(key, ratePrefix):
 		k := &limitKey{stored: true, due: q.now}
 		k.limit.Key = key[len(ratePrefix):]

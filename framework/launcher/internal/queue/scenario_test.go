@@ -155,6 +155,11 @@ func (p *player) play(fields []string) {
 		p.now = p.now.Add(p.duration("clock"))
 		clear(p.callers)
 		p.lead()
+	case "deploy": // NAME,... or none, with the options of set_periodic; without an ID the leader has no list
+		p.cfg.Schedules = p.schedules(id)
+		p.now = p.now.Add(p.duration("clock"))
+		clear(p.callers)
+		p.lead()
 	case "save":
 		p.saved = maps.Clone(p.store)
 	case "restore":
@@ -269,7 +274,11 @@ func (p *player) print(what string, asked *Action, a Answer, err error) {
 			parts = append(parts, fmt.Sprintf("%s:%v", c.Name, c.States)+map[bool]string{true: "(paused)"}[c.Paused])
 		}
 		for _, periodic := range d.Periodics {
-			parts = append(parts, fmt.Sprint(periodic.Name, ":", periodic.Next.Sub(p.start)))
+			next := periodic.Next.Sub(p.start).String()
+			if periodic.Status.Paused {
+				next = "paused"
+			}
+			parts = append(parts, periodic.Name+":"+next)
 		}
 		if op := asked.Admin.Op; op == RetryAll || op == CancelAll || op == SkipField {
 			parts = append(parts, strconv.Itoa(d.Changed))

@@ -50,6 +50,7 @@ type world struct {
 	shortened Shortened
 	memoryLow MemoryLow
 	pauses    Pauses
+	leftovers Leftovers
 	failures  Failures
 	hints     []string
 	messages  []Message
@@ -146,6 +147,8 @@ func (w *world) perform(effects []Effect) {
 			w.idsForgotten = e
 		case MemoryLow:
 			w.memoryLow = e
+		case Leftovers:
+			w.leftovers = e
 		case Pauses:
 			w.pauses = e
 		case Failures:
