@@ -12,7 +12,6 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/base/envelope"
-	"github.com/meros-project/meros/internal/base/jsonvalue"
 	"github.com/meros-project/meros/internal/base/restorewait"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -160,7 +159,7 @@ func loadValue(ctx context.Context, l *launcher.Launcher, data []byte) ([]byte, 
 
 // storedTask is Task for an input of any allowed size.
 func (f *Function[In, Out]) storedTask(ctx context.Context, l *launcher.Launcher, id string, in In) (launcher.Task, error) {
-	data, err := f.storeInput(ctx, l, &in, MaxInput, jsonvalue.CheckInput)
+	data, err := f.storeInput(ctx, l, &in, MaxInput, checkNewInput)
 	if err != nil {
 		return launcher.Task{}, f.wrap(id, err)
 	}

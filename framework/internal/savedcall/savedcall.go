@@ -26,9 +26,10 @@ type Call struct {
 	Function string           `json:"function"`
 	Input    string           `json:"input"`
 	Outcome  envelope.Outcome `json:"outcome"`
-	// ChecksFields, RawInput and SkippedFields are those of the call's envelope.Attempt and its Waiver.
+	// These are those of the call's envelope.Attempt and its Waiver.
 	ChecksFields  bool     `json:"checks_fields,omitempty"`
 	RawInput      bool     `json:"raw_input,omitempty"`
+	CarriedOver   bool     `json:"carried_over,omitempty"`
 	SkippedFields []string `json:"skipped_fields,omitempty"`
 
 	Headers    map[string]string `json:"headers,omitempty"`

@@ -232,7 +232,7 @@ func (j *record) codeHead(c *coder, template *uint64) {
 	number(c, &j.seq)
 	number(c, &j.submitted)
 	number(c, template)
-	c.flags(&j.tied, &j.noHash, &j.origin.ChecksFields, &j.origin.RawInput)
+	c.flags(&j.tied, &j.noHash, &j.origin.ChecksFields, &j.origin.RawInput, &j.origin.CarriedOver)
 }
 
 func (j *record) codeTail(c *coder) {

@@ -27,9 +27,10 @@ const (
 // An Origin says how a job's values are to be read. The instance that takes a submission sets it, so it
 // is zero for all that an earlier release has taken or stored.
 type Origin struct {
-	// ChecksFields and RawInput are those of envelope.Attempt.
+	// These are as in envelope.Attempt.
 	ChecksFields bool
 	RawInput     bool
+	CarriedOver  bool
 }
 
 // The origins of new jobs.
@@ -39,7 +40,9 @@ var (
 )
 
 // ofSteps returns the Origin of a call's steps and clean-ups, whose inputs the program has encoded.
-func (o Origin) ofSteps() Origin { return Origin{ChecksFields: o.ChecksFields} }
+func (o Origin) ofSteps() Origin {
+	return Origin{ChecksFields: o.ChecksFields, CarriedOver: o.CarriedOver}
+}
 
 // skippedFields returns the fields that a job may drop: its own, and those of its ancestors.
 func (t jobTable) skippedFields(j *record) []string {
