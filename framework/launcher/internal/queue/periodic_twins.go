@@ -6,7 +6,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/internal/base/jsonvalue"
+	"github.com/meros-project/meros/internal/base/jsonzero"
 )
 
 // Twins are two periodics of the program that make the same jobs at the same times. They arise when a
@@ -49,7 +49,7 @@ func sameTask(a, b core.Task) bool {
 	if NameOf(&a) != NameOf(&b) {
 		return false
 	}
-	if isFunction(&a) && jsonvalue.DifferInAddedZeros(inputOfCall(&a), inputOfCall(&b)) {
+	if isFunction(&a) && jsonzero.DifferInAddedZeros(inputOfCall(&a), inputOfCall(&b)) {
 		b.Task.Data = a.Task.Data
 	}
 	return bytes.Equal(a.Task.Data, b.Task.Data) && bytes.Equal(sparse.Encode(&a), sparse.Encode(&b))

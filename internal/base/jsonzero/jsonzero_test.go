@@ -1,4 +1,4 @@
-package jsonvalue
+package jsonzero
 
 import (
 	"bytes"

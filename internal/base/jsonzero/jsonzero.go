@@ -1,4 +1,5 @@
-package jsonvalue
+// Package jsonzero compares JSON apart from members that are zero, which a deploy may add to a struct.
+package jsonzero
 
 import (
 	"bytes"
