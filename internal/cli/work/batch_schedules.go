@@ -19,8 +19,8 @@ import (
 func newBatchSchedules() *cobra.Command {
 	cmd := newScheduleList("schedules", "List, pause, resume and delete the schedules of periodic jobs")
 	cmd.Long = `List, pause, resume and delete the schedules by which a launcher makes periodic jobs. Without a command it lists them.
-SKIPPED counts the due times that got no job. A program that sets a schedule when it starts brings a deleted
-one back, but leaves a paused one paused.`
+SKIPPED counts the due times that got no job. A schedule that the program lists in
+launcher.Config.Schedules can be paused, but only a deploy removes it.`
 	cmd.Example = `  meros batch schedules --launcher jobs
   meros batch schedules pause nightly-report --launcher jobs`
 	remove := scheduleChange("delete SCHEDULE...", "Delete schedules; jobs that they have made go on", "deleted", (*jobclient.Client).DeletePeriodic)
