@@ -130,6 +130,20 @@ func TestPrivate_ATenantsNewAppSaysWhoCanConnect(t *testing.T) {
 	require.Contains(t, w.putApp(tenant, "/t/new", port), "launch ")
 }
 
+func TestPrivate_ADefaultOfAnyoneIsNotExplicit(t *testing.T) {
+	const port = `"portDefinitions":[{"name":"http"}]`
+	w := privateWorld(t)
+	tenant := tenantWith(1024, 100)
+	tenant.Access = offer.AccessAnyone
+	access := func(fields string) offer.ServiceAccess {
+		require.NotContains(t, w.putApp(tenant, "/t/web", fields), "must")
+		return w.completed("/t/web").Discovery.Access
+	}
+	require.Equal(t, offer.AccessDefault, access(port))
+	require.Equal(t, offer.AccessAnyone, access(port+`,"access":"anyone"`))
+	require.Equal(t, offer.AccessAnyone, access(port+`,"mem":64`), "as an app that release 14 has given the default")
+}
+
 func TestPrivate_ARollbackOpensNothing(t *testing.T) {
 	const refusal = "would open /db"
 	// The app has run without access, and the deployment that makes it private has begun.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
+	"github.com/meros-project/meros/offer"
 )
 
 // storeMiB is the default size of a framework's store.
@@ -48,7 +49,9 @@ func withDefaults(t *Tenant, def, from *spec.App) *spec.App {
 	unchanged := func() bool { return from != nil && def.SameConfig(from) }
 	diskIO, access := def.DiskIO, def.Access
 	taskdefaults.Defaults{DiskIO: t.DiskIO, Access: t.Access}.Fill(nil, nil, &diskIO, &access)
-	if access != def.Access && def.HasPorts() && !unchanged() {
+	// A default of anyone opens no public address, but an app that has that access keeps it.
+	widens := access == offer.AccessAnyone && (from == nil || from.Access != offer.AccessAnyone)
+	if access != def.Access && def.HasPorts() && !unchanged() && !widens {
 		def = def.WithAccess(access)
 	}
 	if diskIO != def.DiskIO && !unchanged() { // with its access, it may be the stored app again
