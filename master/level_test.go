@@ -26,7 +26,7 @@ import (
 // comesNext are the commands that, in these tests, only the next program has.
 var comesNext = []registry.OpKind{registry.OpSetRole, registry.OpAddToken}
 
-const tooOld = "this program can read up to level 11: use a later version"
+const tooOld = "this program can read up to level 12: use a later version"
 
 // presentProgram ends at a command that only the next program has, as one does that has never heard of it.
 type presentProgram struct{ *raft.Elector }
@@ -85,7 +85,7 @@ func TestMastersAreGivenWhatTheNextProgramWritesOnceAllHaveIt(t *testing.T) {
 		for range 2 {
 			err := c.Masters[lead].SetWeight(t.Context(), "web", 2000) // which the core writes
 			requireReason(t, offer.ReasonUnsupported, err)
-			require.ErrorContains(t, err, "id-3 at m3:5050 can read up to level 11")
+			require.ErrorContains(t, err, "id-3 at m3:5050 can read up to level 12")
 			_, _, err = c.Masters[lead].NewToken(t.Context(), time.Minute) // which the shell does
 			requireReason(t, offer.ReasonUnsupported, err)
 			require.NoError(t, c.Masters[lead].Save(t.Context(), io.Discard), "what all can read")
@@ -103,7 +103,7 @@ func TestMastersAreGivenWhatTheNextProgramWritesOnceAllHaveIt(t *testing.T) {
 		c.endsAsTooOld((lead + 1) % 3)
 		_, run := c.fourth()
 		err = c.Masters[lead].AddMember(t.Context(), election.Peer{ID: "id-4", Address: "m4:5050"})
-		require.ErrorContains(t, err, "it can read up to level 11 of the log, which is at 12: use a later version")
+		require.ErrorContains(t, err, "it can read up to level 12 of the log, which is at 13: use a later version")
 		require.NoError(t, run.Stop())
 		require.NoError(t, c.Masters[lead].SetWeight(t.Context(), "web", 3000))
 		c.upgrade((lead+1)%3, true)

@@ -77,6 +77,15 @@ func (t *Items) OfKind(kind string) iter.Seq[*Item] {
 	}
 }
 
+// Count returns the number of items of one kind.
+func (t *Items) Count(kind string) int {
+	if t == nil {
+		return 0
+	}
+	use, _ := t.usage.Get(kind)
+	return use.count
+}
+
 // Len returns the number of items of all kinds.
 func (t *Items) Len() int {
 	if t == nil {
