@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/master/internal/filecopies"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -28,20 +29,21 @@ type archiveState struct {
 	added   chan struct{}
 }
 
-// leadArchive reads the archive and expires its slaves until ctx ends. It is in the file store. A
-// cluster without one keeps the records alone, on the disk of the master that leads at the time.
+// leadArchive reads the archive and expires its slaves until ctx ends. It is in the file store. Several
+// masters without one, or that have no copies of files yet, keep the records alone, on the disk of the
+// master that leads at the time.
 func (ep *epoch) leadArchive(ctx context.Context, files fileserver.Config) {
 	m := ep.m
 	if m.cfg.Files == nil && m.cfg.LocalFiles == "" {
 		return
 	}
 	a := &archiveState{keeping: make(chan struct{}, maxKeeping), added: make(chan struct{}, 1),
-		Archive: &history.Archive{Store: files.Store, Prefix: string(ep.cluster) + "/removed/", Limit: max(files.Limit/10, 64<<20)}}
+		Archive: &history.Archive{Store: files.Store, Prefix: string(ep.cluster) + "/" + filecopies.ArchiveDir, Limit: max(files.Limit/10, 64<<20)}}
 	a.Room = func(ctx context.Context) int64 {
 		switch {
 		case m.cfg.Files != nil:
 			return math.MaxInt64
-		case m.checkFiles(ctx) != nil:
+		case m.checkFiles(ctx) != nil, !m.hasCopiesLevel() && len(m.peerReports()) > 0:
 			return 0
 		}
 		_ = os.MkdirAll(files.Disk, 0o700) // or its disk would be unknown

@@ -57,7 +57,7 @@ type Restored struct {
 }
 
 // Restore creates a cluster of one master, on hold, from a backup. Most programs call meros.Restore
-// or meros.Copy instead. Of cfg it uses ClusterName, Advertise, Backups, Files, LocalFiles,
+// or meros.Copy instead. Of cfg it uses Election, ClusterName, Advertise, Backups, Files, LocalFiles,
 // ValueDir, MemoryBudget, SecretKeys, TLS, Election, and Logger, which gets the progress.
 // It writes nothing until the whole backup has been verified, and may be repeated
 // after an error.
@@ -67,6 +67,7 @@ func Restore(ctx context.Context, cfg Config, opts RestoreOptions, target Restor
 		Files: cfg.Files, LocalFiles: cfg.LocalFiles, ValueDir: cfg.ValueDir, MemoryBudget: cfg.MemoryBudget,
 		SecretKeys: cfg.SecretKeys, Log: cfg.Logger, TLS: cfg.TLS != nil, Election: cfg.Election,
 		CopyID: newClusterID(name), InitialPolicy: defaultPolicyChanges()}
+	env.KeepsNoCopies = cfg.Election != nil && !storesVoters(cfg.Election)
 	result, err := restore.FromBackup(ctx, env, restore.Options(opts), restore.Target(target))
 	return Restored(result), err
 }

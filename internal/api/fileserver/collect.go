@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -194,84 +191,9 @@ func (s *Server) delete(ctx context.Context, keys []string, unlessAfter time.Tim
 	return err
 }
 
-// Move copies all files to another store, and deletes the originals once it has read each copy back.
-// Packed files arrive loose. It may be repeated after an interruption.
-func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err error) {
-	var markers, keys []string
-	source := newPackedStore(from)
-	listed, err := source.list(ctx, "")
-	if err != nil {
-		return moved, err
-	}
-	for _, key := range listed.packs {
-		if err := listed.unreadable[key]; err != nil {
-			return moved, fmt.Errorf("copy %s: %w; restore or delete it", key, err)
-		}
-	}
-	sizes := listed.sizes
-	for key := range sizes {
-		switch parts := strings.Split(key, "/"); {
-		case len(parts) == 2 && parts[1] == markerName:
-			markers = append(markers, key)
-		case len(parts) == 3 && len(parts[1]) == 16 && len(parts[2]) == 64:
-			keys = append(keys, key)
-		}
-	}
-	if len(markers) == 0 {
-		return moved, fmt.Errorf("%s has no files of a cluster", from)
-	}
-	if len(markers) > 1 { // the other clusters would lose their files
-		return moved, fmt.Errorf("%s has the files of %d clusters (allowed: 1); copy your cluster's directory in it with another tool", from, len(markers))
-	}
-	// Two names may lead to one place, which only an experiment shows.
-	const witness = "meros-move"
-	if err := from.Put(ctx, witness, 1, strings.NewReader("1")); err != nil {
-		return moved, err
-	}
-	_, err = to.Size(ctx, witness)
-	if failed := from.Delete(ctx, witness); err == nil {
-		return moved, fmt.Errorf("%s and %s are the same store", from, to)
-	} else if !errors.Is(err, fs.ErrNotExist) || failed != nil {
-		return moved, errors.Join(err, failed)
-	}
-	transfer := func(get func(context.Context, string, int64) (io.ReadCloser, error), key string, use func(io.Reader) error) error {
-		r, err := get(ctx, key, 0)
-		if err != nil {
-			return err
-		}
-		defer r.Close()
-		return use(files.Verified(r, files.Content{Digest: key[len(key)-64:], Size: sizes[key]}))
-	}
-	var damaged error
-	for _, key := range keys {
-		err := transfer(source.get, key, func(r io.Reader) error { return to.Put(ctx, key, sizes[key], r) })
-		if pack := source.lookup(idOf(key)).pack; pack != "" && errors.Is(err, files.ErrDigest) {
-			// The pack's other files must arrive before it can be deleted.
-			damaged = fmt.Errorf("copy %s: %w; restore or delete %s, whose intact files have been copied", key, err, pack)
-			continue
-		}
-		if err == nil {
-			err = transfer(to.Get, key, func(r io.Reader) error { _, err := files.Copy(io.Discard, r); return err })
-		}
-		if err != nil {
-			return moved, fmt.Errorf("copy %s: %w", key, err)
-		}
-		moved.Files, moved.Bytes = moved.Files+1, moved.Bytes+sizes[key]
-	}
-	if damaged != nil {
-		return moved, damaged
-	}
-	for _, key := range markers { // last, so that jobs wait until all files have arrived
-		if err := to.Put(ctx, key, 1, strings.NewReader("1")); err != nil {
-			return moved, err
-		}
-	}
-	for _, key := range slices.Concat(keys, listed.packs, []string{reserveKey(markers[0])}, markers) {
-		if err := from.Delete(ctx, key); err != nil {
-			return moved, err
-		}
-	}
-	return moved, nil
+// WriteMarker says that a store has a cluster's files. It follows the last of them.
+func WriteMarker(ctx context.Context, store filestore.Store, cluster string) error {
+	return store.Put(ctx, cluster+"/"+MarkerName, 1, strings.NewReader("1"))
 }
 
 // Holds reports whether a store is or was in use by a cluster, and has not been moved.
@@ -287,6 +209,6 @@ func LacksMarker(ctx context.Context, store filestore.Store, cluster string) boo
 func lookForMarker(ctx context.Context, store filestore.Store, cluster string) error {
 	ctx, cancel := silence.Limit(ctx, probeSilence)
 	defer cancel()
-	_, err := store.Size(ctx, cluster+"/"+markerName)
+	_, err := store.Size(ctx, cluster+"/"+MarkerName)
 	return err
 }

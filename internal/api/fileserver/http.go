@@ -233,10 +233,14 @@ func (s *Server) isUploaded(ctx context.Context, ref files.Ref) (bool, error) {
 // checkRoom returns why a caller cannot add so many bytes. The caller holds mu.
 func (s *Server) checkRoom(c caller, bytes, free int64) error {
 	const advice = "forget jobs that are no longer needed, and run meros files collect"
+	objects, maxObjects := s.objects()
 	switch own := s.used[c.space]; {
+	case objects >= maxObjects:
+		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: objectsAdvice}, "the number of files that the masters can keep", bytes)
+		return TooManyObjects(maxObjects)
 	case s.used[""]+bytes > s.cfg.Limit || len(s.index) >= maxFiles:
 		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: storeFullAdvice}, "the file store's limit", bytes)
-		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d bytes, and %d more do not fit (allowed: %d MiB and %d files); %s",
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d bytes, and %d more do not fit (allowed: %d MiB and %d files); %s, or raise --files-limit",
 			s.used[""], bytes, s.cfg.Limit>>20, maxFiles, advice)
 	case own+bytes > c.limit || s.count[c.space] >= maxFiles/4 && c.space != files.SpaceOf(""):
 		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: capAdvice}, fmt.Sprintf("its cap of %d MiB", c.limit>>20), bytes)
@@ -314,7 +318,8 @@ func (s *Server) room(_ http.ResponseWriter, r *http.Request, c caller) (any, er
 		bytes += size
 	}
 	// The index is long, so it is searched only for files that would not fit if all were new.
-	if bytes <= min(s.cfg.Limit-s.used[""], c.limit-s.used[c.space], free-s.inFlight) {
+	objects, maxObjects := s.objects()
+	if objects < maxObjects && bytes <= min(s.cfg.Limit-s.used[""], c.limit-s.used[c.space], free-s.inFlight) {
 		return struct{}{}, nil
 	}
 	for key, e := range s.index {
@@ -420,6 +425,10 @@ func (s *Server) account(c caller, refs []files.Ref, body *pacedBody, write func
 			s.touch(ref.Key(), ref.Size)
 		}
 		s.unwritable = nil
+	case files.StatusOf(err) == http.StatusInsufficientStorage: // the store has named the limit
+		if isDiskFull(err) {
+			s.diskFullAt = time.Now()
+		}
 	case isDiskFull(err):
 		s.diskFullAt = time.Now()
 		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: its disk has no room for %d more bytes", size)

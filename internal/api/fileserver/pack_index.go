@@ -27,7 +27,7 @@ type packedStore struct {
 	store        filestore.Store
 	needsReserve bool // uploads can fill the disk; see reserveName
 	// changing is held from reading or writing a pack until the index has the result.
-	changing sync.Mutex
+	changing turn
 
 	rescanning chan struct{}    // a lock whose waiters can give up
 	scans      atomic.Int64     // how many rescans have begun
@@ -38,6 +38,12 @@ type packedStore struct {
 	files   map[fileID]packedFile
 	lengths map[string]int64 // of the packs whose files are all indexed
 }
+
+// A turn is a mutex for work that waits for other masters. Unlike sync.Mutex, it lets virtual time pass.
+type turn chan struct{}
+
+func (t turn) Lock()   { t <- struct{}{} }
+func (t turn) Unlock() { <-t }
 
 // A fileID is a file's key in less memory.
 type fileID struct {
@@ -74,6 +80,7 @@ func spaceDirOf(key string) (dir string, isPack bool) {
 func newPackedStore(store filestore.Store) *packedStore {
 	return &packedStore{
 		store:      store,
+		changing:   make(turn, 1),
 		rescanning: make(chan struct{}, 1),
 		lastScan:   map[string]int64{},
 		files:      map[fileID]packedFile{},

@@ -53,7 +53,11 @@ func openPackOnce(ctx context.Context, store filestore.Store, key string) (*pack
 
 // randomAccess reads a pack into memory unless it is a file. A directory may have been copied to a bucket.
 func randomAccess(r io.Reader) (*io.SectionReader, error) {
-	if f, ok := r.(*shareddir.File); ok {
+	f, isFile := r.(interface {
+		io.ReaderAt
+		Size() int64
+	})
+	if isFile {
 		return io.NewSectionReader(f, 0, f.Size()), nil
 	}
 	data, err := io.ReadAll(io.LimitReader(r, int64(maxPackBytes)))

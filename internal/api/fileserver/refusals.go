@@ -16,6 +16,7 @@ const PrincipalKind = "principal"
 const (
 	storeFullAdvice = "Forget jobs and run meros files collect, or raise --files-limit."
 	capAdvice       = "Forget jobs and run meros files collect, or raise the policy's cap file_mib."
+	objectsAdvice   = "Forget jobs and run meros files collect, or give the masters a bucket with --files and run meros files move FROM TO."
 	diskFullAdvice  = "Free or enlarge that disk, or forget jobs and run meros files collect."
 )
 

@@ -39,7 +39,7 @@ func (c Settings) restoreCommand() string {
 	add("--id", c.Raft.NodeID)
 	if c.Files != nil {
 		add("--files", storeArgument(c.Files))
-	} else if c.NodeDir != "" && len(c.Masters) <= 1 {
+	} else if c.NodeDir != "" {
 		add("--files", c.LocalFiles)
 	}
 	for range c.SecretKeys {

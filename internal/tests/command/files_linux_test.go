@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -172,17 +173,22 @@ func TestFiles_SeveralMasters(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 1)
 	u := newFileUser(t, c)
-	require.Contains(t, u.sh(false, "echo 1 >f; meros submit --in f -- true"), "3 masters and no file store")
-	require.Contains(t, u.sh(false, "meros submit --out f -- true"), "--files")
+	u.sh(true, "echo 1 >f; meros submit --id a --in f --out g -- cp f g")
+	c.masters[c.leader()].kill()
+	require.Contains(t, u.sh(true, "meros submit --id b --in batch:a --out g --wait -- sh -c 'echo 2 >>g'; meros fetch b; cat g"), "1\n2\n")
+
+	t.Log("a move to a shared store")
+	shared, source := filepath.Join(c.dir, "shared"), c.masters[c.leader()]
 	for _, m := range c.masters {
 		m.kill()
 	}
 	for _, m := range c.masters {
-		m.args = append(m.args, "--files", filepath.Join(c.dir, "shared"))
+		m.args = append(m.args, "--files", shared)
 		m.start()
 	}
-	c.leader()
-	u.sh(true, "meros submit --id a --in f --out g -- cp f g")
+	u.awaitProblem("files-stranded", true)
+	u.sh(true, "meros files move "+filepath.Join(source.args[slices.Index(source.args, "--work-dir")+1], "files")+" "+shared)
+	u.awaitProblem("files-stranded", false)
 	c.masters[c.leader()].kill()
-	require.Contains(t, u.sh(true, "meros submit --id b --in batch:a --out g --wait -- sh -c 'echo 2 >>g'; meros fetch b; cat g"), "1\n2\n")
+	require.Contains(t, u.sh(true, "meros submit --id c --in batch:b --out g --wait -- sh -c 'echo 3 >>g'; meros fetch c later; cat later/g"), "1\n2\n3\n")
 }

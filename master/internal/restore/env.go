@@ -15,17 +15,19 @@ import (
 
 // Env describes the new master. Most fields are those of master.Config.
 type Env struct {
-	ClusterName  string
-	Advertise    string
-	Place        filestore.Store // of its own backups, or nil
-	Files        filestore.Store
-	LocalFiles   string
-	ValueDir     string
-	MemoryBudget int64
-	SecretKeys   []offer.Secret
-	Log          *slog.Logger
-	TLS          bool
-	Election     election.Elector
+	ClusterName string
+	Advertise   string
+	Place       filestore.Store // of its own backups, or nil
+	Files       filestore.Store
+	LocalFiles  string
+	// KeepsNoCopies is true for an elector under which several masters need Files.
+	KeepsNoCopies bool
+	ValueDir      string
+	MemoryBudget  int64
+	SecretKeys    []offer.Secret
+	Log           *slog.Logger
+	TLS           bool
+	Election      election.Elector
 
 	CopyID        offer.ClusterID       // the ID that a copy gets
 	InitialPolicy []registry.ItemChange // for a cluster that gets its first CA

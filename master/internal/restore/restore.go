@@ -11,11 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/master/internal/filecopies"
 	"github.com/meros-project/meros/master/internal/items"
 	"github.com/meros-project/meros/master/internal/secrets"
 	"github.com/meros-project/meros/master/internal/snapshots"
@@ -99,13 +101,13 @@ func (r *restoration) chooseFileStore(context.Context) error {
 	case b.Files == 0:
 	case r.env.Files != nil:
 		r.files = r.env.Files
-	case r.env.LocalFiles == "" || len(r.target.Masters) > 1:
+	case r.env.LocalFiles == "" || r.env.KeepsNoCopies && len(r.target.Masters) > 1:
 		return invalidRestore("backup %s has files of jobs, which were in %s; name the new masters' file store with --files "+
 			"(in Go: master.Config.Files)", b.ID, b.FileStore)
 	default:
 		r.files = filestore.Dir(r.env.LocalFiles)
 		if b.FileStore != r.env.LocalFiles {
-			r.warn("the files of jobs were in %s, and are now in %s; if the masters have --files, run meros files move FROM TO", b.FileStore, r.files)
+			r.warn("the files of jobs were in %s, and are now in %s; only if the masters have --files, run meros files move FROM TO", b.FileStore, r.files)
 		}
 	}
 	return nil
@@ -172,6 +174,9 @@ func (r *restoration) prepareState(ctx context.Context) error {
 	if err := r.state.PutItems(laterSlaveChanges(authority)...); err != nil {
 		return err
 	}
+	if err := r.forgetAbsentCopies(); err != nil {
+		return err
+	}
 	if err := r.carrySecrets(saved); err != nil {
 		return err
 	}
@@ -187,6 +192,19 @@ func (r *restoration) prepareState(ctx context.Context) error {
 	})
 	r.result.ClusterID = r.state.View().ClusterID()
 	return err
+}
+
+// forgetAbsentCopies leaves out the former masters' copies of files, whose place the backup's files take.
+// If the backup omits files, the operator brings the copies back instead.
+func (r *restoration) forgetAbsentCopies() error {
+	if r.backup.FilesOmitted {
+		return nil
+	}
+	dir := r.env.LocalFiles
+	if named, isDir := r.env.Files.(filestore.Dir); isDir { // so the command restores for an embedded node
+		dir = string(named)
+	}
+	return r.state.PutItems(filecopies.ForRestore(r.state.Items(), dir, string(r.state.View().ClusterID()))...)
 }
 
 // carrySecrets makes the secrets among the saved items readable by the new master.
@@ -271,6 +289,9 @@ func (r *restoration) write(ctx context.Context) error {
 		progress := backups.LogProgress(r.env.Log, "restoring the backup")
 		if err := r.backup.RestoreFiles(ctx, r.files, string(view.ClusterID()), progress); err != nil {
 			return err
+		}
+		if err := fileserver.WriteMarker(ctx, r.files, string(view.ClusterID())); err != nil { // or no further master would copy them
+			return fmt.Errorf("restore the files to %s: %w", r.files, err)
 		}
 	}
 	if r.credentials != nil {

@@ -167,7 +167,7 @@ func TestFromBackup_WritesNothingAfterARefusal(t *testing.T) {
 		"wrong key":                   func(c *lostCluster) { c.opts.Key = backups.Key{} },
 		"CredentialsDir: is required": func(c *lostCluster) { c.opts.CredentialsDir = "" },
 		"certify the master":          func(c *lostCluster) { c.opts.Hosts = []string{"admin.meros"} },
-		"masters' file store":         func(c *lostCluster) { c.target.Masters = []string{"m1:5050", "m2:5050"} },
+		"masters' file store":         func(c *lostCluster) { c.env.KeepsNoCopies, c.target.Masters = true, []string{"m1:5050", "m2:5050"} },
 		"--skip-damaged-files":        func(c *lostCluster) { c.damage(objectKeys(c.t, c.place, "data/"+c.next.Series+"/files/")[0]) },
 		"a master runs":               func(c *lostCluster) { c.target.Begin = func() error { return errors.New("a master runs") } },
 		"but its header says": func(c *lostCluster) {
@@ -224,9 +224,9 @@ func TestFromBackup_RestoresFilesAndNamesThoseItLacks(t *testing.T) {
 		c.next.FilesError, c.head.FileStore = "", t.TempDir()
 		c.backUp("one", "two", "three")
 		c.requireRefused("masters' file store")
-		c.env.LocalFiles, c.target.Masters = c.head.FileStore, []string{"m1:5050"}
+		c.env.LocalFiles, c.target.Masters = c.head.FileStore, []string{"m1:5050", "m2:5050"}
 		c.requireRestored()
-		require.Len(t, objectKeys(t, filestore.Dir(c.env.LocalFiles), "prod-1/"), 3)
+		require.Len(t, objectKeys(t, filestore.Dir(c.env.LocalFiles), "prod-1/"), 3+1, "with the marker")
 		c.env.LocalFiles = t.TempDir()
 		c.requireRestored("meros files move")
 
@@ -236,7 +236,7 @@ func TestFromBackup_RestoresFilesAndNamesThoseItLacks(t *testing.T) {
 		c.requireRefused(copies[1])
 		c.env.Files, c.opts.SkipDamagedFiles = filestore.Dir(t.TempDir()), true
 		c.requireRestored("2 of the 3 files")
-		require.Len(t, objectKeys(t, c.env.Files, "prod-1/"), 1)
+		require.Len(t, objectKeys(t, c.env.Files, "prod-1/"), 1+1)
 	})
 }
 

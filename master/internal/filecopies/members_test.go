@@ -1,0 +1,254 @@
+package filecopies
+
+import (
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/api/fileserver"
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/master/filestore"
+)
+
+// slowReads delays each read of another master's file.
+func (w *world) slowReads(delay time.Duration) {
+	w.setHooks(hooks{request: func(r *http.Request) (*http.Response, error) {
+		if r.Method == http.MethodGet && r.URL.RawQuery != "" {
+			time.Sleep(delay)
+		}
+		return nil, nil
+	}})
+}
+
+func TestReady_WaitsForCopiesButNotForUploads(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		w.put(10, 1, 2)
+		w.slowReads(5 * time.Second)
+		fresh := w.replace(w.nodes()[2])
+		require.False(w.t, fresh.isFilled())
+		synctest.Wait()
+		require.Equal(w.t, []string{"files-copies-lacking"}, fresh.problems())
+
+		w.withhold(fresh)
+		w.setLagging(fresh, false)
+		w.put(10, 3)
+		time.Sleep(5500 * time.Millisecond)
+		require.Len(w.t, filesOn(fresh), 2)
+		require.True(w.t, fresh.isFilled())
+	})
+}
+
+func TestReady_NeverWaitsForEver(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		nodes := w.nodes()
+		w.withhold(nodes[0])
+		w.elect(nodes[1])
+		want := w.put(10, 1)
+		w.kill(nodes[2]) // its last holder
+		fresh := w.replace(nodes[1])
+		w.elect(nodes[0])
+		require.GreaterOrEqual(w.t, w.awaitFilled(fresh), giveUpAfter)
+		require.Equal(w.t, []string{"files-copies-blocked"}, fresh.problems())
+
+		w.start(nodes[2])
+		w.requireSettled()
+		w.requireFiles(want)
+	})
+}
+
+func TestGrowth_NewMastersWaitForTheConversion(t *testing.T) {
+	for leader := range 2 {
+		inWorld(t, 1, func(w *world) {
+			t := w.t
+			want := w.put(10, 1, 2, 3)
+			first := w.nodes()[0]
+			w.setHooks(hooks{step: func(string) { time.Sleep(20 * time.Second) }})
+			w.add()
+			last := w.add()
+			w.elect(w.nodes()[leader])
+			if leader > 0 {
+				_, err := w.leading().Size(t.Context(), marker)
+				require.ErrorIs(t, err, fs.ErrNotExist, "so jobs wait")
+				require.ErrorContains(t, w.tryPut(marker, []byte("1")), "still being copied")
+			}
+			time.Sleep(2 * time.Second)
+			require.Equal(t, []string{"files-single-copy"}, w.nodes()[leader].problems())
+			require.ErrorContains(t, w.leading().GuardRemoval(t.Context(), first.ID, nil), "have not been copied")
+
+			w.setHooks(hooks{step: func(string) { time.Sleep(4 * time.Second) }})
+			w.awaitFilled(last)
+			require.Len(t, filesOn(last), 3)
+			w.setHooks(hooks{})
+			w.requireSettled()
+			require.NoFileExists(t, filepath.Join(first.dir, key(1)))
+			w.requireFiles(want)
+		})
+	}
+}
+
+func TestGrowth_WithoutFilesKeepsTheLevel(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		archived := cluster + "/" + ArchiveDir + "1-s1/index"
+		require.NoError(w.t, w.tryPut(archived, []byte("history")))
+		w.add()
+		w.awaitFilled(w.add())
+		require.True(w.t, isWhole(w.table()))
+		require.False(w.t, w.enabled.Load())
+
+		w.put(10, 1)
+		time.Sleep(convertEvery)
+		w.requireSettled()
+		w.elect(w.nodes()[1])
+		w.requireFiles(map[string][]byte{archived: []byte("history")})
+	})
+}
+
+func TestGrowth_DuringAnUpload(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		first := w.nodes()[0]
+		w.setHooks(hooks{step: func(string) {
+			w.setHooks(hooks{})
+			w.add()
+			w.awaitFilled(w.add())
+		}})
+		want := w.put(10, 1)
+		w.replace(first)
+		w.elect(w.nodes()[0])
+		w.requireFiles(want)
+	})
+}
+
+func TestGrowth_AfterShrinkingWithoutFiles(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		nodes := w.nodes()
+		w.remove(nodes[1])
+		w.remove(nodes[2])
+		want := w.put(10, 1)
+		require.False(w.t, w.enabled.Load())
+
+		w.add()
+		w.awaitFilled(w.add())
+		w.replace(nodes[0])
+		w.elect(w.nodes()[0])
+		w.requireFiles(want)
+	})
+}
+
+func TestGrowth_OntoFullDisks(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		want := w.put(5000, 1)
+		w.put(10, 2)
+		second, third := w.add(), w.add()
+		second.free.Store(logReserve + 1000)
+		third.free.Store(logReserve + 1000)
+		w.awaitFilled(third)
+		require.Len(w.t, filesOn(third), 1, "the file that fits")
+		require.Contains(w.t, w.nodes()[0].keeper.Problems()[0].Message, "has 1 files on only one master, and cannot copy them")
+		w.requireFiles(want)
+
+		second.free.Store(diskBytes)
+		third.free.Store(diskBytes)
+		w.requireSettled()
+		require.True(w.t, isWhole(w.table()))
+	})
+}
+
+func TestRemoval(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		t, nodes := w.t, w.nodes()
+		tryRemoval := func(n *node) error { return w.leading().GuardRemoval(t.Context(), n.ID, func() error { return nil }) }
+		w.put(10, 1)
+		require.NoError(t, tryRemoval(nodes[0]))
+
+		w.withhold(nodes[2])
+		w.put(10, 2)
+		require.ErrorContains(t, tryRemoval(nodes[0]), "1 of its files would be left on less than a majority")
+		require.Error(t, tryRemoval(nodes[1]))
+		require.NoError(t, tryRemoval(nodes[2]), "it has nothing that the others lack")
+		w.kill(nodes[1])
+		require.NoError(t, tryRemoval(nodes[1]), "a dead master")
+
+		w.start(nodes[1])
+		w.setLagging(nodes[2], false)
+		require.NoError(t, tryRemoval(nodes[1]), "it waits a moment for the repair")
+	})
+}
+
+// An upload that only the leaving master has acknowledged must not be committed during its removal.
+func TestRemoval_HoldsCommitsBack(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		nodes, uploaded := w.nodes(), make(chan error, 1)
+		w.withhold(nodes[2])
+		require.NoError(w.t, w.leading().GuardRemoval(w.t.Context(), nodes[1].ID, func() error {
+			go func() { uploaded <- w.tryPut(key(1), []byte("x")) }()
+			time.Sleep(time.Second)
+			w.remove(nodes[1])
+			return nil
+		}))
+		require.ErrorContains(w.t, <-uploaded, "fewer than 2 masters")
+	})
+}
+
+// useShared restarts all masters with another store.
+func (w *world) useShared(store filestore.Store) {
+	w.shared = store
+	for _, n := range w.nodes() {
+		w.restart(n)
+	}
+	w.elect(w.nodes()[0])
+}
+
+func TestMove_FreesEveryMaster(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		t, ctx, nodes := w.t, w.t.Context(), w.nodes()
+		upload := func(data string) string {
+			key := cluster + "/0123456789abcdef/" + files.HashBytes(files.KindFile, []byte(data)).Digest
+			require.NoError(t, w.tryPut(key, []byte(data)))
+			synctest.Wait()
+			return key
+		}
+		early := upload("early")
+		require.NoError(t, w.tryPut(cluster+"/"+ArchiveDir+"1-s1/index", []byte("history")))
+		w.withhold(nodes[2])
+		late := upload("late")
+		bucket := filestore.Dir(filepath.Join(w.root, "bucket"))
+
+		// The first move comes from a master that lacks a file, and before the restart.
+		moved, err := fileserver.Move(ctx, filestore.Dir(nodes[2].dir), bucket)
+		require.NoError(t, err)
+		require.Equal(t, 1, moved.Files)
+		w.requireFiles(map[string][]byte{early: []byte("early")})
+		w.useShared(bucket)
+		require.ErrorContains(t, w.leading().Prepare(ctx, false), "1 files have not been moved")
+
+		_, err = fileserver.Move(ctx, filestore.Dir(nodes[1].dir), bucket)
+		require.NoError(t, err)
+		require.NoError(t, w.leading().Prepare(ctx, false))
+		w.setLagging(nodes[2], false)
+		w.requireSettled()
+		require.Empty(t, filesOn(nodes[0]))
+		require.False(t, isWhole(w.table()))
+		for key, want := range map[string]string{early: "early", late: "late"} {
+			got, err := os.ReadFile(filepath.Join(string(bucket), key))
+			require.NoError(t, err)
+			require.Equal(t, want, string(got))
+		}
+	})
+}
+
+func TestMove_NothingIsRemovedWithoutOne(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		want := w.put(10, 1)
+		w.useShared(filestore.Dir(filepath.Join(w.root, "bucket")))
+		require.NoError(w.t, w.leading().Prepare(w.t.Context(), true))
+		time.Sleep(time.Hour)
+		w.useShared(nil)
+		w.requireFiles(want)
+	})
+}
