@@ -44,6 +44,7 @@ type childSpec struct {
 
 	BatchStore int64  // if not zero, it has the batch launcher with a store of so many bytes
 	Files      string // directory of the file store, or empty
+	OwnFiles   bool   // without Files, it keeps copies of files in Dir
 	Backups    string // directory for backups, or empty
 	BackupKey  string // their public key
 
@@ -133,6 +134,9 @@ func childMain() int {
 		}
 		if spec.Files != "" {
 			cfg.Files = filestore.Dir(spec.Files)
+		}
+		if spec.OwnFiles {
+			cfg.LocalFiles = filepath.Join(spec.Dir, "files")
 		}
 		if spec.Backups != "" {
 			cfg.Backups = master.Backups{Place: filestore.Dir(spec.Backups), Keys: []string{spec.BackupKey}, Keep: 1, KeepDays: -1}
