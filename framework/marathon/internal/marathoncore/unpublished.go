@@ -38,7 +38,7 @@ func mustChooseAccess(t *Tenant, def, from *spec.App, declares bool) bool {
 	}
 	usesPort := func(a *spec.App) bool { return serves(a) || commandUsesPort(a) }
 	switch {
-	case t == nil || !t.NeedsAccess || def.Access != offer.AccessDefault:
+	case t == nil || !t.NeedsAccess || t.Access == offer.AccessAnyone || def.Access != offer.AccessDefault:
 		return false
 	case from == nil:
 		return declares || usesPort(def)
@@ -58,7 +58,7 @@ func staysUnpublished(t *Tenant, def, from *spec.App, declares bool) bool {
 	case from != nil && (from.Unpublished || from.HasPorts()):
 		return from.Unpublished
 	}
-	return t != nil && t.NeedsAccess
+	return t != nil && t.NeedsAccess && t.Access != offer.AccessAnyone
 }
 
 // commandUsesPort reports whether an app has a port, and its cmd or args name a variable that holds
