@@ -23,7 +23,7 @@ func parkedBenchmark() benchmark {
 		goals: []goal{{key: "no_worker_ratio", limit: 0.8}, {key: "parked_ratio", limit: 0.8},
 			{key: "rollback_s", most: true, limit: 10}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
-			var b parkedBench
+			b := parkedBench{function: redeployed.Name()}
 			fs.IntVar(&b.workflows, "workflows", 100_000, "workflows that are stalled")
 			fs.IntVar(&b.calls, "calls", 50_000, "warm calls of another function in each of three rounds")
 			return b.run
@@ -31,14 +31,14 @@ func parkedBenchmark() benchmark {
 	}
 }
 
-// The two builds are copies of this program that end with buildMark and the name of a signal.
+// A build is a copy of this program that ends with buildMark and its name. Here that is the name of a signal.
 const (
-	buildMark            = "\nawaits "
+	buildMark            = "\nbuild "
 	oldSignal, newSignal = "paid", "renamed"
 )
 
-// signalOfBuild is empty in the program itself.
-var signalOfBuild = sync.OnceValue(func() string {
+// nameOfBuild is empty in the program itself.
+var nameOfBuild = sync.OnceValue(func() string {
 	f, err := os.Open("/proc/self/exe")
 	if err != nil {
 		return ""
@@ -48,17 +48,18 @@ var signalOfBuild = sync.OnceValue(func() string {
 	if info, err := f.Stat(); err == nil {
 		_, _ = f.ReadAt(tail, info.Size()-int64(len(tail)))
 	}
-	_, signal, _ := strings.Cut(string(tail), buildMark)
-	return signal
+	_, name, _ := strings.Cut(string(tail), buildMark)
+	return name
 })
 
 var redeployed = task.Func("redeployed", func(ctx context.Context, n int) (int, error) {
-	_, err := task.WaitSignal[any](ctx, "payment", signalOfBuild(), 0)
+	_, err := task.WaitSignal[any](ctx, "payment", nameOfBuild(), 0)
 	return n, err
 })
 
 type parkedBench struct {
 	workflows, calls int
+	function         string // of the workflows
 
 	caller
 	cluster *cluster
@@ -158,14 +159,14 @@ func (b *parkedBench) timeRollback(ctx context.Context, r *report) error {
 }
 
 // withBuild calls f once a slave of that build is registered, and then has the slave leave.
-func (b *parkedBench) withBuild(ctx context.Context, signal string, f func() error) error {
+func (b *parkedBench) withBuild(ctx context.Context, name string, f func() error) error {
 	program, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
 		return err
 	}
-	spec := slaveSpec{Program: filepath.Join(b.cluster.dir, signal), Dir: filepath.Join(b.cluster.dir, "worker"),
+	spec := slaveSpec{Program: filepath.Join(b.cluster.dir, name), Dir: filepath.Join(b.cluster.dir, "worker-"+name),
 		Masters: b.cluster.masters.addresses, Resources: "cpus:2;mem:2048", Leave: true}
-	if err := errors.Join(os.RemoveAll(spec.Program), os.WriteFile(spec.Program, append(program, buildMark+signal...), 0o755)); err != nil {
+	if err := errors.Join(os.RemoveAll(spec.Program), os.WriteFile(spec.Program, append(program, buildMark+name...), 0o755)); err != nil {
 		return err
 	}
 	child, err := startSlaveChild(spec)
@@ -194,7 +195,7 @@ func (b *parkedBench) eachWorkflow(do func(id string) error) error {
 
 func (b *parkedBench) awaitCount(ctx context.Context, reached func(job.Count) bool) error {
 	for retry.Sleep(ctx, 50*time.Millisecond) {
-		switch counts, err := b.jobs.Count(ctx, job.Filter{Names: []string{redeployed.Name()}}); {
+		switch counts, err := b.jobs.Count(ctx, job.Filter{Names: []string{b.function}}); {
 		case err != nil:
 			return err
 		case len(counts) == 0 || counts[0].States[job.Failed] > 0:
