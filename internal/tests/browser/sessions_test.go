@@ -42,6 +42,7 @@ func TestSessions(t *testing.T) {
 
 		p.openBeside(atLocalhost(w.signInLink(t, "vera", access.GroupViewer), home))
 		p.seeAfterReload("Signed in as vera")
+		p.see("#live", "Live")
 
 		w.Kill(home)
 		defer w.Restart(home)

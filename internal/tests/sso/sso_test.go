@@ -207,8 +207,11 @@ func (w *world) checkSignOn() {
 	_, _ = w.signIn(console + "sso")
 	replaced, err := http.NewRequest(http.MethodGet, console, nil)
 	require.NoError(t, err)
-	require.Len(t, w.browser.Jar.Cookies(replaced.URL), 1)
-	replaced.AddCookie(w.browser.Jar.Cookies(replaced.URL)[0])
+	for _, cookie := range w.browser.Jar.Cookies(replaced.URL) {
+		replaced.AddCookie(cookie)
+	}
+	status, _ = w.read(w.browser.Transport.RoundTrip(replaced))
+	assert.Equal(t, http.StatusOK, status)
 	status, page = w.signIn(console + "sso")
 	assert.Equal(t, http.StatusOK, status)
 	status, _ = w.read(w.browser.Transport.RoundTrip(replaced))
