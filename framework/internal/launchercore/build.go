@@ -1,9 +1,13 @@
 package launchercore
 
 import (
+	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/offercheck"
+	"github.com/meros-project/meros/offer"
 )
 
 // deployLasts is how long slaves are taken to run different programs after that was last seen.
@@ -24,8 +28,28 @@ func (c *Core) noteBuild(build string) {
 	}
 }
 
+// maxCopiedInput is the size above which a label costs less than a copy of a warm call's Data.
+const maxCopiedInput = 4 << 10
+
+// markChecked asks for envelope.Attempt.ChecksFields in a call that has no envelope. A slave of an
+// unknown build may give the task to a runtime that knows no envelopes.
+func markChecked(t *offer.Task, build string) {
+	if build == "" {
+		return
+	}
+	if warmcall.Is(t) && len(t.Data) > maxCopiedInput {
+		own := t.Labels
+		t.Labels = append(slices.Clip(own), warmcall.ChecksFields)
+		if offercheck.ValidateLabelSize(t) == nil {
+			return
+		}
+		t.Labels = own
+	}
+	t.Data = envelope.MarkChecked(t.Data)
+}
+
 // undecodable reports whether a call has failed before its function began, because the slave's program
-// could not decode its input.
+// could not decode its input, or has declined it for a field.
 func (m *member) undecodable() bool {
 	r := m.report()
 	return r != nil && r.Kind == envelope.BadInput && !m.unit.group

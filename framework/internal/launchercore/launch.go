@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
-	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -60,7 +59,7 @@ func (c *Core) accept(s *slot) {
 		if u.wrap != nil {
 			t.Data, u.wrap = u.wrap(t.Data, s.build), nil
 		} else if isCall && u.checksFields {
-			t.Data = envelope.MarkChecked(t.Data, s.build)
+			markChecked(&t, s.build)
 		}
 		tasks = append(tasks, t)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // Worker is the function that a worker process runs, as offer.Executor.Function.
@@ -17,6 +18,9 @@ const Worker = "meros.worker"
 func Is(t *offer.Task) bool {
 	return t.Executor != nil && t.Executor.Function == Worker && t.Executor.Resources.Empty()
 }
+
+// ChecksFields is the label that stands for an envelope with only envelope.Attempt.ChecksFields.
+var ChecksFields = resource.Label{Key: "meros-checks-fields", Value: "true"}
 
 // suspectSuffix ends the ID of a suspect's executor.
 const suspectSuffix = "~crashed"

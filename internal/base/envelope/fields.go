@@ -32,10 +32,5 @@ func (r *Report) DeclinedField() string {
 // onlyChecksFields is the Attempt of most calls, which is worth neither encoding nor decoding.
 const onlyChecksFields = `{"checks_fields":true}`
 
-// MarkChecked is the Wrap of an Attempt that has nothing but ChecksFields.
-func MarkChecked(data []byte, build string) []byte {
-	if build == "" {
-		return data
-	}
-	return slices.Concat([]byte(magic+onlyChecksFields+"\n"), data)
-}
+// MarkChecked wraps data in an Attempt that has nothing but ChecksFields.
+func MarkChecked(data []byte) []byte { return slices.Concat([]byte(magic+onlyChecksFields+"\n"), data) }
