@@ -98,8 +98,8 @@ func (c *Core) recheckWaitingRun(j *job, r *run) bool {
 // again unchanged therefore keeps its runs. A target that stands for a manual run suits any schedule.
 func (j *job) wants(r *run) bool {
 	switch r.Cause {
-	case ByHand:
-		return true
+	case ByHand: // a pause lets it start, but not be retried
+		return r.Failures == 0 || j.enabled()
 	case ByParents:
 		return j.enabled() && len(j.def.Parents) > 0
 	}

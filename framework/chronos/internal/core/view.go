@@ -16,6 +16,8 @@ type View struct {
 	Queued int   // runs that wait for their turn or for a place
 	Manual int   // those of Queued that a request has started; they also start while the job is disabled
 	Active []Run // runs that were launched and have not ended
+	// NextRetry is when the first of the failed runs that wait for their time is tried again; zero: none.
+	NextRetry int64
 }
 
 // Off reports whether the job does not run by itself: by its definition, because its schedule is
@@ -36,8 +38,11 @@ func (c *Core) view(j *job) View {
 			v.Active = append(v.Active, r.Run)
 		case r.Cause != ByClock || r.Due <= c.ms:
 			v.Queued++
-			if r.Cause == ByHand && !r.attempted() {
+			if r.Cause == ByHand && r.Failures == 0 {
 				v.Manual++
+			}
+			if r.Failures > 0 && r.NotBefore > c.ms {
+				v.NextRetry = min(cmp.Or(v.NextRetry, r.NotBefore), r.NotBefore)
 			}
 		}
 	}
