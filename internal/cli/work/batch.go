@@ -193,11 +193,6 @@ func newBatchRetry() *cobra.Command {
 			case unsuccessful == 0 && !j.State.Ended() && j.NextAttempt.IsZero() && !hasStuckStep(cmd.Context(), jobs, &j):
 				return fmt.Errorf("job %s has nothing to retry: it is %s", j.ID, j.State)
 			}
-			for _, id := range j.After {
-				if other, err := jobs.Get(cmd.Context(), id); err == nil && other.State.Ended() && other.State != jobapi.Succeeded {
-					return fmt.Errorf("job %s would fail again: it runs after %s, whose state is %s; retry that first", j.ID, id, other.State)
-				}
-			}
 			retried++
 			return retryBatchJob(cmd, jobs, &j, withKept)
 		})

@@ -119,7 +119,7 @@ func TestBatch(t *testing.T) {
 		require.Contains(t, u.batchJob("report").Error, "parts")
 		require.Equal(t, 1, u.batchRuns("parts_3"), "a member that has succeeded is not repeated")
 		require.Equal(t, 4, u.batchRuns("parts_4"))
-		u.fails("it runs after parts, whose state is failed", "batch", "retry", "report")
+		u.fails(`its dependency "parts" has not succeeded`, "batch", "retry", "report")
 		require.Regexp(t, `^JOB.*\nreport .*\nparts .*\n$`, u.must("batch", "--failed", "--since", "7d"))
 		require.Regexp(t, `Command: +hello.sh world\n`, u.must("batch", "show", "hello.sh"))
 	})
