@@ -42,29 +42,38 @@ func SplitVirtual(virtual string) ([]string, error) {
 	return elements, nil
 }
 
-// openFile opens a file of a sandbox. It never leaves that sandbox, whatever links a task has made,
-// because the framework's other tasks may be other tenants'. It opens only regular files and
-// directories, because a pipe or device could block.
-func (s *Reader) openFile(virtual string) (*os.File, fs.FileInfo, error) {
+// openSandbox opens the sandbox that holds a virtual path, and returns the rest of the path. No link
+// leads out of that root, because the framework's other tasks may be other tenants'.
+func (s *Reader) openSandbox(virtual string) (root *os.Root, name string, err error) {
 	dir := s.Dir()
 	if dir == "" {
-		return nil, nil, reply.Error(http.StatusServiceUnavailable, "the slave is not registered yet")
+		return nil, "", reply.Error(http.StatusServiceUnavailable, "the slave is not registered yet")
 	}
 	elements, err := SplitVirtual(virtual)
 	if err != nil {
-		return nil, nil, err
+		return nil, "", err
 	}
 	framework, err := os.OpenRoot(filepath.Join(dir, "frameworks", elements[1]))
 	if err != nil {
-		return nil, nil, notFound(virtual)
+		return nil, "", notFound(virtual)
 	}
 	defer framework.Close()
-	root, err := framework.OpenRoot(filepath.Join(elements[2:4]...))
+	root, err = framework.OpenRoot(filepath.Join(elements[2:4]...))
 	if err != nil {
-		return nil, nil, notFound(virtual)
+		return nil, "", notFound(virtual)
+	}
+	return root, filepath.Clean(filepath.Join(elements[4:]...)), nil
+}
+
+// openFile opens a file of a sandbox. It opens only regular files and directories, because a pipe or
+// device could block.
+func (s *Reader) openFile(virtual string) (*os.File, fs.FileInfo, error) {
+	root, name, err := s.openSandbox(virtual)
+	if err != nil {
+		return nil, nil, err
 	}
 	defer root.Close()
-	f, err := root.OpenFile(filepath.Clean(filepath.Join(elements[4:]...)), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, nil, notFound(virtual)
 	}
@@ -162,6 +171,28 @@ type fileInfo struct {
 	Nlink uint64  `json:"nlink"`
 	UID   string  `json:"uid"`
 	GID   string  `json:"gid"`
+
+	// Mesos has neither of these.
+	RawName []byte      `json:"raw_name,omitempty"` // set if the name is not UTF-8, which JSON cannot carry
+	Target  *linkTarget `json:"target,omitempty"`   // set for a link that leads to a file of the same sandbox
+}
+
+type linkTarget struct {
+	Size int64  `json:"size"`
+	Mode string `json:"mode"`
+}
+
+func (s *Reader) targetOf(link string) *linkTarget {
+	root, name, err := s.openSandbox(link)
+	if err != nil {
+		return nil
+	}
+	defer root.Close()
+	st, err := root.Stat(name)
+	if err != nil {
+		return nil
+	}
+	return &linkTarget{Size: st.Size(), Mode: st.Mode().String()}
 }
 
 // ListDir returns at most maxBrowse entries of a directory in a sandbox.
@@ -201,6 +232,12 @@ func (s *Reader) ServeBrowse(w http.ResponseWriter, r *http.Request) {
 			Mtime: float64(st.ModTime().UnixMilli()) / 1000, Nlink: 1}
 		if inode, ok := osfile.InodeOf(st); ok {
 			info.Nlink, info.UID, info.GID = inode.Links, strconv.Itoa(inode.UID), strconv.Itoa(inode.GID)
+		}
+		if !utf8.ValidString(st.Name()) {
+			info.RawName = []byte(st.Name())
+		}
+		if st.Mode()&fs.ModeSymlink != 0 {
+			info.Target = s.targetOf(info.Path)
 		}
 		out = append(out, info)
 	}
