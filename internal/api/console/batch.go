@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxNames bounds the names in one request to a launcher, and so those that a search finds.
-	maxNames = 100
+	// maxNameBytes bounds the names in one request to a launcher, whose headers may have 32 KiB.
+	maxNameBytes = 24 << 10
 	// shownNames and shownPeriodics bound the lists beside the jobs.
 	shownNames, shownPeriodics = 12, 12
 	// maxTrail is how many earlier pages the link "Previous" can go back through.
@@ -27,7 +27,7 @@ type selection struct {
 	Search, Name, Since string
 	State               job.State
 	Nested              bool // members and children have rows of their own
-	Cut                 bool // the search matches more than maxNames names
+	Cut                 bool // the search matches more names than fit a request; the rest are left out
 
 	words  search      // of Search, without its labels
 	params url.Values  // that select it again
@@ -81,9 +81,10 @@ func (s *selection) count(a jobsAPI) error {
 		s.filter.TopLevel, s.Nested = false, true
 		return s.count(a)
 	}
-	if len(s.words) > 0 {
-		s.Cut = len(s.counts) > maxNames
-		s.counts = s.counts[:min(len(s.counts), maxNames)]
+	if len(s.words) > 0 && s.Name == "" {
+		n := namesThatFit(s.counts)
+		s.Cut = n < len(s.counts)
+		s.counts = s.counts[:n]
 	}
 	if len(s.words) > 0 || s.Name != "" {
 		for _, c := range s.selected() {
@@ -91,6 +92,18 @@ func (s *selection) count(a jobsAPI) error {
 		}
 	}
 	return nil
+}
+
+// namesThatFit returns how many of the first names one request to a launcher can carry.
+func namesThatFit(counts []job.Count) int {
+	room := maxNameBytes
+	for i, c := range counts {
+		room -= len("&name=") + len(url.QueryEscape(c.Name))
+		if room < 0 {
+			return i
+		}
+	}
+	return len(counts)
 }
 
 func (s *selection) selected() []job.Count {

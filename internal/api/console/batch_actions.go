@@ -73,7 +73,8 @@ func cancelJobs(q *request) (string, error) {
 	return q.changeJobs("Cancelled", (*jobclient.Client).CancelAll)
 }
 
-// changeJobs changes those jobs of the selection that the reader may change.
+// changeJobs changes those jobs of the selection that the reader may change. It sends one request,
+// because the launcher orders the changes so that none starts or fails a dependent job.
 func (q *request) changeJobs(verb string, change func(*jobclient.Client, context.Context, job.Filter) (int, error)) (string, error) {
 	s, err := q.selection()
 	if err != nil {
@@ -86,23 +87,43 @@ func (q *request) changeJobs(verb string, change func(*jobclient.Client, context
 	if err := s.count(a); err != nil {
 		return "", err
 	}
-	names, err := q.changeableNames(s)
+	own, err := q.changeableNames(s)
 	if err != nil {
 		return "", err
 	}
-	f, changed := s.filter, 0
+	if len(own) == 0 { // a filter without names would select all
+		return verb + " 0 jobs.", nil
+	}
+	if !s.fitsOneRequest(q) {
+		return "", failf(http.StatusBadRequest, "The jobs have more names than a launcher takes at once (allowed: %s of names). "+
+			"Nothing was changed. Narrow the search.", size(maxNameBytes))
+	}
+
+	f := s.filter
 	if s.State != "" {
 		f.States = []job.State{s.State}
 	}
-	for some := range slices.Chunk(names, maxNames) {
-		f.Names = some
-		n, err := change(a.client, q.Context(), f)
-		if changed += n; err != nil {
-			why := failureOf(err)
-			return "", failf(why.Status, "%s Some jobs may have been changed; repeat the action for the rest.", why.Message)
-		}
+	if s.needsNames(q) {
+		f.Names = own
+	}
+	changed, err := change(a.client, q.Context(), f)
+	if err != nil {
+		why := failureOf(err)
+		return "", failf(why.Status, "%s Some jobs may have been changed; repeat the action for the rest.", why.Message)
 	}
 	return fmt.Sprintf("%s %s.", verb, plural(changed, "job")), nil
+}
+
+// needsNames reports whether a bulk action must name the jobs that it is for.
+func (s *selection) needsNames(q *request) bool { return len(s.filter.Names) > 0 || !q.changesJob("") }
+
+// fitsOneRequest reports whether a bulk action can cover all selected jobs that the reader may change.
+func (s *selection) fitsOneRequest(q *request) bool {
+	if !s.needsNames(q) {
+		return true
+	}
+	own := slices.DeleteFunc(s.selected(), func(c job.Count) bool { return !q.changesJob(c.Name) })
+	return !s.Cut && namesThatFit(own) == len(own)
 }
 
 // changeableNames audits and returns the selected names that the reader may change. It is an error if
@@ -131,6 +152,9 @@ func (q *request) changeableNames(s *selection) (names []string, err error) {
 
 // buttons returns the bulk actions that would change some of the selected jobs.
 func (s *selection) buttons(q *request) (all []button) {
+	if s.Cut {
+		return nil
+	}
 	scope := "\n\n" + s.inWords()
 	own := s.tally(q.changesJob)
 	if s.State != "" {

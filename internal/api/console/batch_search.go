@@ -24,8 +24,8 @@ func (s *selection) readSearch(a jobsAPI) error {
 	s.words, s.filter.Labels = nil, map[string]string{}
 	var lastKey, longerValue string // the last label, if the words after it were part of its value
 	for _, word := range all {
-		key, value, isLabel := strings.Cut(word, "=")
-		if isLabel && key != "" {
+		key, value, isLabel := word.label()
+		if isLabel {
 			if other, twice := s.filter.Labels[key]; twice && other != value {
 				return failf(http.StatusBadRequest, "The search has two values for the label %.80q (allowed: one).", key)
 			}
@@ -34,9 +34,9 @@ func (s *selection) readSearch(a jobsAPI) error {
 			continue
 		}
 
-		s.words = append(s.words, strings.ToLower(word))
+		s.words = append(s.words, strings.ToLower(word.text))
 		if lastKey != "" {
-			longerValue += " " + word
+			longerValue += " " + word.text
 			if err := a.refuseUnquoted(lastKey, longerValue); err != nil {
 				return err
 			}

@@ -106,7 +106,7 @@ func (r reader) page(path string, status int, texts ...string) (html string) {
 
 type chunk struct {
 	Text, Note string
-	Start, End int64
+	Start, End string
 }
 
 // follow returns a function that waits for a chunk of a log with text in it or in its note.
@@ -241,9 +241,9 @@ func TestSandbox(t *testing.T) {
 
 	write("huge", lines+"the end\n", 1<<30)
 	tail := r.follow("log" + task + "&file=huge")("the end")
-	require.Greater(t, tail.Start, int64(1<<30))
+	require.Regexp(t, `^10738\d{5}$`, tail.Start, "just after 1 GiB")
 	require.True(t, strings.HasPrefix(tail.Text, "a line"))
-	r.page(fmt.Sprintf("log%s&file=huge&before=%d", task, tail.Start), http.StatusOK, fmt.Sprintf(`"end":%d`, tail.Start), "a line")
+	r.page(fmt.Sprintf("log%s&file=huge&before=%s", task, tail.Start), http.StatusOK, fmt.Sprintf(`"end":%q`, tail.Start), "a line")
 	r.page("log"+task+"&file=huge&before=100000", http.StatusOK, "binary data")
 
 	next := r.follow("log" + task + "&file=grows")

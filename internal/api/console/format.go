@@ -18,7 +18,7 @@ import (
 
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
-		"link": link, "clip": clip, "count": count, "plural": plural, "amount": amount, "amounts": amounts, "size": size,
+		"link": link, "clip": clipIsolated, "plainClip": clip, "count": count, "plural": plural, "amount": amount, "amounts": amounts, "size": size,
 		"list": func(items ...any) []any { return items }, "quote": shellQuote, "cpus": cpus,
 		"ago":   func(t time.Time) template.HTML { return timeElement(t, "") },
 		"clock": func(t time.Time) template.HTML { return timeElement(t, ` class="clock"`) },
@@ -127,6 +127,21 @@ func clip(n int, value any) string {
 		}
 	}
 	return text
+}
+
+// clipIsolated is clip for templates. It puts a value with right-to-left letters into an element of its
+// own, or its numbers and signs would swap places with those around it. In an attribute, package template
+// drops the tags. Elsewhere outside text, use plainClip.
+func clipIsolated(n int, value any) any {
+	text := clip(n, value)
+	if !strings.ContainsFunc(text, isRightToLeft) {
+		return text
+	}
+	return template.HTML("<bdi>" + template.HTMLEscapeString(text) + "</bdi>")
+}
+
+func isRightToLeft(r rune) bool {
+	return r >= utf8.RuneSelf && unicode.In(r, unicode.Hebrew, unicode.Arabic, unicode.Syriac, unicode.Thaana, unicode.Nko, unicode.Adlam)
 }
 
 // oneLine marks the ends of a script's lines, which a table's cell would show as spaces.

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/internal/core/mastercore"
 )
 
 func TestNavigation_HasEverySectionUnderItsOwnKey(t *testing.T) {
@@ -33,16 +31,4 @@ func TestPageAskedFor(t *testing.T) {
 		require.Equal(t, want, pageAskedFor(httptest.NewRequest("GET", "/ui/sso?to="+url.QueryEscape(to), nil)), to)
 	}
 	require.Equal(t, "slave?id=s-1", pageAskedFor(httptest.NewRequest("GET", "/ui/slave?id=s-1", nil)))
-}
-
-func TestRankDemands_LeavesNoGaps(t *testing.T) {
-	var queue []*mastercore.QueuedDemand
-	for _, position := range []int{1, 2, 4, 0} {
-		d := new(mastercore.QueuedDemand)
-		d.Position = position
-		queue = append(queue, d)
-	}
-
-	ranks := rankDemands(queue)
-	require.Equal(t, []int{1, 2, 3, 0}, []int{ranks[queue[0]], ranks[queue[1]], ranks[queue[2]], ranks[queue[3]]})
 }

@@ -23,6 +23,8 @@ const (
 type overview struct {
 	Whole      bool     // the reader may see the cluster, and not only frameworks
 	NoAccess   []string // why the reader sees nothing
+	CatchingUp bool
+	Absent     bool // a notice says that a master or a slave is away
 	Troubles   []trouble
 	Recent     []trouble // past events
 	Slaves     int
@@ -53,7 +55,7 @@ type masterRow struct {
 
 func buildOverview(q *request) (any, error) {
 	f := &q.snap.figures
-	o := &overview{Whole: q.seesCluster(), Epoch: f.Reign}
+	o := &overview{Whole: q.seesCluster(), Epoch: f.Reign, CatchingUp: q.snap.catchingUp}
 	if o.Whole {
 		o.addMasters(q)
 		o.addSlaves(q)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"html/template"
 	"math/rand/v2"
 	"net/http/httptest"
 	"slices"
@@ -35,22 +36,58 @@ func TestTopHitsAgreeWithSorting(t *testing.T) {
 
 func TestChunkOf(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, chunk{Text: "red\nnext␇\n", End: 20}, chunkOf([]byte("\x1b[31mred\x1b[0m\r\nnext\a\n"), 0, true))
-	require.Equal(t, chunk{Text: "whole\n", Start: 13, End: 19}, chunkOf([]byte("lf\nwhole\n"), 10, true), "half a line")
-	require.Equal(t, chunk{Text: "a", End: 1}, chunkOf([]byte("a\xe2\x82"), 0, false), "half a character")
-	require.Equal(t, chunk{Text: "caf\ufffd au lait\n", End: 13}, chunkOf([]byte("caf\xe9 au lait\n"), 0, false), "Latin-1")
-	require.Contains(t, chunkOf(make([]byte, 100), 0, false).Note, "100 B of binary data")
+	require.Equal(t, chunk{Text: "red\nnext␇\n", Start: "0", End: "20"}, chunkOf([]byte("\x1b[31mred\x1b[0m\r\nnext\a\n"), 0, 20, true))
+	require.Equal(t, chunk{Text: "whole\n", Start: "13", End: "19"}, chunkOf([]byte("lf\nwhole\n"), 10, 19, true), "half a line")
+	require.Equal(t, chunk{Text: "a", Start: "0", End: "1"}, chunkOf([]byte("a\xe2\x82"), 0, 3, false), "half a character")
+	require.Equal(t, "caf\ufffd au lait\n", chunkOf([]byte("caf\xe9 au lait\n"), 0, 13, false).Text, "Latin-1")
+	require.Contains(t, chunkOf(make([]byte, 100), 0, 2048, false).Note, "read its 2 KiB")
+}
+
+func TestOutputPart_KeepsHalfACharacterForTheNextChunk(t *testing.T) {
+	t.Parallel()
+	c := outputPart{data: []byte("a\xe2\x82"), next: "f:3", gap: true}.chunk(false)
+	require.Equal(t, "a", c.Text)
+	require.NotEmpty(t, c.Note)
+	end, ok := parseStreamCursor(c.End)
+	require.True(t, ok)
+	require.Equal(t, streamCursor{at: "f:3", partial: "\xe2\x82", gapNoted: true}, end)
 }
 
 func FuzzChunkOf(f *testing.F) {
 	f.Add([]byte("\x1b[1mx\r\n\xe2\x80\xae\xe2"), true)
 	f.Fuzz(func(t *testing.T, data []byte, cut bool) {
-		c := chunkOf(data, 7, cut)
+		total := 7 + int64(len(data))
+		c := chunkOf(data, 7, total, cut)
 		require.True(t, utf8.ValidString(c.Text))
 		require.False(t, strings.ContainsAny(c.Text, "\x00\x1b\r\u202e"))
-		require.True(t, 7 <= c.Start && c.Start <= c.End && c.End <= 7+int64(len(data)))
-		require.Less(t, 7+int64(len(data))-c.End, int64(utf8.UTFMax), "a log would never get past this")
+		start, _ := c.Start.offset()
+		end, _ := c.End.offset()
+		require.True(t, 7 <= start && start <= end && end <= total)
+		require.Less(t, total-end, int64(utf8.UTFMax), "a log would never get past this")
 	})
+}
+
+func FuzzLabelSearch(f *testing.F) {
+	f.Add("a=b", "c=d")
+	f.Add("=", `"'\ `)
+	f.Fuzz(func(t *testing.T, key, value string) {
+		if key == "" || !utf8.ValidString(key) || !utf8.ValidString(value) {
+			t.Skip()
+		}
+		words, closed := splitSearch(labelSearch(key, value))
+		require.True(t, closed)
+		require.Len(t, words, 1)
+		gotKey, gotValue, ok := words[0].label()
+		require.Equal(t, []any{key, value, true}, []any{gotKey, gotValue, ok})
+	})
+}
+
+func TestClipIsolated(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	page := template.Must(template.New("").Funcs(templateFuncs()).Parse(`<a title="{{clip 9 .}}">{{clip 9 .}}</a>`))
+	require.NoError(t, page.Execute(&out, `א"<b>`))
+	require.Equal(t, `<a title="א&#34;&lt;b&gt;"><bdi>א&#34;&lt;b&gt;</bdi></a>`, out.String())
 }
 
 func TestShellQuote(t *testing.T) {
@@ -108,7 +145,7 @@ func TestStatusLog(t *testing.T) {
 	update(2, offer.Killed, "another framework's task")
 	update(1, offer.Finished, "")
 	states := func() (list []offer.State) {
-		for _, e := range s.statuses.of(&mastercore.Task{ID: "t", Framework: "f-1", Status: offer.Status{State: offer.Finished, Time: now}}) {
+		for _, e := range s.statuses.of(&mastercore.Task{ID: "t", Framework: "f-1", Status: offer.Status{State: offer.Finished, Time: now}}, now) {
 			list = append(list, e.state)
 		}
 		return list

@@ -20,19 +20,21 @@ const maxVictims = 3
 type queuePage struct {
 	Search, State string
 	Demands       []demandRow
+	Jobs          []foundJobs
+	CatchingUp    bool
 	Pager         pager
 	Timeline      *timeline
 }
 
 type demandRow struct {
 	*mastercore.QueuedDemand
-	Name            string
-	Rank            int // among the reader's demands, from 1; zero if it is not queued
-	Badge           badge
-	Reason          string
-	Advice, Command string
-	Blockers        []offer.Victim
-	MoreBlockers    int
+	Name             string
+	JobName, JobLink string // see waitingJobs.first
+	Badge            badge
+	Reason           string
+	Advice, Command  string
+	Blockers         []offer.Victim
+	MoreBlockers     int
 }
 
 // Ahead is the number of tasks in the whole cluster that come before the demand's next one.
@@ -61,30 +63,21 @@ func buildQueue(q *request) (any, error) {
 	}
 	p, words, all := &queuePage{Search: q.param("q"), State: state}, q.search(), q.demands()
 	p.Timeline = q.timeline(all)
-	ranks := rankDemands(all)
+	jobs := q.waitingJobs(all)
+	p.Jobs, p.CatchingUp = jobs.find(q), q.snap.catchingUp
 	all = slices.DeleteFunc(all, func(d *mastercore.QueuedDemand) bool {
-		return state != "" && d.State.String() != state || !words.matches(string(d.ID), d.FrameworkName, d.Role)
+		name, _ := jobs.first(d)
+		return state != "" && d.State.String() != state || !words.matches(string(d.ID), d.FrameworkName, d.Role, name)
 	})
 	if all, p.Pager, err = paged(q, all); err != nil {
 		return nil, err
 	}
 	for _, d := range all {
 		row := q.demandRow(d)
-		row.Rank = ranks[d]
+		row.JobName, row.JobLink = jobs.first(d)
 		p.Demands = append(p.Demands, row)
 	}
 	return p, nil
-}
-
-// rankDemands numbers the queued demands. Their positions count tasks, and would leave gaps.
-func rankDemands(inOrder []*mastercore.QueuedDemand) map[*mastercore.QueuedDemand]int {
-	ranks := map[*mastercore.QueuedDemand]int{}
-	for _, d := range inOrder {
-		if d.Position > 0 {
-			ranks[d] = len(ranks) + 1
-		}
-	}
-	return ranks
 }
 
 // demandName leaves out the suffix with which a launcher tells its demands apart.
@@ -109,8 +102,8 @@ func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {
 	return row
 }
 
-// advise returns the smallest change that would let a demand start, and the command for it if
-// there is one.
+// advise returns the smallest change that removes a demand's present obstacle, and the command for it
+// if there is one. The master names only the first obstacle.
 func (q *request) advise(d *mastercore.QueuedDemand) (advice, command string) {
 	lacks := amounts(d.Lacks)
 	switch d.Obstacle() {
@@ -166,7 +159,8 @@ func (q *request) adviseLimit(d *mastercore.QueuedDemand) (advice, command strin
 			}
 		}
 		if len(more) > 0 && q.seesCluster() {
-			return fmt.Sprintf("Raise the limit of role %s by %s.", r.Role, amounts(more)),
+			return fmt.Sprintf("Raise the limit of role %s by %s. It may then still wait for free resources, or behind the role's other work.",
+					r.Role, amounts(more)),
 				"meros quota " + shellQuote(r.Role) + " --limit " + shellQuote(r.Limit.Add(more))
 		}
 	}

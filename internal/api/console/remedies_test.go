@@ -165,7 +165,7 @@ func TestPausedJob_AndAViewer(t *testing.T) {
 	c, r := startSchedulers(t)
 	status, text := r.post("/service/chronos/v1/scheduler/iso8601", `{"name": "export", "command": "true", "schedule": "R/2999-01-01T03:00:00Z/P1D"}`)
 	require.Equal(t, http.StatusNoContent, status, text)
-	for _, step := range [][2]string{{"pause", "is paused"}, {"run", "Press Resume"}, {"resume", "its next run is at 2999"}, {"run", "is queued"}} {
+	for _, step := range [][2]string{{"pause", "is paused"}, {"run", "Press Resume"}, {"resume", "its next run is on Jan 1, 2999"}, {"run", "is queued"}} {
 		_, text = r.post("/ui/"+step[0]+"?name=export", "")
 		assert.Contains(t, text, step[1])
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/auth/onbehalf"
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/base/egress"
@@ -112,9 +113,12 @@ func (r remote) do(method, path string, header http.Header, body []byte) (*http.
 
 // refusal turns an answer that is not a success into an error.
 func (r remote) refusal(answer *http.Response) error {
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 4<<10))
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10))
 	var said struct{ Message, Error string }
-	if json.Unmarshal(text, &said) == nil {
+	var invalid spec.Error
+	if json.Unmarshal(text, &invalid) == nil && len(invalid.Details) > 0 { // Marathon's message says little
+		text = []byte(invalid.Error())
+	} else if json.Unmarshal(text, &said) == nil {
 		text = []byte(cmp.Or(said.Message, said.Error))
 	} else if !strings.HasPrefix(answer.Header.Get("Content-Type"), "text/plain") {
 		text = nil
@@ -123,7 +127,7 @@ func (r remote) refusal(answer *http.Response) error {
 	if status < 400 || status >= 500 || status == http.StatusUnauthorized {
 		status = http.StatusBadGateway
 	}
-	return failf(status, "%s says: %s", r.name, sentence(clip(300, cmp.Or(strings.TrimSpace(string(text)), http.StatusText(answer.StatusCode)))))
+	return failf(status, "%s says: %s", r.name, sentence(clip(1000, cmp.Or(strings.TrimSpace(string(text)), http.StatusText(answer.StatusCode)))))
 }
 
 func (r remote) get(path string, into any) error { return r.call(http.MethodGet, path, nil, into) }

@@ -32,6 +32,7 @@ type frame struct {
 	Principal               string
 	Session                 bool // the reader came by a sign-in link
 	Static                  bool // there is nothing to follow
+	CatchingUp              bool
 	Masters, Token          string
 	SessionID               string
 	Data                    any
@@ -61,6 +62,7 @@ func (s *Server) build(r *http.Request, p page, refresh bool) (*frame, *request)
 	principal, _ := access.PrincipalFrom(ctx)
 	f.Principal, f.Session = principal.Name, sessionOf(r) != ""
 	if q.snap != nil {
+		f.CatchingUp = q.snap.catchingUp
 		id := string(q.snap.figures.Cluster)
 		f.Cluster = id[:max(strings.LastIndexByte(id, '-'), 0)]
 	}
@@ -69,9 +71,9 @@ func (s *Server) build(r *http.Request, p page, refresh bool) (*frame, *request)
 }
 
 func (s *Server) problem(r *http.Request, err error) *frame {
-	why := problemPage{failure: failureOf(err)}
+	why := problemPage{failure: failureOf(err), Page: pageAskedFor(r)}
 	if s.src.SSO != nil {
-		why.SSO = link("sso", "to", pageAskedFor(r))
+		why.SSO = link("sso", "to", why.Page)
 	}
 	titles := map[int]string{http.StatusUnauthorized: "Sign in", http.StatusForbidden: "Not allowed", http.StatusNotFound: "Not found",
 		http.StatusBadRequest: "Bad address", http.StatusServiceUnavailable: "Not available"}
@@ -82,7 +84,8 @@ func (s *Server) problem(r *http.Request, err error) *frame {
 // A problemPage is the data of the template "problem".
 type problemPage struct {
 	*failure
-	SSO string // the address that starts a single sign-on; empty if the master has none
+	Page string // at which a sign-in should end
+	SSO  string // the address that starts a single sign-on; empty if the master has none
 }
 
 // render executes the whole "document" or only its live part, "app".

@@ -33,17 +33,18 @@ type rolesPage struct {
 type roleRow struct {
 	registry.RoleRecord
 	Indent  int
-	Waiting int
+	Waiting int // items in the queue, with the infeasible ones
 	Badge   badge
 	Gauges  []gauge
 
-	parent *roleRow
-	used   mastercore.Load
-	share  float64         // of the cluster, by weight
-	rivals resource.Scalar // the weights of the active children, and its own if it has work itself
+	parent     *roleRow
+	used       mastercore.Load
+	infeasible int             // they claim no share
+	share      float64         // of the cluster, by weight
+	rivals     resource.Scalar // the weights of the active children, and its own if it has work itself
 }
 
-func (r *roleRow) active() bool { return r.used != mastercore.Load{} || r.Waiting > 0 }
+func (r *roleRow) active() bool { return r.used != mastercore.Load{} || r.Waiting > r.infeasible }
 
 func buildRoles(q *request) (any, error) {
 	if err := q.check(access.ViewCluster, access.Object{}); err != nil {
@@ -109,8 +110,14 @@ func (q *request) roleTree() []*roleRow {
 		charge(role, load, 0)
 	}
 	for i := range q.snap.queue {
-		if d := &q.snap.queue[i]; d.Position > 0 {
+		switch d := &q.snap.queue[i]; {
+		case d.Position > 0:
 			charge(d.Role, mastercore.Load{}, 1)
+		case d.State == offer.DemandInfeasible:
+			for r := get(d.Role); r != root; r = r.parent {
+				r.Waiting++
+				r.infeasible++
+			}
 		}
 	}
 	// No role name has a zero byte, so this order keeps each subtree together.
@@ -156,11 +163,13 @@ func (r *roleRow) measure(kinds []string, total resource.Quantities) {
 		aboveShare = aboveShare || used > max(share, guarantee)
 	}
 	switch {
+	case !r.active() && r.infeasible > 0:
+		r.Badge = badge{bad, "Cannot start"}
 	case !r.active():
 		r.Badge = badge{idle, "Idle"}
 	case atLimit:
 		r.Badge = badge{warn, "At its limit"}
-	case belowGuarantee && r.Waiting > 0:
+	case belowGuarantee && r.Waiting > r.infeasible:
 		r.Badge = badge{warn, "Below guarantee"}
 	case aboveShare:
 		r.Badge = badge{busy, "Above its share"}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -190,7 +191,7 @@ func (s *Server) serveSignIn(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, failf(http.StatusUnauthorized, "This link has expired or has been used."))
 		return
 	}
-	s.replaceSession(w, r, token, expires, "./")
+	s.replaceSession(w, r, token, expires, cmp.Or(pageAskedFor(r), "./"))
 }
 
 // serveSignOut revokes the session. ServeHTTP has deleted its cookie.

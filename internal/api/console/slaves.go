@@ -48,6 +48,13 @@ type slaveRow struct {
 	CPUs, Mem gauge
 }
 
+// TasksKnown is false for a slave that may not have reported to this leader, which learns of tasks only
+// from their slaves.
+func (r slaveRow) TasksKnown() bool {
+	neverSeen := r.State == mastercore.SlaveUnreachable && r.Tasks == 0
+	return r.State != mastercore.SlaveRecovering && !neverSeen
+}
+
 func rowOfSlave(s *mastercore.SlaveBrief) slaveRow {
 	return slaveRow{s, slaveBadges(s), gaugeOf(resource.CPUs, s.Used.CPUs, s.Total.CPUs), gaugeOf(resource.Mem, s.Used.Mem, s.Total.Mem)}
 }

@@ -18,12 +18,13 @@ const (
 
 // A snapshot is a view with the sums that most pages need. It is not filtered and never changes.
 type snapshot struct {
-	view     *mastercore.View
-	figures  mastercore.Figures
-	usage    mastercore.Usage
-	queue    []mastercore.QueuedDemand
-	problems []mastercore.Problem
-	expires  time.Time
+	view       *mastercore.View
+	figures    mastercore.Figures
+	usage      mastercore.Usage
+	queue      []mastercore.QueuedDemand
+	problems   []mastercore.Problem
+	catchingUp bool // see host.Source.CatchingUp
+	expires    time.Time
 }
 
 type snapshots struct {
@@ -46,7 +47,8 @@ func (s *Server) snapshot(ctx context.Context) *snapshot {
 		return nil
 	}
 	began := time.Now()
-	snap := &snapshot{view: v, figures: v.Figures(), usage: v.Usage(), queue: v.Queue(), problems: s.src.Problems(v)}
+	catchingUp := s.src.CatchingUp(v.Summary()) // first, so that the problems have what has ended it
+	snap := &snapshot{view: v, figures: v.Figures(), usage: v.Usage(), queue: v.Queue(), problems: s.src.Problems(v), catchingUp: catchingUp}
 	snap.expires = began.Add(min(time.Since(began)*reuseFactor, maxSnapshotAge))
 	s.snapshots.latest = snap
 	return snap

@@ -54,14 +54,15 @@ func begunSSO(r *http.Request) (begun url.Values) {
 // maxReturnAddress keeps the cookie within the 4 KiB that browsers store.
 const maxReturnAddress = 1000
 
-// pageAskedFor returns the relative address at which a sign-in should end, for a request of a page or
-// of either step of the sign-in. It is empty for the overview, and for anything but a page of the console.
+// pageAskedFor returns the relative address at which a sign-in should end, for a request of a page, of
+// a sign-in link or of either step of a single sign-on. It is empty for the overview, and for anything
+// but a page of the console.
 func pageAskedFor(r *http.Request) string {
 	address := strings.TrimPrefix(r.URL.Path, "/ui/") + "?" + r.URL.RawQuery
 	switch query := r.URL.Query(); {
 	case r.URL.Path == "/ui/sso" && query.Has("state"):
 		address = begunSSO(r).Get("to")
-	case r.URL.Path == "/ui/sso":
+	case r.URL.Path == "/ui/sso", r.URL.Path == "/ui/signin":
 		address = query.Get("to")
 	}
 

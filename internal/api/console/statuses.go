@@ -29,13 +29,15 @@ type statusEntry struct {
 	limit     time.Duration // the MaxCompletion of a launch
 	state     offer.State
 	launch    bool
+	byMaster  bool // at is on the master's clock, and not on the slave's
 	health    int8 // 1 healthy, -1 unhealthy, 0 unknown
 }
 
 func entryOf(framework offer.FrameworkID, st *offer.Status) statusEntry {
 	// The strings are copied because they may share the memory of a large message.
 	e := statusEntry{framework: framework, task: offer.TaskID(strings.Clone(string(st.TaskID))), at: st.Time, state: st.State,
-		message: strings.Clone(st.Message[:min(len(st.Message), maxStatusMessage)])}
+		byMaster: st.Source == offer.SourceMaster,
+		message:  strings.Clone(st.Message[:min(len(st.Message), maxStatusMessage)])}
 	if st.Healthy != nil {
 		e.health = -1
 		if *st.Healthy {
@@ -133,7 +135,8 @@ func (l *statusLog) newestFirst(yield func(*statusEntry) bool) {
 
 // of returns the history of a task's latest launch, newest first. It has the latest status even if
 // the log has forgotten it. Repeats, which a slave sends until they are acknowledged, are left out.
-func (l *statusLog) of(t *mastercore.Task) []statusEntry {
+// T is from a view that was made at viewed.
+func (l *statusLog) of(t *mastercore.Task, viewed time.Time) []statusEntry {
 	var list []statusEntry
 	add := func(e *statusEntry) {
 		if n := len(list); n > 0 && list[n-1].state == e.state && list[n-1].health == e.health && list[n-1].message == e.message {
@@ -149,8 +152,12 @@ func (l *statusLog) of(t *mastercore.Task) []statusEntry {
 		if e.task != t.ID || e.framework != t.Framework {
 			continue
 		}
-		if !e.launch && !t.Status.Time.IsZero() && e.at.After(t.Status.Time) {
-			continue // newer than the view
+		newerThanView := !e.launch && !t.Status.Time.IsZero() && e.at.After(t.Status.Time)
+		if e.byMaster { // a slave that returns brings a status from before it was unreachable
+			newerThanView = newerThanView && e.at.After(viewed)
+		}
+		if newerThanView {
+			continue
 		}
 		if add(e); e.launch || len(list) == maxHistory {
 			break

@@ -144,7 +144,7 @@ func buildTask(q *request) (any, error) {
 			p.Outcome = t.Status.Exit.String()
 		}
 	}
-	for _, e := range q.s.statuses.of(t) {
+	for _, e := range q.s.statuses.of(t, q.snap.figures.At) {
 		row := historyRow{stateBadge(e.state, e.health < 0), visible(e.message), e.at}
 		if e.health > 0 && e.state == offer.Running {
 			row.Badge.Text = "Healthy"

@@ -64,7 +64,7 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 
 	admin.page("usage?since=7d", http.StatusOK, "CPU hours by day", `<rect class="bar-running"`, `data-key="*"`)
 	admin.page("usage?since=never", http.StatusBadRequest, "must be a date")
-	ann.page("usage", http.StatusOK, "No use from") // the default role is not hers
+	ann.page("usage", http.StatusOK, "No use that you may see") // the default role is not hers
 
 	get := func(path string) string {
 		answer, body := ann.do(http.MethodGet, path, "")

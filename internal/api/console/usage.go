@@ -13,6 +13,7 @@ import (
 
 type usagePage struct {
 	Role, First, Last string
+	Partial           bool // the reader may not see all that was asked for
 	Periods           []usagePeriod
 	All               string // the link to the same days without a role
 	Charts            []barChart
@@ -51,7 +52,7 @@ func buildUsage(q *request) (any, error) {
 	query.Total = false
 	since, until := q.param("since"), q.param("until")
 	p := &usagePage{Role: query.Role, First: query.First.Format(time.DateOnly), Last: query.Last.Format(time.DateOnly),
-		All: link("usage", "since", since, "until", until)}
+		All: link("usage", "since", since, "until", until), Partial: !usage.Visible(q.Context(), query.Role)}
 	length := int(query.Last.Sub(query.First)/(24*time.Hour)) + 1
 	for _, days := range []int{7, usage.DefaultDays, 90, 365} {
 		n := strconv.Itoa(days)

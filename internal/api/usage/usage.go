@@ -91,14 +91,12 @@ func (r *Row) Add(o Row) {
 // may use or reserve for, unless the caller may see all frameworks.
 func Report(ctx context.Context, v *mastercore.View, q Query) []Row {
 	const hour, gibHour = 3600, 3600 * 1024
-	all := access.Can(ctx, access.ViewFramework, access.Object{})
 	shown := map[string]bool{}
 	rows := []Row{}
 	for _, use := range v.RoleUsage(q.First, q.Last) {
 		if _, decided := shown[use.Role]; !decided {
-			o := access.Object{Role: use.Role}
-			shown[use.Role] = (q.Role == "" || use.Role == q.Role || resource.IsDescendant(use.Role, q.Role)) &&
-				(all || access.Can(ctx, access.Subscribe, o) || access.Can(ctx, access.Reserve, o))
+			asked := q.Role == "" || use.Role == q.Role || resource.IsDescendant(use.Role, q.Role)
+			shown[use.Role] = asked && Visible(ctx, use.Role)
 		}
 		if s := use.Seconds; shown[use.Role] {
 			rows = append(rows, Row{use.Role, use.Day, s.CPUs / hour, s.Mem / gibHour, s.GPUs / hour, s.Disk / gibHour,
@@ -110,6 +108,15 @@ func Report(ctx context.Context, v *mastercore.View, q Query) []Row {
 	}
 	slices.SortFunc(rows, compare)
 	return rows
+}
+
+// Visible reports whether the caller of ctx may see the use of a role, or of all if role is empty.
+func Visible(ctx context.Context, role string) bool {
+	if access.Can(ctx, access.ViewFramework, access.Object{}) {
+		return true
+	}
+	o := access.Object{Role: role}
+	return access.Can(ctx, access.Subscribe, o) || access.Can(ctx, access.Reserve, o)
 }
 
 func compare(a, b Row) int { return cmp.Or(cmp.Compare(a.Day, b.Day), cmp.Compare(a.Role, b.Role)) }

@@ -232,6 +232,7 @@ func TestOutages(t *testing.T) {
 	})
 
 	step("SignOutWithoutALeader", func(t *testing.T, p *tab) {
+		p.allow("CORS policy") // a master that is starting does not know the others yet
 		link := w.signInLink(t, "otto", access.GroupOperator)
 		follower := (w.Leader() + 1) % 3
 		p.open(link)
@@ -279,6 +280,8 @@ func TestOutages(t *testing.T) {
 		p.confirm("Drain", "draining")
 		p.open(w.url(w.Leader(), "slaves?state=draining"))
 		p.see("#slave-list", "Unreachable", "Draining")
+		p.click("#slave-list a", "node3")
+		p.confirm("Reactivate", "once it is back") // or its return would kill the next step's task
 	})
 
 	step("LogAfterTheSlaveIsBack", func(t *testing.T, p *tab) {
@@ -292,6 +295,9 @@ func TestOutages(t *testing.T) {
 		w.Restart(3)
 		p.see(".log", fmt.Sprintln(lines))
 		p.miss(".log", "unreachable")
+
+		p.see("h1", "Running")
+		require.Regexp(t, "^Running\n(Unreachable|Lost)\n", p.text("#history .badge"))
 	})
 }
 

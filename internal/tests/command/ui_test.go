@@ -67,4 +67,9 @@ func TestUISignsIn(t *testing.T) {
 	require.Equal(t, "over TLS\n", output)
 	status, _ = get(signIn)
 	require.Equal(t, http.StatusUnauthorized, status)
+
+	address, signIn, _ = strings.Cut(strings.TrimSpace(c.admin.must("ui", "https://"+follower+"/ui/tasks?state=failed")), "/ui/")
+	require.Equal(t, "https://"+follower, address)
+	_, page = get(signIn)
+	require.Contains(t, page, "<option selected>failed")
 }

@@ -25,6 +25,9 @@ type Source struct {
 	Authenticate func(http.Handler) http.Handler
 	// View returns the newest view that is available before ctx ends; nil if this master does not lead.
 	View func(ctx context.Context) *mastercore.View
+	// CatchingUp reports whether this master has just become the leader, and has yet to hear from some
+	// master, slave or framework.
+	CatchingUp func(mastercore.Summary) bool
 	// Forward passes a request on to the leader. It returns false, and answers nothing, if this
 	// master leads or knows no leader.
 	Forward func(http.ResponseWriter, *http.Request) bool

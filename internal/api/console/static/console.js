@@ -1,6 +1,6 @@
 // Keeps the page live, and moves between pages without loading the document again.
 import { closeDialog, confirmAction } from "./actions.js";
-import { byID, isolateNames, morph, parse, showTimes, toast } from "./dom.js";
+import { byID, isolateNames, keepingFocus, morph, parse, showAddresses, showTimes, toast } from "./dom.js";
 import { download } from "./download.js";
 import { onKey, showHelp, toggleTheme } from "./keys.js";
 import { loadEarlier, syncLog } from "./log.js";
@@ -45,7 +45,7 @@ function filterOf(control) {
 function show(html) {
   const app = parse(html).getElementById("app");
   if (!app) throw new Error("the answer is not a page of the console");
-  morph(byID("app"), app);
+  keepingFocus(() => morph(byID("app"), app));
   if (!typing) {
     for (const control of staleControls()) control.value = filterOf(control);
   }
@@ -168,8 +168,13 @@ document.addEventListener("input", filter);
 document.addEventListener("submit", filter);
 document.addEventListener("keydown", onKey);
 document.addEventListener("visibilitychange", listen);
+byID("confirm").addEventListener("close", () => {
+  // An update may have removed the button that opened the dialog.
+  if (!byID("app").contains(document.activeElement)) byID("main").focus({ preventScroll: true });
+});
 addEventListener("popstate", () => go(location.href, "replace"));
 setInterval(() => showTimes(document), 1000);
 showTimes(document);
+showAddresses(document);
 isolateNames(byID("app"));
 listen();

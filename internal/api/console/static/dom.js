@@ -19,17 +19,45 @@ export function byID(id) {
 export function parse(html) {
   const page = new DOMParser().parseFromString(html, "text/html");
   showTimes(page);
+  showAddresses(page);
   isolateNames(page.body);
   return page;
 }
 
-const letter = String.raw`[\p{sc=Hebrew}\p{sc=Arabic}\p{sc=Syriac}\p{sc=Thaana}\p{sc=Nko}\p{sc=Adlam}]`;
-/** Matches words that are written from right to left. */
-const rightToLeft = new RegExp(String.raw`(${letter}(?:${letter}|\p{M}|[ _\u0640\u200c-]+(?=${letter}))*)`, "u");
+/**
+ * Completes the commands that take the address of a page. A master behind a proxy does not know it.
+ * @param {Document} page
+ */
+export function showAddresses(page) {
+  for (const command of page.querySelectorAll("code[data-page]")) {
+    const address = new URL(command.getAttribute("data-page") ?? "", location.href).href;
+    command.append(` '${address.replaceAll("'", "%27")}'`);
+  }
+}
 
 /**
- * Puts right-to-left words into elements of their own. Otherwise they swap places with the numbers
- * and signs beside them.
+ * Runs a change of the page. If that removes the element with the focus, one nearby gets the focus.
+ * @param {() => void} change
+ */
+export function keepingFocus(change) {
+  const main = byID("main");
+  const focused = document.activeElement;
+  const around = [];
+  for (let e = focused?.parentElement; e && e !== main && main.contains(e); e = e.parentElement) around.push(e);
+
+  change();
+  if (!focused || focused.isConnected) return;
+  const nearest = around.find((e) => e.isConnected);
+  (nearest?.querySelector("button") ?? nearest?.querySelector("a") ?? main).focus({ preventScroll: true });
+}
+
+const letter = String.raw`[\p{sc=Hebrew}\p{sc=Arabic}\p{sc=Syriac}\p{sc=Thaana}\p{sc=Nko}\p{sc=Adlam}]`;
+/** Matches right-to-left words with the signs and numbers between them, and the numbers that follow. */
+const rightToLeft = new RegExp(String.raw`(${letter}(?:[^\p{L}\n]*?${letter})*\p{M}*(?:[ ,.:_-]*\p{Nd}+)*)`, "u");
+
+/**
+ * Puts the right-to-left names in a sentence into elements of their own. Otherwise they swap places with
+ * the signs beside them. The master has done so for values that stand alone.
  * @param {Element} root
  */
 export function isolateNames(root) {

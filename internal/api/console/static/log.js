@@ -3,21 +3,26 @@ import { toast } from "./dom.js";
 import { follow, get } from "./net.js";
 
 /**
- * A part of a file, from the byte at start to the one before end.
- * @typedef {{text: string, start: number, end: number, note?: string, failed?: boolean}} Chunk
+ * A part of a log, between two cursors that only the master reads. The next chunk replaces a passing one.
+ * @typedef {{text: string, start: string, end: string, note?: string, failed?: boolean, passing?: boolean}} Chunk
  */
+
+/** The cursors of a log's two ends. */
+const logStart = "0";
+const logEnd = "-1";
 
 /** How many characters the page keeps. */
 const maxText = 2_000_000;
 
-/** @type {{pane: HTMLElement, end: number, stop: AbortController} | null} */
+/** @type {{pane: HTMLElement, end: string, stop: AbortController} | null} */
 let shown = null;
 
 /** @param {Chunk} chunk */
 function render(chunk) {
   const span = document.createElement("span");
   span.textContent = chunk.text;
-  span.dataset.start = String(chunk.start);
+  span.dataset.start = chunk.start;
+  span.toggleAttribute("data-passing", chunk.passing === true);
   if (chunk.note) {
     const note = document.createElement("span");
     note.className = "note";
@@ -28,12 +33,12 @@ function render(chunk) {
 }
 
 /** @param {HTMLElement} pane */
-const startOf = (pane) => Number(pane.firstElementChild?.getAttribute("data-start") ?? 0);
+const startOf = (pane) => pane.firstElementChild?.getAttribute("data-start") ?? logStart;
 
 /** @param {HTMLElement} pane */
 function offerEarlier(pane) {
   const button = document.getElementById("earlier");
-  if (button) button.hidden = startOf(pane) === 0;
+  if (button) button.hidden = startOf(pane) === logStart;
 }
 
 /** Loads the part of the file before the first one that is shown. */
@@ -43,7 +48,7 @@ export async function loadEarlier() {
   const before = startOf(pane);
   try {
     /** @type {Chunk} */
-    const chunk = await (await get(`${pane.dataset.log}&before=${before}`)).json();
+    const chunk = await (await get(`${pane.dataset.log}&before=${encodeURIComponent(before)}`)).json();
     if (chunk.failed) return toast(chunk.note ?? "");
     if (startOf(pane) !== before) return;
     const span = render(chunk);
@@ -62,7 +67,7 @@ export function syncLog() {
   if (same && !document.hidden && !shown?.stop.signal.aborted) return;
   shown?.stop.abort();
   if (!(pane instanceof HTMLElement) || document.hidden) return;
-  const state = { pane, end: same && shown ? shown.end : -1, stop: new AbortController() };
+  const state = { pane, end: same && shown ? shown.end : logEnd, stop: new AbortController() };
   shown = state;
   /** @param {Chunk} chunk */
   const append = (chunk) => {
@@ -70,14 +75,13 @@ export function syncLog() {
     pane.querySelector("[data-passing]")?.remove();
     if (!chunk.failed) state.end = chunk.end;
     if (chunk.text || chunk.note) pane.append(render(chunk));
-    if (chunk.failed || chunk.end === 0) pane.lastElementChild?.toggleAttribute("data-passing", !chunk.text && !!chunk.note);
     let excess = (pane.textContent ?? "").length - maxText;
-    while (excess > 0 && pane.firstElementChild) {
+    while (excess > 0 && pane.firstElementChild && pane.childElementCount > 1) {
       excess -= (pane.firstElementChild.textContent ?? "").length;
       pane.firstElementChild.remove();
     }
     if (atEnd) pane.scrollTop = pane.scrollHeight;
     offerEarlier(pane);
   };
-  follow(() => `${pane.dataset.log}&from=${state.end}`, state.stop.signal, append, () => {});
+  follow(() => `${pane.dataset.log}&from=${encodeURIComponent(state.end)}`, state.stop.signal, append, () => {});
 }

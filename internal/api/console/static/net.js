@@ -1,4 +1,5 @@
 // Talks to the master that served the page and, if that one dies, to the others.
+import { register } from "./streams.js";
 
 /** @param {string} name */
 const meta = (name) => document.querySelector(`meta[name="${name}"]`)?.getAttribute("content") ?? "";
@@ -14,6 +15,9 @@ const sessionHeader = "Meros-Session";
 
 /** Milliseconds without an answer or a heartbeat after which a master counts as dead. */
 export const silence = 12000;
+
+/** Milliseconds between the connections of a stream that may not keep one. */
+const turnEvery = 2000;
 
 /** Reports whether the master in use is the one that served the page, and so gets its cookie. */
 export const atHome = () => current === 0;
@@ -110,11 +114,13 @@ export async function endSession() {
  * @param {(status: number) => void} onTrouble gets the HTTP status, or 0 if there was no answer
  */
 export async function follow(path, signal, onData, onTrouble) {
+  const mayStayOpen = register(signal);
   for (let failures = 0; !signal.aborted; ) {
     const used = current;
     const began = Date.now();
     const stalled = new AbortController();
     let timer = 0;
+    let gaveWay = false;
     try {
       const options = { headers: { Accept: "text/event-stream" }, signal: AbortSignal.any([signal, stalled.signal]) };
       const response = await request(path(), options);
@@ -124,7 +130,7 @@ export async function follow(path, signal, onData, onTrouble) {
         onTrouble(response.status);
       } else {
         const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-        for (let buffer = ""; ; ) {
+        for (let buffer = ""; !gaveWay; ) {
           clearTimeout(timer);
           timer = setTimeout(() => stalled.abort(), silence);
           const { done, value } = await reader.read();
@@ -134,14 +140,16 @@ export async function follow(path, signal, onData, onTrouble) {
           for (const event of events) {
             if (event.startsWith("data: ")) onData(JSON.parse(event.slice(6)));
           }
+          gaveWay = events.length > 0 && !mayStayOpen();
         }
+        if (gaveWay) await reader.cancel();
       }
     } catch {
       if (stalled.signal.aborted) leave(used);
       if (!signal.aborted) onTrouble(0);
     }
     clearTimeout(timer);
-    failures = Date.now() - began > silence ? 0 : failures + 1;
-    await new Promise((done) => setTimeout(done, Math.min(250 * failures, 3000)));
+    failures = gaveWay || Date.now() - began > silence ? 0 : failures + 1;
+    await new Promise((done) => setTimeout(done, gaveWay ? turnEvery : Math.min(250 * failures, 3000)));
   }
 }
