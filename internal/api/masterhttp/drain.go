@@ -7,10 +7,21 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// drainWaitJSON is empty unless a slave's drain waits for disruption budgets.
+// drainWaitJSON is empty unless a slave's drain waits for disruption budgets, or has overruled some.
 type drainWaitJSON struct {
-	Deadline time.Time       `json:"drain_deadline,omitzero"`
-	Holds    []drainHoldJSON `json:"drain_holds,omitempty"`
+	Deadline  time.Time       `json:"drain_deadline,omitzero"`
+	Holds     []drainHoldJSON `json:"drain_holds,omitempty"`
+	Overruled []overruledJSON `json:"drain_overruled,omitempty"`
+}
+
+type overruledJSON struct {
+	Framework  offer.FrameworkID `json:"framework_id"`
+	Budget     string            `json:"budget"`
+	MinRunning int               `json:"min_running"`
+	Available  int               `json:"available"`
+	HasVolumes bool              `json:"has_volumes,omitempty"`
+	Starting   bool              `json:"starting,omitempty"`
+	Failed     offer.TaskID      `json:"failed_task,omitempty"`
 }
 
 type drainHoldJSON struct {
@@ -21,7 +32,10 @@ type drainHoldJSON struct {
 	Tasks      int               `json:"tasks"`
 }
 
-func drainWaitOf(w *mastercore.DrainWait) (out drainWaitJSON) {
+func drainWaitOf(w *mastercore.DrainWait, overruled []mastercore.OverruledBudget) (out drainWaitJSON) {
+	for _, b := range overruled {
+		out.Overruled = append(out.Overruled, overruledJSON{b.Framework, b.Budget.Name, b.Budget.MinRunning, b.Available, b.HasVolumes, b.Starting, b.Failed})
+	}
 	if w == nil {
 		return out
 	}

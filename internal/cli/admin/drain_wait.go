@@ -4,67 +4,67 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
-	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
-// maxClockSkew is how far this machine's clock may lag behind the master's.
-const maxClockSkew = time.Minute
+// replacementAllowance is how long a framework may take to place a replacement after a task was
+// killed, and the leader to report that.
+const replacementAllowance = 3 * time.Second
 
-// A drainWatch remembers the budgets that held a drain up. The master forgets them at the deadline.
+// A drainWatch follows a drain to its end.
 type drainWatch struct {
-	slave     offer.SlaveID
-	deadline  time.Duration
-	requested time.Time
-	removes   bool // the drain is to mark the slave gone
-
-	began    time.Time    // by the master's clock
-	lastHeld client.Slave // the last view with holds
-	released time.Time    // when they were first seen gone
+	slave          offer.SlaveID
+	ignoresBudgets bool
+	removes        bool // the drain is to mark the slave gone
 }
 
-func (w *drainWatch) observe(s client.Slave) {
-	switch {
-	case len(s.DrainHolds) > 0:
-		if w.began.IsZero() {
-			w.began = s.DrainDeadline.Add(-w.deadline)
-		}
-		w.lastHeld = s
-		w.released = time.Time{}
-	case w.released.IsZero():
-		w.released = time.Now()
-	}
-}
-
-// overdue reports whether the holds lasted until the deadline.
-func (w *drainWatch) overdue() bool {
-	held := w.deadline > 0 && len(w.lastHeld.DrainHolds) > 0
-	elapsed := w.released.Sub(w.requested) >= w.deadline
-	postponed := w.lastHeld.DrainDeadline.Sub(w.released) > maxClockSkew // a new leader counts anew
-	return held && elapsed && !postponed
+// awaitsReplacement reports whether an overruled budget may yet turn out to be an outage.
+func (w *drainWatch) awaitsReplacement(s client.Slave) bool {
+	mayMove := func(b client.OverruledBudget) bool { return !b.HasVolumes }
+	return !w.ignoresBudgets && slices.ContainsFunc(s.DrainOverruled, mayMove) && len(describeOutages(s)) == 0
 }
 
 // checkDeadline warns if the deadline has overruled budgets, and fails if that has caused an outage.
-func (w *drainWatch) checkDeadline(cmd *cobra.Command, c *client.Client) error {
-	if !w.overdue() {
+func (w *drainWatch) checkDeadline(cmd *cobra.Command, s client.Slave) error {
+	if w.ignoresBudgets || len(s.DrainOverruled) == 0 {
 		return nil
 	}
-	holds := w.lastHeld.DrainHolds
+	var holds []client.DrainHold
+	for _, b := range s.DrainOverruled {
+		holds = append(holds, client.DrainHold{Budget: b.Budget, Available: b.Available, MinRunning: b.MinRunning})
+	}
 	cmdutil.PrintNotice(cmd.ErrOrStderr(), "the deadline passed while waiting for replacements of %s, so the remaining tasks were killed", describeHolds(holds))
 
-	outages := work.OverdueDrain{Slave: w.slave, Began: w.began, Holds: holds}.Outages(cmd, c)
+	outages := describeOutages(s)
 	if len(outages) == 0 {
 		return nil
 	}
 	shown := outages[:min(len(outages), cmdutil.MaxProblemsShown)]
 	return fmt.Errorf("slave %s is drained, but %s; before you drain another slave, check with meros status", w.slave, strings.Join(shown, "; "))
+}
+
+// describeOutages leaves out the services that have volumes or merely wait for a place, because they
+// may need the drained slave back.
+func describeOutages(s client.Slave) (outages []string) {
+	for _, b := range s.DrainOverruled {
+		shortage := fmt.Sprintf("%s has %d available (minimum %d)", b.Budget, b.Available, b.MinRunning)
+		switch {
+		case b.HasVolumes:
+		case b.Failed != "":
+			outages = append(outages, fmt.Sprintf("%s, and a replacement failed (task %s)", shortage, b.Failed))
+		case b.Starting:
+			outages = append(outages, shortage+" until a replacement is ready")
+		}
+	}
+	return outages
 }
 
 // checkRemoved fails if the masters have kept a drained slave that was to be marked gone.
@@ -80,23 +80,23 @@ func (w *drainWatch) checkRemoved(s client.Slave) error {
 func (w *drainWatch) wait(cmd *cobra.Command, c *client.Client) error {
 	ctx, id := cmd.Context(), w.slave
 	p := cmdutil.NewProgress(cmd.ErrOrStderr())
-	answered := time.Now()
+	busy := time.Now() // when the slave was last seen draining
 	for pause := 50 * time.Millisecond; ; pause = min(pause*3/2, time.Second) {
 		s, err := c.FindSlave(ctx, string(id))
 		switch {
 		case ctx.Err() != nil:
-		case errors.Is(err, client.ErrNotFound) || err != nil && time.Since(answered) > cmdutil.OutageLimit:
+		case errors.Is(err, client.ErrNotFound) || err != nil && time.Since(busy) > cmdutil.OutageLimit:
 			return fmt.Errorf("cannot follow the drain of slave %s: %w", id, err)
 		case err != nil:
 		case s.Drained || s.State == "gone":
 			p.Say(string(id), "drain", "drained")
-			w.observe(client.Slave{})
-			return errors.Join(w.checkDeadline(cmd, c), w.checkRemoved(s))
+			if !w.awaitsReplacement(s) || time.Since(busy) > replacementAllowance {
+				return errors.Join(w.checkDeadline(cmd, s), w.checkRemoved(s))
+			}
 		case !s.Draining:
 			return fmt.Errorf("slave %s was reactivated before it was empty", id)
 		default:
-			answered = time.Now()
-			w.observe(s)
+			busy = time.Now()
 			p.Say(string(id), "drain", describeDrain(s))
 		}
 		select {

@@ -112,7 +112,7 @@ func newDrain() *cobra.Command {
 			return err
 		}
 		before, _ := c.FindSlave(cmd.Context(), string(id)) // only for the notice
-		watch := drainWatch{slave: id, deadline: deadline, requested: time.Now(), removes: gone}
+		watch := drainWatch{slave: id, ignoresBudgets: deadline == 0, removes: gone}
 		if err := c.Drain(cmd.Context(), id, how); err != nil {
 			return err
 		}
@@ -129,9 +129,9 @@ until meros reactivate. SLAVE is an id or a host name. A task with a disruption 
 Marathon instance, stays until its service has enough others available, or until the deadline.
 With --finish, a task whose time limit ends before the deadline, such as a short batch job, runs to its end.
 
-With --wait, the exit status is 1 if the deadline leaves a Marathon app or pod below its minimum after a
-replacement has failed, or with no available instance while one is starting elsewhere. The slave is drained
-all the same. This does not apply to apps with persistent volumes, or with --deadline 0.`
+With --wait, the exit status is 1 if the deadline has left a service below its minimum, and a replacement has
+failed or is still starting. The slave is drained all the same, and a repeated command fails until the service
+has recovered. This does not apply to services with persistent volumes, or with --deadline 0.`
 	cmd.Flags().BoolVar(&wait, "wait", false, "print the progress until the slave is empty")
 	cmdutil.AddTimeout(cmd, "wait", "the drain continues")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "the longest that a task may take to shut down; by default its own grace period")

@@ -75,6 +75,8 @@ func (c *Core) continueDrain(n uint32, s *slave) {
 	if !s.busy { // else the registry may already have ended the drain
 		if c.tick < more.drainBy {
 			c.evictWithinBudgets(s)
+		} else {
+			c.overruleBudgets(n, s)
 		}
 		if c.tick >= more.drainBy || !c.holdsDrain(s) {
 			c.sendDrain(s)

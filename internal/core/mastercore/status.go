@@ -64,6 +64,7 @@ func (c *Core) applyStatus(slot uint32, slave *slave, status *offer.Status, late
 	switch {
 	case latest.Terminal():
 		c.dropServiceInstance(task)
+		c.noteBudgetFailure(slot, slave)
 		c.keepRoom(slot, slave) // if it was a service, for its replacement
 		c.releaseTask(task, slave)
 		if status.UUID.IsZero() && status.State.Terminal() {

@@ -40,6 +40,10 @@ type taskSet struct {
 	setByStart moment
 	declared   bool // the framework has declared the budget, which overrides what its tasks say
 	running    int  // the tasks of a budget that are counted; read it through spareInBudget
+
+	overrulings int          // the drains whose deadlines have left it short; see drain_overruled.go
+	failed      offer.TaskID // the last task that ended by itself, at failedAt
+	failedAt    moment
 }
 
 type setKey struct {
@@ -110,11 +114,16 @@ func (c *Core) dropPlanInfo(slot uint32) {
 		} else {
 			c.planInfos[last].gang.index = m.index
 		}
-		if len(set.slots) == 0 && !set.declared {
-			delete(c.sets, set.key)
-		}
+		c.dropUnusedSet(set)
 	}
 	delete(c.planInfos, slot)
+}
+
+func (c *Core) dropUnusedSet(set *taskSet) {
+	unused := len(set.slots) == 0 && !set.declared && set.overrulings == 0
+	if unused && c.sets[set.key] == set {
+		delete(c.sets, set.key)
+	}
 }
 
 // declareBudgets takes over the budgets that a framework states. One of zero is forgotten with its

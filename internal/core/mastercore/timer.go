@@ -31,6 +31,7 @@ const (
 	timerFallback
 	timerResume
 	timerSlaveIDs
+	timerOverruled
 )
 
 // timer is an entry of the timer heap. Timers are never cancelled: one is ignored if its owner's
@@ -131,6 +132,8 @@ func (c *Core) runTimers() {
 			c.resumeByItself()
 		case timerSlaveIDs:
 			c.endSlaveIDWait()
+		case timerOverruled:
+			c.followOverruled()
 		case timerHeldKill:
 			c.retryHeldKill(uint32(t.of), t.at)
 		case timerConfirm:

@@ -20,7 +20,32 @@ func TestDrainWait_FailsIfTheDeadlineCausesAnOutage(t *testing.T) {
 
 		out, err := c.try("", "drain --wait --deadline 10s going")
 		require.ErrorContains(t, err, "/web has 0 available (minimum 3), and a replacement failed", out)
-		require.ErrorContains(t, err, "/pod has 0 available (minimum 1), and a replacement failed")
+		require.ErrorContains(t, err, "/pod has 0 available (minimum 2), and a replacement failed")
+
+		time.Sleep(time.Minute)
+		_, err = c.try("", "drain --wait --deadline 10s going")
+		require.ErrorContains(t, err, "/web has 0 available (minimum 3)", "the command is repeated")
+		c.run("drain --wait --deadline 0 going")
+
+		c.run("apps delete --yes /web")
+		time.Sleep(2 * time.Second)
+		_, err = c.try("", "drain --wait going")
+		require.ErrorContains(t, err, "/pod")
+		require.NotContains(t, err.Error(), "/web")
+	})
+}
+
+func TestDrainWait_FailsForAControllersService(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.join("going", permanent)
+		c.apply(`{kind: daemon, name: shop, spec: {copies: 2}}`)
+		c.join("ash", permanent).kernel.broken.Store(true)
+
+		for range 2 {
+			out, err := c.try("", "drain --wait --deadline 10s going")
+			require.ErrorContains(t, err, "shop~copies has 0 available", out)
+			time.Sleep(time.Minute)
+		}
 	})
 }
 
@@ -31,9 +56,10 @@ func TestDrainWait_ASlowReplacement(t *testing.T) {
 		c.join("birch", permanent)
 
 		out, err := c.try("", "drain --wait --deadline 5s ash")
-		require.ErrorContains(t, err, "/web has no available instance until its replacement is ready", out)
-		c.run("reactivate ash")
+		require.ErrorContains(t, err, "/web has 0 available (minimum 1) until a replacement is ready", out)
 		time.Sleep(20 * time.Second)
+		require.NotContains(t, c.run("drain --wait ash"), "deadline passed", "it has recovered")
+		c.run("reactivate ash")
 
 		require.NotContains(t, c.run("drain --wait birch"), "deadline passed")
 		c.run("reactivate birch")

@@ -104,12 +104,24 @@ var (
 	functions = task.Funcs(step, workflow)
 )
 
-type daemonSpec struct{ Endless bool }
+type daemonSpec struct {
+	Endless bool
+	Copies  int    // makes it a set of replicas
+	Secret  string // that its tasks use
+}
 
 // daemon starts one task, and leaves its retries to the launcher.
 var daemon = controller.Kind[daemonSpec, struct{}]{Name: "daemon",
 	Reconcile: func(o *controller.Object[daemonSpec, struct{}], p *controller.Pass) error {
-		p.Start("main", "1", launcher.Task{Task: offer.Task{Command: &offer.Command{Shell: true, Value: "serve " + o.Name},
-			Resources: resource.Must("cpus:0.1;mem:32"), Endless: o.Spec.Endless}})
+		t := launcher.Task{Task: offer.Task{Command: &offer.Command{Shell: true, Value: "serve " + o.Name},
+			Resources: resource.Must("cpus:0.1;mem:32"), Endless: o.Spec.Endless}}
+		if o.Spec.Secret != "" {
+			t.Task.Secrets = []offer.SecretRef{{Name: o.Spec.Secret, Variable: "SECRET"}}
+		}
+		if o.Spec.Copies > 0 {
+			p.Replicas("copies", controller.Replicas{Task: t, Count: o.Spec.Copies})
+		} else {
+			p.Start("main", "1", t)
+		}
 		return nil
 	}}
