@@ -76,6 +76,7 @@ func (v *viewData) Problems() (out []Problem) {
 	all.frameworkProblems(addFrom)
 	all.workProblems(addFrom)
 	all.serviceWaitProblems(addFrom)
+	all.portProblems(addFrom)
 	return out
 }
 

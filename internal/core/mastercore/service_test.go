@@ -214,7 +214,7 @@ func TestServices_BadInput(t *testing.T) {
 	found, _ := w.core.View().Services("b")
 	require.Equal(t, []string{"service port 10000 of b is not served: it is taken by a"}, found[0].Problems)
 	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 reset all a = b = ssh = 10000:a")
-	w.expect(w.send(1, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: "t1", State: offer.Failed}, Latest: offer.Failed}),
+	w.expect(w.send(1, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: "t1", State: offer.Finished}, Latest: offer.Finished}),
 		"c1 a gone -t1", "c1 10000:b")
 }
 
@@ -305,7 +305,7 @@ func TestServices_PortIsNarrowByDefault(t *testing.T) {
 		return task
 	}
 	end := func(slave ConnID, id offer.TaskID) []string {
-		return w.send(slave, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: id, State: offer.Failed}, Latest: offer.Failed})
+		return w.send(slave, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: id, State: offer.Finished}, Latest: offer.Finished})
 	}
 	w.send(1, &message.FollowServices{Begin: true})
 	w.expect(w.launch(1, w.serviceTask("t1", "a", 10000)), "c1 a -t1", "c1 10000:a")

@@ -32,6 +32,7 @@ const (
 	timerResume
 	timerSlaveIDs
 	timerOverruled
+	timerVacantPorts
 )
 
 // timer is an entry of the timer heap. Timers are never cancelled: one is ignored if its owner's
@@ -134,6 +135,8 @@ func (c *Core) runTimers() {
 			c.endSlaveIDWait()
 		case timerOverruled:
 			c.followOverruled()
+		case timerVacantPorts:
+			c.followVacantPorts()
 		case timerHeldKill:
 			c.retryHeldKill(uint32(t.of), t.at)
 		case timerConfirm:
