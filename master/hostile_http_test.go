@@ -99,14 +99,14 @@ func TestRequestsThatAreNotServed(t *testing.T) {
 // One address has a share of the connections, and not those of others.
 func TestManyConnectionsOfOneAddress(t *testing.T) {
 	attack(t, "that are kept open", func(t *testing.T, a *arena) {
-		answered := func(from string) (net.Conn, bool) {
-			nc, err := a.network.From(from).Dial(t.Context(), masterAddress)
-			require.NoError(t, err)
-			_, err = io.WriteString(nc, "GET /health HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
-			if err == nil {
-				_, err = http.ReadResponse(bufio.NewReader(nc), nil)
+		answered := func(from string) (net.Conn, bool) { // a probe's sender is not identified
+			nc, status, body := a.keepOpen(from, "/health")
+			if status != http.StatusOK {
+				require.Equal(t, http.StatusTooManyRequests, status)
+				require.Contains(t, body, "128 from one address")
+				require.NoError(t, nc.Close())
 			}
-			return nc, err == nil
+			return nc, status == http.StatusOK
 		}
 		var open []net.Conn
 		for len(open) < 200 {
@@ -126,6 +126,26 @@ func TestManyConnectionsOfOneAddress(t *testing.T) {
 		require.True(t, ok, "there is room again")
 		a.opened = append(append(a.opened, again), open...)
 	})
+	attack(t, "of a trusted caller", func(t *testing.T, a *arena) {
+		for n := range 600 {
+			nc, status, body := a.keepOpen("workstation", "/access/whoami")
+			a.opened = append(a.opened, nc)
+			require.Equal(t, http.StatusOK, status, "connection %d: %s", n, body)
+		}
+	})
+}
+
+// keepOpen sends a GET on a new connection, which it leaves open.
+func (a *arena) keepOpen(from, path string) (_ net.Conn, status int, body string) {
+	nc, err := a.network.From(from).Dial(a.t.Context(), masterAddress)
+	require.NoError(a.t, err)
+	_, err = io.WriteString(nc, "GET "+path+" HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+	require.NoError(a.t, err)
+	response, err := http.ReadResponse(bufio.NewReader(nc), nil)
+	require.NoError(a.t, err)
+	text, err := io.ReadAll(response.Body)
+	require.NoError(a.t, err)
+	return nc, response.StatusCode, string(text)
 }
 
 // A reader takes what the master says when it likes.

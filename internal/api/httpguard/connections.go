@@ -25,11 +25,11 @@ func CapConnections(next http.Handler) http.Handler {
 	})
 }
 
-// AdmitConnection counts a connection against the cap of the first named caller that uses it. When
-// it returns false, it has answered the request.
+// AdmitConnection counts a connection against the cap of the first named or trusted caller that uses
+// it. When it returns false, it has answered the request.
 func AdmitConnection(w http.ResponseWriter, r *http.Request, slots *callerslots.Counter, limit int) bool {
 	ctx := r.Context()
-	if p, _ := access.PrincipalFrom(ctx); p.Name == "" {
+	if isStranger(ctx) {
 		return true
 	}
 	err := transport.HoldWithConn(ctx, func() (release func(), err error) {
@@ -41,7 +41,7 @@ func AdmitConnection(w http.ResponseWriter, r *http.Request, slots *callerslots.
 // AdmitRequest is AdmitConnection for a connection that a proxy shares between callers. It counts
 // against each caller's cap only until done is called.
 func AdmitRequest(w http.ResponseWriter, r *http.Request, slots *callerslots.Counter, limit int) (done func(), ok bool) {
-	if p, _ := access.PrincipalFrom(r.Context()); p.Name == "" {
+	if isStranger(r.Context()) {
 		return func() {}, true
 	}
 	release, err := takeConnection(r.Context(), slots, limit)
@@ -51,10 +51,14 @@ func AdmitRequest(w http.ResponseWriter, r *http.Request, slots *callerslots.Cou
 	return release, true
 }
 
+func isStranger(ctx context.Context) bool {
+	p, _ := access.PrincipalFrom(ctx)
+	return p.Name == "" && !p.In(access.GroupLocal)
+}
+
 func takeConnection(ctx context.Context, slots *callerslots.Counter, limit int) (release func(), err error) {
 	release, err = slots.Take(ctx, "connections", limit)
-	// A tenant with a token must not use up the room for all connections without a certificate.
-	if terms, _ := access.TermsOf(ctx); err == nil && terms.Capped() {
+	if err == nil { // or its long polls would use up the room for its host's new connections
 		transport.NoStranger(ctx)
 	}
 	return release, err

@@ -31,13 +31,14 @@ func ServeHTTP(ctx context.Context, ln net.Listener, handler http.Handler, conn 
 		ErrorLog:    ErrorLog(log),
 		BaseContext: func(net.Listener) context.Context { return ctx }, ConnContext: conn}
 	if strangers != nil {
-		limited := &limitedListener{Listener: ln, limit: strangers, log: log, leave: map[net.Conn]func(){}}
+		limited := newLimitedListener(ln, strangers, log)
 		ln, srv.ConnState = limited, limited.changed
+		srv.Handler = limited.guard(handler)
 		srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 			if conn != nil {
 				ctx = conn(ctx, c)
 			}
-			return context.WithValue(ctx, strangerKey{}, func() { limited.forget(c) })
+			return context.WithValue(ctx, strangerKey{}, stranger{limited, c})
 		}
 	}
 	trackConns(srv)
@@ -63,15 +64,6 @@ func ServeHTTP(ctx context.Context, ln net.Listener, handler http.Handler, conn 
 	cancelStop()
 	<-done
 	return err
-}
-
-type strangerKey struct{}
-
-// NoStranger has the connection of a request, which has its context, not count as a stranger's any more: something else bounds it.
-func NoStranger(ctx context.Context) {
-	if forget, ok := ctx.Value(strangerKey{}).(func()); ok {
-		forget()
-	}
 }
 
 // hostOf cuts the port off.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -111,26 +112,27 @@ func TestWhoeverShowsACertificateFindsRoom(t *testing.T) {
 	web := mux.Listener(HTTP)
 	ctx, cancel := context.WithCancel(t.Context())
 	var parts sync.WaitGroup
+	var log strings.Builder
 	parts.Go(func() { assert.NoError(t, mux.Run(ctx)) })
 	parts.Go(func() {
-		assert.NoError(t, ServeHTTP(ctx, web, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil, NewLimit(1, 1), slog.New(slog.DiscardHandler)))
+		assert.NoError(t, ServeHTTP(ctx, web, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil, NewLimit(1, 1), slog.New(slog.NewTextHandler(&log, nil))))
 	})
 	var clients []*http.Transport // each keeps its connection
-	get := func(config *tls.Config) error {
+	get := func(config *tls.Config) int {
 		clients = append(clients, &http.Transport{TLSClientConfig: config})
 		resp, err := (&http.Client{Transport: clients[len(clients)-1]}).Get("https://" + ln.Addr().String())
-		if err == nil {
-			err = resp.Body.Close()
-		}
-		return err
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		return resp.StatusCode
 	}
-	require.NoError(t, get(stranger))
-	require.Error(t, get(stranger))
-	require.NoError(t, get(known))
-	require.NoError(t, get(known))
+	require.Equal(t, http.StatusOK, get(stranger))
+	require.Equal(t, http.StatusTooManyRequests, get(stranger))
+	require.Equal(t, http.StatusOK, get(known))
+	require.Equal(t, http.StatusOK, get(known))
 	for _, c := range clients {
 		c.CloseIdleConnections()
 	}
 	cancel()
 	parts.Wait()
+	require.Contains(t, log.String(), "limit_per_address=1")
 }

@@ -3,9 +3,6 @@ package transport
 import (
 	"context"
 	"crypto/tls"
-	"log/slog"
-	"net"
-	"net/http"
 	"net/netip"
 	"sync"
 )
@@ -89,55 +86,3 @@ func origin(address string) string {
 
 // Known reports whether the other side has shown a certificate that was verified.
 func Known(state *tls.ConnectionState) bool { return state != nil && len(state.VerifiedChains) > 0 }
-
-// A limitedListener closes connections for which there is no room. Those that have shown a certificate are not counted.
-type limitedListener struct {
-	net.Listener
-	limit *Limit
-	log   *slog.Logger
-
-	mu    sync.Mutex
-	leave map[net.Conn]func()
-}
-
-func (l *limitedListener) Accept() (net.Conn, error) {
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		if t, ok := conn.(*tls.Conn); ok && Known(stateOf(t)) {
-			return conn, nil
-		}
-		leave, ok := l.limit.Enter(now, conn.RemoteAddr().String())
-		if !ok {
-			l.log.Debug("too many HTTP connections", "remote", conn.RemoteAddr())
-			_ = conn.Close()
-			continue
-		}
-		l.mu.Lock()
-		l.leave[conn] = leave
-		l.mu.Unlock()
-		return conn, nil
-	}
-}
-
-// changed is told by the server how its connections fare. One that was hijacked is its new owner's business.
-func (l *limitedListener) changed(conn net.Conn, state http.ConnState) {
-	if state == http.StateClosed || state == http.StateHijacked {
-		l.forget(conn)
-	}
-}
-
-// forget gives the room of a connection back, if it has any.
-func (l *limitedListener) forget(conn net.Conn) {
-	l.mu.Lock()
-	leave := l.leave[conn]
-	delete(l.leave, conn)
-	l.mu.Unlock()
-	if leave != nil {
-		leave()
-	}
-}
