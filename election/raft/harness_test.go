@@ -126,7 +126,7 @@ func (n *memNet) dialer(from string) func(context.Context, string) (net.Conn, er
 			return nil, syscall.ECONNREFUSED
 		}
 		if l == nil || n.dead(from, to) || n.dead(to, from) {
-			return nil, fmt.Errorf("no route from %s to %s", from, to)
+			return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("no route from %s to %s", from, to)}
 		}
 		a, b := net.Pipe()
 		select {
@@ -138,7 +138,7 @@ func (n *memNet) dialer(from string) func(context.Context, string) (net.Conn, er
 		case <-ctx.Done():
 		}
 		_, _ = a.Close(), b.Close()
-		return nil, fmt.Errorf("%s does not answer", to)
+		return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("%s does not answer", to)}
 	}
 }
 

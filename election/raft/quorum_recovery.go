@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	hraft "github.com/hashicorp/raft"
@@ -22,8 +23,7 @@ import (
 
 var (
 	// ErrStillThere is returned by RecoverQuorum while another master of the configuration answers.
-	// The caller's dial function returns it for an address that accepts connections but could not be
-	// queried.
+	// It also stands for an address that may accept connections, but could not be queried.
 	ErrStillThere = errors.New("raft: another master is still running")
 	// ErrExpelled is returned by Run when the cluster was recovered without this master. Empty its
 	// data directory and let it join again.
@@ -49,10 +49,11 @@ type Recovered struct {
 // RecoverQuorum turns the stopped master in cfg.Dir into a cluster of one, after a majority of the
 // masters is permanently lost. Of cfg, only Dir, NodeID and Cluster are used.
 //
-// It first contacts every other master with dial. If one answers, or dial's error wraps
-// ErrStillThere, it changes nothing and returns ErrStillThere with that master's name and last
-// entry. Of several survivors, recover the one whose last entry has the highest term, and then the
-// highest index.
+// It first contacts every other master with dial. A master counts as gone only if the connection
+// fails: dial's error wraps a *net.OpError of the operation "dial", or syscall.ECONNREFUSED. After any
+// other result, such as a failed TLS handshake, it changes nothing and returns ErrStillThere, with the
+// last entry of a master that answers. Of several survivors, recover the one whose last entry has the
+// highest term, and then the highest index.
 //
 // Every entry of this master that may have been committed is kept, and entries that only the lost
 // masters had are lost. The next term begins with Env.AfterLoss. The other masters must not run again
@@ -232,6 +233,8 @@ func checkAllGone(ctx context.Context, dial func(context.Context, string) (net.C
 				answers[i] = fmt.Errorf("%w: %s answers at %s; its log ends at %v, this one's at %v", ErrStillThere, other.Node, p.Address, other.At, lastEntry)
 			case errors.Is(err, ErrStillThere):
 				answers[i] = fmt.Errorf("%w (%s)", err, p.ID)
+			case !failedToConnect(err):
+				answers[i] = fmt.Errorf("%w: %s may be at %s, but could not be queried: %w", ErrStillThere, p.ID, p.Address, err)
 			}
 		})
 	}
@@ -240,6 +243,11 @@ func checkAllGone(ctx context.Context, dial func(context.Context, string) (net.C
 		return err
 	}
 	return errors.Join(answers...)
+}
+
+func failedToConnect(err error) bool {
+	failure, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork && failure.Op == "dial" || errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // probePeer returns the hello of the master at address. The error wraps ErrStillThere if something

@@ -2,7 +2,10 @@ package raft
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -87,6 +90,12 @@ func TestRecoverQuorum_OneSurvivor(t *testing.T) {
 		_, err = w.recover(survivor)
 		require.ErrorIs(t, err, ErrStillThere)
 		require.ErrorContains(t, err, other.nodeID+" answers at "+other.addr+"; its log ends at term")
+		require.Equal(t, before, content(t, survivor.dir))
+		for _, handshake := range []error{&tls.CertificateVerificationError{Err: io.EOF}, &net.OpError{Op: "remote error", Err: io.EOF}, context.DeadlineExceeded} {
+			_, err = RecoverQuorum(t.Context(), Config{Dir: survivor.dir}, func(context.Context, string) (net.Conn, error) { return nil, handshake })
+			require.ErrorIs(t, err, ErrStillThere)
+			require.ErrorIs(t, err, handshake)
+		}
 		require.Equal(t, before, content(t, survivor.dir))
 		other.crash()
 
