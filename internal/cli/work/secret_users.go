@@ -14,6 +14,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/apply"
@@ -22,7 +23,7 @@ import (
 
 const secretUsersTimeout = 5 * time.Second
 
-// SecretUsers returns, by secret, the apps, pods, jobs and schedules that name it and that the caller may view.
+// SecretUsers returns, by secret, the apps, pods, jobs, schedules and objects that name it and that the caller may view.
 // The error names the first framework that did not answer; the others' users are returned with it.
 func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]string, unanswered error) {
 	s, users := sideSession(cmd, master), map[string][]string{}
@@ -49,7 +50,32 @@ func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]stri
 			}
 		}
 	}
-	return users, cmp.Or(unanswered, addOldVersions(cmd, s, users), addLaunchers(cmd, s, users))
+	return users, cmp.Or(unanswered, addOldVersions(cmd, s, users), addLaunchers(cmd, s, users), addObjects(cmd, s, users))
+}
+
+// addObjects adds the objects of controllers whose tasks name a secret.
+func addObjects(cmd *cobra.Command, s *restSession, users map[string][]string) (unanswered error) {
+	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
+	defer cancel()
+	kinds, err := s.kinds(ctx)
+	unanswered = asUnanswered("the masters", err)
+
+	for _, kind := range kinds {
+		var objects []kindapi.Object
+		api, err := s.findKind(ctx, kind)
+		if err == nil {
+			objects, err = listObjects(ctx, api, kind, nil)
+		}
+		if !errors.Is(err, errNoKind) {
+			unanswered = cmp.Or(unanswered, asUnanswered(kind, err))
+		}
+		for _, o := range objects {
+			for _, secret := range o.Secrets {
+				users[secret] = append(users[secret], kind+"/"+o.Name)
+			}
+		}
+	}
+	return unanswered
 }
 
 // addOldVersions adds the apps and pods that still have instances of an earlier version which names
