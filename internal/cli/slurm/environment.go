@@ -180,7 +180,7 @@ func clusterVariables(own variables) variables {
 }
 
 func (v variables) describeSubmitter() {
-	here, _ := os.Getwd() // the caller has needed it too
+	here, _ := absolutePath("") // the caller has needed it too
 	host, _ := os.Hostname()
 	v.set("SLURM_SUBMIT_DIR", here)
 	v.set("SLURM_SUBMIT_HOST", host)

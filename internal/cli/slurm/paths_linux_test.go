@@ -25,11 +25,14 @@ func TestCommands_ResolvePathsAsTheKernelDoes(t *testing.T) {
 		assert.Contains(t, c.instead, "--chdir="+root+"/scratch/ann/data", chdir)
 	}
 
-	// The slaves may have the link, but not its target.
+	// The link may be moved while the job waits. One in an absolute name stays, because the slaves
+	// may have the link, but not its target.
 	t.Chdir(root + "/home/work")
 	require.NoError(t, os.Mkdir("sub", 0o755))
-	for _, options := range []string{"", "-D sub/.."} {
+	for options, want := range map[string]string{"": "/scratch/ann/run1", "-D sub": "/scratch/ann/run1/sub", "-D " + root + "/home/work": "/home/work"} {
 		task, _ := f.submit(t, options, emptyScript)
-		assert.Equal(t, root+"/home/work", task.Process.Directory, options)
+		assert.Equal(t, root+want, task.Process.Directory, options)
+		c, _, _ := runWith("", "srun "+options+" true")
+		assert.Contains(t, c.instead, "--chdir="+root+want, options)
 	}
 }

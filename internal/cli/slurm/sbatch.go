@@ -130,7 +130,7 @@ func (c *call) readJob() (*batchJob, error) {
 			return nil, fmt.Errorf("unable to open the script: %w", err)
 		}
 		defer file.Close()
-		path, _ := cmdutil.AbsolutePath(c.args[0]) // Getwd below reports the failure
+		path, _ := absolutePath(c.args[0]) // the job's directory, below, reports the failure
 		b.name, b.argv, from = filepath.Base(path), append([]string{path}, c.args[1:]...), file
 	}
 	inherited, err := sbatchOptions.fromEnvironment("SBATCH_", sbatchVariables)
@@ -173,7 +173,7 @@ func (c *call) readJob() (*batchJob, error) {
 	if r.err != nil {
 		return nil, errors.New(r.err.Error())
 	}
-	b.directory, err = cmdutil.AbsolutePath(r.last("chdir"))
+	b.directory, err = absolutePath(r.last("chdir"))
 	c.warnOfTemporary(b.directory, r.last("output"), r.last("error"))
 	return b, err
 }

@@ -52,7 +52,7 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	case r.has("pty") && count > 1:
 		return errors.New("--pty needs a step of one task")
 	}
-	directory, err := cmdutil.AbsolutePath(r.last("chdir"))
+	directory, err := absolutePath(r.last("chdir"))
 	priority := readPriority(r)
 	if err = cmp.Or(err, r.err); err != nil {
 		return err
