@@ -42,6 +42,9 @@ func (sv *Survey) WhyOutdated(e *Entry) string {
 			return fmt.Sprintf("slave %s has gone since, with its trash", s.Hostname)
 		}
 	}
+	if sv.newestLoss.until.After(e.Time) {
+		return fmt.Sprintf("slave %s may have purged a newer entry", sv.newestLoss.hostname)
+	}
 	return ""
 }
 

@@ -46,10 +46,11 @@ type Survey struct {
 	TrashHidden  bool     // the caller is no operator
 	LeftBehind   []LeftVolume
 
-	query     Query
-	noAddress []client.Slave // connected, but without an HTTP address
-	gone      []client.Slave
-	opened    []*client.Client
+	query      Query
+	noAddress  []client.Slave // connected, but without an HTTP address
+	gone       []client.Slave
+	newestLoss trashLoss
+	opened     []*client.Client
 }
 
 // TakeSurvey asks the masters and the frameworks, but no slave. The masters come first, so that a

@@ -52,6 +52,12 @@ func (e *Entry) String() string {
 		UsedBytes(e.Bytes), e.Hostname, e.Reason, e.Time.Local().Format(time.DateTime))
 }
 
+// A trashLoss says that a slave may have purged entries from up to a time.
+type trashLoss struct {
+	hostname string
+	until    time.Time
+}
+
 // A LeftVolume is the directory of a volume that its slave has left behind with a former identity.
 type LeftVolume struct {
 	Volume    string
@@ -79,6 +85,7 @@ func (sv *Survey) AskForTrash(ctx context.Context, id string) ([]*Entry, []Failu
 func (sv *Survey) collectTrash(ctx context.Context, id string, found func()) (entries []*Entry, failures []Failure) {
 	sv.LeftBehind = nil
 	sv.TrashUnknown = nil
+	sv.newestLoss = trashLoss{}
 	for _, s := range slices.Concat(sv.Absent, sv.noAddress) {
 		sv.TrashUnknown = append(sv.TrashUnknown, s.Hostname)
 	}
@@ -91,6 +98,9 @@ func (sv *Survey) collectTrash(ctx context.Context, id string, found func()) (en
 		sv.TrashHidden = sv.TrashHidden || answer.TrashHidden
 		if err != nil || answer.TrashHidden {
 			sv.TrashUnknown = append(sv.TrashUnknown, s.Hostname)
+		}
+		if answer.TrashLostUntil.After(sv.newestLoss.until) {
+			sv.newestLoss = trashLoss{s.Hostname, answer.TrashLostUntil}
 		}
 		for _, e := range answer.Trash {
 			e.Host, e.Slave, e.Hostname = s, s.ID, s.Hostname

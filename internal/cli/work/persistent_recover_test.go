@@ -72,6 +72,7 @@ func TestVolumes_RecoverChoosesNoEntryThatMayBeOutdated(t *testing.T) {
 	}{
 		"AllAnswer":       {},
 		"GoneEarlier":     {scene: trashScene{far: `,"state":"gone","since":"2026-03-01T11:00:00Z"`}},
+		"EarlierExpired":  {scene: trashScene{farAnswer: `{"trash_lost_until":"2026-03-01T11:00:00Z"}`}},
 		"PoolHasShrunk":   {scene: trashScene{far: `,"state":"gone","ephemeral":true,"since":` + later}},
 		"AnotherAppsData": {scene: trashScene{farAnswer: laterEntry + `,"volume":"v","role":"db","path":"data","reason":"deleted"}]}`}},
 
@@ -85,6 +86,7 @@ func TestVolumes_RecoverChoosesNoEntryThatMayBeOutdated(t *testing.T) {
 		"StillDeleting": {trashScene{sets: deleting}, "not in the trash yet"},
 		"LaterDeleted":  {trashScene{farAnswer: laterEntry + ofLaterVolume + `,"reason":"deleted"}]}`}, "trash-2 is newer"},
 		"LaterReplaced": {trashScene{farAnswer: laterEntry + ofLaterVolume + `,"reason":"replaced"}]}`}, "trash-2 is newer"},
+		"LaterExpired":  {trashScene{farAnswer: `{"trash_lost_until":` + later + `}`}, "slave far may have purged a newer entry"},
 		"RecordIsLost":  {trashScene{farAnswer: laterEntry + `,"reason":"unknown"}]}`}, "trash-2 is newer"},
 	} {
 		t.Run(name, func(t *testing.T) {

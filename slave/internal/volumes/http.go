@@ -162,6 +162,9 @@ func (s *Set) ServeList(w http.ResponseWriter, r *http.Request) {
 		answer["trash"] = s.listTrash(r.Context(), r.URL.Query().Get("trash"))
 		answer["left_behind"] = s.listLeftBehind(r.Context(), v)
 		answer["trash_hidden"] = !seesTrash(r.Context())
+		if seesTrash(r.Context()) {
+			answer["trash_lost_until"] = s.trashLostUntil()
+		}
 	}
 	if r.URL.Query().Has("missing") {
 		answer["missing"] = s.listVanished(r.Context(), v)
