@@ -519,7 +519,8 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, _ caller) (any, err
 			return nil, nil
 		}
 	}
-	content, err := s.content.get(ctx, s.storeKey(ref.Key()), offset)
+	lastByte := max(ref.Size-1, 0) // a bucket refuses a range that begins at the end
+	content, err := s.content.get(ctx, s.storeKey(ref.Key()), min(offset, lastByte))
 	if err != nil {
 		return nil, err
 	}
