@@ -257,3 +257,19 @@ func TestTimeout_OnlyTheDefaultGrows(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenServer_IsBehindTheAddressGuard(t *testing.T) {
+	t.Parallel()
+	tokens := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the token server is reached") }))
+	defer tokens.Close()
+	for host, want := range map[string]string{"127.0.0.1": "a loopback address", "0.0.0.0": "an unspecified address"} { // both are that server
+		address := fakeRegistry(t, makeImage(nil), func(w http.ResponseWriter, _ *http.Request, _ string) bool {
+			w.Header().Set("Www-Authenticate", `Bearer realm="`+strings.Replace(tokens.URL, "127.0.0.1", host, 1)+`"`)
+			w.WriteHeader(http.StatusUnauthorized)
+			return true
+		})
+		s := newStore(t, func(c *StoreConfig) { c.Registries = []Registry{{Host: address, User: "me", Password: "secret"}} })
+		_, err := s.Get(t.Context(), "c", address+"/x/y:v1")
+		require.ErrorContains(t, err, want+", which this slave does not allow")
+	}
+}

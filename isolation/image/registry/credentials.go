@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,10 +30,7 @@ func DockerCredentials(path string) (func(ctx context.Context, host string) (use
 		if err != nil {
 			return "", "", err
 		}
-		if host == "index.docker.io" {
-			host = "docker.io"
-		}
-		c, err := askStore(ctx, store, credentials.ServerAddressFromRegistry(host))
+		c, err := findLogin(ctx, store, host)
 		switch {
 		case err != nil && strings.Contains(err.Error(), "auth field"): // the error quotes the secret
 			return "", "", errors.New(`the "auth" entry is not the base64 of USER:PASSWORD`)
@@ -43,6 +41,21 @@ func DockerCredentials(path string) (func(ctx context.Context, host string) (use
 		}
 		return c.Username, c.Password, nil
 	}, nil
+}
+
+// findLogin looks for Docker Hub's login under each of its names: docker writes the first, and podman
+// the second.
+func findLogin(ctx context.Context, store credentials.Store, host string) (c auth.Credential, err error) {
+	keys := []string{"https://index.docker.io/v1/", "docker.io", "index.docker.io", "registry-1.docker.io"}
+	if !slices.Contains(keys, host) {
+		keys = []string{host}
+	}
+	for _, key := range keys {
+		if c, err = askStore(ctx, store, key); err != nil || c != auth.EmptyCredential {
+			break
+		}
+	}
+	return c, err
 }
 
 const helperTimeout = time.Minute

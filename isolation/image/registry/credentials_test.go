@@ -59,3 +59,24 @@ echo '{"Username":"helped","Secret":"for '$host'"}'
 	require.NoError(t, err)
 	require.Equal(t, "for https://index.docker.io/v1/", password, "the file is read again")
 }
+
+func TestDockerCredentials_KeysOfDockerHub(t *testing.T) {
+	const login, other = `{"username":"me","password":"right"}`, `{"username":"me","password":"wrong"}`
+	path := filepath.Join(t.TempDir(), "auth.json")
+	for _, auths := range []string{
+		`"docker.io":` + login,
+		`"index.docker.io":` + login,
+		`"registry-1.docker.io":` + login,
+		`"https://index.docker.io/v1/":{},"docker.io":` + login,
+		`"docker.io":` + other + `,"https://index.docker.io/v1/":` + login,
+	} {
+		require.NoError(t, os.WriteFile(path, []byte(`{"auths":{`+auths+`}}`), 0o600))
+		get, err := DockerCredentials(path)
+		require.NoError(t, err)
+		for host, want := range map[string]string{"docker.io": "right", "registry-1.docker.io": "right", "other.example": ""} {
+			_, password, err := get(t.Context(), host)
+			require.NoError(t, err)
+			require.Equal(t, want, password, "%s in %s", host, auths)
+		}
+	}
+}

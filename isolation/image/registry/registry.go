@@ -14,7 +14,6 @@ import (
 	"oras.land/oras-go/v2/content"
 	"oras.land/oras-go/v2/registry"
 	"oras.land/oras-go/v2/registry/remote"
-	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 	"oras.land/oras-go/v2/registry/remote/retry"
 
@@ -56,7 +55,7 @@ func explainRefusal(err error, user string) error {
 	answer, answered := errors.AsType[*errcode.ErrorResponse](err)
 	unauthorized := answered && answer.StatusCode == http.StatusUnauthorized
 	switch {
-	case !unauthorized && !errors.Is(err, auth.ErrBasicCredentialNotFound):
+	case !unauthorized:
 		return err
 	case user == "":
 		return fmt.Errorf("is private or missing, and the slave has no login for this host (see its --image-credentials): %w", err)
@@ -65,6 +64,7 @@ func explainRefusal(err error, user string) error {
 }
 
 // Open opens an image; it is an image.Opener. With the user "<token>", password is an identity token.
+// The client decides which addresses may be reached, also as the token server that the registry names.
 func Open(client *http.Client, plain bool, reference, user, password string, most int64) (
 	top func(context.Context) (string, string, []byte, error),
 	open func(context.Context, string, string, int64) (io.ReadCloser, error), err error) {
@@ -74,13 +74,9 @@ func Open(client *http.Client, plain bool, reference, user, password string, mos
 	}
 	repo := &remote.Repository{Reference: name, PlainHTTP: plain, MaxMetadataBytes: most,
 		ManifestMediaTypes: []string{ocispec.MediaTypeImageManifest, ocispec.MediaTypeImageIndex, dockerManifest, dockerList}}
-	credential := auth.Credential{Username: user, Password: password}
-	if user == tokenUser {
-		credential = auth.Credential{RefreshToken: password}
-	}
 	retrying := *client
 	retrying.Transport = &retry.Transport{Base: client.Transport, Policy: retryPolicy}
-	repo.Client = &auth.Client{Client: &retrying, Credential: auth.StaticCredential(name.Host(), credential), Cache: auth.NewCache()}
+	repo.Client = newLoginClient(retrying, user, password)
 	top = func(ctx context.Context) (string, string, []byte, error) {
 		d, r, err := repo.Manifests().FetchReference(ctx, name.ReferenceOrDefault())
 		if err != nil {
