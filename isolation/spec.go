@@ -68,7 +68,7 @@ type Spec struct {
 	// Group is the container's launch group, or nil.
 	Group *Group
 
-	// Hostname is the container's host name. Empty means the host's.
+	// Hostname is the container's host name. Empty means the host's, or a generated one on the bridge.
 	Hostname string
 
 	// WorkingDir replaces the image's working directory; empty means the image's. It needs an Image.
@@ -202,7 +202,7 @@ type Namespaces struct {
 	// it is also written to /etc/hostname and /etc/hosts.
 	Hostname string
 	// Resolver is written to /etc/hosts and /etc/resolv.conf of its own root file system. Its name
-	// servers replace any mount at /etc/resolv.conf.
+	// servers replace any mount at /etc/resolv.conf. On the host's root file system, only its hosts apply.
 	Resolver *offer.Resolver `json:",omitempty"`
 	// Hidden are absolute host paths that a container on the host's root file system cannot open. Shown
 	// and ShownReadOnly stay visible although they lie in a hidden or temporary directory. The longest
@@ -216,6 +216,8 @@ type Namespaces struct {
 type Overlay struct {
 	Layers      []string // read-only, the lowest first
 	Upper, Work string
+	// Directories are created in the mounted overlay, unless it has something at their paths.
+	Directories []string `json:",omitempty"`
 }
 
 // A Mount makes a host path or a secret visible in a container.

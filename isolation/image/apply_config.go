@@ -53,6 +53,9 @@ func (i *Isolator) applySettings(spec *isolation.Spec, plan *isolation.Plan, s *
 		setDefault(spec, plan, "LOGNAME", u.Name)
 	}
 	applyEnvironment(spec, plan, s)
+	if err := makeVolumes(root, plan, s, ids); err != nil {
+		return err
+	}
 	workDir := cmp.Or(spec.WorkingDir, s.WorkingDir)
 	if workDir == "" && worksInSandbox(spec, plan) {
 		return nil
@@ -101,6 +104,9 @@ func applyEnvironment(spec *isolation.Spec, plan *isolation.Plan, s *runSettings
 		if name, value, ok := strings.Cut(e, "="); ok && name != "" && !fixed[name] {
 			setDefault(spec, plan, name, value)
 		}
+	}
+	if keepsImagePort(spec, s) {
+		plan.Setenv("PORT", imageValue(s, "PORT"))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/isolation/fetch"
@@ -148,6 +149,8 @@ type runSettings struct {
 	WorkingDir string   // absolute in the container; empty means /
 	User       string   // by name or number, with :GROUP if it names one; empty means that the image does not say
 	StopSignal string   // such as SIGQUIT or 3; empty means SIGTERM
+
+	Volumes map[string]struct{} `json:",omitempty"` // paths that must be directories
 }
 
 // Argv is what to run: the entry point with arguments, those of the image if there are none.
@@ -155,7 +158,10 @@ func (c runSettings) Argv(arguments []string) []string {
 	if len(arguments) == 0 {
 		arguments = c.Cmd
 	}
-	return append(append([]string(nil), c.Entrypoint...), arguments...)
+	if slices.Equal(c.Entrypoint, []string{""}) { // how a Dockerfile clears that of its base image
+		return slices.Clone(arguments)
+	}
+	return slices.Concat(c.Entrypoint, arguments)
 }
 
 // An unpackedImage is an image's layers as directories.

@@ -145,25 +145,14 @@ func (f *flattener) folder(name string, st fs.FileInfo, opaque bool) error {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return err
-	case now.IsDir() && !opaque:
+	case now.IsDir() && !opaque, name == ".": // only the lowest layer has an opaque top
 		return nil
-	case name == ".":
-		return f.clear()
 	default:
 		if err := f.to.RemoveAll(name); err != nil {
 			return err
 		}
 	}
 	return f.to.Mkdir(name, 0o700)
-}
-
-// clear empties the whole folder, for a layer that hides everything below it.
-func (f *flattener) clear() error {
-	entries, err := fs.ReadDir(f.to.FS(), ".")
-	for _, e := range entries {
-		err = errors.Join(err, f.to.RemoveAll(e.Name()))
-	}
-	return err
 }
 
 func (f *flattener) copy(name string, st fs.FileInfo) error {

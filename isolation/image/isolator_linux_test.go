@@ -606,3 +606,28 @@ func TestIsolator_NamesAReplacedPortOrHost(t *testing.T) {
 		})
 	}
 }
+
+func TestIsolator_AnOpaqueTopHidesLowerLayers(t *testing.T) {
+	both(t, func(t *testing.T, change func(*Config)) {
+		i := newIsolator(t, change)
+		m := makeImage(nil, archive("old o", "etc/old o"), archive("etc/new n", ".wh..wh..opq"), archive("later l"))
+		_, plan, err := withImage(t, i, "c", "layout:"+layoutOf(t, map[string]*made{"latest": m}), nil)
+		require.NoError(t, err)
+		got := tree(t, plan.Rootfs)
+		require.NoError(t, i.Cleanup(ctx, "c"))
+		require.Equal(t, []string{"etc/", "etc/new n", "later l", "srv/"}, got)
+	})
+}
+
+func TestStore_LeavesRoomOnItsDisk(t *testing.T) {
+	testenv.Root(t)
+	disk := t.TempDir()
+	require.NoError(t, unix.Mount("tmpfs", disk, "tmpfs", 0, "size=40m"))
+	t.Cleanup(func() { require.NoError(t, unix.Unmount(disk, unix.MNT_DETACH)) })
+	s := newStore(t, func(c *StoreConfig) { c.Dir = filepath.Join(disk, "store") })
+	m := makeImage(nil, archive("zeros "+strings.Repeat("\x00", 39<<20+1<<19)))
+
+	_, err := s.Get(ctx, "c", "layout:"+layoutOf(t, map[string]*made{"latest": m}))
+	require.ErrorContains(t, err, "2 MiB of the slave's disk must stay free")
+	clean(t, s)
+}

@@ -96,8 +96,8 @@ func (c StoreConfig) stream(ctx context.Context, l *layer, root *os.Root, w *whi
 		in.most = l.size
 	}
 	content := sha256.New()
-	o := unpack.Options{Rootfs: true, Setuid: c.Setuid, MaxBytes: most, MaxEntries: c.MaxEntries, Entry: w.entry, Sum: content}
-	err = untar(ctx, root, in, body.archiveSize(), o)
+	o := unpack.Options{Rootfs: true, FollowLinks: true, Setuid: c.Setuid, MaxBytes: most, MaxEntries: c.MaxEntries, Entry: w.entry, Sum: content}
+	err = untar(ctx, root, in, o)
 	if err == nil {
 		_, err = io.Copy(io.Discard, in) // what follows is part of what the digest is of
 	}

@@ -26,17 +26,59 @@ func (l *layout) top(context.Context) (descriptor, []byte, error) {
 	if err := readDocument(l.root, indexFile, &all); err != nil {
 		return descriptor{}, nil, err
 	}
-	var names []string
-	for _, m := range all.Manifests {
-		name := m.Annotations[nameOfTag]
-		if l.tag == name || l.tag == "" && (len(all.Manifests) == 1 || name == "latest") || strings.HasSuffix(name, ":"+l.tag) && l.tag != "" ||
-			l.tag == m.Digest {
-			b, err := document(context.Background(), l, m)
-			return m, b, err
+	entries := l.selected(all.Manifests)
+	switch len(entries) {
+	case 0:
+		var names []string
+		for _, m := range all.Manifests {
+			names = append(names, m.Annotations[nameOfTag])
 		}
-		names = append(names, name)
+		return descriptor{}, nil, noSuchTag(l.tag, names)
+	case 1:
+		b, err := document(context.Background(), l, entries[0])
+		return entries[0], b, err
 	}
-	return descriptor{}, nil, noSuchTag(l.tag, names)
+	b, err := json.Marshal(index{Manifests: entries}) // so that the platform decides
+	return descriptor{MediaType: indexType, Digest: digestOf(b)}, b, err
+}
+
+// selected returns the entries of the first image that has the layout's tag. An image may have one
+// for each platform.
+func (l *layout) selected(all []descriptor) []descriptor {
+	for _, m := range all {
+		if l.tag == m.Digest {
+			return []descriptor{m}
+		}
+		name, tag := m.Annotations[nameOfTag], cmp.Or(l.tag, "latest")
+		hasTag := name == tag || l.tag != "" && strings.HasSuffix(name, ":"+tag)
+		if hasTag || l.tag == "" && name == "" {
+			return slices.DeleteFunc(slices.Clone(all), func(other descriptor) bool { return !sameName(m, other) })
+		}
+	}
+	if l.tag == "" && isOneImage(all) {
+		return all
+	}
+	return nil
+}
+
+func sameName(a, b descriptor) bool {
+	return a.Annotations[nameOfTag] == b.Annotations[nameOfTag] && a.Annotations[nameOfImage] == b.Annotations[nameOfImage]
+}
+
+// isOneImage reports whether the entries differ in their platform, and not in their name.
+func isOneImage(entries []descriptor) bool {
+	seen := map[platform]bool{}
+	for _, m := range entries {
+		if m.Platform == nil {
+			return len(entries) == 1
+		}
+		isAttestation := m.Platform.OS == "unknown"
+		if !sameName(m, entries[0]) || seen[*m.Platform] && !isAttestation {
+			return false
+		}
+		seen[*m.Platform] = true
+	}
+	return true
 }
 
 // noSuchTag lists the first names of the images that a layout or an archive has. Those of images

@@ -135,11 +135,7 @@ func (w *worker) find(ctx context.Context) error {
 		return err
 	}
 	w.closers = append(w.closers, func() { _ = root.Close() })
-	st, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if err := untar(ctx, root, f, st.Size(), unpack.Options{MaxBytes: c.MaxImage, MaxEntries: 64 << 10}); err != nil {
+	if err := untar(ctx, root, f, unpack.Options{MaxBytes: c.MaxImage, MaxEntries: 64 << 10}); err != nil {
 		return err
 	}
 	w.plan, err = c.planFolder(ctx, root, ref.tag)

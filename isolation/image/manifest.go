@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -160,7 +162,7 @@ func (p *plan) configure(raw []byte) error {
 	}
 	p.config = c
 	total := 0
-	for _, s := range append(append(append([]string{c.WorkingDir, c.User, c.StopSignal}, c.Entrypoint...), c.Cmd...), c.Env...) {
+	for _, s := range slices.Concat([]string{c.WorkingDir, c.User, c.StopSignal}, c.Entrypoint, c.Cmd, c.Env, slices.Collect(maps.Keys(c.Volumes))) {
 		if total += len(s) + 1; total > maxSettings {
 			return fmt.Errorf("configuration: more than %d bytes of arguments and environment, the most that is allowed", maxSettings)
 		}

@@ -2,6 +2,8 @@ package image
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"testing"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -84,4 +86,46 @@ func TestManifest_ServedAsPlainJSON(t *testing.T) {
 
 	_, err := pull(makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.MediaType = "" }))
 	require.ErrorContains(t, err, `its manifest is of type "application/json"`)
+}
+
+func TestLayout_ThePlatformDecides(t *testing.T) {
+	t.Parallel()
+	entry := func(name, architecture string, labelled bool) *made {
+		m := imageFor(architecture, name)
+		m.manifest.Annotations = map[string]string{nameOfTag: name}
+		if labelled {
+			m.manifest.Platform = &ocispec.Platform{OS: "linux", Architecture: architecture}
+		}
+		return m
+	}
+	for name, c := range map[string]struct {
+		tag     string
+		entries []*made
+		want    int
+		refusal string
+	}{
+		"Tagged":        {":v1", []*made{entry("v1", "arm64", true), entry("v1", "amd64", true)}, 1, ""},
+		"Latest":        {"", []*made{entry("latest", "arm64", true), entry("latest", "amd64", true)}, 1, ""},
+		"Unlabelled":    {":v1", []*made{entry("v1", "arm64", false), entry("v1", "amd64", false)}, 1, ""},
+		"Unnamed":       {"", []*made{entry("", "arm64", true), entry("", "amd64", true)}, 1, ""},
+		"OnlyEntry":     {":v1", []*made{entry("v1", "arm64", true), entry("v2", "amd64", true)}, 0, ""},
+		"AnotherImage":  {":v1", []*made{entry("web:v1", "amd64", false), entry("db:v1", "amd64", true)}, 0, ""},
+		"NoneFits":      {":v1", []*made{entry("v1", "arm64", true), entry("v1", "s390x", true)}, 0, "has no image for linux/amd64"},
+		"OnlyTag":       {"", []*made{entry("v1", "arm64", true), entry("v1", "amd64", true)}, 1, ""},
+		"SeveralImages": {"", []*made{entry("v1", "amd64", true), entry("v1", "amd64", true)}, 0, "has several images"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := indexOf(c.entries...)
+			dir := layoutOf(t, map[string]*made{"all": all})
+			require.NoError(t, os.WriteFile(filepath.Join(dir, indexFile), all.blobs[all.manifest.Digest], 0o644))
+
+			got, err := newStore(t, nil).Get(t.Context(), "c", "layout:"+dir+c.tag)
+			if c.refusal != "" {
+				require.ErrorContains(t, err, c.refusal)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, string(c.entries[c.want].manifest.Digest), got.Digest)
+		})
+	}
 }

@@ -14,6 +14,8 @@ const (
 	layoutFile = "oci-layout"
 	indexFile  = "index.json"
 	nameOfTag  = "org.opencontainers.image.ref.name" // the annotation
+
+	nameOfImage = "io.containerd.image.name" // where docker save puts the rest of the name
 )
 
 type descriptor struct {

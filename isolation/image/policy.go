@@ -24,7 +24,16 @@ type resolution struct {
 	Source    string // the fingerprint of a local layout or archive; empty if there is none
 	// Top is the digest that the registry gave for the reference, which may be that of an index.
 	Top string `json:",omitempty"`
+	// Revision is the readerRevision that chose the image and read its settings.
+	Revision int `json:",omitempty"`
 }
+
+// readerRevision grows when an unchanged source gives another result than before, so that the next
+// lookup reads it again. Revision 0 ignored volumes, and the platforms of a layout's entries.
+const readerRevision = 1
+
+// outdated stands for the digest of an image that an older revision has read. It equals no other.
+const outdated = "outdated"
 
 // An unavailableError says that a registry gave no answer about an image, as opposed to a refusal.
 type unavailableError struct{ error }
@@ -88,7 +97,7 @@ func (s *imageStore) consultCache(ctx context.Context, r *request) bool {
 		source, _ = shareddir.Do(ctx, ref.folder, func(context.Context) (string, error) { return ref.fingerprint(), nil })
 	}
 
-	r.name = resolution{Reference: r.ref.canonical() + " " + s.cfg.platform(), Source: source}
+	r.name = resolution{Reference: r.ref.canonical() + " " + s.cfg.platform(), Source: source, Revision: readerRevision}
 	r.last = resolution{}
 	if s.read(s.resolutionPath(r.name.Reference), &r.last) != nil && r.ref.pinned() {
 		r.last.Digest = r.ref.tag
@@ -97,7 +106,7 @@ func (s *imageStore) consultCache(ctx context.Context, r *request) bool {
 	if !r.toleratesOutage() {
 		return false
 	}
-	sameFile := r.name.Source != "" && r.name.Source == r.last.Source
+	sameFile := r.name.Source != "" && r.name.Source == r.last.Source && r.last.Revision == readerRevision
 	return r.policy != offer.PullDefault || r.ref.pinned() || sameFile
 }
 
@@ -151,6 +160,9 @@ func (s *imageStore) pullFrom(ctx context.Context, r *request, source *reference
 	j.HasFallback = lookupTimeout > 0
 	if r.cached != nil {
 		j.Cached = cmp.Or(r.last.Top, r.last.Digest)
+		if r.last.Revision != readerRevision {
+			j.Cached = outdated
+		}
 	}
 	u, top, err := s.pull(ctx, r.container, source, j, lookupTimeout)
 	if errors.Is(err, errUnchanged) && r.cached != nil {

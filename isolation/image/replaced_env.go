@@ -14,15 +14,30 @@ import (
 
 // Marathon sets PORT and HOST to the address at which clients reach a task. Many images use the same
 // names for the address on which their server listens. In a network of its own the two differ, and
-// then nothing answers. Marathon cannot see the image, so the hint comes from here.
+// then nothing answers. Marathon cannot see the image, so the remedy comes from here.
 
-// noteReplacedAddress begins the task's stderr with a line for each such variable. The task starts
+// keepsImagePort reports whether the image's PORT is one that the task maps, while the command's is
+// only a framework's default, which repeats PORT0. Marathon marks an app's own PORT of that value.
+func keepsImagePort(spec *isolation.Spec, s *runSettings) bool {
+	if spec.Network != offer.NetworkBridge || spec.Command == nil {
+		return false
+	}
+
+	env := spec.Command.Environment
+	isDefault := lastValue(env, "PORT") == lastValue(env, "PORT0") && lastValue(env, "MARATHON_APP_SETS_PORT") == ""
+	own := imageValue(s, "PORT")
+	isMapped := slices.ContainsFunc(spec.Ports, func(p offer.PortMapping) bool { return strconv.Itoa(int(p.Container)) == own })
+	return isDefault && isMapped
+}
+
+// noteReplacedAddress begins the task's stderr with a line for each replaced variable. The task starts
 // even if that fails.
 func noteReplacedAddress(spec *isolation.Spec, s *runSettings) {
 	var notes strings.Builder
 	for _, name := range []string{"PORT", "HOST"} {
 		own, value := imageValue(s, name), outsideAddress(spec, name)
-		if own != "" && value != "" && value != own {
+		kept := name == "PORT" && keepsImagePort(spec, s)
+		if own != "" && value != "" && value != own && !kept {
 			fmt.Fprintf(&notes, "meros: %s is %q instead of the image's %.100q. To keep the image's value, set %[1]s in the app's env.\n", name, value, own)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
 )
@@ -43,17 +42,6 @@ func openResuming(ctx context.Context, l *layer) (*resumingReader, error) {
 		return nil, err
 	}
 	return &resumingReader{ctx: ctx, open: l.open, size: l.size, fromMirror: l.fromMirror, body: body}, nil
-}
-
-// archiveSize returns the size of the blob's file, or else the size that the manifest states. Call it
-// before the first Read.
-func (r *resumingReader) archiveSize() int64 {
-	if f, isFile := r.body.(*os.File); isFile {
-		if st, err := f.Stat(); err == nil {
-			return st.Size()
-		}
-	}
-	return r.size
 }
 
 var errStalled = errors.New("no data")

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -204,7 +205,7 @@ func (s *imageStore) keep(img *stored) (unkeep func()) {
 func (s *imageStore) bring(ctx context.Context, p *puller, img *stored) error {
 	left, entries := s.cfg.MaxImage, 0
 	for i, id := range img.Layers {
-		if err := s.layer(ctx, p, i, id, left); err != nil {
+		if err := s.layer(ctx, p, i, id, min(left, s.cfg.MaxBytes)); err != nil {
 			if strings.Contains(err.Error(), "bytes when unpacked") { // only text comes from the puller
 				err = fmt.Errorf("%w"+sizeAdvice, err)
 			}
@@ -285,6 +286,9 @@ func (s *imageStore) known(container, digest string) (*unpackedImage, error) {
 		var info layerInfo
 		if err := s.read(s.path("layers", lhex, "layer.json"), &info); err != nil {
 			return nil, err
+		}
+		if slices.Contains(info.Opaque, ".") { // overlayfs ignores the mark on a layer's top
+			u.Layers, infos = nil, nil
 		}
 		u.Overlay = u.Overlay && info.Overlay
 		u.Layers = append(u.Layers, s.path("layers", lhex, "fs"))

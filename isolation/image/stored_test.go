@@ -4,8 +4,10 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/offer"
@@ -39,5 +41,37 @@ func TestStoreOpensStoredImages(t *testing.T) {
 		require.Equal(t, digest, u.Digest)
 		require.Equal(t, runSettings{Cmd: []string{"/app"}, Env: []string{"A=b"}, User: "app", StopSignal: c.stopSignal}, u.Config)
 		require.Equal(t, []string{"etc/", "etc/passwd app:x:1000:1000::/:\n", "greeting hello\n"}, flat(t, u))
+	}
+}
+
+func TestStore_OpensVolumesAndRevision(t *testing.T) {
+	var img stored
+	require.NoError(t, new(imageStore).read("testdata/image-volumes.json", &img))
+	require.Equal(t, map[string]struct{}{"/data": {}}, img.Config.Volumes)
+	var name resolution
+	require.NoError(t, new(imageStore).read("testdata/name-revision.json", &name))
+	require.Equal(t, 1, name.Revision)
+}
+
+func TestStore_RereadsWhatAnOlderRevisionCached(t *testing.T) {
+	t.Parallel()
+	m := makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.Config.Volumes = map[string]struct{}{"/data": {}} }, archive("a b"))
+	host := fakeRegistry(t, m, nil)
+	for _, ref := range []string{host + "/app:v1", "layout:" + layoutOf(t, map[string]*made{"latest": m})} {
+		s := newStore(t, func(c *StoreConfig) { c.Registries = []Registry{{Host: host}} })
+		_, err := s.Get(t.Context(), "c", ref)
+		require.NoError(t, err)
+		files, err := filepath.Glob(s.path("*", "*.json"))
+		require.NoError(t, err)
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			older := strings.NewReplacer(`,"Revision":1`, "", `,"Volumes":{"/data":{}}`, "").Replace(string(text))
+			require.NoError(t, os.WriteFile(file, []byte(older), 0o600))
+		}
+
+		u, err := s.Get(t.Context(), "d", ref)
+		require.NoError(t, err)
+		require.Contains(t, u.Config.Volumes, "/data", ref)
 	}
 }

@@ -8,23 +8,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
+	"syscall"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/storage/unpack"
 )
 
-// A sizedReader gives package unpack the size against which to judge the compression ratio.
-type sizedReader struct {
-	*bufio.Reader
-	size int64
-}
-
-func (r sizedReader) Size() int64 { return r.size }
-
-// untar unpacks a tar archive of size bytes, whose first bytes say how it is compressed. It may read
-// past the archive's end.
-func untar(ctx context.Context, root *os.Root, r io.Reader, size int64, o unpack.Options) error {
-	archive := sizedReader{bufio.NewReaderSize(r, 64<<10), size}
+// untar unpacks a tar archive, whose first bytes say how it is compressed. It may read past the
+// archive's end.
+func untar(ctx context.Context, root *os.Root, r io.Reader, o unpack.Options) error {
+	o.MaxRatio = math.MaxInt64 // images hold empty databases and the like; the disk is the limit
+	o.Reserve = keepFree(root.Name())
+	archive := bufio.NewReaderSize(r, 64<<10)
 	start, _ := archive.Peek(4)
 	isZstd := bytes.Equal(start, []byte{0x28, 0xb5, 0x2f, 0xfd})
 	isSkippableFrame := len(start) == 4 && start[0]&0xf0 == 0x50 && string(start[1:]) == "\x2a\x4d\x18"
@@ -40,4 +37,23 @@ func untar(ctx context.Context, root *os.Root, r io.Reader, size int64, o unpack
 		return fmt.Errorf("%w (allowed: a tar archive, plain or compressed with gzip or zstd)", err)
 	}
 	return err
+}
+
+// keepFree returns an unpack.Options.Reserve that leaves room on dir's disk for the slave's journal.
+// The store's limit may exceed the free space, and each concurrent pull may use all of that limit.
+func keepFree(dir string) func(n int64) error {
+	const checkEvery, mostKept = 1 << 20, 256 << 20
+	var unchecked int64
+	return func(n int64) error {
+		if unchecked += n; unchecked < checkEvery {
+			return nil
+		}
+		unchecked = 0
+
+		free, total := osfile.Space(dir)
+		if kept := min(mostKept, total/20); free < kept {
+			return fmt.Errorf("%w: %d MiB of the slave's disk must stay free", syscall.ENOSPC, kept>>20)
+		}
+		return nil
+	}
 }

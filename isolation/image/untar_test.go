@@ -1,39 +1,53 @@
 package image
 
 import (
-	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
-	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/storage/unpack"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-func TestLayer_RatioIsOfTheWholeLayer(t *testing.T) {
+func TestLayer_OfZerosIsBoundedByTheDiskAlone(t *testing.T) {
 	testenv.Integration(t) // slow
 	t.Parallel()
-	noise, err := io.ReadAll(io.LimitReader(rand.NewChaCha8([32]byte{}), 1<<20))
+	m := makeImage(nil, archive("zeros "+strings.Repeat("\x00", 100<<20)))
+	ref := "layout:" + layoutOf(t, map[string]*made{"latest": m})
+	_, err := newStore(t, nil).Get(t.Context(), "c", ref)
 	require.NoError(t, err)
-	zeros := "zeros " + strings.Repeat("\x00", unpack.FreeBytes+1<<20)
-	overstate := func(_ *ocispec.Image, m *ocispec.Manifest) { m.Layers[0].Size = 1 << 30 }
-	dir := layoutOf(t, map[string]*made{
-		"model": makeImage(nil, archive(zeros, "noise x"+string(noise))),
-		"bomb":  makeImage(overstate, archive(zeros)),
-	})
 
-	s := newStore(t, nil)
-	_, err = s.Get(t.Context(), "c", "layout:"+dir+":model")
+	for _, limit := range []func(*StoreConfig){func(c *StoreConfig) { c.MaxImage = 1 << 20 }, func(c *StoreConfig) { c.MaxBytes = 1 << 20 }} {
+		s := newStore(t, limit)
+		_, err = s.Get(t.Context(), "c", ref)
+		require.ErrorContains(t, err, `entry "zeros": more than 1048576 bytes when unpacked`)
+		clean(t, s)
+	}
+}
+
+func TestLayer_EntriesBelowItsOwnLinks(t *testing.T) {
+	t.Parallel()
+	get := func(lines ...string) (*unpackedImage, error) {
+		m := makeImage(nil, archive("usr/lib/old o"), archive(lines...))
+		return newStore(t, nil).Get(t.Context(), "c", "layout:"+layoutOf(t, map[string]*made{"latest": m}))
+	}
+
+	u, err := get("lib -> usr/lib", "lib/a a", "lib/.wh.old", "usr/abs -> /lib", "usr/abs/sub/b b", "same => lib/a",
+		"up -> lib/../../../..", "up/c c", "replaced -> usr", "replaced/", "replaced/d d")
 	require.NoError(t, err)
-	_, err = s.Get(t.Context(), "d", "layout:"+dir+":bomb")
-	require.ErrorContains(t, err, "more than 200 times its size")
-	clean(t, s)
+	require.Equal(t, []string{"c c", "lib -> usr/lib", "replaced/", "replaced/d d", "same a", "up -> lib/../../../..",
+		"usr/", "usr/abs -> /lib", "usr/lib/", "usr/lib/a a", "usr/lib/sub/", "usr/lib/sub/b b"}, flat(t, u))
+
+	outside := t.TempDir()
+	for _, target := range []string{outside, strings.Repeat("../", 20) + outside} {
+		u, err = get("out -> "+target, "out/x x")
+		require.NoError(t, err)
+		require.Contains(t, flat(t, u), outside[1:]+"/x x")
+		require.NoFileExists(t, filepath.Join(outside, "x"))
+	}
 }
 
 func TestArchive_MayBeCompressed(t *testing.T) {

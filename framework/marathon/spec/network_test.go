@@ -2,6 +2,7 @@ package spec_test
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,4 +58,14 @@ func TestPod_NamedNetworkWarnsOfTheHostNetwork(t *testing.T) {
 	require.Equal(t, offer.NetworkHost, p.FinishedTasks()[0].Network)
 	require.Len(t, r.Warnings, 1)
 	require.Contains(t, r.Warnings[0], "the host's network")
+}
+
+func TestApp_MarksItsOwnPortWhereItRepeatsTheDefault(t *testing.T) {
+	const bridged = `"container":{"docker":{"image":"x","network":"BRIDGE","portMappings":[{"containerPort":3000,"hostPort":31000}]}}`
+	for env, want := range map[string]bool{`{}`: false, `{"PORT":"3000"}`: false, `{"PORT":"31000"}`: true} {
+		a := readApp(t, `{"id":"/web","env":`+env+`,`+bridged+`}`)
+		task := a.Task("web.1", nil).Task
+		a.Complete(&task, "host", []int{31000}, nil, "")
+		require.Equal(t, want, slices.Contains(task.Command.Environment, offer.Variable{Name: "MARATHON_APP_SETS_PORT", Value: "true"}), env)
+	}
 }

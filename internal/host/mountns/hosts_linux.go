@@ -14,25 +14,28 @@ import (
 // mostHosts bounds what is read of the machine's /etc/hosts, in bytes.
 const mostHosts = 1 << 20
 
-// writeHosts gives the container the host's /etc/hosts, preceded by its own entries. Its host name
-// gets a loopback address other than localhost's.
+// writeHosts gives the container the host's /etc/hosts, preceded by its own entries. Unless its host
+// name is among those, that gets a loopback address other than localhost's.
 func (r *room) writeHosts() error {
 	var hosts []byte
 	ns := r.plan.Namespaces
+	ownAddress := "127.0.1.1"
 	if ns.Resolver != nil {
 		for _, h := range ns.Resolver.Hosts {
+			if h.Name == ns.Hostname {
+				ownAddress = h.Address
+				continue
+			}
 			hosts = append(hosts, h.Address+"\t"+h.Name+"\n"...)
 		}
 	}
 	if name := ns.Hostname; name != "" {
-		if err := r.writeFile("/etc/hostname", []byte(name+"\n")); err != nil {
-			return err
-		}
 		if short, _, long := strings.Cut(name, "."); long {
 			name += " " + short
 		}
-		hosts = append(hosts, "127.0.1.1\t"+name+"\n"...)
+		hosts = append(hosts, ownAddress+"\t"+name+"\n"...)
 	}
+
 	f, err := os.Open("/etc/hosts")
 	if err == nil {
 		var rest []byte

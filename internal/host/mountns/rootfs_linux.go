@@ -72,7 +72,12 @@ func Furnish(p *isolation.Plan, processes int, cancel <-chan struct{}) error {
 	if err := r.writeNameservers(); err != nil { // after the mounts, one of which may be a resolv.conf
 		return fmt.Errorf("name servers: %w", err)
 	}
-	if p.Namespaces.Overlay != nil { // nobody could create it before the overlay was mounted
+	if o := p.Namespaces.Overlay; o != nil { // nobody could create these before the overlay was mounted
+		for _, name := range o.Directories {
+			if dir, err := r.root.ensure(name, true, owner{}); err == nil { // else the image has a file there
+				_ = unix.Close(dir)
+			}
+		}
 		dir, err := r.root.ensure(p.Directory, true, owner{})
 		if err != nil {
 			return fmt.Errorf("working directory %.200q: %w", p.Directory, err)
@@ -259,10 +264,22 @@ func (r *room) mask() error {
 	return nil
 }
 
-// settings shows the container with a root folder of its own how the machine finds others by name.
+// settings mounts the files by which the container finds itself and others by name.
 func (r *room) settings() error {
 	if r.plan.Rootfs == "" {
+		if r.plan.Namespaces.Resolver == nil {
+			return nil
+		}
+		if err := r.writeHosts(); !errors.Is(err, fs.ErrNotExist) { // a host may have no such file to cover
+			return err
+		}
 		return nil
+	}
+
+	if name := r.plan.Namespaces.Hostname; name != "" {
+		if err := r.writeFile("/etc/hostname", []byte(name+"\n")); err != nil {
+			return err
+		}
 	}
 	files := []string{"/etc/hosts", "/etc/resolv.conf"}
 	if r.plan.Namespaces.Network {

@@ -9,7 +9,7 @@
 //
 // [Options].Rootfs relaxes these rules for an image's layer, whose links are followed only inside
 // a container: links may point anywhere, absolute names start at the directory, a hard link may
-// name a symbolic link, and devices are left out.
+// name a symbolic link, and devices are left out. With [Options].FollowLinks, an entry may lie below a link.
 //
 // The memory that an xz archive asks for is checked for its first block only. Unpack such archives
 // in a process with a memory limit, as package fetch does.

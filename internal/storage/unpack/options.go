@@ -30,6 +30,9 @@ type Options struct {
 	// devices, fifos and sockets are left out instead of refused, because a container gets its own; owners are kept where this process is
 	// root, sticky bits always.
 	Rootfs bool
+	// FollowLinks, with Rootfs, puts an entry below a symbolic link where a process would find it that
+	// has the directory as its root. A directory's entry replaces a link or a file of its name.
+	FollowLinks bool
 	// Setuid keeps setuid and setgid bits of a Rootfs.
 	Setuid bool
 	// Volume, with Rootfs, says that the archive is a backup: directories keep their setgid bit and

@@ -104,6 +104,9 @@ func (t *tree) begin(raw string) (name string, skip bool, err error) {
 	if name, err = t.clean(raw); err != nil {
 		return "", false, err
 	}
+	if name, err = t.resolve(name); err != nil {
+		return "", false, err
+	}
 	if slices.Contains(t.o.Reserved, name) {
 		return "", false, errors.New("has a name that is reserved")
 	}
@@ -165,7 +168,7 @@ func (t *tree) dir(name string, a attributes) error {
 	if name == "." && !t.o.Rootfs {
 		return nil
 	}
-	dir, err := t.enter(name, true)
+	dir, err := t.enterReplacing(name)
 	if err != nil {
 		return err
 	}
@@ -276,6 +279,9 @@ func staysInside(name, target string) bool {
 
 func (t *tree) hardlink(name, target string) error {
 	target, err := t.clean(target)
+	if err == nil {
+		target, err = t.resolve(target)
+	}
 	if err != nil {
 		return fmt.Errorf("is a link to what %w", err)
 	}
