@@ -82,6 +82,27 @@ func TestATaskBehindItsMachineIsReachedAtThePortsThatLeadToIt(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^meros: HOST is "here" instead of the image's "0.0.0.0".*\nhere\n$`, string(stderr))
 
+	machine, err := os.Hostname()
+	require.NoError(t, err)
+	for id, c := range map[offer.TaskID]struct {
+		image    *offer.Image
+		hostname string
+	}{"t-4": {}, "t-5": {image: server.Image}, "t-6": {server.Image, "web.example.org"}} {
+		task := command(id, "cat /proc/sys/kernel/hostname /etc/hosts")
+		task.Network, task.Image, task.Hostname = offer.NetworkBridge, c.image, c.hostname
+		m.send(launch(task))
+		m.state(id, offer.Running)
+		m.state(id, offer.Finished)
+
+		name, hosts, _ := strings.Cut(stdoutOf(t, dir, id), "\n")
+		require.Regexp(t, `^10\.99\.0\.\d+\t`+name+`\s`, hosts, id)
+		require.Equal(t, 1, strings.Count(hosts, name), "it has no other address: %s", hosts)
+		require.NotEqual(t, machine, name, "that name must still lead to the machine's ports")
+		if c.hostname != "" {
+			require.Equal(t, c.hostname, name)
+		}
+	}
+
 	s.stop()
 	_, err = net.DialTimeout("tcp", "127.0.0.1:31000", 10*time.Second)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED, "the task has ended with the slave")

@@ -211,6 +211,9 @@ func (i *isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 		}
 		i.held[spec.Container] = &member{address: address, ports: spec.Ports}
 	}
+	if plan.Namespaces != nil {
+		nameContainer(plan.Namespaces, spec.Container, i.held[spec.Container].address)
+	}
 	if file := resolver("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"); file != "" {
 		at := "/etc/resolv.conf"
 		if spec.Image == nil {
