@@ -233,13 +233,15 @@ func (c *child) addExec(s *script) error {
 	if len(paths) == 0 {
 		return errors.New(notFound(fs.ErrNotExist))
 	}
-	for _, path := range paths {
-		file, err := s.cString(path)
-		if err != nil {
+	files := make([]uintptr, len(paths))
+	for i, path := range paths {
+		if files[i], err = s.cString(path); err != nil {
 			return fmt.Errorf("program: %w", err)
 		}
-		s.add(searching, unix.SYS_EXECVE, "exec", file, args, environment)
+		s.add(searching, unix.SYS_EXECVE, "exec", files[i], args, environment)
 	}
+	s.reportHead(files)
+
 	c.explain = func(report []byte) string {
 		f := s.failure(report)
 		c.cause = startCause{Errno: f.errno, NoProgram: f.exec && f.errno == syscall.ENOENT}
@@ -247,6 +249,8 @@ func (c *child) addExec(s *script) error {
 		switch {
 		case !f.exec:
 			return f.String()
+		case len(f.head) > 0 && !f.denied:
+			return fmt.Sprintf("%.200s: %v", argv[0], missingInterpreter(f.head))
 		case exhausted && f.denied:
 			return notFound(fs.ErrPermission)
 		case exhausted:
@@ -259,6 +263,19 @@ func (c *child) addExec(s *script) error {
 		return fmt.Sprintf("%.200s: %v", argv[0], f.errno)
 	}
 	return nil
+}
+
+// reportHead ends a script with calls that report the beginning of the first of the files that exists.
+// Exec gives ENOENT for a missing interpreter too, and only the child has the task's view and rights.
+func (s *script) reportHead(files []uintptr) {
+	before := len(s.calls)
+	here := unix.AT_FDCWD
+	s.add(optional, unix.SYS_CLOSE, "", 0) // so the first open that succeeds returns 0
+	for _, file := range files {
+		s.add(optional, unix.SYS_OPENAT, "", uintptr(here), file, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_NOCTTY|unix.O_LARGEFILE)
+	}
+	s.add(optional, unix.SYS_SENDFILE, "", reportFD, 0, 0, headSize)
+	s.probes = len(s.calls) - before
 }
 
 // programPaths returns the places where a program may be, in the order of the plan's PATH.

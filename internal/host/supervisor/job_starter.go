@@ -98,5 +98,5 @@ func runJobStarter(args []string) (status int) {
 	if err != nil && !errors.Is(err, exec.ErrDot) {
 		return fail(127, "%s: %v", program, errors.Unwrap(err))
 	}
-	return fail(exitNotStarted, "%s: %v", program, syscall.Exec(path, argv, os.Environ()))
+	return fail(exitNotStarted, "%s: %v", program, execProgram(path, argv, os.Environ()))
 }

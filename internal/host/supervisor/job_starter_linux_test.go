@@ -65,6 +65,7 @@ tr '\0' '\n' </proc/$$/environ; echo oops >&2`
 		{"NoProgram", "DIR", "out", "err", []string{"no-such-program"}, 127, "err: old\nmeros: no-such-program: "},
 		{"NotExecutable", "DIR", "out", "err", []string{"./roots"}, 127, "permission denied"},
 		{"WrongFormat", "DIR", "out", "err", []string{"./junk"}, 126, "exec format error"},
+		{"NoInterpreter", "DIR", "out", "err", []string{"./script"}, 126, `./script: its interpreter "/no/bash"`},
 		{"StandardStream", "DIR", "out", "/dev/stdout", sh(facts), 0, "on inside\noops\n"},
 		{"Null", "", "/dev/null", "/dev/null", sh("echo a"), 0, "goes to /dev/null"},
 	} {
@@ -74,6 +75,7 @@ tr '\0' '\n' </proc/$$/environ; echo oops >&2`
 				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("old\n"), 0))
 				require.NoError(t, os.Chmod(filepath.Join(dir, name), mode))
 			}
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "script"), []byte("#!/no/bash\n"), 0o755))
 			require.NoError(t, os.Mkdir(filepath.Join(dir, "closed"), 0o700))
 			s := b.job(id, c.dir, c.stdout, c.stderr, c.argv...)
 			for i, arg := range s.Command.Arguments {

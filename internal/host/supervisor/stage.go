@@ -105,7 +105,7 @@ func runStage() int {
 		}
 	}
 	fmt.Fprint(out, aboutToExec)
-	err = syscall.Exec(program, argv, sp.Plan.Environment)
+	err = execProgram(program, argv, sp.Plan.Environment)
 	switch {
 	case errors.Is(err, syscall.E2BIG):
 		err = tooBig(argv, sp.Plan.Environment)

@@ -50,6 +50,7 @@ type script struct {
 	cgroupFD int // the cgroup v2 directory in which the child starts; zero for none
 
 	fallbacks []fallback
+	probes    int // how many of the last calls only look into a failure
 
 	cloneFlags uintptr        // in addition to those of fork
 	exitSignal syscall.Signal // zero hides the child from the reaper
@@ -274,6 +275,7 @@ type failure struct {
 	errno syscall.Errno // zero if the call returned another value than expected
 	// exec is true if the child got as far as exec, and denied if any exec failed with EACCES.
 	exec, denied bool
+	head         []byte // see reportHead
 }
 
 func (f failure) String() string {
@@ -285,12 +287,14 @@ func (f failure) String() string {
 
 // failure decodes a child's report. Any other text is passed on as the name.
 func (s *script) failure(report []byte) failure {
-	results, ok := bytes.CutPrefix(report, []byte(failureMark))
-	if !ok || len(results) != 4*(len(s.calls)-2) {
+	calls := len(s.calls) - 2 // without those of link
+	headEnd := max(len(report)-len(failureMark)-4*calls, 0)
+	results, ok := bytes.CutPrefix(report[headEnd:], []byte(failureMark))
+	if !ok || len(results) != 4*calls {
 		return failure{name: strconv.Quote(string(report[:min(len(report), 200)]))}
 	}
-	var f failure
-	for i := range len(results) / 4 {
+	f := failure{head: report[:headEnd]}
+	for i := range calls - s.probes {
 		result := int32(binary.NativeEndian.Uint32(results[4*i:]))
 		if result == notRun {
 			continue
