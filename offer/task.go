@@ -37,7 +37,7 @@ type Task struct {
 	// their memory runs out, the one that uses most is killed. Each is still measured and killed
 	// separately. Mesos: LinuxInfo.share_cgroups, where it is the default.
 	ShareCgroups bool
-	Hostname     string        // of a command or a function, as in RFC 1123. Empty means the machine's. Mesos: ContainerInfo.hostname
+	Hostname     string        // of a command or a function, as in RFC 1123. Empty means the machine's, with a suffix on the bridge. Mesos: ContainerInfo.hostname
 	Ports        []PortMapping // with NetworkBridge; the host ports must be among Resources
 	Discovery    *Discovery    // nil means that service discovery uses the name, labels and ports
 
