@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -26,7 +27,7 @@ func (m *Master) checkNamesake(spec pki.TokenSpec) error {
 	}
 
 	name := spec.Principal
-	entry := entryListing(policy, name)
+	entry := visibility.EntryListing(policy, name, func(access.Rule) bool { return false })
 	isMember := func(tenant string) bool {
 		return name == tenant || isListedWith(policy, name, tenant) || m.hasCredential(name, tenant)
 	}
@@ -56,26 +57,6 @@ func namesGroup(r access.Rule, group string) bool {
 		kind, name, _ := strings.Cut(p, ":")
 		return name == group && strings.EqualFold(kind, "group")
 	})
-}
-
-// entryListing describes the first entry of a policy that allows a name something. It is empty if none does.
-func entryListing(p *access.Policy, name string) string {
-	for i, r := range p.Rules {
-		if slices.Contains(r.Principals, name) {
-			return fmt.Sprintf("rule %d", i+1)
-		}
-	}
-	for i, r := range p.Names {
-		if slices.Contains(r.Principals, name) {
-			return fmt.Sprintf("names entry %d", i+1)
-		}
-	}
-	for i, a := range p.Admission {
-		if slices.Contains(a.Principals, name) {
-			return fmt.Sprintf("admission entry %d", i+1)
-		}
-	}
-	return ""
 }
 
 // hasCredential reports whether a valid token or certificate has a name and a group. A further one for

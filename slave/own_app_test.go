@@ -79,6 +79,15 @@ func TestSessions_OwnAppObeysAdmission(t *testing.T) {
 	uses := func(secret string) func(*offer.Task) {
 		return func(t *offer.Task) { t.Secrets = []offer.SecretRef{{Name: secret, Variable: "PASSWORD", Ticket: "t"}} }
 	}
+	carries := func(sources ...string) func(*offer.Task) {
+		return func(t *offer.Task) {
+			t.Command.Environment = []offer.Variable{{Name: "PASSWORD", Value: "sesame"}}
+			t.Command.SecretVariables = []string{"PASSWORD"}
+			for _, source := range sources {
+				t.Command.Environment = append(t.Command.Environment, offer.Variable{Name: "MEROS_SECRET_SOURCES", Value: source})
+			}
+		}
+	}
 	apps := []struct {
 		name    string
 		change  func(*offer.Task)
@@ -91,6 +100,9 @@ func TestSessions_OwnAppObeysAdmission(t *testing.T) {
 		{"wasm", func(t *offer.Task) { t.Runner = "wasm" }, map[string]string{"unrestricted": "refuse the runner"}},
 		{"db", uses("shop/db"), nil},
 		{"agent", uses("ops/key"), map[string]string{"tenant": "secret.use"}},
+		{"web", carries("shop/key\nshop/db"), nil},
+		{"relay", carries("shop/key\nops/db"), map[string]string{"tenant": "ops/db", "unrestricted": "ops/db"}},
+		{"older", carries(), map[string]string{"tenant": "restart the app", "unrestricted": "restart the app"}},
 		{"scaler", func(t *offer.Task) { t.Principal = offer.PrincipalRef{Name: "ops", Ticket: "t"} }, map[string]string{"tenant": "principal.use"}},
 	}
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/internal/auth/visibility"
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -19,7 +20,7 @@ import (
 
 // ownerFile, in a framework's directory, names its principal and its roles. Sandboxes outlive the
 // slave's record of their framework, and must stay readable for their owner. Without the file they
-// are readable for operators alone, so it is not synced.
+// are readable for operators alone, so a new one is not flushed.
 const ownerFile = "owner.json"
 
 // maxOwnerRoles is how many roles an owner file lists. visibility.UnknownRole stands for all further ones.
@@ -54,7 +55,12 @@ func (o *ownerFiles) write(container, dir string) error {
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	flush := osfile.FlushNothing
 	if stored, ok := readOwner(dir); ok {
+		if len(stored.Roles) == 0 { // one role would pass for that of the older sandboxes too
+			return nil
+		}
+		flush = osfile.FlushContent // or the next container would begin a file without the earlier roles
 		role := owner.Roles[0]
 		if len(stored.Roles) >= maxOwnerRoles {
 			role = visibility.UnknownRole
@@ -69,7 +75,7 @@ func (o *ownerFiles) write(container, dir string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, ownerFile), content, 0o600)
+	return osfile.Replace(filepath.Join(dir, ownerFile), osfile.ReplaceOptions{Flush: flush}, osfile.Content(content))
 }
 
 // removeDir removes a directory that is empty, or has nothing but an owner file.

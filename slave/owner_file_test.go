@@ -63,10 +63,15 @@ func TestOwnerFile_KeepsNamesakesApart(t *testing.T) {
 	makeOld("f-2")
 	assert.Empty(t, readers("f-2", ""), "an older file, and no history")
 
-	start("t-2", "a", "true")
-	m.state("t-2", offer.Finished)
 	start("t-3", "b", "true")
 	m.state("t-3", offer.Finished)
+	assert.ElementsMatch(t, []string{"a", "both"}, readers("f-1", "t-1"), "a later task's role is not that of older sandboxes")
+
+	require.NoError(t, os.Remove(filepath.Join(dir, "slaves/s-1/frameworks/f-1", ownerFile)))
+	for id, role := range map[offer.TaskID]string{"t-2": "a", "t-4": "b"} {
+		start(id, role, "true")
+		m.state(id, offer.Finished)
+	}
 	assert.Equal(t, []string{"both"}, readers("f-1", ""), "tasks in two roles")
 	assert.ElementsMatch(t, []string{"a", "both"}, readers("f-1", "t-2"), "a task has its own role")
 	assert.ElementsMatch(t, []string{"b", "both"}, readers("f-1", "t-3"))

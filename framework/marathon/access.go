@@ -6,12 +6,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/internal/marathoncore"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -103,7 +103,7 @@ func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
 			if _, stored := def.Secrets[name].Stored(); stored {
 				continue // checked with the finished task
 			}
-			if err := c.check(access.ViewApp, secretName(def.Secrets[name].Source)); err != nil {
+			if err := c.check(access.ViewApp, frameworknames.AppOfSecret(def.Secrets[name].Source)); err != nil {
 				return err
 			}
 		}
@@ -140,15 +140,6 @@ func tenantOf(terms access.Terms) *core.Tenant {
 			return s.Own, s.All
 		},
 	}
-}
-
-// secretName is the name under which a policy sees a secret: the source team/db is /team/db. A source
-// that could lead elsewhere is only for those who may view everything.
-func secretName(source string) string {
-	if slices.Contains(strings.Split(source, "/"), "..") {
-		return ""
-	}
-	return "/" + strings.TrimPrefix(source, "/")
 }
 
 // subjects returns the ids of the apps, pods and groups that an event is about.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/offer"
@@ -26,7 +27,7 @@ func ExecsOwnApp(ctx context.Context, o Object, task *offer.Task) (allowed bool,
 		return false, ""
 	}
 
-	why = cmp.Or(t.refusesCredentials(task), t.refusesPrivileges(task))
+	why = cmp.Or(t.refusesCredentials(task), t.refusesInlineSecrets(task), t.refusesPrivileges(task))
 	return why == "", why
 }
 
@@ -39,6 +40,31 @@ func (t Terms) refusesCredentials(task *offer.Task) string {
 	}
 	if name := task.Principal.Name; name != "" && !t.Allows(UsePrincipal, Object{Name: name}) {
 		return fmt.Sprintf("the task has the principal %q, which needs %s", name, UsePrincipal)
+	}
+	return ""
+}
+
+// refusesInlineSecrets names a secret from Marathon's own source that Marathon would refuse the caller.
+func (t Terms) refusesInlineSecrets(task *offer.Task) string {
+	if !task.HasInlineSecrets() {
+		return ""
+	}
+	var sources []string
+	if task.Command != nil {
+		for _, v := range task.Command.Environment {
+			if v.Name == frameworknames.SecretSourcesVariable {
+				sources = append(sources, strings.Split(v.Value, "\n")...)
+			}
+		}
+	}
+	if len(sources) == 0 {
+		return "the task has secrets whose sources its Marathon did not record; restart the app under an upgraded Marathon"
+	}
+
+	for _, source := range sources {
+		if !t.Allows(ViewApp, Object{Name: frameworknames.AppOfSecret(source)}) {
+			return fmt.Sprintf("the task has the secret %q, which needs %s for that name", source, ViewApp)
+		}
 	}
 	return ""
 }

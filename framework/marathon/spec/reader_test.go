@@ -100,6 +100,7 @@ func TestPodBridgePortsAndVolumes(t *testing.T) {
 	require.EqualValues(t, 80, task.Task.Health.Port)
 	require.Equal(t, offer.PullAlways, task.Task.Image.Pull)
 	require.Equal(t, []offer.Volume{{ContainerPath: "key.pem", ReadOnly: true, Secret: []byte("secret")}}, task.Task.Volumes)
+	require.Contains(t, task.Task.Command.Environment, offer.Variable{Name: "MEROS_SECRET_SOURCES", Value: "tls/key"})
 	require.Equal(t, "data", task.Volumes[0].Path)
 	require.True(t, p.Resident() && p.UnreachableStrategy.Disabled)
 }

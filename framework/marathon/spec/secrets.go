@@ -5,6 +5,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/internal/base/fielderr"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/core/offercheck"
 	"github.com/meros-project/meros/offer"
 )
@@ -17,13 +18,16 @@ func (s Secret) Stored() (name string, ok bool) { return strings.CutPrefix(s.Sou
 func (s Secret) Restarts() bool { return strings.EqualFold(s.OnChange, "restart") }
 
 // NeedsSecretSource reports whether Marathon itself must resolve one of the app's secrets.
-func (a *App) NeedsSecretSource() bool {
+func (a *App) NeedsSecretSource() bool { return len(a.inlineSources()) > 0 }
+
+// inlineSources returns the sources of the secrets that Marathon itself resolves.
+func (a *App) inlineSources() (sources []string) {
 	for _, name := range sortedKeys(a.Secrets) {
 		if !a.isStored(name) {
-			return true
+			sources = append(sources, a.Secrets[name].Source)
 		}
 	}
-	return false
+	return sources
 }
 
 func (a *App) isStored(secret string) bool {
@@ -54,7 +58,8 @@ func (a *App) storedSecrets() (refs []offer.SecretRef) {
 	return refs
 }
 
-// markSecrets removes the variables that stored secrets set, and names those with inline secrets.
+// markSecrets removes the variables that stored secrets set, and names those with inline secrets,
+// and the sources of these.
 func (a *App) markSecrets(c *offer.Command) {
 	if len(a.Secrets) == 0 {
 		return
@@ -68,6 +73,9 @@ func (a *App) markSecrets(c *offer.Command) {
 			c.SecretVariables = append(c.SecretVariables, v.Name)
 		}
 		kept = append(kept, v)
+	}
+	if sources := a.inlineSources(); len(sources) > 0 {
+		kept = append(kept, offer.Variable{Name: frameworknames.SecretSourcesVariable, Value: strings.Join(sources, "\n")})
 	}
 	c.Environment = kept
 }

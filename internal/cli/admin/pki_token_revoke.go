@@ -65,20 +65,21 @@ func revokeToken(cmd *cobra.Command, c *client.Client, text, choice string) erro
 	case gone != nil && len(people) == 0:
 		return gone
 	case unknown != nil && choice != keepCertificates:
-		return fmt.Errorf("revoked token %s, but cannot tell whether somebody has signed in with it: %w", id, unknown)
+		return fmt.Errorf("revoked token %s, but cannot tell whether somebody has signed in with it; "+
+			"whoever may run meros ca can repeat this: %w", id, unknown)
 	case len(people) > 0 && choice == "":
 		return stillSignedIn(id, people)
 	}
 	return settleCertificates(cmd, c, id, people, choice)
 }
 
-// maySignInPeople is false for a token that is known to be a bearer token or a node's. Revoking these
-// needs no right to list certificates.
+// maySignInPeople is false for a token that is known to be unused, a bearer token or a node's.
+// Revoking these needs no right to list certificates.
 func maySignInPeople(cmd *cobra.Command, c *client.Client, id string) bool {
 	var answer struct{ Tokens []pki.Token }
 	_ = c.Do(cmd.Context(), http.MethodGet, tokensPath, nil, &answer) // the revocation reports the failure
 	return !slices.ContainsFunc(answer.Tokens, func(t pki.Token) bool {
-		return t.ID == id && (t.Kind != ca.KindJoin || ca.IsNode(t.Groups))
+		return t.ID == id && (t.Kind != ca.KindJoin || ca.IsNode(t.Groups) || t.Unused)
 	})
 }
 

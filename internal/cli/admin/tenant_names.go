@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/auth/visibility"
 	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -16,10 +17,9 @@ const maxWorkNamed = 20
 // work with the tenant's names that runs outside its role. The policy has the tenant's rules already.
 func checkNameUnused(catalog work.Catalog, p *access.Policy, name string) error {
 	const waysOn = "choose another name, or add --same-team"
-	for i, r := range p.Rules {
-		if slices.Contains(r.Principals, name) && !isTenantRule(r, name) {
-			return fmt.Errorf("rule %d of the policy lists this name, so the tenant's first member would get its rights; %s", i+1, waysOn)
-		}
+	isOwn := func(r access.Rule) bool { return isTenantRule(r, name) }
+	if entry := visibility.EntryListing(p, name, isOwn); entry != "" {
+		return fmt.Errorf("%s of the policy lists this name, so the tenant's first member would get its rights; %s", entry, waysOn)
 	}
 
 	foreign, err := workOutsideRole(catalog, p, name)

@@ -42,10 +42,12 @@ func (l *tenantLife) namesakes() {
 	var p access.Policy
 	l.admin.decode(&p, "acl", "show")
 	p.Rules = append(p.Rules, access.Rule{Principals: []string{"carol"}, Grant: "viewer"})
+	p.Names = append(p.Names, access.Reservation{Principals: []string{"etl"}, Frameworks: []string{"loader"}})
 	text, err := json.Marshal(p)
 	require.NoError(l.t, err)
 	l.admin.must("acl", "set", writeTempFile(l.t, string(text)))
 	l.admin.fails("--same-team", "tenant", "add", "carol")
+	l.admin.fails("names entry", "tenant", "add", "etl")
 }
 
 func (l *tenantLife) existingWork() {
@@ -101,7 +103,15 @@ func TestToken_RevokeAfterUse(t *testing.T) {
 	c.admin.must("token", "revoke", kept, "--certificates", "revoke") // the token is gone, as after its expiry
 	namesake.fails("revoked", "slaves")
 
-	c.admin.must("token", "revoke", create("unused").ID)
+	var p access.Policy
+	c.admin.decode(&p, "acl", "show")
+	p.Rules = append(p.Rules, access.Rule{Principals: []string{"clerk"}, Actions: []access.Action{access.ManageTokens}})
+	text, err := json.Marshal(p)
+	require.NoError(t, err)
+	c.admin.must("acl", "set", writeTempFile(t, string(text)))
+	clerk := newUser(t) // may not list certificates
+	clerk.must("login", create("clerk").Token)
+	clerk.must("token", "revoke", create("unused").ID)
 	c.admin.fails("revoke, keep", "token", "revoke", id, "--certificates", "all")
 
 	node := create("marathon", "--group", "framework")

@@ -71,6 +71,8 @@ type Token struct {
 	Expires   time.Time `json:"expires"`
 	// Uses is how many uses a join token has left.
 	Uses int `json:"uses,omitempty"`
+	// Unused is set for a join token for one use that still has it.
+	Unused bool `json:"unused,omitempty"`
 	// Creator is the principal that made the token.
 	Creator string `json:"creator,omitempty"`
 	Note    string `json:"note,omitempty"`
