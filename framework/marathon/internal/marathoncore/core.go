@@ -67,6 +67,7 @@ type Core struct {
 	lastProbeAnswer time.Time // when any instance has last answered a health check
 
 	unreached  map[string]unreachedSlave // by ID
+	portOffset int                       // from PortMin to the first service port that is picked
 	restoredAt time.Time                 // when this leader found its store rolled back; zero if it did not
 }
 

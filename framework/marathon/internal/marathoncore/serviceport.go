@@ -2,6 +2,8 @@ package marathoncore
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -13,6 +15,17 @@ import (
 
 // maxServiceWarnings bounds the warnings that checkServices adds to one answer.
 const maxServiceWarnings = 20
+
+// SpreadPorts makes a Marathon with this framework name pick service ports in a part of the range that
+// others are unlikely to use. The lowest tenth is left to the one with the default name.
+func (c *Core) SpreadPorts(name string) {
+	if name == "" || name == "marathon" {
+		return
+	}
+	size := c.cfg.PortMax - c.cfg.PortMin + 1
+	hash := sha256.Sum256([]byte(name))
+	c.portOffset = size/10 + int(binary.BigEndian.Uint32(hash[:])%uint32(size-size/5))
+}
 
 // checkServices refuses a request with a service conflict, or warns of it: a cluster without
 // service discovery runs such apps well.

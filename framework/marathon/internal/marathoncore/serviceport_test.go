@@ -84,3 +84,29 @@ func TestShares_ServiceNamesOfAllTenants(t *testing.T) {
 	require.Contains(t, create("/ops", nil, true), "launch ")
 	require.Contains(t, create("/t/b", tenantWith(0, 2), false), "launch ", "without service discovery a name takes nothing")
 }
+
+func TestSpreadPorts(t *testing.T) {
+	picks := func(cfg Config, name string, n int) (ports []int) {
+		w := newWorld(t, cfg)
+		w.begin()
+		w.c.SpreadPorts(name)
+		for i := range n {
+			w.request(Request{Do: Create, Body: fmt.Appendf(nil, `{"id":"a%d","cmd":"serve"}`, i)})
+			app, _ := w.c.App(fmt.Sprint("/a", i), false)
+			ports = append(ports, app.PortDefinitions[0].Port)
+		}
+		return ports
+	}
+	require.Equal(t, []int{10000, 10001}, picks(Config{}, "marathon", 2))
+
+	owners := map[int]string{}
+	for _, name := range []string{"marathon", "shop", "blog", "marathon-2", "marathon-user"} {
+		for _, port := range picks(Config{}, name, 10) {
+			require.Empty(t, owners[port], "%s picks %d", name, port)
+			owners[port] = name
+		}
+	}
+
+	wrapped := picks(Config{PortMin: 100, PortMax: 109}, "shop", 10)
+	require.ElementsMatch(t, []int{100, 101, 102, 103, 104, 105, 106, 107, 108, 109}, wrapped)
+}

@@ -13,7 +13,7 @@ import (
 // normalizeDraft fills in roles, users, service ports and versions, and drops unchanged apps.
 func (c *Core) normalizeDraft(f *draft, r *Request) *spec.Error {
 	tenant := r.Tenant
-	ports := draftPorts{used: map[int]bool{}, next: c.cfg.PortMin}
+	ports := draftPorts{used: map[int]bool{}, next: c.cfg.PortMin + c.portOffset}
 	for _, v := range f.apps { // map order does not affect the result
 		if v.def != nil {
 			for _, port := range v.def.ServicePorts() {
@@ -141,8 +141,17 @@ func allowsAccess(cfg *Config, a *spec.App) *spec.Error {
 
 // draftPorts are the service ports of a draft's apps.
 type draftPorts struct {
-	used map[int]bool // those that the apps name
-	next int          // all lower ones are taken
+	used map[int]bool // those that the apps name, or were given
+	next int          // where the search for a free one goes on
+}
+
+// freePort returns the lowest service port, at least from, that neither an app nor the draft has.
+func (c *Core) freePort(draft *draftPorts, from int) int {
+	port := c.totals.freePort(from)
+	for draft.used[port] {
+		port = c.totals.freePort(port + 1)
+	}
+	return port
 }
 
 // assignServicePorts replaces each service port of 0 with the app's previous port if possible, or
@@ -169,14 +178,15 @@ func (c *Core) assignServicePorts(def, from *spec.App, draft *draftPorts) *spec.
 			ports[i] = had[i]
 			continue
 		}
-		next := c.totals.freePort(draft.next)
-		for draft.used[next] {
-			next = c.totals.freePort(next + 1)
+		next := c.freePort(draft, draft.next)
+		if next > c.cfg.PortMax {
+			next = c.freePort(draft, c.cfg.PortMin)
 		}
 		if next > c.cfg.PortMax {
 			return spec.Invalid(fmt.Sprintf("/portDefinitions/%d/port", i), "is 0, and no port from %d to %d is left", c.cfg.PortMin, c.cfg.PortMax)
 		}
 		ports[i] = next
+		draft.used[next] = true
 		draft.next = next + 1
 	}
 	def.Serve(ports)
