@@ -21,6 +21,9 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		for line := range strings.Lines(block[1]) {
 			line = strings.ReplaceAll(line, "localhost:8080", strings.TrimPrefix(s.url, "http://"))
+			if strings.Contains(line, "DELETE") { // it is not forced
+				s.until("/v2/apps/shop/web", `"deployments":[]`)
+			}
 			out, err := exec.Command("sh", "-c", line).CombinedOutput()
 			require.NoError(t, err, "%s%s", line, out)
 			n++

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -72,8 +73,10 @@ func (c *call) groups(path string) *spec.Error {
 		result, err := c.withBody(Request{Do: PatchGroup, ID: id})
 		return c.deployed(200, result, err)
 	case http.MethodDelete:
-		if err := c.checkNoBody(); err != nil && id == "/" {
-			return err
+		if id == "/" {
+			if err := cmp.Or(c.checkNoBody(), c.checkRootIsMeant()); err != nil {
+				return err
+			}
 		}
 		result, err := c.do(Request{Do: DeleteGroup, ID: id})
 		return c.deployed(200, result, err)

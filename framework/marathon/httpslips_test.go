@@ -99,3 +99,21 @@ func TestGroups_IDInTheBody(t *testing.T) {
 	}
 	assert.Equal(t, []string{"/blog/log/site", "/ledger", "/live/mailer", "/live/store/site", "/live/wiki/site", "/news/site", "/shop/site", "/team/blog/site"}, ids)
 }
+
+func TestSlips_AnEmptyGroupIDDeletesNothing(t *testing.T) {
+	s := open(t)
+	for _, meant := range []string{"DELETE /v2/groups", "DELETE /v2/groups/?force=true", "DELETE /v2/groups/shop/"} {
+		s.send(`PUT /v2/apps?force=true [{"id":"/shop/web","cmd":"serve","instances":0}]`)
+		for _, slip := range []string{"DELETE /v2/groups/", "DELETE /v2/groups//", "DELETE /v2/groups/?force="} {
+			status, answer := s.send(slip)
+			require.Equal(t, 400, status, slip)
+			require.Contains(t, answer, "send DELETE /v2/groups")
+		}
+		s.until("/v2/apps/shop/web", `"deployments":[]`)
+		status, _ := s.send("GET /v2/apps/shop/web")
+		require.Equal(t, 200, status)
+
+		status, answer := s.send(meant)
+		require.Equal(t, 200, status, answer)
+	}
+}
