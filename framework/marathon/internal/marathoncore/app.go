@@ -48,6 +48,7 @@ type app struct {
 	progress     upgradeProgress // when blockTimer was set
 	killOrder    []*instance     // of chooseOutgoing; nil until it is needed
 	ceiling      int             // of ceilingOf, as of its last reconciliation
+	lostVersion  *version        // of the last stale instance that ended after it had served
 	succession   succession
 	zones        zoneState
 	condition    appCondition
@@ -224,6 +225,7 @@ func (c *Core) setTarget(a *app, v *version, m mode) {
 	if a.want.configVersion != v.configVersion {
 		c.resetBackoff(a)
 		a.condition.failures = 0
+		a.lostVersion = nil
 		a.succession = succession{earned: a.succession.earned}
 	} else if m == restarting && a.want.def != nil && v.def != nil {
 		a.earnByScaling(v.def.Instances - a.want.def.Instances)

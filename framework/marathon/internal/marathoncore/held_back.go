@@ -1,6 +1,7 @@
 package marathoncore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -59,8 +60,40 @@ func (c *Core) endWait(a *app) {
 // old instances.
 func (a *app) withholdsRelease() bool {
 	release := a.latest()
+	if release.heldSince == 0 {
+		return false
+	}
 	outdated := a.want.configVersion != release.configVersion || a.count(stale, terminating|inactive) > 0
-	return release.heldSince != 0 && outdated
+	lostAll := a.count(0, stale) == 0 && a.predecessor() != nil
+	return outdated || lostAll
+}
+
+// predecessor returns the version that an app ran before the configuration that it wants, or nil if it
+// was stopped or did not exist. It prefers that of the last lost instance, which a new leader does not
+// know, and then one that was fully available.
+func (a *app) predecessor() *version {
+	previous := a.asOf(a.want.configVersion - 1)
+	if a.want.def == nil || previous.def == nil || previous.def.Instances == 0 {
+		return nil
+	}
+	before := cmp.Or(a.lastGood(previous.at, a.want.rejected), previous)
+	if lost := a.lostVersion; lost != nil && a.at(lost.at) == lost {
+		before = lost
+	}
+	if before.resident() != a.want.resident() {
+		return nil
+	}
+	return before
+}
+
+// versionToStart returns the version of an app's next instances. While its release is held back, a lost
+// instance is replaced with the version that it ran.
+func (c *Core) versionToStart(a *app) *version {
+	leftBehind := a.mode != restarting && a.want.heldSince != 0 && c.staysHeldBack(a, &draft{})
+	if !leftBehind {
+		return a.want
+	}
+	return cmp.Or(a.predecessor(), a.want)
 }
 
 // holdBack finds the held-back apps that a draft only scales. It refuses a scaling up that would start
@@ -127,7 +160,10 @@ func (c *Core) staysHeldBack(a *app, f *draft) bool {
 // may ask for more than ran before, and those would run the release. An app with volumes has no limit,
 // because its number decides which of them are spare.
 func (c *Core) ceilingOf(a *app) int {
-	if a.mode != steady || a.want.def == nil || a.want.def.Resident() || a.count(stale, terminating|inactive) == 0 {
+	if a.mode != steady || a.want.def == nil || a.want.def.Resident() || !a.withholdsRelease() {
+		return 0
+	}
+	if runsOnlyWanted := a.want.heldSince == 0 && a.count(stale, terminating|inactive) == 0; runsOnlyWanted {
 		return 0
 	}
 	before := a.lastAvailable(a.want.configVersion)

@@ -318,3 +318,57 @@ func TestLoad_HeldBackFixtures(t *testing.T) {
 		})
 	}
 }
+
+func TestHeldBack_ALostInstanceIsReplacedWithItsVersion(t *testing.T) {
+	states := map[string]func(*world){
+		"Waiting":    func(*world) {},
+		"LeftBehind": (*world).rollBackAPI,
+		"NextLeader": func(w *world) { w.rollBackAPI(); w.play("next-leader; run api1 web1 web2 web3") },
+		"Grown":      func(w *world) { w.force(`"instances":5`); w.rollBackAPI() },
+		"WaitsAgain": func(w *world) { w.rollBackAPI(); w.releaseWithScale("broken again", "v3", 3) },
+	}
+	for state, enter := range states {
+		for _, lost := range []string{"web1", "web1 web2 web3"} {
+			t.Run(state+"/"+lost, func(t *testing.T) {
+				w := waitingWeb(t)
+				enter(w)
+				w.play("end " + lost + "; pass 1m; place")
+				require.Len(t, strings.Fields(w.staying("v1")), 3)
+				require.Empty(t, w.staying("v2")+w.staying("v3"))
+			})
+		}
+	}
+}
+
+func TestHeldBack_ARestartReleasesAnAppThatHasLostAllInstances(t *testing.T) {
+	w := waitingWeb(t)
+	w.rollBackAPI()
+	w.play("end web1 web2 web3; restart /web")
+	w.settle()
+	require.Len(t, strings.Fields(w.staying("v2")), 3)
+	require.Empty(t, w.staying("v1"))
+}
+
+func TestHeldBack_ANewLeaderReplacesTheLastInstance(t *testing.T) {
+	w := waitingWeb(t)
+	w.rollBackAPI()
+	w.play("end web1 web2 web3; next-leader; run api1; pass 1m")
+	require.Len(t, strings.Fields(w.staying("v1")), 3)
+	require.Empty(t, w.staying("v2"))
+}
+
+// Only one instance of "v2" has found a place, so the last version that was fully available is "v1".
+func TestHeldBack_PrefersTheVersionThatWasLost(t *testing.T) {
+	w := privateWorld(t)
+	w.releaseWithScale("v1", "v1", 1)
+	w.play("place; run api1; place; run web1")
+	w.force(`"cmd":"v2","instances":2`)
+	w.play("place; run web2; end web1")
+	w.releaseWithScale("broken", "v3", 2)
+	w.play("place; end api2")
+	w.rollBackAPI()
+
+	w.play("end web2 web3; pass 1m")
+	require.NotEmpty(t, w.staying("v2"))
+	require.Empty(t, w.staying("v1")+w.staying("v3"))
+}

@@ -84,8 +84,8 @@ func (i *instance) def() *spec.App { return i.version.def }
 // forgettable reports whether a killed instance may be forgotten before its end is confirmed.
 func (i *instance) forgettable() bool { return !i.def().Resident() && !i.leased() }
 
-// startInstances launches n instances of the wanted version, unless the app is backing off. It
-// reports whether some are left for the next Step.
+// startInstances launches n instances, unless the app is backing off. It reports whether some are left
+// for the next Step.
 func (c *Core) startInstances(a *app, n int) (more bool) {
 	if n = c.startable(a, n); n == 0 {
 		return false
@@ -96,7 +96,8 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 	if a.backoffUntil.After(c.now) || c.awaitUnknownLeases(a) {
 		return false // a timer retries
 	}
-	pod := a.want.def.Pod != nil
+	v := c.versionToStart(a)
+	pod := v.def.Pod != nil
 	rank := 0
 	if a.want.def.Resident() {
 		rank = c.rankBeyond(a, 1)
@@ -108,7 +109,7 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 				id = at.instance(pod)
 			}
 		}
-		i := c.addInstance(id, a, a.want)
+		i := c.addInstance(id, a, v)
 		i.reused = at
 		i.volumes.Rank = rank
 		if at != nil {
@@ -173,6 +174,9 @@ func (c *Core) addInstance(id string, a *app, v *version) *instance {
 // removeInstance forgets an instance and stops its timers.
 func (c *Core) removeInstance(i *instance) {
 	i.earnSuccessor()
+	if i.served && i.class&stale != 0 {
+		i.app.lostVersion = i.version
+	}
 	c.stopTimer(i.unreachableTimer)
 	c.stopTimer(i.readinessTimer)
 	c.stopTimer(i.uptimeTimer)
