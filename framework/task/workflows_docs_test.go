@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	_ "time/tzdata"
 
 	"github.com/stretchr/testify/require"
 
@@ -98,7 +99,17 @@ type Month struct {
 	Customer string
 	Number   int
 	Due      time.Time
-	Paid     []int // months that were paid in advance
+	Zone     string // such as Europe/Paris; JSON keeps only the offset of Due
+	Paid     []int  // months that were paid in advance
+}
+
+// nextDue is a month later on the customer's clock, also when summer time begins.
+func (m Month) nextDue() (time.Time, error) {
+	zone, err := time.LoadLocation(m.Zone)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return m.Due.In(zone).AddDate(0, 1, 0), nil
 }
 
 var bill = task.Workflow("bill", func(ctx context.Context, m Month) (string, error) {
@@ -117,7 +128,11 @@ var contract = task.Workflow("contract", func(ctx context.Context, m Month) (str
 		if _, err := bill.Start(ctx, fmt.Sprint("month-", m.Number), m).Wait(); err != nil {
 			return "", err
 		}
-		m.Due = m.Due.AddDate(0, 1, 0)
+		due, err := m.nextDue()
+		if err != nil {
+			return "", err
+		}
+		m.Due = due
 	}
 	return "fulfilled", nil
 }).With(task.Options{Warm: true})
@@ -138,7 +153,11 @@ var subscription = task.Workflow("subscription", func(ctx context.Context, m Mon
 	}
 	m.Number++
 	m.Paid = slices.DeleteFunc(m.Paid, func(month int) bool { return month < m.Number })
-	m.Due = m.Due.AddDate(0, 1, 0)
+	due, err := m.nextDue()
+	if err != nil {
+		return "", err
+	}
+	m.Due = due
 	return "", task.Continue(ctx, m)
 }).With(task.Options{Warm: true})
 
@@ -161,6 +180,19 @@ func TestDocsContract_DeclineUndoesOnlyItsMonth(t *testing.T) {
 	require.ErrorContains(t, err, "declined")
 	require.Contains(t, run.Calls, "ann:month-13:fee~cleanup")
 	require.NotContains(t, run.Calls, "ann:month-12:fee~cleanup")
+}
+
+func TestDocsContract_KeepsTheHourInSummer(t *testing.T) {
+	run := new(task.Inline)
+	var hours []int
+	bill.StandIn(run, func(_ context.Context, m Month) (string, error) {
+		hours = append(hours, m.Due.Hour())
+		return "", nil
+	})
+	due := time.Date(2020, time.January, 15, 9, 0, 0, 0, time.FixedZone("", 3600))
+	_, err := contract.RunInline(t.Context(), run, "ann", Month{Number: 1, Due: due, Zone: "Europe/Paris"})
+	require.NoError(t, err)
+	require.Equal(t, slices.Repeat([]int{9}, 24), hours)
 }
 
 func TestDocsSubscription_KeepsAnEarlyPayment(t *testing.T) {
