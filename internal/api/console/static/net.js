@@ -9,6 +9,7 @@ const home = new URL(".", location.href);
 const peers = home.pathname === "/ui/" ? meta("masters").split(" ").filter((p) => p && p !== home.origin) : [];
 const bases = [home, ...peers.map((p) => new URL("/ui/", p))];
 let current = 0;
+let reloading = false;
 
 /** Names the page's session in a request. In an answer, it says that the cookie is another session's. */
 const sessionHeader = "Meros-Session";
@@ -48,7 +49,8 @@ export async function request(path, options = {}, used = current) {
   try {
     const response = await fetch(new URL(path, bases[used]).href, { ...options, headers, signal, credentials: "include" });
     if (!response.headers.has(sessionHeader)) return response;
-    location.reload();
+    if (!reloading) location.reload();
+    reloading = true;
     return new Promise(() => {}); // an error would send the caller on to another master
   } catch (error) {
     if (!options.signal?.aborted) leave(used);
