@@ -3,6 +3,7 @@ package master_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,11 +19,16 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/fileserver"
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/synccluster"
 	"github.com/meros-project/meros/master"
+	batchqueue "github.com/meros-project/meros/master/batch"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -33,8 +39,10 @@ type copying struct {
 	network *memtransport.Network
 	nodes   []*copyingNode // the members
 	started int
+	uploads byte
 	store   *files.Client
 	stored  map[offer.FileRef][]byte
+	tree    offer.FileRef // of the last upload
 	// configure may change the configuration of each master that starts.
 	configure func(*master.Config)
 }
@@ -155,7 +163,8 @@ func (c *copying) lose() {
 
 // upload stores a large file, and a pack of small ones.
 func (c *copying) upload() {
-	random := rand.NewChaCha8([32]byte{byte(len(c.stored))})
+	c.uploads++
+	random := rand.NewChaCha8([32]byte{c.uploads})
 	dir := c.t.TempDir()
 	for i := range 11 {
 		data := make([]byte, 1000+i/10*300_000)
@@ -170,6 +179,7 @@ func (c *copying) upload() {
 	ref, err := c.store.Upload(c.t.Context(), &selection, nil)
 	require.NoError(c.t, err)
 
+	c.tree = ref
 	tree, err := c.store.Tree(c.t.Context(), ref)
 	require.NoError(c.t, err)
 	for _, e := range tree.Entries {
@@ -235,6 +245,130 @@ func TestFileCopies_OneMasterGrowsToThree(t *testing.T) {
 			c.requireFiles()
 		})
 	}
+}
+
+// pin submits a job that waits for a slave, with the last upload as its input.
+func (c *copying) pin() {
+	jobs := jobclient.New(func(_ context.Context, method, path string, in, _ any) error {
+		body, err := json.Marshal(in)
+		require.NoError(c.t, err)
+		r, err := http.NewRequest(method, "http://leader/service/"+jobclient.BuiltIn+path, bytes.NewReader(body))
+		require.NoError(c.t, err)
+		r.Header.Set("Content-Type", "application/json")
+		answer, err := c.store.Transport.RoundTrip(r)
+		require.NoError(c.t, err)
+		defer answer.Body.Close()
+		text, err := io.ReadAll(answer.Body)
+		require.Equal(c.t, 2, answer.StatusCode/100, "%s", text)
+		return err
+	})
+	time.Sleep(5 * time.Second) // for the launcher to start
+	_, err := jobs.Submit(c.t.Context(), job.Submission{Jobs: []job.Spec{{ID: "job", Command: "true", Inputs: []offer.Input{{Ref: c.tree}}}}})
+	require.NoError(c.t, err)
+}
+
+func (c *copying) problems() string {
+	answer, err := (&http.Client{Transport: c.store.Transport}).Get("http://leader/problems")
+	require.NoError(c.t, err)
+	list, err := io.ReadAll(answer.Body)
+	require.NoError(c.t, errors.Join(err, answer.Body.Close()))
+	return string(list)
+}
+
+func TestFileCopies_ComeBackFromABackup(t *testing.T) {
+	for name, tc := range map[string]struct{ omitFiles, keepCopies bool }{
+		"on new disks":              {},
+		"beside the old copies":     {keepCopies: true},
+		"that leaves the files out": {omitFiles: true, keepCopies: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCopying(t, func(c *copying) {
+				t, place := c.t, newBackupPlace(c.t)
+				c.configure = func(cfg *master.Config) {
+					cfg.Batch, cfg.Backups = batchqueue.New(), place.settings(master.Backups{OmitFiles: tc.omitFiles})
+				}
+				c.start(c.found(3)...)
+				c.upload() // which nothing pins, so the backup lacks it
+				if !tc.keepCopies {
+					clear(c.stored)
+				}
+				c.upload()
+				c.pin()
+				_, err := c.leader().Backup(t.Context())
+				require.NoError(t, err)
+				former := c.leader()
+				c.stop(c.nodes...)
+
+				c.nodes = nil
+				first := c.newNode()
+				local := filepath.Join(first.raft.Dir, "files")
+				if tc.keepCopies {
+					require.NoError(t, os.Rename(filepath.Join(former.raft.Dir, "files"), local))
+				}
+				_, err = master.Restore(t.Context(), master.Config{Advertise: first.Address, LocalFiles: local},
+					master.RestoreOptions{From: place, Key: place.key},
+					master.RestoreTarget{Masters: []string{"m4:5050", "m5:5050", "m6:5050"}, Seed: func(_ context.Context, index uint64, state election.Snapshot) error {
+						aside := filepath.Join(t.TempDir(), "files") // the log needs an empty directory
+						require.NoError(t, errors.Join(os.CopyFS(aside, os.DirFS(local)), os.RemoveAll(local)))
+						_, err := raft.Seed(first.raft, first.Address, index, state)
+						return errors.Join(err, os.CopyFS(local, os.DirFS(aside)))
+					}})
+				require.NoError(t, err)
+
+				c.start(first)
+				second, third := c.join(), c.join()
+				require.NoError(t, c.leader().Transfer(t.Context(), third.ID))
+				c.awaitReady(second)
+				c.awaitReady(third)
+				c.lose()
+				c.requireFiles()
+				time.Sleep(time.Minute)
+				require.NotRegexp(t, "files-(lost|missing|copies|single|unavailable)", c.problems())
+			})
+		})
+	}
+}
+
+func TestFileCopies_MoveToASharedStoreAndBack(t *testing.T) {
+	withCopying(t, func(c *copying) {
+		t := c.t
+		shared, local := filestore.Dir(t.TempDir()), filestore.Dir("")
+		restartWith := func(store filestore.Store) {
+			c.stop(c.nodes...)
+			c.configure = func(cfg *master.Config) { cfg.Batch, cfg.Files = batchqueue.New(), store }
+			c.start(c.nodes...)
+			local = filestore.Dir(filepath.Join(c.follower().raft.Dir, "files"))
+		}
+		requireWaiting := func() {
+			err := c.store.Ready(t.Context())
+			require.ErrorContains(t, err, "meros files move")
+			require.True(t, files.IsFailure(err))
+		}
+		c.found(3)
+		restartWith(nil)
+		c.upload()
+		c.pin()
+
+		restartWith(shared)
+		requireWaiting()
+		require.Contains(t, c.problems(), "files-stranded")
+		_, err := fileserver.Move(t.Context(), local, shared)
+		require.NoError(t, err)
+		c.requireFiles()
+		time.Sleep(10 * time.Second)
+		require.NotContains(t, c.problems(), "files-")
+		for _, n := range c.nodes {
+			require.Empty(t, n.copies("*"))
+		}
+
+		restartWith(nil)
+		requireWaiting()
+		_, err = fileserver.Move(t.Context(), shared, local)
+		require.NoError(t, err)
+		c.requireFiles()
+		c.lose()
+		c.requireFiles()
+	})
 }
 
 func TestFileCopies_OnlyTheFirstCopyRaisesTheLevel(t *testing.T) {
@@ -318,11 +452,7 @@ func TestFileCopies_ARunningMasterThatIsNeededIsNotRemoved(t *testing.T) {
 		require.False(c.t, master.IsReady(c.t.Context(), broken.Master))
 		time.Sleep(time.Minute)
 		require.True(c.t, master.IsReady(c.t.Context(), broken.Master), "it never waits for ever")
-		problems, err := (&http.Client{Transport: c.store.Transport}).Get("http://leader/problems")
-		require.NoError(c.t, err)
-		list, err := io.ReadAll(problems.Body)
-		require.NoError(c.t, errors.Join(err, problems.Body.Close()))
-		require.Contains(c.t, string(list), "cannot get copies of 3 of the cluster's files")
+		require.Contains(c.t, c.problems(), "cannot get copies of 3 of the cluster's files")
 
 		requireReason(c.t, offer.ReasonConditionFailed, leader.RemoveMember(c.t.Context(), leader.ID))
 		require.NoError(c.t, leader.RemoveMember(c.t.Context(), broken.ID))

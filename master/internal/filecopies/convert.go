@@ -32,7 +32,8 @@ type plainFile struct {
 
 // A conversion is the leader's progress with plain files.
 type conversion struct {
-	due time.Time // only convertIfDue uses it
+	// Only convertIfDue uses these: when the next round is due in a whole store, and after a failure.
+	due, retryAt time.Time
 
 	mu       sync.Mutex
 	noHolder bool      // in the last round, every master said that it has no plain files of jobs
@@ -136,7 +137,8 @@ func (s *Store) markWhole(ctx context.Context, ignoreSilent bool) error {
 // convertIfDue turns the plain files of all masters into copies.
 func (s *Store) convertIfDue(ctx context.Context) {
 	c, table := &s.conversion, s.k.env.Items()
-	if !wasOpened(table) || isWhole(table) && time.Now().Before(c.due) {
+	began := time.Now()
+	if !wasOpened(table) || began.Before(c.retryAt) || isWhole(table) && began.Before(c.due) {
 		return
 	}
 	copying, _ := s.isCopying(ctx)
@@ -157,6 +159,8 @@ func (s *Store) convertIfDue(ctx context.Context) {
 
 	if !anyHolder {
 		c.due = time.Now().Add(convertEvery)
+	} else if failure != nil { // a long list that does not fit must not take a core
+		c.retryAt = time.Now().Add(min(5*time.Since(began), giveUpAfter/3))
 	}
 	c.update(func() {
 		c.noHolder = !anyHolder && failure == nil
