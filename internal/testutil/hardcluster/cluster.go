@@ -39,6 +39,8 @@ var distant = delayline.Link{Delay: 20 * time.Millisecond}
 // A Config says which cluster to build.
 type Config struct {
 	Embedded bool
+	// SharedFiles gives the masters a shared directory as their file store. Otherwise they keep copies.
+	SharedFiles bool
 	// Meros, Released and Product name programs that are already built. Each that is empty is built,
 	// which needs a working directory inside the repository.
 	Meros, Released, Product string
@@ -60,6 +62,8 @@ type variant struct {
 // A Cluster is the running lab.
 type Cluster struct {
 	variant
+	sharedFiles bool
+
 	claim   *harness.Cluster
 	network *netns.Network
 	ledger  ledger
@@ -88,7 +92,7 @@ func Start(ctx context.Context, cfg Config, out io.Writer) (*Cluster, error) {
 		return nil, err
 	}
 	claim.SpareOutsiders = true
-	c := &Cluster{claim: claim, down: make(chan struct{}), acceptedRollbacks: map[counterdb.Rollback]bool{}}
+	c := &Cluster{sharedFiles: cfg.SharedFiles, claim: claim, down: make(chan struct{}), acceptedRollbacks: map[counterdb.Rollback]bool{}}
 	c.variant = c.standard()
 	if cfg.Embedded {
 		c.variant = c.embedded()

@@ -40,11 +40,16 @@ type tester struct {
 
 // newTester starts a cluster without load. At the end it runs "lab down", and expects nothing left.
 func newTester(t *testing.T, embedded bool) tester {
+	return newTesterWith(t, Config{Embedded: embedded})
+}
+
+func newTesterWith(t *testing.T, cfg Config) tester {
 	testenv.Root(t)
 	testenv.Programs(t, "ip", "nft", "nsenter", "unshare", "git", "curl")
 	t.Parallel() // so the two variants run side by side
 	harness.Admit(t)
-	c, err := Start(t.Context(), Config{Embedded: embedded, Released: *builtRelease, Product: *builtProduct}, t.Output())
+	cfg.Released, cfg.Product = *builtRelease, *builtProduct
+	c, err := Start(t.Context(), cfg, t.Output())
 	require.NoError(t, err)
 	closed := make(chan error)
 	go func() {
@@ -152,7 +157,7 @@ func TestCluster_Standard(t *testing.T) {
 	// Plant a loss of each kind.
 	u.expect(0, "as shop meros secret delete --force "+u.confirmed("secret"))
 	u.expect(0, "as research meros jobs delete "+u.confirmed("cron job"))
-	u.expect(0, `on desk sh -c 'rm $(grep -rl `+job+job+` "$LAB/files")'`)
+	u.expect(0, `on desk sh -c 'rm $(grep -rl `+job+job+` "$LAB"/m?/work/files)'`)
 	u.expect(0, "power-off s1")
 	u.expect(0, `on s1 sh -c 'for count in work/volumes/roles/shop/*/count; do echo 0 >$count; done'`)
 	u.expect(0, "start s1")

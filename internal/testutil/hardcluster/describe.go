@@ -23,7 +23,7 @@ LAB, NODE, IP, HOME, WORK_DIR and CGROUP_ROOT. LAB is %s.
 
   $LAB/HOST	the host's home, which wipe empties; its node's directory is work
   $LAB/logs/HOST.log	the node's output
-  $LAB/files	the file store
+  $LAB/files	the file store with -shared-files; otherwise each master has copies in work/files
   $LAB/etc/hosts	every host's /etc/hosts; append to it to add names
   $LAB/confirmed	the work that the cluster has confirmed
   $LAB/database.journal	the counts that the database has confirmed

@@ -1,6 +1,6 @@
 // Package hardcluster builds a cluster that has what a quick set-up lacks, and keeps it up for a
 // tester: TLS and tenants, a distant master, a slave that can only dial out, a slave of the last
-// release, a file store, a database on a volume, and spare hosts. README.md says how to
+// release, jobs with files, a database on a volume, and spare hosts. README.md says how to
 // use it.
 //
 // One process holds the hosts, the nodes, the delay lines and a light load. A copy of the same

@@ -70,8 +70,11 @@ func (c *Cluster) startReplicas() error {
 	}
 	names := strings.Join(replicas, ".lab:5050,") + ".lab:5050"
 	for _, name := range replicas {
-		err := c.startNode(name, product, "-dir", c.host(name).workDir(), "-replicas", names, "-secret-file", secret, "-files", c.path("files"))
-		if err != nil {
+		command := []string{product, "-dir", c.host(name).workDir(), "-replicas", names, "-secret-file", secret}
+		if c.sharedFiles {
+			command = append(command, "-files", c.path("files"))
+		}
+		if err := c.startNode(name, command...); err != nil {
 			return err
 		}
 	}

@@ -27,6 +27,7 @@ func Main(args []string) error {
 	var cfg Config
 	flags := flag.NewFlagSet("run -hard", flag.ExitOnError)
 	flags.BoolVar(&cfg.Embedded, "embedded", false, "run three embedded replicas and a worker")
+	flags.BoolVar(&cfg.SharedFiles, "shared-files", false, "give the masters a shared directory for files, instead of copies on each")
 	flags.StringVar(&cfg.Meros, "meros", "", "`file` with the meros command; built from this tree by default")
 	flags.StringVar(&cfg.Released, "released", "", "`file` with the last release's command; built from git history by default")
 	flags.StringVar(&cfg.Product, "product", "", "with -embedded: `file` with the program; built from internal/tests/multihost/product by default")

@@ -12,7 +12,9 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-func TestOutages_Standard(t *testing.T) { newTester(t, false).playAll(fileStoreOutage) }
+func TestOutages_Standard(t *testing.T) {
+	newTesterWith(t, Config{SharedFiles: true}).playAll(fileStoreOutage)
+}
 
 // This load has no files, and the leader watches a file store only from its first use.
 func TestOutages_Embedded(t *testing.T) { newTester(t, true).playAll() }

@@ -88,7 +88,10 @@ func (c *Cluster) setUpStandard(ctx context.Context) error {
 
 func (c *Cluster) startMaster(name string, flags ...string) error {
 	h := c.host(name)
-	command := []string{"meros", "master", "--work-dir", h.workDir(), "--listen", h.ip() + ":5050", "--files", c.path("files")}
+	command := []string{"meros", "master", "--work-dir", h.workDir(), "--listen", h.ip() + ":5050"}
+	if c.sharedFiles {
+		command = append(command, "--files", c.path("files"))
+	}
 	return c.startNode(name, append(command, flags...)...)
 }
 
