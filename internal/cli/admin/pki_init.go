@@ -101,9 +101,6 @@ Join up to %d slaves:
 When the masters have joined, set up one operator:
   meros login %s
 
-With several masters, jobs can use --in and --out only after you give each the same --files:
-a bucket or a shared directory.
-
 The tokens are secret, are not shown again, and expire at %s.
 `, start, f.cfg.Masters, cmdutil.ShellWord(tokens.Master), f.cfg.Slaves, cmdutil.ShellWord(tokens.Slave), cmdutil.ShellWord(tokens.Admin),
 		time.Now().Add(cmp.Or(f.cfg.TokenTTL, 24*time.Hour)).UTC().Format(time.RFC3339))

@@ -29,7 +29,7 @@ type fileStoreFlags struct {
 
 func (f *fileStoreFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.store, "files", "", "`STORE` for the files of jobs: a directory that all masters share, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME&proxy=URL]\n"+
-		"with the keys of --files-credentials; by default a directory of this master, while it is the only one")
+		"with the keys of --files-credentials; by default each master keeps a copy in its --work-dir, which with --zk works only for a sole master")
 	cmd.Flags().Int64Var(&f.limitMiB, "files-limit", 0, "`MiB` that the file store may hold; by default 100 GiB, and 1 TiB with --files")
 	f.addCredentials(cmd)
 }
@@ -163,7 +163,9 @@ func NewFilesMove() *cobra.Command {
 default store of a master is the directory files in its --work-dir.
 
 Restart the masters with the new --files first. Jobs with files wait until the move has ended. The originals
-are deleted after all copies have been read back, and an interrupted move can be repeated.`,
+are deleted after all files have been read back from TO, and an interrupted move can be repeated.
+
+If several masters keep copies of the files, run it on any one of them. All masters then delete theirs.`,
 		Example: "  meros files move /var/lib/meros/master/files s3://meros-files",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from, err := f.open(args[0])
