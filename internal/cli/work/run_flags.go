@@ -114,7 +114,7 @@ func (f *runFlags) addTaskFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.network, "network", "host", "`NETWORK` of the command: host, none (loopback only), or bridge (a private network, on slaves with --bridge)")
 	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a port of the command, as `[HOST:]PORT[/udp]`; HOST is one of the ports that a slave offers, by default any;\nimplies --network bridge; may be repeated; none by default")
 	flags.BoolVar(&f.entryArgs, "args", false, "give the words after -- to the entry point of --image, instead of running them; implied if the first begins with -")
-	flags.StringVar(&f.hostname, "hostname", "", "host `NAME` for the command; the machine's by default")
+	flags.StringVar(&f.hostname, "hostname", "", "host `NAME` for the command; the machine's by default, with a suffix on the bridge")
 	flags.StringVar(&f.image, "image", "", "`IMAGE` that is the command's root directory: [HOST/]NAME[:TAG][@sha256:DIGEST] of a registry (docker.io without a HOST),\nlayout:/DIRECTORY[:TAG] or archive:/FILE[:TAG]\nof the slave's disk, as the slave allows; without a COMMAND the image's is run; none by default")
 	flags.StringVar(&f.asUser, "user", "", "operating system user for the command; the slave's by default")
 	flags.StringArrayVar(&f.constrain, "on", nil, "only slaves with this attribute or hostname, as `NAME=VALUE` or hostname=VALUE; A,B means either value, and NAME!=VALUE any other;\nmay be repeated; any by default")
