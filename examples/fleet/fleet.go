@@ -69,6 +69,9 @@ func newKind(spool string) controller.Kind[Spec, Status] {
 func pollLoads(ctx context.Context, c *fleets, spool string) error {
 	for {
 		all, err := c.List(ctx)
+		if errors.Is(err, controller.ErrUnreadable) {
+			err = nil // only the names are needed
+		}
 		for _, o := range all {
 			err = errors.Join(err, measure(ctx, c, spool, o.Name))
 		}

@@ -53,8 +53,9 @@ func join[S, T any](m *mixed, kind Kind[S, T]) (c *Controller[S, T], stop func()
 		require.NoError(m.t, <-ended)
 	})
 	m.t.Cleanup(stop)
-	_, err = c.List(m.ctx)
-	require.NoError(m.t, err)
+	if _, err = c.List(m.ctx); !errors.Is(err, ErrUnreadable) {
+		require.NoError(m.t, err)
+	}
 	return c, stop
 }
 
