@@ -40,7 +40,6 @@ func TestTaskRefusesBadInput(t *testing.T) {
 	require.ErrorIs(t, err, ErrBadInput)
 	require.ErrorContains(t, err, "262145 bytes of JSON (allowed: at most 262144)")
 	for text, o := range map[string]Options{
-		"Timeout is -1s":                          {Timeout: -time.Second},
 		"Grace is -1s":                            {Grace: -time.Second},
 		"Lease is 1m0s (allowed: only without":    {Warm: true, Lease: time.Minute},
 		"IdleTimeout is -1s":                      {Warm: true, IdleTimeout: -time.Second},

@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -57,6 +59,48 @@ func TestWith_KeepsRetrySecretsAndLease(t *testing.T) {
 	require.Equal(t, []any{once, 1, time.Duration(0), 0}, after(task.Options{Warm: true}))
 	require.Equal(t, []any{&launcher.Retry{}, 0, time.Hour, 0},
 		after(task.Options{Retry: &launcher.Retry{}, Secrets: []offer.SecretRef{}, Lease: time.Hour}))
+}
+
+func TestWith_KeepsTimeLimits(t *testing.T) {
+	t.Parallel()
+	limited := obey.With(task.Options{Timeout: time.Minute, Deadline: time.Hour, Heartbeat: time.Second})
+	limitsOf := func(f *task.Function[order, reply]) []time.Duration {
+		made, err := f.Task("a", order{})
+		require.NoError(t, err)
+		return []time.Duration{made.Task.MaxCompletion, made.Deadline, made.Heartbeat}
+	}
+	all, none := []time.Duration{time.Minute, time.Hour, time.Second}, []time.Duration{0, 0, 0}
+	require.Equal(t, all, limitsOf(limited.With(task.Options{Priority: 1}).With(task.Options{Warm: true, Local: true})))
+	require.Equal(t, []time.Duration{2 * time.Minute, 0, time.Second}, limitsOf(limited.With(task.Options{Timeout: 2 * time.Minute, Deadline: -1})))
+
+	unlimited := task.Options{Timeout: -1, Deadline: -1, Heartbeat: -1}
+	require.NoError(t, unlimited.Validate())
+	require.Equal(t, none, limitsOf(limited.With(unlimited)))
+	require.Equal(t, none, limitsOf(limited.With(unlimited).With(task.Options{})))
+	require.Equal(t, none, limitsOf(obey.With(unlimited)))
+	require.Equal(t, all, limitsOf(limited))
+}
+
+// A leader of release 14 compares a repeat exactly, as this one does for its own calls.
+func TestWith_RepeatsACallWithoutTheKeptLimits(t *testing.T) {
+	t.Parallel()
+	cluster := clustertest.Start(t, clustertest.Config{})
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+	require.NoError(t, err)
+	ctx, ended := deadline(t), make(chan error, 1)
+	go func() { ended <- jobs.Run(ctx, cluster.Framework("functions")) }()
+	t.Cleanup(func() { require.NoError(t, <-ended) })
+
+	last := task.Options{Priority: 1, Deadline: time.Hour}
+	require.NoError(t, chargeFee.With(last).Submit(ctx, jobs, "a", ""))
+
+	kept := chargeFee.With(task.Options{Timeout: time.Hour, Heartbeat: time.Hour}).With(last)
+	require.NoError(t, kept.Submit(ctx, jobs, "a", ""))
+	_, err = kept.Call(ctx, jobs, "a", "")
+	require.NoError(t, err)
+	require.ErrorIs(t, kept.Submit(ctx, jobs, "a", "other"), launcher.ErrIDReused)
+	last.Timeout = time.Hour
+	require.ErrorIs(t, chargeFee.With(last).Submit(ctx, jobs, "a", ""), launcher.ErrIDReused)
 }
 
 func TestWith_InheritsNothingInvalid(t *testing.T) {

@@ -80,6 +80,7 @@ func (p *player) task(id string) core.Task {
 	}
 	t.Task.MaxCompletion = p.duration("max_time")
 	t.Deadline = p.duration("deadline")
+	t.Heartbeat = p.duration("heartbeat")
 	if p.args["last"] != "" {
 		t.Array = &core.Array{First: p.number("first"), Last: p.number("last"), Parallel: p.number("parallel")}
 	}
