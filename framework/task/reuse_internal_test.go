@@ -41,7 +41,10 @@ func TestReuse_FailsAFunctionAndParksAWorkflow(t *testing.T) {
 		},
 		`wait "nap"`:  func(ctx context.Context) error { return Sleep(ctx, "nap", time.Hour) },
 		`wait "boss"`: func(ctx context.Context) error { return errorOf(WaitSignal[bool](ctx, "boss", "ok", 0)) },
-		`wait "race"`: func(ctx context.Context) error { return errorOf(WaitAny(ctx, "race", payStep.Start(ctx, "pay", 1))) },
+		`wait "race"`: func(ctx context.Context) error {
+			unusedID := fmt.Sprint("pay-", len(attemptOf(ctx).ensureFamily().started))
+			return errorOf(WaitAny(ctx, "race", payStep.Start(ctx, unusedID, 1)))
+		},
 	} {
 		approved := func() *Inline {
 			return &Inline{Signals: map[string][]job.Signal{"w": {{Name: "ok", Payload: []byte("true")}}}}
@@ -70,6 +73,53 @@ func TestReuse_FailsAFunctionAndParksAWorkflow(t *testing.T) {
 	assert.ErrorIs(t, seen, launcher.ErrIDReused)
 }
 
+func buyThree(ctx context.Context) error {
+	var bought []*Child[int]
+	for range 3 {
+		bought = append(bought, payStep.Start(ctx, "pay", 1))
+	}
+	return errorOf(WaitAll(bought...))
+}
+
+// Three purchases must not be reported when one was made.
+func TestReuse_OfAStepBeforeItsWait(t *testing.T) {
+	const want = `the step "pay" is started twice`
+	run := new(Inline)
+	_, err := funcOf(buyThree).RunInline(t.Context(), run, "w", 0)
+	assert.ErrorContains(t, err, want)
+	assert.NotContains(t, run.Calls, "w:pay")
+
+	for name, body := range map[string]func(context.Context) error{
+		"together": buyThree,
+		"never awaited": twice(func(ctx context.Context) error {
+			payStep.Start(ctx, "pay", 1)
+			return nil
+		}),
+		"once it is stored": func(ctx context.Context) error {
+			payStep.Start(ctx, "pay", 1)
+			if err := Sleep(ctx, "nap", time.Hour); err != nil {
+				return err
+			}
+			return payOnce(ctx)
+		},
+	} {
+		_, err = workflowOf(body).RunInline(t.Context(), nil, "w", 0)
+		assert.ErrorContains(t, err, "would be parked", name)
+		assert.ErrorContains(t, err, want, name)
+	}
+}
+
+func TestReuse_ASecondStartStaysInCallsOfRelease14(t *testing.T) {
+	for name, given := range map[string]envelope.Attempt{
+		"first round": {Workflow: true, UniqueIDs: true},
+		"later round": {Workflow: true, UniqueIDs: true, Round: 1, Input: []byte("1"), ChecksFields: true, CarriedOver: true},
+	} {
+		children, err := attemptAs(t, "new", workflowOf(buyThree), given).Children()
+		require.NoError(t, err, name)
+		require.Len(t, children, 1, name)
+	}
+}
+
 func TestReuse_OfACleanup(t *testing.T) {
 	ignoresIt := twice(func(ctx context.Context) error {
 		_ = payStep.OnFailure(ctx, "undo", 1)
@@ -91,9 +141,9 @@ func TestReuse_AllowsHandlesAndSeparateNames(t *testing.T) {
 		if err := payStep.OnFailure(ctx, "x", 1); err != nil {
 			return err
 		}
-		child, same := payStep.Start(ctx, "x", 1), payStep.Start(ctx, "x", 1)
+		child := payStep.Start(ctx, "x", 1)
 		for i := range 2 {
-			if _, err := WaitAll(child, same); err != nil {
+			if _, err := WaitAll(child, child); err != nil {
 				return err
 			}
 			if _, err := WaitAny(ctx, fmt.Sprint("race-", i), child); err != nil {
