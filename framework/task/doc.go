@@ -37,7 +37,7 @@
 // The steps of older workflows go first. The order is approximate for workflows submitted within a
 // second, or when hundreds wake at once.
 //
-// A call recognizes repeats of the last 100 signals that earlier rounds have read.
+// A call recognizes repeats of at least the last 10,000 signals that earlier rounds have read.
 //
 // If an unfinished job has one of a round's steps in After, the workflow is parked before its next
 // round until that job ends.

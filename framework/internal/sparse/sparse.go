@@ -83,7 +83,8 @@ func sameEncoding(a, b resource.Resources) bool {
 }
 
 // Append appends v as JSON. Fields have their Go names, unless they are below one with the tag
-// sparse:"json", which encoding/json writes. It fails for a string that is not UTF-8.
+// sparse:"json", which encoding/json writes. Those with the tag sparse:"-" are left out. It fails for a
+// string that is not UTF-8.
 func (e *Encoder) Append(b []byte, v any) ([]byte, error) {
 	return e.append(b, reflect.ValueOf(v), planOf(reflect.TypeOf(v)))
 }
@@ -121,6 +122,7 @@ type field struct {
 	name     string
 	embedded bool
 	plain    bool // it has the tag sparse:"json"
+	skipped  bool // or sparse:"-"
 }
 
 // makePlan enters the plan of t, and of the types below it, in known.
@@ -138,7 +140,7 @@ func makePlan(t reflect.Type, known map[reflect.Type]*plan) *plan {
 		p.elem = makePlan(t.Elem(), known)
 	case k == reflect.Struct:
 		for f := range t.Fields() {
-			p.fields = append(p.fields, field{makePlan(f.Type, known), f.Name, f.Anonymous, f.Tag == `sparse:"json"`})
+			p.fields = append(p.fields, field{makePlan(f.Type, known), f.Name, f.Anonymous, f.Tag == `sparse:"json"`, f.Tag == `sparse:"-"`})
 		}
 	}
 	return p
@@ -202,7 +204,7 @@ func (e *Encoder) append(b []byte, v reflect.Value, p *plan) (_ []byte, err erro
 func (e *Encoder) appendFields(b []byte, v reflect.Value, p *plan) (_ []byte, err error) {
 	for i := range p.fields {
 		f, value := &p.fields[i], v.Field(i)
-		if value.IsZero() || value.Kind() == reflect.Slice && value.Len() == 0 {
+		if f.skipped || value.IsZero() || value.Kind() == reflect.Slice && value.Len() == 0 {
 			continue
 		}
 		if f.embedded {

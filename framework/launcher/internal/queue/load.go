@@ -126,8 +126,13 @@ func (q *Queue) decodeEntries(entries []keyvalue.Entry, found []storedRecord) ([
 	jobs := make([]*record, len(found))
 	for i, f := range found {
 		jobs[i] = f.job
-		if f.job.finished() {
-			f.job.bytes += f.job.storedSize(0)
+	}
+	if err := q.loadSignalBlocks(entries, jobs); err != nil {
+		return nil, err
+	}
+	for _, j := range jobs {
+		if j.finished() {
+			j.bytes += j.storedSize(0)
 		}
 	}
 	for _, j := range jobs {
