@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -127,11 +128,26 @@ func TestManyConnectionsOfOneAddress(t *testing.T) {
 		a.opened = append(append(a.opened, again), open...)
 	})
 	attack(t, "of a trusted caller", func(t *testing.T, a *arena) {
-		for n := range 600 {
-			nc, status, body := a.keepOpen("workstation", "/access/whoami")
+		var nc net.Conn
+		status, body, admitted := http.StatusOK, "", -1
+		for status == http.StatusOK && admitted <= 4096 {
+			nc, status, body = a.keepOpen("workstation", "/access/whoami")
 			a.opened = append(a.opened, nc)
-			require.Equal(t, http.StatusOK, status, "connection %d: %s", n, body)
+			admitted++
 		}
+		require.Equal(t, http.StatusTooManyRequests, status)
+		require.Greater(t, admitted, 600, "more than all strangers together")
+		require.Contains(t, body, "allowed: "+strconv.Itoa(admitted)+" from one address")
+
+		nc, status, _ = a.keepOpen("workstation", "/health")
+		a.opened = append(a.opened, nc)
+		require.Equal(t, http.StatusOK, status)
+
+		require.NoError(t, a.opened[len(a.opened)-3].Close())
+		synctest.Wait()
+		nc, status, _ = a.keepOpen("workstation", "/access/whoami")
+		a.opened = append(a.opened, nc)
+		require.Equal(t, http.StatusOK, status, "there is room again")
 	})
 }
 

@@ -57,6 +57,17 @@ func isStranger(ctx context.Context) bool {
 }
 
 func takeConnection(ctx context.Context, slots *callerslots.Counter, limit int) (release func(), err error) {
+	terms, err := access.TermsOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if terms.Allows(access.RegisterSlave, access.Object{}) { // slots would not count it
+		if err := transport.CountAsTrusted(ctx); err != nil {
+			return nil, offer.Refuse(offer.ReasonLimitReached, err.Error())
+		}
+		return func() {}, nil
+	}
+
 	release, err = slots.Take(ctx, "connections", limit)
 	if err == nil { // or its long polls would use up the room for its host's new connections
 		transport.NoStranger(ctx)

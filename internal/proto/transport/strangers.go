@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -9,20 +10,25 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 const (
 	// roomTimeout is how long a request waits for other connections to close or to authenticate.
 	roomTimeout     = 2 * time.Second
 	refusalLogEvery = time.Minute
+	// These bound the connections of callers that have no cap, in total and for each address.
+	maxTrusted, trustedEach = 16384, 4096
 )
 
 // A limitedListener bounds the connections of strangers, who have shown no certificate and have not
-// been recognized by a handler; see NoStranger. As many again may wait for room, so that they can be
-// told why they are refused. It closes any beyond those.
+// been recognized by a handler; see NoStranger and CountAsTrusted. As many again may wait for room, so
+// that they can be told why they are refused. It closes any beyond those.
 type limitedListener struct {
 	net.Listener
 	limit, queue *Limit
+	trusted      *Limit
 	log          *slog.Logger
 
 	mu     sync.Mutex
@@ -30,14 +36,21 @@ type limitedListener struct {
 	logged time.Time // the last refusal
 }
 
-// A place is a connection's, in the limit or in the queue.
+// A place is a connection's, in one of the limits or in the queue.
 type place struct {
-	leave  func()
-	queued bool
+	leave   func()
+	queued  bool
+	trusted bool
 }
 
 func newLimitedListener(ln net.Listener, limit *Limit, log *slog.Logger) *limitedListener {
-	return &limitedListener{Listener: ln, limit: limit, queue: NewLimit(cap(limit.all), limit.each), log: log, places: map[net.Conn]place{}}
+	return &limitedListener{Listener: ln, limit: limit, queue: NewLimit(cap(limit.all), limit.each),
+		trusted: newTrustedLimit(cmp.Or(osfile.OpenLimit(), 1024)), log: log, places: map[net.Conn]place{}}
+}
+
+// newTrustedLimit leaves half of the process's descriptors to its files and its nodes' connections.
+func newTrustedLimit(openFiles int) *Limit {
+	return NewLimit(min(maxTrusted, openFiles/2), min(trustedEach, openFiles/4))
 }
 
 func (l *limitedListener) Accept() (net.Conn, error) {
@@ -64,7 +77,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 			continue
 		}
 		l.mu.Lock()
-		l.places[conn] = place{leave, queued}
+		l.places[conn] = place{leave: leave, queued: queued}
 		l.mu.Unlock()
 		return conn, nil
 	}
@@ -83,6 +96,42 @@ func NoStranger(ctx context.Context) {
 	if s, ok := ctx.Value(strangerKey{}).(stranger); ok {
 		s.of.forget(s.conn)
 	}
+}
+
+// CountAsTrusted is NoStranger for a caller that nothing else bounds: the connection moves to a far
+// higher limit. After an error it is still a stranger's, and the request should be refused.
+func CountAsTrusted(ctx context.Context) error {
+	s, ok := ctx.Value(strangerKey{}).(stranger)
+	if !ok || s.of.trust(s.conn) {
+		return nil
+	}
+
+	l := s.of
+	if l.isLogDue() {
+		l.log.Warn("refusing HTTP connections: too many of trusted callers are open", "remote", s.conn.RemoteAddr().String(),
+			"limit_per_address", l.trusted.each, "limit", cap(l.trusted.all))
+	}
+	return fmt.Errorf("too many connections of trusted callers are open (allowed: %d from one address, and %d in all)",
+		l.trusted.each, cap(l.trusted.all))
+}
+
+// trust reports whether a connection has a place among the trusted, or needs none.
+func (l *limitedListener) trust(conn net.Conn) bool {
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old, counted := l.places[conn]
+	if !counted || old.trusted {
+		return true
+	}
+	leave, ok := l.trusted.Enter(now, conn.RemoteAddr().String())
+	if ok {
+		l.places[conn] = place{leave: leave, trusted: true}
+		old.leave()
+	}
+	return ok
 }
 
 // guard refuses the requests of a queued connection that finds no room.
@@ -127,14 +176,18 @@ func (l *limitedListener) awaitRoom(ctx context.Context, conn net.Conn) bool {
 	return true
 }
 
-func (l *limitedListener) logRefusal(from string) {
+func (l *limitedListener) isLogDue() bool {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	due := time.Since(l.logged) >= refusalLogEvery
 	if due {
 		l.logged = time.Now()
 	}
-	l.mu.Unlock()
-	if due {
+	return due
+}
+
+func (l *limitedListener) logRefusal(from string) {
+	if l.isLogDue() {
 		l.log.Warn("refusing HTTP connections: too many without credentials are open", "remote", from,
 			"limit_per_address", l.limit.each, "limit", cap(l.limit.all))
 	}
