@@ -58,10 +58,10 @@ func (r *room) writeNameservers() error {
 	return r.writeFile("/etc/resolv.conf", []byte("nameserver "+strings.Join(own.Nameservers, "\nnameserver ")+"\n"))
 }
 
-// isNameFile reports whether target is one of the files that configure name resolution. A mount may
-// cover another one there: settings mounts them in an image, and so does a host that is itself a container.
+// isNameFile reports whether target is one of the files that name the container and others. A mount
+// may cover another one there: settings mounts them in an image, and so does a host that is itself a container.
 func (r *room) isNameFile(target string) bool {
-	for _, name := range []string{"/etc/resolv.conf", "/etc/hosts"} {
+	for _, name := range []string{"/etc/resolv.conf", "/etc/hosts", "/etc/hostname"} {
 		if r.plan.Rootfs == "" {
 			name, _ = filepath.EvalSymlinks(name) // empty if it is missing
 		}

@@ -135,12 +135,14 @@ func TestRootfs_MountsReplaceHostNameFiles(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
 	b := rooted(t, makeRoot(t, "sh", "cat"))
-	s := b.rootedSpec("a", "cat /etc/resolv.conf /etc/hosts")
+	s := b.rootedSpec("a", "cat /etc/resolv.conf /etc/hosts /etc/hostname")
+	s.Hostname = "web-1" // as every task on the bridge has one
 	s.Volumes = []offer.Volume{
 		{ContainerPath: "/etc/resolv.conf", Secret: offer.Secret("nameserver 192.0.2.53\n")},
 		{ContainerPath: "/etc/hosts", Secret: offer.Secret("192.0.2.1 db\n")},
+		{ContainerPath: "/etc/hostname", Secret: offer.Secret("own\n")},
 	}
-	require.Equal(t, "nameserver 192.0.2.53\n192.0.2.1 db\n", b.run(s))
+	require.Equal(t, "nameserver 192.0.2.53\n192.0.2.1 db\nown\n", b.run(s))
 }
 
 func TestRootfsWithDanglingLinks(t *testing.T) {
