@@ -81,6 +81,9 @@ func (c *Core) drainSlave(n uint32, s *slave, to answerTo, drain offer.Drain) {
 type drainEffect struct{ drain offer.Drain }
 
 func (d *drainEffect) apply(c *Core, n uint32, s *slave) {
+	if s.drain == nil {
+		s.ensureExtra().drainBegan = c.tick
+	}
 	s.drain, s.drained, s.suspendedAt = &d.drain, false, c.tick
 	c.setInactive(s, true)
 	c.note(Note{Event: "slave draining", Slave: s.info.ID})

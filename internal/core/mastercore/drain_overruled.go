@@ -49,7 +49,7 @@ func (c *Core) overruleBudgets(n uint32, s *slave) {
 		i := slices.IndexFunc(o.list, func(x overruling) bool { return x.slave == n && x.set == set })
 		if i < 0 {
 			i = len(o.list)
-			o.list = append(o.list, overruling{slave: n, set: set, began: s.suspendedAt, at: c.tick})
+			o.list = append(o.list, overruling{slave: n, set: set, began: s.extra.drainBegan, at: c.tick})
 			set.overrulings++
 		}
 		if len(c.tasks.resources.of(c.tasks.records.get(slot).resources).Volumes()) > 0 {

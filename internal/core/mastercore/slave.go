@@ -87,6 +87,7 @@ type slaveExtra struct {
 	killPolicies      map[deferredQuery]*offer.KillPolicy // the policies of the queries that are kills; never ranged over
 	queryCounts       map[uint32]int                      // the number of queries by framework; never ranged over
 	drainBy, drainDue moment                              // until when a drain honours budgets, and when it next checks them
+	drainBegan        moment                              // its first request; zero if an earlier leader got that
 	drainNotified     []drainNotice                       // the frameworks that know of the drain
 	unknownFrameworks []offer.FrameworkID                 // those that it is to shut down when the hold ends
 	probeDeadline     moment                              // deadline of probeHolder; zero if its ID is not contested
