@@ -58,6 +58,7 @@ func (s *Set) replaceContent(conn patientConn, c *volumeCopy, fresh, source stri
 		s.keepEntry(e)
 		conn.w.Header().Set("Meros-Trash-Entry", e.id())
 	} else {
+		s.recordErasure(e.data())
 		s.removeEntry(e)
 	}
 	s.env.Log.Info("replaced a volume's content", "volume", e.Volume, "role", e.Role, "from", source, callerOf(conn.r))

@@ -92,26 +92,6 @@ type trash struct {
 	mu      sync.Mutex
 	entries map[string]*entry
 	added   chan struct{}
-	// lost is no earlier than the newest data that the slave has deleted and does not keep.
-	lost time.Time
-}
-
-func (t *trash) noteLoss(deleted time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if deleted.After(t.lost) {
-		t.lost = deleted
-	}
-}
-
-// trashLostUntil returns the time since which the trash has all data that were deleted.
-func (s *Set) trashLostUntil() time.Time {
-	if s.env.Keep == 0 {
-		return s.env.Now().UTC()
-	}
-	s.trash.mu.Lock()
-	defer s.trash.mu.Unlock()
-	return s.trash.lost
 }
 
 func (t *trash) add(e *entry) {
@@ -175,14 +155,14 @@ func (s *Set) worthKeeping(dir string) bool {
 func (s *Set) moveToTrash(r *resource.Resource, dir string) error {
 	e, err := s.newEntry(r, "deleted")
 	if err != nil {
-		s.trash.noteLoss(e.Time)
+		s.recordLoss(e.Time)
 		return err
 	}
 	if err := os.WriteFile(e.recordFile(), e.encode(), 0o600); err != nil {
 		s.env.Log.Warn("failed to write the record of a trash entry", "entry", e.id(), "err", err)
 	}
 	if err := workdir.MoveDir(dir, e.data()); err != nil {
-		s.trash.noteLoss(e.Time)
+		s.recordLoss(e.Time)
 		s.removeEntry(e)
 		return err
 	}
@@ -210,9 +190,7 @@ func (s *Set) removeEntry(e *entry) {
 
 // loadTrash indexes the entries of earlier runs.
 func (s *Set) loadTrash() {
-	if info, err := os.Stat(s.trashDir()); err == nil { // each purge of an earlier run has changed it
-		s.trash.noteLoss(info.ModTime().UTC())
-	}
+	s.loadLoss()
 
 	dirs, err := os.ReadDir(s.trashDir())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -339,20 +339,3 @@ func TestTrash_AbortsAReaderOnlyOnAFullDisk(t *testing.T) {
 	require.Less(t, n, int64(48<<20))
 	require.True(t, err != nil || resp.Trailer.Get("Meros-Error") != "", "the client learns of the failure")
 }
-
-func TestTrash_ReportsUntilWhenItMayHaveLostData(t *testing.T) {
-	x := newTrashTest(t)
-	deleted := x.now
-	x.destroy("db", "first")
-	require.Zero(t, x.trashLostUntil())
-
-	x.now = x.now.Add(2 * time.Hour)
-	x.SweepTrash(t.Context())
-	require.WithinDuration(t, deleted, x.trashLostUntil(), 0)
-
-	x.restart()
-	require.NotZero(t, x.trashLostUntil())
-
-	x.env.Keep = 0
-	require.WithinDuration(t, x.now, x.trashLostUntil(), 0)
-}

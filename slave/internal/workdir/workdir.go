@@ -44,6 +44,7 @@ import (
 //	volumes/incoming/...                          those that are being restored,
 //	volumes/trash/ENTRY/{entry.json,data,copied}  their destroyed or replaced content, while it is kept
 //	volumes/deleted/...                           and while it is erased
+//	volumes/trash-lost-until                      an empty file, dated like the newest content not kept
 //	links/...                                     short names of sandboxes, as far as they are not in /run
 //	gpus/...                                      which task has which GPU
 //	run/...                                       supervisors and sockets, as far as they are not in memory
