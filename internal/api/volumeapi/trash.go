@@ -99,8 +99,8 @@ func (sv *Survey) collectTrash(ctx context.Context, id string, found func()) (en
 		if err != nil || answer.TrashHidden {
 			sv.TrashUnknown = append(sv.TrashUnknown, s.Hostname)
 		}
-		if answer.TrashLostUntil.After(sv.newestLoss.until) {
-			sv.newestLoss = trashLoss{s.Hostname, answer.TrashLostUntil}
+		if until := answer.lostUntil(); until.After(sv.newestLoss.until) {
+			sv.newestLoss = trashLoss{s.Hostname, until}
 		}
 		for _, e := range answer.Trash {
 			e.Host, e.Slave, e.Hostname = s, s.ID, s.Hostname

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -24,12 +25,25 @@ type trashScene struct {
 	far       string // fields of the slave "far"
 	farAnswer string // its list of volumes
 	sets      string // Marathon's other volumes
+	farIsOld  bool   // it does not report its losses
+}
+
+// withoutLosses adds to a slave's answer that its trash has lost nothing, unless it says otherwise.
+func withoutLosses(answer string) string {
+	if strings.Contains(answer, "trash_lost_until") {
+		return answer
+	}
+	return `{"trash_lost_until":"0001-01-01T00:00:00Z",` + answer[1:]
 }
 
 // recover makes a dry run. The entry is of the volume of an instance.
 func (s trashScene) recover(t *testing.T, instance string, args ...string) (string, error) {
+	farAnswer := cmp.Or(s.farAnswer, `{"trash":[]}`)
+	if !s.farIsOld {
+		farAnswer = withoutLosses(farAnswer)
+	}
 	far := httptest.NewServer(asAnySlave(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, cmp.Or(s.farAnswer, "{}"))
+		fmt.Fprint(w, farAnswer)
 	})))
 	defer far.Close()
 
@@ -40,8 +54,8 @@ func (s trashScene) recover(t *testing.T, instance string, args ...string) (stri
 		"/service/marathon/ping": `{}`,
 		"/service/marathon/v2/volumes": `{"volumes":[{"id":"` + waitingInstance + `","appId":"/db","role":"db","empty":[0],
 			"paths":["data"],"sizes":[1]}` + s.sets + `]}`,
-		"/volumes": `{"trash":[{"entry":"trash-1","volume":"` + instance + `.0","role":"db","path":"data","reason":"deleted",
-			"time":"2026-03-01T12:00:00Z"` + s.entry + `}]}`,
+		"/volumes": withoutLosses(`{"trash":[{"entry":"trash-1","volume":"` + instance + `.0","role":"db","path":"data","reason":"deleted",
+			"time":"2026-03-01T12:00:00Z"` + s.entry + `}]}`),
 	} {
 		routes.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprint(w, strings.ReplaceAll(answer, "HOST", r.Host))
@@ -65,6 +79,10 @@ func TestVolumes_RecoverChoosesNoEntryThatMayBeOutdated(t *testing.T) {
 	const laterEntry = `{"trash":[{"entry":"trash-2","time":` + later
 	const ofLaterVolume = `,"volume":"` + laterInstance + `.0","role":"db","path":"data"`
 	const deleting = `,{"id":"` + laterInstance + `","appId":"/db","role":"db","slaveId":"s-2","state":"deleting","paths":["data"],"sizes":[1]}`
+	age := time.Since(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)) // of trash-1
+	oldSlaveKeeps := func(d time.Duration) trashScene {
+		return trashScene{farIsOld: true, farAnswer: fmt.Sprintf(`{"trash_seconds":%d}`, d/time.Second)}
+	}
 
 	for name, c := range map[string]struct {
 		scene trashScene
@@ -75,6 +93,10 @@ func TestVolumes_RecoverChoosesNoEntryThatMayBeOutdated(t *testing.T) {
 		"EarlierExpired":  {scene: trashScene{farAnswer: `{"trash_lost_until":"2026-03-01T11:00:00Z"}`}},
 		"PoolHasShrunk":   {scene: trashScene{far: `,"state":"gone","ephemeral":true,"since":` + later}},
 		"AnotherAppsData": {scene: trashScene{farAnswer: laterEntry + `,"volume":"v","role":"db","path":"data","reason":"deleted"}]}`}},
+
+		"OldSlaveKeepsLonger":  {scene: oldSlaveKeeps(age + time.Hour)},
+		"OldSlaveKeepsShorter": {oldSlaveKeeps(age - time.Hour), "slave far may have purged a newer entry"},
+		"OldSlaveKeepsNothing": {trashScene{farIsOld: true}, "slave far may have purged a newer entry"},
 
 		"AnswerIsCut":   {trashScene{farAnswer: "{"}, "slave far could not be asked"},
 		"Unreachable":   {trashScene{far: `,"state":"unreachable"`}, "slave far could not be asked"},
