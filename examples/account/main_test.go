@@ -101,7 +101,7 @@ func TestAccount_KeysDoNotDependOnTheOrder(t *testing.T) {
 	}
 }
 
-// The bank has seen each request, and the launcher knows none of their IDs, as after 100 later ones.
+// The bank has seen each request, and the launcher knows none of their IDs, as after 10,000 later ones.
 func TestAccount_ForgottenRequestKeepsItsOutcome(t *testing.T) {
 	t.Parallel()
 	ctx, jobs := t.Context(), startLauncher(t)

@@ -75,7 +75,7 @@ type Registry struct {
 // withDefaults takes the size of Dir's file system, in bytes.
 func (c StoreConfig) withDefaults(disk int64) StoreConfig {
 	c.MaxBytes = cmp.Or(c.MaxBytes, max(disk/4, 20<<30))
-	c.MaxImage = cmp.Or(c.MaxImage, max(c.MaxBytes, 10<<30)) // a small store reports that it is full
+	c.MaxImage = cmp.Or(c.MaxImage, max(c.MaxBytes, 10<<30)) // layers that only together exceed a small store report it as full
 	c.MaxLayers = cmp.Or(c.MaxLayers, 128)
 	c.MaxEntries = cmp.Or(c.MaxEntries, 2_000_000)
 	c.Memory = cmp.Or(c.Memory, 512<<20)
