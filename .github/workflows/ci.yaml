@@ -17,7 +17,7 @@ jobs:
       matrix:
         tier: ["", --slow]
     container: # .ci/run needs Debian and root, and makes namespaces and cgroups
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --cgroupns=host
     steps:
       - uses: actions/checkout@v4

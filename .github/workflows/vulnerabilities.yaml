@@ -14,7 +14,7 @@ jobs:
   govulncheck:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    container: golang:1.26-bookworm # the tag follows the patch releases
+    container: golang:1.27-bookworm # the tag follows the patch releases
     env:
       GOFLAGS: -buildvcs=false
     steps:

@@ -1,5 +1,5 @@
 # Build it from the root of the repository.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 ARG VERSION=dev
 WORKDIR /src
 COPY . .

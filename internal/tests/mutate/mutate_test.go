@@ -55,7 +55,7 @@ func TestRun_JudgesChangedLinesInASandbox(t *testing.T) {
 	module := t.TempDir()
 	t.Chdir(module)
 	const committed = "package p\nfunc Old(a int) bool { return a > 0 }\n"
-	write(t, "go.mod", "module p\ngo 1.26\n")
+	write(t, "go.mod", "module p\ngo 1.27\n")
 	write(t, "p.go", committed)
 	for _, args := range []string{"init", "add .", "-c user.name=t -c user.email=t@example.com commit -m old"} {
 		_, err := output(t.Context(), "git", strings.Fields(args)...)
