@@ -154,3 +154,10 @@ func TestOutdated_IsSetByAnybodyAndClearedByTheSlave(t *testing.T) {
 	require.True(t, outdatedAfter(offer.Status{State: offer.Running}))
 	require.False(t, outdatedAfter(offer.Status{State: offer.Running, UUID: offer.UUID{1}}))
 }
+
+func TestLoad_OnlyMarkedTasksCheckTheirFields(t *testing.T) {
+	for file, want := range map[string]bool{"store-replicas.txt": false, "store-checks-fields.txt": true} {
+		w := openFile(t, "testdata/"+file, "", 2, nil)
+		require.Equal(t, want, effectsOf[Launch](w)[0].Saved.ChecksFields, file)
+	}
+}
