@@ -300,16 +300,16 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(files, "large"), make([]byte, 1<<20+1), 0o644))
 	cfg := Config{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Files: []string{files}, MaxBytes: 1 << 20}
 	for uri, want := range map[string]string{
-		s.URL + "/missing":                 s.URL + "/missing: the server answers 404 Not Found",
-		s.URL + "/short":                   "/short: ends after 9 bytes of the 1000 that were announced",
-		s.URL + "/announced":               "has 2000000 bytes (allowed: at most 1048576)",
-		s.URL + "/endless":                 "has more than 1048576 bytes, the most that is allowed",
-		s.URL + "/drip":                    "less than 1024 bytes came in 1s",
-		s.URL + "/silent":                  "timeout awaiting response headers",
-		s.URL + "/loop":                    "more than 10 redirects",
-		s.URL + "/nowhere":                 "the server redirects to an invalid location",
-		s.URL + "/headers":                 "server response headers exceeded",
-		s.URL + "/to?x=file:///etc/passwd": "/to?...: the server redirects to ", // without a host, or of another scheme
+		s.URL + "/missing":                             s.URL + "/missing: the server answers 404 Not Found",
+		s.URL + "/short":                               "/short: ends after 9 bytes of the 1000 that were announced",
+		s.URL + "/announced":                           "has 2000000 bytes (allowed: at most 1048576)",
+		s.URL + "/endless":                             "has more than 1048576 bytes, the most that is allowed",
+		s.URL + "/drip":                                "less than 1024 bytes came in 1s",
+		s.URL + "/silent":                              "timeout awaiting response headers",
+		s.URL + "/loop":                                "more than 10 redirects",
+		s.URL + "/nowhere":                             "the server redirects to an invalid location",
+		s.URL + "/headers":                             "server response headers exceeded",
+		s.URL + "/to?x=file:///etc/passwd":             "/to?...: the server redirects to ", // without a host, or of another scheme
 		s.URL + "/to?x=gopher:" + s.URL[len("http:"):]: `the server redirects to scheme "gopher"`,
 		s.URL + "/climb.tgz":                           `/climb.tgz: entry "../../etc/cron.d/x": has a name with ".."`,
 		s.URL + "/out.tgz":                             `entry "stderr": has a name that is reserved`,
