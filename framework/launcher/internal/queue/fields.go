@@ -102,7 +102,7 @@ type StalledField struct {
 	// Owner is the function for which to skip the field. For steps it is their workflow, whose stored
 	// clean-ups would otherwise be parked one by one.
 	Owner string
-	// Schedule is a periodic that calls Owner, or "".
+	// Schedule is a periodic that has made such a call, or "".
 	Schedule string
 }
 
@@ -110,8 +110,12 @@ func (ss *stalls) describeField(s *stall, schedules *schedules) StalledField {
 	if s.field == "" {
 		return StalledField{}
 	}
-	owner := cmp.Or(s.example().workflow().name(), s.name)
-	return StalledField{Name: s.field, Calls: ss.parkedByField(s.name)[s.field], Owner: owner, Schedule: schedules.callerOf(owner)}
+	owner := s.example().workflow()
+	field := StalledField{Name: s.field, Calls: ss.parkedByField(s.name)[s.field], Owner: cmp.Or(owner.name(), s.name)}
+	if p := schedules.periodicOf(owner); p != nil {
+		field.Schedule = p.Name
+	}
+	return field
 }
 
 func (a *Admin) validateSkipField() error {

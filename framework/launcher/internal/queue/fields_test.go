@@ -55,7 +55,7 @@ func TestOrigin_OpensFixture(t *testing.T) {
 	}
 	p := openFixture(t, "fields.json")
 	p.run("start")
-	require.Equal(t, StalledField{Name: "Cents", Calls: 1, Owner: "f", Schedule: "tick"}, p.stalledField())
+	require.Equal(t, StalledField{Name: "Cents", Calls: 1, Owner: "f"}, p.stalledField())
 
 	p.run("pass for=1m")
 	require.Len(t, p.running, 3)
@@ -63,6 +63,14 @@ func TestOrigin_OpensFixture(t *testing.T) {
 	require.Equal(t, FromHTTP, p.originOf("raw"))
 	require.Equal(t, []string{"Lang"}, p.given("raw").Waived.Fields)
 	require.Equal(t, FromHTTP, p.originOf(p.runningIDs()[2]))
+}
+
+func TestStalledField_NamesTheScheduleOfAParkedCall(t *testing.T) {
+	p := newPlayer(t)
+	p.run("start\nset_periodic daily every=24h from=program\nset_periodic tick every=1m from=program\npass for=1m")
+	p.run("decline " + string(p.runningIDs()[0]) + " program=new\npass for=3s")
+	p.run("decline " + string(p.runningIDs()[0]) + " program=new")
+	require.Equal(t, "tick", p.stalledField().Schedule)
 }
 
 func TestOrigin_ANewRoundChecksFields(t *testing.T) {
