@@ -59,11 +59,13 @@ func (m *Master) keepFileCopies(ctx context.Context) {
 	}
 }
 
-// settleReadiness asks until this master has been ready once. The copies that it waits for are thus
-// those from before its start, however late the first probe comes.
+// settleReadiness asks while this master waits for copies. Those are thus the ones from before its
+// start, or before their loss, however late the next probe comes.
 func (m *Master) settleReadiness(ctx context.Context) {
-	for m.files.copies != nil && !m.files.copies.WasFilled() && retry.Sleep(ctx, peerInterval) {
-		m.isReady(ctx)
+	for m.files.copies != nil && retry.Sleep(ctx, peerInterval) {
+		if !m.files.copies.WasFilled() {
+			m.isReady(ctx)
+		}
 	}
 }
 

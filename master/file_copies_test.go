@@ -438,6 +438,29 @@ func TestFileCopies_ClientsNeverSeeDamage(t *testing.T) {
 	})
 }
 
+func TestFileCopies_LostFilesCanBeUploadedAgain(t *testing.T) {
+	withCopying(t, func(c *copying) {
+		c.start(c.found(3)...)
+		c.upload()
+		time.Sleep(5 * time.Second)
+		for _, n := range c.nodes {
+			require.NoError(c.t, os.RemoveAll(filepath.Join(n.raft.Dir, "files", "copies")))
+		}
+		time.Sleep(5 * time.Second)
+		require.Regexp(c.t, "files-lost.*meros batch list --failed", c.problems())
+		for _, n := range c.nodes {
+			require.True(c.t, master.IsReady(c.t.Context(), n.Master), "no master has the copies")
+		}
+
+		require.NoError(c.t, c.store.Do(c.t.Context(), http.MethodPost, "/resume", nil, nil))
+		c.uploads-- // the same content
+		c.upload()
+		c.requireFiles()
+		time.Sleep(5 * time.Second)
+		require.NotContains(c.t, c.problems(), "files-")
+	})
+}
+
 func TestFileCopies_ARunningMasterThatIsNeededIsNotRemoved(t *testing.T) {
 	withCopying(t, func(c *copying) {
 		c.start(c.found(3)...)

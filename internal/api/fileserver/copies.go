@@ -25,6 +25,9 @@ type Copies interface {
 	Objects() (used, limit int)
 	// Room returns how many more bytes enough of the other masters can take.
 	Room() int64
+	// Successor returns the address of a master to lead instead, if a majority without the leader has
+	// room for so many bytes. Otherwise it is empty.
+	Successor(bytes int64) string
 }
 
 func (s *Server) objects() (used, limit int) {
@@ -32,6 +35,19 @@ func (s *Server) objects() (used, limit int) {
 		return copies.Objects()
 	}
 	return 0, math.MaxInt
+}
+
+func (s *Server) successor(bytes int64) string {
+	if copies, ok := s.cfg.Store.(Copies); ok {
+		return copies.Successor(bytes)
+	}
+	return ""
+}
+
+// LeaderFull is the refusal of an upload that would fit under another leader.
+func LeaderFull(successor string) error {
+	return files.Errorf(http.StatusInsufficientStorage, "the file store is full: the leader's log needs the rest of its disk; "+
+		"the other masters have room, so run meros members --transfer %s, and enlarge that disk", successor)
 }
 
 // TooManyObjects is the refusal at the limit of Copies.Objects.

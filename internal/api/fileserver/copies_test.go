@@ -2,6 +2,7 @@ package fileserver
 
 import (
 	"bytes"
+	"context"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,12 +19,14 @@ import (
 // fakeCopies is a directory with the limits of the masters' copies.
 type fakeCopies struct {
 	filestore.Dir
-	objects int
-	room    int64
+	objects   int
+	room      int64
+	successor string
 }
 
 func (c *fakeCopies) Objects() (used, limit int) { return c.objects, 100 }
 func (c *fakeCopies) Room() int64                { return c.room }
+func (c *fakeCopies) Successor(int64) string     { return c.successor }
 
 // A refusal comes before the content is sent, and a warning before that.
 func TestServer_LimitsOfCopies(t *testing.T) {
@@ -38,6 +41,10 @@ func TestServer_LimitsOfCopies(t *testing.T) {
 	require.Equal(t, "uses 91 of the 100 files and packs that its masters can keep", r.server.Problems()[0].Message)
 	require.Equal(t, http.StatusInsufficientStorage, files.StatusOf(askRoom(1001)))
 
+	require.NotContains(t, askRoom(1001).Error(), "--transfer")
+	copies.successor = "m2:5050"
+	require.ErrorContains(t, askRoom(1001), "meros members --transfer m2:5050")
+
 	copies.objects = 100
 	_, upload := r.as("a").PutBytes(t.Context(), files.KindFile, []byte("x"))
 	for _, err := range []error{askRoom(1), upload} {
@@ -45,6 +52,17 @@ func TestServer_LimitsOfCopies(t *testing.T) {
 		require.ErrorContains(t, err, "at most 100 files and packs")
 		require.ErrorContains(t, err, "--files")
 	}
+}
+
+// A move ends just after Prepare has found no receipt, and so has checked nothing.
+func TestServer_OpensOnlyWithAMarkerThatPrepareCouldSee(t *testing.T) {
+	r := newRig(t)
+	r.put("a", files.KindFile, "x")
+	require.NoError(t, os.Remove(filepath.Join(r.dir, "c", MarkerName)))
+	r.elect(2)
+	r.server.cfg.Prepare = func(ctx context.Context, _ bool) error { return WriteMarker(ctx, filestore.Dir(r.dir), "c") }
+	require.ErrorContains(t, r.server.open(t.Context(), false), "it does not have this cluster's files")
+	require.NoError(t, r.server.open(t.Context(), false))
 }
 
 func TestMove_OfCopies(t *testing.T) {

@@ -248,6 +248,9 @@ func (s *Server) checkRoom(c caller, bytes, free int64) error {
 			own, bytes, c.limit>>20, maxFiles/4, advice)
 	case bytes+s.inFlight > free:
 		s.recordRefusal(c, offer.Problem{Code: "files-disk-full", Advice: diskFullAdvice}, "the free space of the file store's disk", bytes)
+		if successor := s.successor(bytes + s.inFlight); successor != "" {
+			return LeaderFull(successor)
+		}
 		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: %d more bytes would leave the master's log too little of its disk; %s", bytes, advice)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/master/internal/items"
 )
 
@@ -63,15 +65,23 @@ func (s *Store) isConverting(ctx context.Context) bool {
 	return !c.noHolder && (c.stalled.IsZero() || time.Since(c.stalled) < giveUpAfter)
 }
 
-func (k *Keeper) hasPlainMarker(ctx context.Context) (bool, error) {
-	if k.env.Shared != nil { // whose directory may be the same
-		return false, nil
+// isDirShared reports whether this master's directory is the shared store, under whichever name.
+func (k *Keeper) isDirShared() bool {
+	dir, isDir := k.env.Shared.(filestore.Dir)
+	if !isDir {
+		return false
 	}
+	shared, sharedErr := os.Stat(string(dir))
+	own, ownErr := os.Stat(k.env.Dir)
+	return sharedErr == nil && ownErr == nil && os.SameFile(shared, own)
+}
+
+func (k *Keeper) hasPlainMarker(ctx context.Context) (bool, error) {
 	_, err := k.plain.Size(ctx, k.cluster()+"/"+fileserver.MarkerName)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil, err
+	return err == nil && !k.isDirShared(), err
 }
 
 // listUnconverted returns the plain files that are due to become copies. Files of jobs count only with
@@ -107,6 +117,21 @@ func (k *Keeper) openPlain(ctx context.Context, key string) (content io.ReadClos
 	return content, size, err
 }
 
+// findPlainFiles returns the address of a master that has plain files of jobs, or the empty string.
+func (k *Keeper) findPlainFiles(ctx context.Context, ignoreSilent bool) (address string, err error) {
+	members, err := k.members(ctx)
+	for _, m := range members {
+		s, silent := k.statusOf(ctx, m)
+		if s.Plain {
+			return m.Address, nil
+		}
+		if silent != nil && !ignoreSilent {
+			err = fmt.Errorf("another master may have the files: %w; start it, or give the files up with meros files resume", silent)
+		}
+	}
+	return "", err
+}
+
 // markWhole commits the store's marker, unless a master has plain files: their conversion will.
 func (s *Store) markWhole(ctx context.Context, ignoreSilent bool) error {
 	if isWhole(s.k.env.Items()) {
@@ -117,18 +142,12 @@ func (s *Store) markWhole(ctx context.Context, ignoreSilent bool) error {
 	}
 
 	if wasOpened(s.k.env.Items()) {
-		others, err := s.k.others(ctx)
+		holder, err := s.k.findPlainFiles(ctx, ignoreSilent)
 		if err != nil {
 			return err
 		}
-		for _, m := range others {
-			var other status
-			if err := s.k.ask(ctx, m.Address, statusRoute, &other); err != nil && !ignoreSilent {
-				return fmt.Errorf("another master may have the files: %w; start it, or give the files up with meros files resume", err)
-			}
-			if other.Plain {
-				return fmt.Errorf("its files are still being copied from master %s", m.Address)
-			}
+		if holder != "" {
+			return fmt.Errorf("its files are still being copied from master %s", holder)
 		}
 	}
 	return s.change(setState(wholeKey, "1"))

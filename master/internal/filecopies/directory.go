@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -53,8 +54,7 @@ func (k *Keeper) load() error {
 	}
 	for _, e := range entries {
 		if c, ok := copyfile.ParseFileName(e.Name()); ok {
-			info, err := e.Info()
-			k.setHeld(c, err == nil && info.Size() == c.StoredSize())
+			k.setHeld(c, k.statCopy(c) == nil)
 		} else if strings.HasPrefix(e.Name(), partial) {
 			_ = os.Remove(filepath.Join(k.dir(), e.Name())) // or at the next start
 		}
@@ -76,32 +76,51 @@ func (k *Keeper) makeDir() error {
 	return errors.Join(osfile.SyncDir(k.env.Dir), osfile.SyncDir(filepath.Dir(k.dir())))
 }
 
-// rescan forgets the copies that were removed by hand.
-func (k *Keeper) rescan() {
-	entries, err := os.ReadDir(k.dir())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return
+// statCopy returns an error unless a copy's file has the right size.
+func (k *Keeper) statCopy(c copyfile.Copy) error {
+	info, err := os.Stat(k.path(c))
+	if err == nil && info.Size() != c.StoredSize() {
+		return copyfile.ErrDamaged
 	}
-	listed := make(map[string]bool, len(entries))
-	for _, e := range entries {
-		name, _, _ := strings.Cut(e.Name(), ".")
-		listed[name] = true
+	return err
+}
+
+// rescan finds the copies that were removed or cut short behind this master's back.
+func (k *Keeper) rescan() {
+	lacking := 0
+	for _, c := range k.intactCopies(math.MaxInt) {
+		switch err := k.statCopy(c); {
+		case err == nil:
+			continue
+		case errors.Is(err, fs.ErrNotExist):
+			k.forget(c)
+		default:
+			k.setHeld(c, false)
+		}
+		if current, _ := lookup(k.env.Items(), c.Key); current == c { // or this master has just removed it
+			lacking++
+		}
 	}
 
-	for _, c := range k.intactCopies() {
-		if listed[c.Name] {
-			continue
-		}
-		if _, err := os.Stat(k.path(c)); errors.Is(err, fs.ErrNotExist) { // it may be new
-			k.forget(c)
-		}
+	if lacking > 0 {
+		k.env.Log.Error("copies of files are gone from the disk, or damaged; will fetch them from other masters", "dir", k.dir(), "copies", lacking)
+		k.ready.reset()
 	}
 }
 
-func (k *Keeper) intactCopies() (list []copyfile.Copy) {
+// failsSpotCheck notices a lost directory at once, however long a rescan takes.
+func (k *Keeper) failsSpotCheck() bool {
+	return slices.ContainsFunc(k.intactCopies(1), func(c copyfile.Copy) bool { return k.statCopy(c) != nil })
+}
+
+// intactCopies returns at most so many, in no fixed order.
+func (k *Keeper) intactCopies(limit int) (list []copyfile.Copy) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for c, intact := range k.held {
+		if len(list) == limit {
+			break
+		}
 		if intact {
 			list = append(list, c)
 		}

@@ -20,8 +20,10 @@ import (
 const (
 	// passEvery is the least pause between two comparisons of the directory with the log.
 	passEvery = time.Second
-	// scanEvery is how soon a master notices copies that were removed by hand.
-	scanEvery = 10 * time.Minute
+	// The pause between two looks at each copy's file is scanShare times as long as the last one took,
+	// within these bounds.
+	minScanPause, maxScanPause = 5 * time.Second, 10 * time.Minute
+	scanShare                  = 200
 )
 
 // Env is what a Keeper needs of its master.
@@ -82,7 +84,7 @@ func New(env Env) *Keeper {
 // Run keeps the directory in line with the log until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	var compared *registry.Items
-	scanDue := time.Now().Add(scanEvery)
+	var scanDue time.Time
 	for pause := time.Duration(0); retry.Sleep(ctx, pause); {
 		pause = passEvery
 		if !k.env.Enabled() {
@@ -90,9 +92,9 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 
 		_ = k.load() // each write reports the error
-		if time.Now().After(scanDue) {
-			scanDue = time.Now().Add(scanEvery)
+		if began := time.Now(); began.After(scanDue) || k.failsSpotCheck() {
 			k.rescan()
+			scanDue = time.Now().Add(min(max(minScanPause, scanShare*time.Since(began)), maxScanPause))
 		}
 
 		table, began := k.env.Items(), time.Now()

@@ -1,6 +1,7 @@
 package filecopies
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -22,12 +23,10 @@ func (s *Store) Objects() (used, limit int) { return Count(s.k.env.Items()), s.k
 func (s *Store) checkObjects(key string) error {
 	_, replaced := lookup(s.k.env.Items(), key)
 	if used, limit := s.Objects(); used >= limit && replaced == nil {
-		return s.tooManyObjects()
+		return fileserver.TooManyObjects(limit)
 	}
 	return nil
 }
-
-func (s *Store) tooManyObjects() error { return fileserver.TooManyObjects(s.k.env.MaxObjects) }
 
 // describeFull gives the error of a full disk its status and its advice.
 func describeFull(err error) error {
@@ -38,31 +37,51 @@ func describeFull(err error) error {
 	return fmt.Errorf("%w: %w; enlarge the masters' disks, or forget jobs and run meros files collect", full, err)
 }
 
-// Room returns how many more bytes enough of the other voters can take to make a majority. It lets an
-// upload be refused before it is sent. A master that has not said is taken to have room.
-func (s *Store) Room() int64 {
+// A room is how many more bytes another voter can take.
+type room struct {
+	address string
+	bytes   int64
+}
+
+// rankRooms returns the other voters, the roomiest first. Those that have not said have unknown bytes.
+func (s *Store) rankRooms(unknown int64) (ranked []room) {
 	s.mu.Lock()
 	known := s.rooms
 	s.mu.Unlock()
-	if len(known) == 0 {
-		return math.MaxInt64
-	}
 
 	others, _ := s.k.others(s.term.Context)
-	var rooms []int64
 	for _, m := range others {
-		if room, ok := known[m.Address]; ok && m.Voter {
-			rooms = append(rooms, room)
-		} else if m.Voter {
-			rooms = append(rooms, math.MaxInt64)
+		bytes, said := known[m.Address]
+		if !said {
+			bytes = unknown
+		}
+		if m.Voter {
+			ranked = append(ranked, room{m.Address, bytes})
 		}
 	}
-	if len(rooms) == 0 {
+	slices.SortStableFunc(ranked, func(a, b room) int { return cmp.Compare(b.bytes, a.bytes) })
+	return ranked
+}
+
+// Room returns how many more bytes enough of the other voters can take to make a majority. It lets an
+// upload be refused before it is sent. A master that has not said is taken to have room.
+func (s *Store) Room() int64 {
+	ranked := s.rankRooms(math.MaxInt64)
+	if len(ranked) == 0 {
 		return math.MaxInt64
 	}
-	slices.Sort(rooms)
-	needed := (len(rooms) + 1) / 2
-	return rooms[len(rooms)-needed]
+	needed := (len(ranked) + 1) / 2
+	return ranked[needed-1].bytes
+}
+
+// Successor implements fileserver.Copies.
+func (s *Store) Successor(bytes int64) string {
+	ranked := s.rankRooms(math.MinInt64)
+	majority := (len(ranked)+1)/2 + 1
+	if len(ranked) < majority || ranked[majority-1].bytes < bytes {
+		return ""
+	}
+	return ranked[0].address
 }
 
 func (s *Store) pollRooms(ctx context.Context) {

@@ -1,10 +1,12 @@
 package filecopies
 
 import (
+	"errors"
 	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,6 +62,40 @@ func TestReady_NeverWaitsForEver(t *testing.T) {
 		w.requireSettled()
 		w.requireFiles(want)
 	})
+}
+
+func TestReady_NoticesCopiesThatVanish(t *testing.T) {
+	numbers := make([]int, 200)
+	for i := range numbers {
+		numbers[i] = i
+	}
+	for name, tc := range map[string]struct {
+		spoil  func(path string) error
+		within time.Duration
+	}{
+		"all":            {func(path string) error { return os.RemoveAll(filepath.Dir(path)) }, passEvery},
+		"one":            {os.Remove, 10 * time.Second},
+		"the end of one": {func(path string) error { return os.Truncate(path, 5) }, 10 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 3, func(w *world) {
+				w.put(10, numbers...)
+				follower := w.nodes()[2]
+				w.awaitFilled(follower)
+				w.setHooks(hooks{request: func(*http.Request) (*http.Response, error) { return nil, errors.New("dropped") }})
+				require.NoError(w.t, tc.spoil(w.pathOn(follower, key(1))))
+				time.Sleep(tc.within)
+				synctest.Wait()
+				require.False(w.t, follower.isFilled())
+				require.Equal(w.t, []string{"files-copies-lacking"}, follower.problems())
+
+				w.setHooks(hooks{})
+				w.awaitFilled(follower)
+				require.Empty(w.t, follower.problems(), "a master that has refilled lists nothing")
+				w.requireSettled()
+			})
+		})
+	}
 }
 
 func TestGrowth_NewMastersWaitForTheConversion(t *testing.T) {
@@ -168,8 +204,8 @@ func TestRemoval(t *testing.T) {
 
 		w.withhold(nodes[2])
 		w.put(10, 2)
-		require.ErrorContains(t, tryRemoval(nodes[0]), "1 of its files would be left on less than a majority")
-		require.Error(t, tryRemoval(nodes[1]))
+		require.ErrorContains(t, tryRemoval(nodes[0]), "has 1 files that would be left on less than a majority")
+		require.ErrorContains(t, tryRemoval(nodes[1]), "stop master "+nodes[1].Address, "not the leader, which answers")
 		require.NoError(t, tryRemoval(nodes[2]), "it has nothing that the others lack")
 		w.kill(nodes[1])
 		require.NoError(t, tryRemoval(nodes[1]), "a dead master")
@@ -177,6 +213,19 @@ func TestRemoval(t *testing.T) {
 		w.start(nodes[1])
 		w.setLagging(nodes[2], false)
 		require.NoError(t, tryRemoval(nodes[1]), "it waits a moment for the repair")
+	})
+}
+
+// No periodic check has run yet when the removal is asked for.
+func TestRemoval_ChecksTheDisksAfresh(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		w.put(10, 1, 2)
+		nodes := w.nodes()
+		require.NoError(w.t, os.Remove(w.pathOn(nodes[2], key(1))))
+		require.NoError(w.t, os.Truncate(w.pathOn(nodes[2], key(2)), 5))
+		names, err := nodes[2].keeper.inventory()
+		require.NoError(w.t, err)
+		require.Empty(w.t, names)
 	})
 }
 
@@ -204,19 +253,91 @@ func (w *world) useShared(store filestore.Store) {
 	w.elect(w.nodes()[0])
 }
 
+// upload stores a file under its digest, which a move checks, and returns its key.
+func (w *world) upload(data string) string {
+	key := cluster + "/0123456789abcdef/" + files.HashBytes(files.KindFile, []byte(data)).Digest
+	require.NoError(w.t, w.tryPut(key, []byte(data)))
+	synctest.Wait()
+	return key
+}
+
+// stallConversion grows one master to three, of which only the first has room for the returned file.
+func (w *world) stallConversion() (plain string) {
+	w.upload("converted")
+	plain = w.upload(strings.Repeat("x", 5000))
+	for range 2 {
+		w.add().free.Store(logReserve + 1000)
+	}
+	w.awaitFilled(w.nodes()[2])
+	return plain
+}
+
+func TestMove_WaitsForUnconvertedFiles(t *testing.T) {
+	for leader := range 2 {
+		inWorld(t, 1, func(w *world) {
+			t, ctx := w.t, w.t.Context()
+			plain := w.stallConversion()
+			nodes, bucket := w.nodes(), filestore.Dir(filepath.Join(w.root, "bucket"))
+			w.useShared(bucket)
+			w.elect(nodes[leader])
+			_, err := fileserver.Move(ctx, filestore.Dir(nodes[2].dir), bucket)
+			require.NoError(t, err)
+			time.Sleep(time.Minute)
+			require.ErrorContains(t, w.leading().Prepare(ctx, false), "on master "+nodes[0].Address)
+			require.ErrorContains(t, w.leading().GuardRemoval(ctx, nodes[0].ID, func() error { return nil }), "have not been copied")
+
+			w.kill(nodes[0])
+			w.elect(nodes[1])
+			require.ErrorContains(t, w.leading().Prepare(ctx, false), "another master may have the files")
+
+			w.start(nodes[0])
+			_, err = fileserver.Move(ctx, filestore.Dir(nodes[0].dir), bucket)
+			require.NoError(t, err)
+			require.NoError(t, w.leading().Prepare(ctx, false))
+			require.FileExists(t, filepath.Join(string(bucket), plain))
+			w.requireSettled()
+		})
+	}
+}
+
+func TestMove_UnconvertedFilesCanBeGivenUp(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		t, ctx := w.t, w.t.Context()
+		w.stallConversion()
+		bucket := filestore.Dir(filepath.Join(w.root, "bucket"))
+		w.useShared(bucket)
+		_, err := fileserver.Move(ctx, filestore.Dir(w.nodes()[2].dir), bucket)
+		require.NoError(t, err)
+		require.NoError(t, w.leading().Prepare(ctx, true))
+
+		w.elect(w.nodes()[1])
+		require.NoError(t, w.leading().Prepare(ctx, false), "the next leader does not ask again")
+	})
+}
+
+// The shared directory is a master's own under another name, so the marker there is the move's.
+func TestMove_IntoTheDirectoryOfAMaster(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		t, ctx, nodes := w.t, w.t.Context(), w.nodes()
+		w.upload("file")
+		link := filepath.Join(w.root, "link")
+		w.useShared(filestore.Dir(link))
+		require.NoError(t, os.Symlink(nodes[0].dir, link))
+		_, err := fileserver.Move(ctx, filestore.Dir(nodes[1].dir), w.shared)
+		require.NoError(t, err)
+
+		w.kill(nodes[2]) // a whole store has no plain files that it could hold
+		require.NoError(t, w.leading().Prepare(ctx, false))
+	})
+}
+
 func TestMove_FreesEveryMaster(t *testing.T) {
 	inWorld(t, 3, func(w *world) {
 		t, ctx, nodes := w.t, w.t.Context(), w.nodes()
-		upload := func(data string) string {
-			key := cluster + "/0123456789abcdef/" + files.HashBytes(files.KindFile, []byte(data)).Digest
-			require.NoError(t, w.tryPut(key, []byte(data)))
-			synctest.Wait()
-			return key
-		}
-		early := upload("early")
+		early := w.upload("early")
 		require.NoError(t, w.tryPut(cluster+"/"+ArchiveDir+"1-s1/index", []byte("history")))
 		w.withhold(nodes[2])
-		late := upload("late")
+		late := w.upload("late")
 		bucket := filestore.Dir(filepath.Join(w.root, "bucket"))
 
 		// The first move comes from a master that lacks a file, and before the restart.

@@ -26,12 +26,24 @@ func (s *Store) followMove(ctx context.Context) {
 // finishMove deletes the items of the copies that meros files move has taken to the shared store, so
 // that all masters remove them. It fails if the move has left some out, unless they are given up.
 func (s *Store) finishMove(ctx context.Context, giveUp bool) error {
-	if Count(s.k.env.Items()) == 0 {
+	table := s.k.env.Items()
+	if Count(table) == 0 {
 		return nil
 	}
 	receipts, moved, err := s.readReceipts(ctx)
 	if err != nil || len(receipts) == 0 {
 		return err
+	}
+
+	// The items do not count the files that a conversion has not reached.
+	if !giveUp {
+		holder, err := s.k.findPlainFiles(ctx, isWhole(table))
+		if err != nil {
+			return err
+		}
+		if holder != "" {
+			return fmt.Errorf("some files are only on master %s; run meros files move FROM TO there, or give them up with meros files resume", holder)
+		}
 	}
 
 	changes := []registry.ItemChange{setState(wholeKey, "")} // so that a master without the setting lets jobs wait

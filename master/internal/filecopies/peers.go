@@ -177,6 +177,14 @@ func (k *Keeper) ask(ctx context.Context, address, route string, out any) error 
 	return nil
 }
 
+func (k *Keeper) statusOf(ctx context.Context, m election.Member) (s status, err error) {
+	if k.isSelf(m) {
+		return k.status(ctx)
+	}
+	err = k.ask(ctx, m.Address, statusRoute, &s)
+	return s, err
+}
+
 // getBlocks returns another master's file from c.Position(offset) on.
 func (k *Keeper) getBlocks(ctx context.Context, address string, c copyfile.Copy, offset int64) (io.ReadCloser, error) {
 	k.mu.Lock()

@@ -3,7 +3,6 @@ package filecopies
 import (
 	"errors"
 	"fmt"
-	"path"
 	"time"
 
 	"github.com/meros-project/meros/internal/storage/copyfile"
@@ -18,19 +17,18 @@ type gapSum struct {
 	count  int
 	bytes  int64
 	oldest gap
-	sample copyfile.Copy // that of oldest
 }
 
 func (s *gapSum) add(c copyfile.Copy, g *gap) {
-	if s.count == 0 || g.since.Before(s.oldest.since) || g.since.Equal(s.oldest.since) && c.Name < s.sample.Name {
-		s.oldest, s.sample = *g, c
+	if s.count == 0 || g.since.Before(s.oldest.since) {
+		s.oldest = *g
 	}
 	s.count++
 	s.bytes += c.Size
 }
 
 func (s gapSum) String() string {
-	return fmt.Sprintf("%d of the cluster's files (%.1f MiB), such as %.12s", s.count, float64(s.bytes)/(1<<20), path.Base(s.sample.Key))
+	return fmt.Sprintf("%d of the cluster's files (%.1f MiB)", s.count, float64(s.bytes)/(1<<20))
 }
 
 // Problems lists this master's gaps, and on the leader the files that only one master has.
@@ -70,7 +68,9 @@ func (k *Keeper) Problems() (list []offer.Problem) {
 	if lost.count > 0 { // every master finds the same
 		list = append(list, offer.Problem{Code: "files-lost", Severity: offer.SeverityCritical, Kind: "cluster", Since: lost.oldest.since,
 			Message: fmt.Sprintf("has no intact copy of %s, so jobs that need them fail", lost),
-			Advice:  "Upload them again, or put a former master's directory files/copies back on any master. To give them up, run meros files resume."})
+			Advice: "Put a former master's directory files/copies back on any master, or give the files up with meros files resume. " +
+				"When a job fails for a lost input, meros batch list --failed names it: repeat its meros submit, and run meros batch retry JOB. " +
+				"If meros fetch finds an output missing, submit that job with --again."})
 	}
 	return append(list, store.conversion.problems()...)
 }

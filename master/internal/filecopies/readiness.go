@@ -16,11 +16,18 @@ import (
 const giveUpAfter = 30 * time.Second
 
 type readiness struct {
-	filled atomic.Bool // stays set
+	filled atomic.Bool // stays set until copies vanish from the disk
 
 	mu         sync.Mutex
 	awaited    map[string]bool // keys; nil until the master has caught up with the log and the conversion
 	unanswered time.Time       // since when the leader does not say whether it converts; zero if it does
+}
+
+func (r *readiness) reset() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.awaited = nil
+	r.filled.Store(false)
 }
 
 // IsFilled reports whether this master has the copies that it lacked when it had caught up, except
@@ -91,14 +98,11 @@ func (k *Keeper) leaderStatus(ctx context.Context) (leader status, err error) {
 		return leader, err
 	case i < 0:
 		return leader, errors.New("no leader is known")
-	case k.isSelf(members[i]):
-		return k.status(ctx)
 	case members[i].Level != 0 && members[i].Level < registry.FileCopiesLevel: // it converts nothing
 		return leader, nil
 	}
-	err = k.ask(ctx, members[i].Address, statusRoute, &leader)
-	return leader, err
+	return k.statusOf(ctx, members[i])
 }
 
-// WasFilled reports whether IsFilled has given its final answer.
+// WasFilled reports whether IsFilled has nothing left to wait for.
 func (k *Keeper) WasFilled() bool { return k.ready.filled.Load() }

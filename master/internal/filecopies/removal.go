@@ -3,6 +3,7 @@ package filecopies
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -22,7 +23,7 @@ func (k *Keeper) inventory() (names []string, err error) {
 		return nil, err
 	}
 	k.rescan()
-	for _, c := range k.intactCopies() {
+	for _, c := range k.intactCopies(math.MaxInt) {
 		names = append(names, c.Name)
 	}
 	return names, nil
@@ -60,7 +61,7 @@ func (s *Store) GuardRemoval(ctx context.Context, id string, remove func() error
 		return remove()
 	}
 	if s.holdsPlainFiles(ctx, members[i]) {
-		return refuseRemoval("it has files that have not been copied to the other masters yet")
+		return refuseRemoval(members[i], "has files that have not been copied to the other masters yet")
 	}
 
 	// The first check, which may be long, holds up no upload.
@@ -79,14 +80,22 @@ func (s *Store) GuardRemoval(ctx context.Context, id string, remove func() error
 	})
 }
 
-func refuseRemoval(why string) error {
-	return offer.Refuse(offer.ReasonConditionFailed, why+"; meros status says what the others lack, and why; "+
-		"repeat this when they have all, or stop this master to remove it regardless")
+func refuseRemoval(leaving election.Member, why string) error {
+	return offer.Refuse(offer.ReasonConditionFailed, fmt.Sprintf("master %s %s; meros status says what the others lack, and why; "+
+		"repeat this when they have all, or stop master %[1]s to remove it regardless", leaving.Address, why))
 }
 
 func (s *Store) holdsPlainFiles(ctx context.Context, m election.Member) bool {
-	if s.k.env.Shared != nil || !wasOpened(s.k.env.Items()) || m.Unresponsive {
+	table := s.k.env.Items()
+	if !wasOpened(table) || m.Unresponsive {
 		return false
+	}
+	if shared := s.k.env.Shared; shared != nil {
+		if recordOf(table).Store() == shared.String() { // the cluster has gone on without them
+			return false
+		}
+		leaving, _ := s.k.statusOf(ctx, m)
+		return leaving.Plain
 	}
 	list, _ := s.listUnconvertedOf(ctx, s.k.holderOf(m))
 	return slices.ContainsFunc(list, func(f plainFile) bool { return fileserver.IsObject(f.Key) })
@@ -104,7 +113,7 @@ func (s *Store) checkRemoval(ctx context.Context, leaving election.Member, table
 			return true, err
 		}
 		if time.Since(began) >= removalPatience || !retry.Sleep(ctx, removalPatience/6) {
-			return true, refuseRemoval(fmt.Sprintf("%d of its files would be left on less than a majority of the masters", endangered))
+			return true, refuseRemoval(leaving, fmt.Sprintf("has %d files that would be left on less than a majority of the masters", endangered))
 		}
 	}
 	return true, nil

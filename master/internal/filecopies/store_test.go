@@ -203,7 +203,7 @@ func TestLost_ReturnsByHandOrIsGivenUp(t *testing.T) {
 		for _, n := range nodes {
 			require.NoError(t, os.RemoveAll(filepath.Join(n.dir, copyfile.Dir)))
 		}
-		time.Sleep(scanEvery + time.Minute)
+		time.Sleep(time.Minute)
 		require.Equal(t, []string{"files-lost"}, nodes[0].problems())
 		require.True(t, nodes[1].isFilled())
 
@@ -287,6 +287,22 @@ func TestLimits_Disks(t *testing.T) {
 		nodes[1].free.Store(diskBytes)
 		nodes[2].free.Store(diskBytes)
 		w.requireSettled()
+	})
+}
+
+func TestLimits_AFullLeaderNamesItsSuccessor(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		t, nodes := w.t, w.nodes()
+		nodes[0].free.Store(logReserve)
+		nodes[1].free.Store(logReserve + 3000)
+		time.Sleep(roomsEvery + time.Second)
+		err := w.tryPut(key(1), content(1, 2000))
+		require.Equal(t, http.StatusInsufficientStorage, files.StatusOf(err))
+		require.ErrorContains(t, err, "meros members --transfer "+nodes[2].Address)
+		require.NotContains(t, w.tryPut(key(1), content(1, 4000)).Error(), "--transfer", "a majority lacks room for it")
+
+		w.elect(nodes[2])
+		w.put(2000, 1)
 	})
 }
 

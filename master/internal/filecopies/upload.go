@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/files"
@@ -43,6 +44,9 @@ func (s *Store) putCopy(ctx context.Context, key string, size int64, content io.
 	}
 
 	if err := s.k.write(ctx, c, content); err != nil {
+		if successor := s.Successor(c.StoredSize()); isDiskFull(err) && successor != "" {
+			return fmt.Errorf("%w (%w)", fileserver.LeaderFull(successor), err)
+		}
 		return describeFull(fmt.Errorf("master %s: %w", s.k.env.Address(), err))
 	}
 	release, err := s.spread(ctx, c)
@@ -54,7 +58,7 @@ func (s *Store) putCopy(ctx context.Context, key string, size int64, content io.
 
 	err = s.change(registry.ItemChange{Kind: copyKind, Key: key, Version: version, Value: []byte(c.Name)})
 	if refusal, ok := errors.AsType[*offer.Refusal](err); ok && refusal.Reason == offer.ReasonLimitReached {
-		return s.tooManyObjects()
+		return fileserver.TooManyObjects(s.k.env.MaxObjects)
 	}
 	return err
 }
