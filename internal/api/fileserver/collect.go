@@ -104,7 +104,7 @@ func (s *Server) collect(ctx context.Context, space string, unused time.Duration
 	for _, group := range postponed {
 		err = cmp.Or(err, s.delete(ctx, group, began.Add(-unused), &freed.Usage, s.content.deleteAll))
 	}
-	if isDiskFull(err) {
+	if IsDiskFull(err) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.diskFullAt = time.Now()

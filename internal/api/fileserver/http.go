@@ -429,10 +429,10 @@ func (s *Server) account(c caller, refs []files.Ref, body *pacedBody, write func
 		}
 		s.unwritable = nil
 	case files.StatusOf(err) == http.StatusInsufficientStorage: // the store has named the limit
-		if isDiskFull(err) {
+		if IsDiskFull(err) {
 			s.diskFullAt = time.Now()
 		}
-	case isDiskFull(err):
+	case IsDiskFull(err):
 		s.diskFullAt = time.Now()
 		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: its disk has no room for %d more bytes", size)
 	case silence.Passed(body.ctx), body.err == nil && body.ctx.Err() == nil:

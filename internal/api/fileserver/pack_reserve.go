@@ -20,7 +20,8 @@ func reserveKey(key string) string {
 	return cluster + "/" + reserveName
 }
 
-func isDiskFull(err error) bool {
+// IsDiskFull reports whether a write has failed for lack of space or quota.
+func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
@@ -38,7 +39,7 @@ func (p *packedStore) ensureReserve(ctx context.Context, pack string) error {
 
 // shrinkPack replaces a pack by a smaller one, even on a full disk. The caller holds changing.
 func (p *packedStore) shrinkPack(ctx context.Context, key string, kept map[digest][]byte) error {
-	if err := p.writePack(ctx, key, kept); !isDiskFull(err) {
+	if err := p.writePack(ctx, key, kept); !IsDiskFull(err) {
 		return err
 	}
 	if err := p.store.Delete(ctx, reserveKey(key)); err != nil {

@@ -241,7 +241,7 @@ func (s *Store) convertJobFiles(ctx context.Context, holder string, list []plain
 				c.stalled = time.Time{}
 			}
 		})
-		if isDiskFull(err) {
+		if fileserver.IsDiskFull(err) {
 			return nil
 		}
 		return err

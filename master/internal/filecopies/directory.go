@@ -26,10 +26,6 @@ const (
 
 var errNoRoom = fmt.Errorf("the log needs the rest of the disk: %w", syscall.ENOSPC)
 
-func isDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
 func (k *Keeper) dir() string { return filepath.Join(k.env.Dir, copyfile.Dir, k.cluster()) }
 
 func (k *Keeper) path(c copyfile.Copy) string { return filepath.Join(k.dir(), c.FileName()) }

@@ -5,13 +5,13 @@ import (
 	"crypto/subtle"
 	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -40,7 +40,7 @@ func (k *Keeper) status(ctx context.Context) (s status, err error) {
 }
 
 // ServeHTTP answers another master below Path. It checks that the sender has the cluster's log, but
-// not its certificate.
+// not its certificate. It must run behind httpguard, which renews deadlines while data moves.
 func (k *Keeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch {
@@ -50,18 +50,23 @@ func (k *Keeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = files.Errorf(http.StatusMisdirectedRequest, "this master has the address %s", k.env.Address())
 	default:
 		transport.NoStranger(r.Context())
-		err = k.serve(pacedWriter{w, http.NewResponseController(w)}, r)
+		allowSilence(w)
+		err = k.serve(w, r)
 	}
 
 	switch {
 	case err == nil:
 	case errors.Is(err, errLacking):
 		w.WriteHeader(http.StatusGone)
-	case isDiskFull(err):
+	case fileserver.IsDiskFull(err):
 		w.WriteHeader(http.StatusInsufficientStorage)
 	default:
 		http.Error(w, err.Error(), files.StatusOf(err))
 	}
+}
+
+func allowSilence(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(files.Silence)) // if the server has deadlines
 }
 
 func (k *Keeper) awaitProof(r *http.Request) bool {
@@ -77,7 +82,7 @@ func (k *Keeper) awaitProof(r *http.Request) bool {
 	return false
 }
 
-func (k *Keeper) serve(w pacedWriter, r *http.Request) error {
+func (k *Keeper) serve(w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	reply := func(answer any, err error) error {
 		if err == nil {
@@ -119,7 +124,7 @@ func copyOf(r *http.Request) (copyfile.Copy, error) {
 }
 
 // sendCopy ends its answer early at a damaged block.
-func (k *Keeper) sendCopy(w pacedWriter, r *http.Request) error {
+func (k *Keeper) sendCopy(w http.ResponseWriter, r *http.Request) error {
 	c, err := copyOf(r)
 	if err != nil {
 		return err
@@ -143,19 +148,22 @@ func (k *Keeper) sendCopy(w pacedWriter, r *http.Request) error {
 	return nil
 }
 
-func (k *Keeper) receiveCopy(w pacedWriter, r *http.Request) error {
+func (k *Keeper) receiveCopy(w http.ResponseWriter, r *http.Request) error {
 	c, err := copyOf(r)
 	if err != nil {
 		return err
 	}
-	content := copyfile.NewReader(c, pacedReader{r.Body, w.control}, 0, c.Size)
+	if c.Size > 0 { // without a body, nothing would lift the deadline
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(files.Silence))
+	}
+	defer allowSilence(w) // the flush may have used it up
+
+	content := copyfile.NewReader(c, r.Body, 0, c.Size)
 	defer content.Release()
-	err = k.write(r.Context(), c, content)
-	_ = w.control.SetWriteDeadline(time.Now().Add(files.Silence))
-	return err
+	return k.write(r.Context(), c, content)
 }
 
-func (k *Keeper) sendPlain(w pacedWriter, r *http.Request) error {
+func (k *Keeper) sendPlain(w http.ResponseWriter, r *http.Request) error {
 	key, err := k.plainKeyOf(r)
 	if err != nil {
 		return err
@@ -176,25 +184,4 @@ func (k *Keeper) plainKeyOf(r *http.Request) (string, error) {
 		return "", files.Errorf(http.StatusBadRequest, "key %.300q (allowed: a path within the cluster's directory)", key)
 	}
 	return k.cluster() + "/" + key, nil
-}
-
-// A pacedWriter gives each write its own deadline, and a pacedReader each read.
-type pacedWriter struct {
-	http.ResponseWriter
-	control *http.ResponseController
-}
-
-func (w pacedWriter) Write(p []byte) (int, error) {
-	_ = w.control.SetWriteDeadline(time.Now().Add(files.Silence)) // if the server has deadlines
-	return w.ResponseWriter.Write(p)
-}
-
-type pacedReader struct {
-	body    io.Reader
-	control *http.ResponseController
-}
-
-func (r pacedReader) Read(p []byte) (int, error) {
-	_ = r.control.SetReadDeadline(time.Now().Add(files.Silence))
-	return r.body.Read(p)
 }

@@ -30,7 +30,7 @@ func (s *Store) checkObjects(key string) error {
 
 // describeFull gives the error of a full disk its status and its advice.
 func describeFull(err error) error {
-	if !isDiskFull(err) {
+	if !fileserver.IsDiskFull(err) {
 		return err
 	}
 	full := files.Errorf(http.StatusInsufficientStorage, "the file store is full")
@@ -93,8 +93,7 @@ func (s *Store) pollRooms(ctx context.Context) {
 	var polls sync.WaitGroup
 	for _, m := range others {
 		polls.Go(func() {
-			var other status
-			if s.k.ask(ctx, m.Address, statusRoute, &other) == nil {
+			if other, err := s.k.statusOf(ctx, m); err == nil {
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				rooms[m.Address] = other.Room

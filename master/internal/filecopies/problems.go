@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/storage/copyfile"
 	"github.com/meros-project/meros/offer"
 )
@@ -54,7 +55,7 @@ func (k *Keeper) Problems() (list []offer.Problem) {
 	}
 	if blocked.count > 0 {
 		advice := "Start the masters that are down, and check the network and this master's directory. "
-		if isDiskFull(blocked.oldest.failure) {
+		if fileserver.IsDiskFull(blocked.oldest.failure) {
 			advice = "Enlarge this master's disk, or forget jobs and run meros files collect. "
 		}
 		list = append(list, offer.Problem{Code: "files-copies-blocked", Severity: offer.SeverityCritical, Kind: "master", Since: blocked.oldest.since,

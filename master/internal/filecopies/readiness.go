@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/core/registry"
 )
 
@@ -68,7 +69,7 @@ func (g gap) isBlocked() bool {
 	if g.failure == nil {
 		return false
 	}
-	return isDiskFull(g.failure) || errors.Is(g.failure, errLost) || time.Since(g.failedAt) >= giveUpAfter
+	return fileserver.IsDiskFull(g.failure) || errors.Is(g.failure, errLost) || time.Since(g.failedAt) >= giveUpAfter
 }
 
 // awaitsConversion reports whether plain files are about to become copies, as after growth or a restore.

@@ -195,9 +195,7 @@ func (k *Keeper) locate(ctx context.Context, c copyfile.Copy) error {
 	if errors.Is(k.gapState(c).failure, errLost) { // its files may be there, but damaged
 		return errLost
 	}
-	r := k.newReader(ctx, c, c.Size)
-	defer r.Close()
-	return r.connect()
+	return k.readThrough(ctx, c, c.Size)
 }
 
 // find calls useCopy or usePlain for a key. It repeats that if the file was missing because it has

@@ -120,6 +120,28 @@ func TestUpload_DoesNotWaitForAFrozenMaster(t *testing.T) {
 	})
 }
 
+type slowBody struct{ io.ReadCloser }
+
+func (b slowBody) Read(p []byte) (int, error) {
+	time.Sleep(files.Silence / 5)
+	return b.ReadCloser.Read(p)
+}
+
+func TestUpload_MayTakeLongWhileItMoves(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		w.setHooks(hooks{request: func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPut {
+				r.Body = slowBody{r.Body}
+			}
+			return nil, nil
+		}})
+		began := time.Now()
+		w.put(600_000, 1)
+		require.Greater(w.t, time.Since(began), 2*files.Silence)
+		w.requireSettled()
+	})
+}
+
 // The master that has acknowledged is removed before the leader counts.
 func TestUpload_CountsOnlyPresentVoters(t *testing.T) {
 	inWorld(t, 3, func(w *world) {

@@ -44,7 +44,7 @@ func (s *Store) putCopy(ctx context.Context, key string, size int64, content io.
 	}
 
 	if err := s.k.write(ctx, c, content); err != nil {
-		if successor := s.Successor(c.StoredSize()); isDiskFull(err) && successor != "" {
+		if successor := s.Successor(c.StoredSize()); fileserver.IsDiskFull(err) && successor != "" {
 			return fmt.Errorf("%w (%w)", fileserver.LeaderFull(successor), err)
 		}
 		return describeFull(fmt.Errorf("master %s: %w", s.k.env.Address(), err))
@@ -169,7 +169,7 @@ func (s *Store) tally(ctx context.Context, answers map[election.Peer]error) (t t
 			t.stored++
 		case !answered:
 			t.open = append(t.open, m.Peer)
-		case !isDiskFull(t.failure): // which the operator has to mend
+		case !fileserver.IsDiskFull(t.failure): // which the operator has to mend
 			t.failure = failure
 		}
 	}

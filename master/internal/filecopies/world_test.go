@@ -26,6 +26,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/fileserver"
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/storage/copyfile"
@@ -224,7 +225,8 @@ func (w *world) start(n *node) {
 		Space: func(string) (int64, int64) { return n.free.Load(), diskBytes }, Log: slog.New(slog.DiscardHandler)})
 	listener, err := endpoint.Listen(ctx, n.Address)
 	require.NoError(w.t, err)
-	server := &http.Server{Handler: k}
+	guard := httpguard.Config{Hosts: []string{"*"}, Streams: func(*http.Request) bool { return true }}
+	server := &http.Server{Handler: httpguard.Wrap(guard, k)}
 	w.locked(func() {
 		n.keeper = k
 		n.applied.Store(w.log.Items())
