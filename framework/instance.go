@@ -17,7 +17,10 @@ type Instance uint64
 const LeadingInstance Instance = 0
 
 // MaxInstanceMessage is the most bytes that [Session.MessageInstance] sends at once.
-const MaxInstanceMessage = message.MaxRelayBytes
+const MaxInstanceMessage = 3 << 20
+
+// The limit is a literal for go doc. This compiles only while it equals its source.
+const _ = uint(MaxInstanceMessage-message.MaxRelayBytes) + uint(message.MaxRelayBytes-MaxInstanceMessage)
 
 // An InstanceReceiver is a Scheduler whose instances talk to each other through the leading master.
 // Its methods are handlers. They are called only with Config.StandBy, also while standing by.

@@ -13,11 +13,11 @@ const ServiceDomain = servicename.Domain
 
 // The defaults and limits of services.
 const (
-	DefaultMinUptime = 2 * time.Second    // of Discovery.MinUptime
-	DefaultStopDelay = 2 * time.Second    // of Discovery.StopDelay
-	MaxServiceDelay  = 10 * time.Minute   // of both
-	MaxServiceName   = servicename.MaxLen // 180 bytes
-	MaxServicePorts  = 256                // published by one task
+	DefaultMinUptime = 2 * time.Second  // of Discovery.MinUptime
+	DefaultStopDelay = 2 * time.Second  // of Discovery.StopDelay
+	MaxServiceDelay  = 10 * time.Minute // of both
+	MaxServiceName   = 180              // bytes
+	MaxServicePorts  = 256              // published by one task
 )
 
 // An Endpoint is one available instance of a service.
@@ -71,3 +71,6 @@ func (p *DiscoveryPort) virtualPort(udp bool, mappings []PortMapping) uint16 {
 	}
 	return p.Number
 }
+
+// MaxServiceName is a literal for go doc. This compiles only while it equals its source.
+const _ = uint(MaxServiceName-servicename.MaxLen) + uint(servicename.MaxLen-MaxServiceName)

@@ -11,7 +11,10 @@ import (
 )
 
 // DefaultDNS is the default of DiscoveryConfig.DNS.
-const DefaultDNS = services.DefaultDNS
+const DefaultDNS = "0.0.0.0:5053"
+
+// The default is a literal for go doc. This compiles only while it equals its source.
+var _ = map[bool]struct{}{false: {}, DefaultDNS == services.DefaultDNS: {}}
 
 // DiscoveryConfig makes a slave serve the names of services: it answers DNS for them, balances
 // connections to them with nftables, and serves their service ports. It needs Linux, root and the

@@ -14,10 +14,17 @@ import (
 
 // The limits of a store.
 const (
-	MaxKey     = kvtable.MaxKey     // bytes of a key
-	MaxChanges = kvtable.MaxChanges // changes of a commit
-	MaxCommit  = kvtable.MaxCommit  // bytes of a commit: of the keys and values of its changes
-	MaxStore   = 256 << 20          // bytes of a store: of keys and values, and 64 for each entry. A cluster may have another limit; see master.Config.MaxStore
+	MaxKey     = 512       // bytes of a key
+	MaxChanges = 4096      // changes of a commit
+	MaxCommit  = 4 << 20   // bytes of a commit: of the keys and values of its changes
+	MaxStore   = 256 << 20 // bytes of a store: of keys and values, and 64 for each entry. A cluster may have another limit; see master.Config.MaxStore
+)
+
+// The limits are literals for go doc. This compiles only while they equal their sources.
+const (
+	_ = uint(MaxKey-kvtable.MaxKey) + uint(kvtable.MaxKey-MaxKey)
+	_ = uint(MaxChanges-kvtable.MaxChanges) + uint(kvtable.MaxChanges-MaxChanges)
+	_ = uint(MaxCommit-kvtable.MaxCommit) + uint(kvtable.MaxCommit-MaxCommit)
 )
 
 // An Entry is a key with its value and the revision of the commit that wrote it.

@@ -19,7 +19,10 @@ import (
 )
 
 // MaxStored is the size limit of an input or a result, in bytes of JSON, in a cluster with a file store.
-const MaxStored = files.MaxValue
+const MaxStored = 64 << 20
+
+// The limit is a literal for go doc. This compiles only while it equals its source.
+const _ = uint(MaxStored-files.MaxValue) + uint(files.MaxValue-MaxStored)
 
 // A File is immutable content in the cluster's file store. It can be part of an input or a result, and
 // is kept for as long as a call's record has it. Equal content makes an equal File.

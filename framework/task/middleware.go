@@ -14,7 +14,10 @@ import (
 )
 
 // MaxHeaders is the size limit of a call's headers: the bytes of all names and values.
-const MaxHeaders = envelope.MaxHeaders
+const MaxHeaders = 4 << 10
+
+// The limit is a literal for go doc. This compiles only while it equals its source.
+const _ = uint(MaxHeaders-envelope.MaxHeaders) + uint(envelope.MaxHeaders-MaxHeaders)
 
 // A Call describes a call to middleware.
 type Call struct {

@@ -9,7 +9,10 @@ import (
 )
 
 // MaxResult is the most bytes that Task.SetResult and Task.SetProgress accept.
-const MaxResult = resultfile.MaxSize
+const MaxResult = 62 << 10
+
+// The limit is a literal for go doc. This compiles only while it equals its source.
+const _ = uint(MaxResult-resultfile.MaxSize) + uint(resultfile.MaxSize-MaxResult)
 
 // SetResult stores up to MaxResult bytes, which the framework receives as the Data of the task's
 // last status, however the task ends. A later call replaces them.

@@ -9,7 +9,7 @@ const (
 	MaxTaskID = 240
 	// MaxTaskBytes is the largest estimated size of a task. A session accepts 64 KiB more,
 	// for the fields that placement adds.
-	MaxTaskBytes = offer.MaxTaskBytes - 64<<10
+	MaxTaskBytes = 960 << 10
 	// MaxPriority is the highest priority; its negative is the lowest.
 	MaxPriority = 1_000_000
 	// MaxConstraints is how many constraints a task may have.
@@ -29,3 +29,6 @@ const (
 	// MaxEvictions is after how many preemptions a task with Borrow waits for firm room.
 	MaxEvictions = 2
 )
+
+// MaxTaskBytes is a literal for go doc. This compiles only while it equals its source.
+const _ = uint(MaxTaskBytes-(offer.MaxTaskBytes-64<<10)) + uint((offer.MaxTaskBytes-64<<10)-MaxTaskBytes)

@@ -12,8 +12,11 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// MaxPath is the longest ID of an app, a pod or a group: 200 bytes.
-const MaxPath = appid.MaxPath
+// MaxPath is the longest ID of an app, a pod or a group, in bytes.
+const MaxPath = 200
+
+// The limit is a literal for go doc. This compiles only while it equals its source.
+const _ = uint(MaxPath-appid.MaxPath) + uint(appid.MaxPath-MaxPath)
 
 // An App is a long-running program and how many instances of it should run. It is never changed once it is made: every change makes another.
 type App struct {
