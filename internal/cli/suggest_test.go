@@ -24,7 +24,7 @@ func TestSuggestions(t *testing.T) {
 		"pool remove x":            "did you mean meros pool delete?",
 		"snapshot remove x":        "(allowed: restore, save)",
 		"run --disk-bandwidth 0.5": `--disk-bandwidth "0.5": must be a whole number, in MiB`,
-		"batch wait x --timeout 5": `--timeout "5": must be a duration with a unit`,
+		"batch wait x --timeout 5": `--timeout "5": must be a duration like`,
 		"run --cpu 1 -- true":      "unknown flag: --cpu; did you mean --cpus?",
 		"run -cpus 1 -- true":      "did you mean --cpus?",
 		"logs web --folow":         "did you mean --follow?",

@@ -3,36 +3,28 @@ package cmdutil
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 )
 
-// explainValue replaces the error of Go's parser in a flag's error by what is allowed.
+// explainValue words a bad number, boolean or duration as our other errors are, with the flag's unit.
 func explainValue(err error) error {
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
 		return err
 	}
 	kind := bad.GetFlag().Value.Type()
-	_, fromStrconv := errors.AsType[*strconv.NumError](err)
 	var allowed string
 	switch {
-	case strings.HasPrefix(bad.Unwrap().Error(), "time: "):
-		allowed = "must be a duration with a unit, as in 30s, 5m or 2h"
-	case !fromStrconv:
-		return err
-	case errors.Is(err, strconv.ErrRange):
-		allowed = "is out of range"
-	case kind == "bool":
-		allowed = "must be true or false"
+	case kind == "bool", kind == "duration", kind == "float64":
+		allowed = bad.Unwrap().Error()
 	case strings.HasPrefix(kind, "uint"):
 		allowed = "must be a whole number from 0"
 	case strings.HasPrefix(kind, "int"):
 		allowed = "must be a whole number"
 	default:
-		allowed = "must be a number"
+		return err
 	}
 	if unit, _ := pflag.UnquoteUsage(bad.GetFlag()); unit == "MB" || unit == "MiB" {
 		allowed += ", in " + unit

@@ -345,7 +345,7 @@ func TestRunRefusesBadSchedulingFlags(t *testing.T) {
 		"--count 1001":                 `--count "1001": must be from 1 to 1000`,
 		"--count 2 -i --independent":   `--count "2": must be 1 with --stdin`,
 		"--priority 1000001":           `--priority "1000001": must be from -1000000 to 1000000`,
-		"--max-time -1s":               `"-1s" for "--max-time" flag: must be a time such as 90s`,
+		"--max-time -1s":               `--max-time "-1s": must be a time such as 90s`,
 		"--gpus -1":                    `--gpus "-1": must be a whole number`,
 		"--pull always":                `--pull "always": needs --image`,
 		"--pull often --image nginx:1": `--pull "often": must be always, if-not-present or never`,
