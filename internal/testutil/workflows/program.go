@@ -146,11 +146,12 @@ func (p *Program) start(ctx context.Context, s Statement, id string) step {
 
 func (p *Program) run(ctx context.Context, _ int) (_ Result, err error) {
 	result := Result{}
+	background := map[string]step{}
 	for i, s := range p.code.Statements {
 		if p.env.Reach != nil {
 			p.env.Reach(task.ID(ctx), i)
 		}
-		if err := p.execute(ctx, s, result); err != nil {
+		if err := p.execute(ctx, s, result, background); err != nil {
 			return nil, err
 		}
 	}
@@ -158,14 +159,14 @@ func (p *Program) run(ctx context.Context, _ int) (_ Result, err error) {
 		if s.Kind != Background {
 			continue
 		}
-		if result[s.ID], err = p.start(ctx, s, s.ID).wait(); err != nil {
+		if result[s.ID], err = background[s.ID].wait(); err != nil {
 			return nil, err
 		}
 	}
 	return result, nil
 }
 
-func (p *Program) execute(ctx context.Context, s Statement, result Result) (err error) {
+func (p *Program) execute(ctx context.Context, s Statement, result Result, background map[string]step) (err error) {
 	if s.suffers(CrashesWorker) {
 		p.env.Crash()
 	}
@@ -180,7 +181,7 @@ func (p *Program) execute(ctx context.Context, s Statement, result Result) (err 
 	case Step:
 		result[s.ID], err = p.start(ctx, s, s.ID).wait()
 	case Background:
-		p.start(ctx, s, s.ID)
+		background[s.ID] = p.start(ctx, s, s.ID)
 	case Fallback:
 		result[s.ID], err = p.start(ctx, s, s.ID).wait()
 		if err != nil {
