@@ -25,7 +25,7 @@ func newBatchSkip() *cobra.Command {
 		return skipField(cmd, jobs, &f, field)
 	})
 	f.add(cmd)
-	cmd.Flags().StringVar(&field, "field", "", "drop the field `NAME` from all open calls of the function --name, and from their steps and clean-ups")
+	cmd.Flags().StringVar(&field, "field", "", "drop the field `NAME` from all open calls of the function --name, and from their steps and clean-ups; by default only one call is skipped")
 	cmdutil.AddYes(cmd)
 	return cmd
 }

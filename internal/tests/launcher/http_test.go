@@ -73,7 +73,7 @@ func TestHTTP(t *testing.T) {
 		admin POST /v1/jobs/bad/retry => 200
 		admin GET /v1/jobs/bad_1?wait=1m => 200 "task":"bad_1.2"
 		admin GET /v1/jobs/bad?wait=1m => 200 "state":"failed"
-		admin POST /v1/jobs {"jobs":[{"id":"bad","command":"true"}]} => 409 choose a new ID
+		admin POST /v1/jobs {"jobs":[{"id":"bad","command":"true"}]} => 409 only other work needs a new ID
 		admin DELETE /v1/jobs/bad => 200
 		admin GET /v1/jobs/bad_1 => 404 no such task
 		admin POST /v1/jobs {"jobs":[{"id":"x","comand":"true"}]} => 400 comand
