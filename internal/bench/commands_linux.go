@@ -53,6 +53,11 @@ func commandBenchmarks() []benchmark {
 		goals: []goal{{key: "logs_vs_cat", most: true, limit: 3}, {key: "run_vs_cat", most: true, limit: 3}},
 		flags: flags("mb", 40, "length of the output; at most 100", (*commandBench).logs),
 	}, {
+		name:  "cli/silent-run",
+		what:  "traffic and processor time of `meros run` while its command prints nothing",
+		goals: []goal{{key: "kb_per_s", most: true, limit: 2}},
+		flags: flags("seconds", 30, "length of the measurement", (*commandBench).silentRun),
+	}, {
 		name:  "jobs/one-file",
 		what:  "processor time to read one of a job's many outputs by its path, against a download by its own reference",
 		goals: []goal{{key: "go_ratio", most: true, limit: 2}, {key: "http_ratio", most: true, limit: 2}},

@@ -12,12 +12,16 @@ const pausePerReader = 5 * time.Millisecond
 // maxOutputRequests is how many requests for output are in flight to one slave.
 const maxOutputRequests = 4
 
+// maxHeldRequests is how many more may wait on one slave for output. Further readers poll, because
+// each held request takes a connection, which may be one of the slave's limited tunnels.
+const maxHeldRequests = 8
+
 // An outputPacer is shared by the calls of Output that read from one slave. Hundreds of them, as
 // for the copies of a command, would otherwise take the CPU that the slave needs to start tasks.
 type outputPacer struct {
 	readers atomic.Int64
-	// requests has an element for each request in flight.
-	requests chan struct{}
+	// requests has an element for each request in flight, and held for each that waits on the slave.
+	requests, held chan struct{}
 }
 
 // pause returns how long a reader waits at the end of the output.
@@ -39,7 +43,7 @@ func (all *outputPacers) join(host string) (p *outputPacer, leave func()) {
 		all.byHost = map[string]*outputPacer{}
 	}
 	if all.byHost[host] == nil {
-		all.byHost[host] = &outputPacer{requests: make(chan struct{}, maxOutputRequests)}
+		all.byHost[host] = &outputPacer{requests: make(chan struct{}, maxOutputRequests), held: make(chan struct{}, maxHeldRequests)}
 	}
 	p = all.byHost[host]
 	p.readers.Add(1)

@@ -31,6 +31,10 @@ const (
 	slaveParameter = "slave_id"
 )
 
+// ErrNotNeeded is the cause with which a caller cancels a long poll. That says nothing against the
+// way to the slave, so the Router does not search for one again.
+var ErrNotNeeded = errors.New("the answer is no longer needed")
+
 var (
 	errOtherSlave   = errors.New("another slave answers at this address")
 	errUnidentified = errors.New("the server does not say which slave it is")
@@ -112,7 +116,7 @@ func (t target) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := way.RoundTrip(req)
-	if err != nil {
+	if err != nil && !errors.Is(context.Cause(req.Context()), ErrNotNeeded) {
 		t.router.setChosen(rt, nil)
 	}
 	return resp, err

@@ -58,6 +58,31 @@ func TestRouter_Choose(t *testing.T) {
 	}
 }
 
+func TestRouter_KeepsItsWayAfterALongPoll(t *testing.T) {
+	for cause, kept := range map[error]bool{ErrNotNeeded: true, context.Canceled: false} {
+		const dropped fakeWay = 0
+		slave := target{new(Router), "s-1", "127.0.0.1:1"}
+		route := slave.findRoute()
+		ctx, cancel := context.WithCancelCause(t.Context())
+		route.chosen = cancellingWay{dropped, func() { cancel(cause) }}
+
+		_, err := slave.RoundTrip(httptest.NewRequestWithContext(ctx, http.MethodGet, "http://"+slave.address, nil))
+		require.ErrorIs(t, err, cause)
+		assert.Equal(t, kept, route.chosen != nil, cause)
+	}
+}
+
+// A cancellingWay cancels a request once it is in flight.
+type cancellingWay struct {
+	http.RoundTripper
+	cancel func()
+}
+
+func (w cancellingWay) RoundTrip(r *http.Request) (*http.Response, error) {
+	w.cancel()
+	return w.RoundTripper.RoundTrip(r)
+}
+
 func TestBroker_SilentSlave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b Broker
