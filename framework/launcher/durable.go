@@ -13,7 +13,6 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/calendar"
 	"github.com/meros-project/meros/framework/internal/launchercore"
-	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/internal/base/doubt"
 	"github.com/meros-project/meros/internal/host/hosted"
@@ -24,10 +23,10 @@ import (
 // answer. Each goes to the leader's queue while this instance leads, and over the uplink while it
 // stands by.
 type durable struct {
-	l       *Launcher
-	encoder sparse.Encoder
-	zones   calendar.Zones
-	inbox   inbox
+	l        *Launcher
+	preparer queue.Preparer
+	zones    calendar.Zones
+	inbox    inbox
 
 	runChecks atomic.Value // *runChecks, from Run on; an atomic.Pointer would compile in every importer
 
@@ -312,7 +311,7 @@ func (l *Launcher) InstanceMessage(_ context.Context, s *framework.Session, from
 	if d == nil {
 		return
 	}
-	f, err := decodeFrame(data, l.placement.Load(), &d.encoder)
+	f, err := decodeFrame(data, l.placement.Load(), &d.preparer)
 	if err != nil {
 		l.log.Warn("discarding a malformed message from another instance", "err", err)
 		return

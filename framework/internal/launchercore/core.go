@@ -68,6 +68,8 @@ type Core struct {
 	searcher searcher
 	hold     hold
 	buf      []byte
+
+	validTemplates [16]uint64 // values of Restored.Template, by their remainder
 }
 
 // New makes a Core.

@@ -75,6 +75,9 @@ type (
 		ChecksFields bool
 		// Avoid has slaves whose programs could not run the task. The next attempt prefers others.
 		Avoid []offer.SlaveID
+		// Template, unless it is zero, is equal for tasks that are valid if one of them is, apart from
+		// their IDs and sizes.
+		Template uint64
 	}
 	// Parked takes a gated task or group out of the queue until it is Released. It does nothing if
 	// an attempt has begun.

@@ -54,14 +54,28 @@ func (c *Core) submitGroup(ev SubmittedGroup) {
 }
 
 // admitTask makes the unit of a task, or refuses it.
-func (c *Core) admitTask(t *Task, scope taskcheck.Scope) (*unit, *offer.Refusal) {
-	if err := cmp.Or(validateTask(t, "Task", c.cfg, c.rules, scope), validateSize(t, "Task")); err != nil {
+func (c *Core) admitTask(t *Task, template uint64, scope taskcheck.Scope) (*unit, *offer.Refusal) {
+	if err := cmp.Or(c.validateOnce(t, template, scope), validateSize(t, "Task")); err != nil {
 		return nil, refusal(err)
 	}
 	if r := cmp.Or(c.checkIDFree(string(t.Task.ID)), c.checkCapacity(1), c.checkNotWiping(t)); r != nil {
 		return nil, r
 	}
 	return c.newUnit(string(t.Task.ID), false, []*Task{t}, t.Priority, t.Backoff, t.Retry), nil
+}
+
+// validateOnce is validateTask, which it spares a task whose template has passed recently.
+func (c *Core) validateOnce(t *Task, template uint64, scope taskcheck.Scope) error {
+	valid := &c.validTemplates[template%uint64(len(c.validTemplates))]
+	validID := len(t.Task.ID) <= MaxTaskID && offer.ValidateID("id", string(t.Task.ID)) == nil
+	if template != 0 && *valid == template && validID {
+		return nil
+	}
+	err := validateTask(t, "Task", c.cfg, c.rules, scope)
+	if err == nil && template != 0 {
+		*valid = template
+	}
+	return err
 }
 
 // admitGroup makes the unit of a group, or refuses it.
@@ -93,7 +107,7 @@ func (c *Core) restore(ev Restored, scope taskcheck.Scope) *unit {
 	switch {
 	case r != nil:
 	case ev.Task != nil:
-		u, r = c.admitTask(ev.Task, scope)
+		u, r = c.admitTask(ev.Task, ev.Template, scope)
 	default:
 		u, r = c.admitGroup(ev.Group, scope)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
@@ -78,7 +77,7 @@ func TestDetach_SharesOnlyEqualTemplates(t *testing.T) {
 
 	var r Request
 	var cloned []string
-	require.NoError(t, r.Prepare(specs, &core.Config{}, new(sparse.Encoder)))
+	require.NoError(t, r.Prepare(specs, &core.Config{}, new(Preparer)))
 	r.Detach(func(s Spec) {
 		cloned = append(cloned, s.ID())
 		*s.Task = plain.Clone(*s.Task)
@@ -93,7 +92,7 @@ func TestDetach_SharesOnlyEqualTemplates(t *testing.T) {
 
 // The encoder keeps the last resources, and a request is prepared before it is detached.
 func TestPrepare_CallerRefillsItsResources(t *testing.T) {
-	task, enc := function("a", "f", "1"), new(sparse.Encoder)
+	task, enc := function("a", "f", "1"), new(Preparer)
 	task.Task.Resources = resource.Must("cpus:1")
 	var first, second Request
 	require.NoError(t, first.Prepare([]Spec{{Task: &task}}, &core.Config{}, enc))

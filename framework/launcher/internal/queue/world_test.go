@@ -430,7 +430,7 @@ func (w *world) pass(d time.Duration) {
 // request sends a request, and returns it unless it is invalid.
 func (w *world) request(a Action, specs []Spec, done func(Answer, error)) *Request {
 	r := &Request{Action: a, Caller: done}
-	if err := r.Prepare(specs, &w.cfg.Core, new(sparse.Encoder)); err != nil {
+	if err := r.Prepare(specs, &w.cfg.Core, new(Preparer)); err != nil {
 		done(Answer{}, err)
 		return nil
 	}
