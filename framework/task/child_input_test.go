@@ -35,7 +35,7 @@ var (
 			in[name] = strings.Repeat("x", n)
 		}
 		var children []*task.Child[int]
-		for _, id := range []string{"a", "b", "a"} {
+		for _, id := range []string{"a", "b", "c"} {
 			children = append(children, f.With(task.Options{Warm: true}).Start(ctx, id, in))
 		}
 		counts, err := task.WaitAll(children...)
