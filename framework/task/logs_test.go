@@ -72,8 +72,8 @@ func TestFunctionLog_ForwardsWithinItsRate(t *testing.T) {
 		}
 		_, err := script.With(o).Call(ctx, l, "one", scene{Do: "log", N: 7})
 		require.NoError(t, err)
-		logged(`msg="function output" function=script job=one task=one `)
-		require.Contains(t, out.String(), "INFO working function=script job=one task=one n=7")
+		logged(`level=INFO msg=working function=script job=one task=one `)
+		require.Contains(t, out.String(), " stream=stderr n=7\n")
 
 		_, err = obey.With(o).Call(ctx, l, "flood", order{Do: "print", Text: "noise\n", Size: 5000})
 		require.NoError(t, err)

@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/base/lazy"
 )
@@ -17,7 +19,7 @@ type forwardedLine struct {
 	stream, text string
 }
 
-// log takes the level from the line. In a warm worker only the line itself can name its call.
+// log forwards the line as a record. In a warm worker only the line itself can name its call.
 func (line forwardedLine) log(to *slog.Logger) {
 	c, said := line.from, parseLogLine(line.text)
 	var attrs []slog.Attr
@@ -31,10 +33,47 @@ func (line forwardedLine) log(to *slog.Logger) {
 	add("task", cmp.Or(c.task, said.Task))
 	add("worker", c.worker)
 	add("stream", line.stream)
-	add("line", line.text)
-	level := slog.LevelInfo
-	_ = level.UnmarshalText([]byte(said.Level)) // it stays if the line has none
-	to.LogAttrs(context.Background(), level, "function output", attrs...)
+
+	own, isRecord := record{}, false
+	if isWhole := len(line.text) < maxForwardedLine; isWhole {
+		own, isRecord = parseRecord(line.text)
+	}
+	if !isRecord {
+		own = record{message: "function output"}
+		_ = own.level.UnmarshalText([]byte(said.Level)) // it stays INFO if the line has none
+		add("line", line.text)
+	}
+
+	ctx := context.Background()
+	if !to.Enabled(ctx, own.level) {
+		return
+	}
+	if own.time.IsZero() {
+		own.time = time.Now()
+	}
+	forwarded := slog.NewRecord(own.time, own.level, own.message, 0)
+	forwarded.AddAttrs(attrs...)
+	forwarded.AddAttrs(withoutClashes(own.attrs, attrs)...)
+	_ = to.Handler().Handle(ctx, forwarded) // a Logger would set the time itself
+}
+
+// reservedKeys belong to the slave and to slog, so that a function cannot pose as another.
+var reservedKeys = []string{"function", "job", "task", "worker", "stream", "line",
+	slog.TimeKey, slog.LevelKey, slog.MessageKey, slog.SourceKey}
+
+// withoutClashes drops a record's attributes that repeat the slave's, and renames its other ones that
+// have a reserved key.
+func withoutClashes(own, slaves []slog.Attr) (kept []slog.Attr) {
+	for _, a := range own {
+		if slices.ContainsFunc(slaves, a.Equal) {
+			continue
+		}
+		if slices.Contains(reservedKeys, a.Key) {
+			a.Key = "logged_" + a.Key
+		}
+		kept = append(kept, a)
+	}
+	return kept
 }
 
 // logFields are what a line of task.Logger says about itself.
