@@ -56,6 +56,9 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 		spec.User = spec.Command.User
 	}
 	spec.Environment = append(s.environment(e, spec.Sandbox), s.hostVariable(spec)...)
+	if spec.Function != "" {
+		spec.Environment = append(spec.Environment, s.zoneVariable()...)
+	}
 	if spec.Function != "" && s.executors.dir != "" {
 		spec.Environment = append(spec.Environment, s.fileVariables(e, spec.Image)...)
 	}
@@ -77,6 +80,16 @@ func (s *Slave) hostVariable(spec *isolation.Spec) []offer.Variable {
 		return nil
 	}
 	return []offer.Variable{host}
+}
+
+// zoneVariable returns the node's TZ for a function, which then reckons dates as the rest of its program
+// does. Spec.Environment would override FunctionEnvironment, so the variable is left out if that has one.
+func (s *Slave) zoneVariable() []offer.Variable {
+	zone, isSet := os.LookupEnv("TZ") // empty means UTC, and unset means /etc/localtime
+	if !isSet || slices.ContainsFunc(s.cfg.FunctionEnvironment, func(v offer.Variable) bool { return v.Name == "TZ" }) {
+		return nil
+	}
+	return []offer.Variable{{Name: "TZ", Value: zone}}
 }
 
 // sharedDir returns Spec.Shared for a container with these volumes.

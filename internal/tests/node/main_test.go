@@ -19,7 +19,7 @@ const repository = "../../../"
 
 func TestMain(m *testing.M) {
 	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, holdRoom, releaseRoom, checkIn, chargeCard, checkOut,
-		stampCard, fillCard, bookDeposit, savings))
+		stampCard, fillCard, bookDeposit, savings, localTime))
 	if plan := os.Getenv(crashVariable); plan != "" {
 		runCrashingReplica(plan)
 	}
