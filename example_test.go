@@ -13,6 +13,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
@@ -76,9 +77,37 @@ func ExampleCreateToken() {
 
 	admin, err := meros.CreateToken(ctx, node, pki.TokenSpec{Join: true, Principal: "admin", Groups: []string{"admin", "operator"}})
 	check(err)
-	workers, err := meros.CreateToken(ctx, node, pki.TokenSpec{Join: true, Groups: []string{"slave", "framework"}, Uses: 100})
+	workers, err := meros.CreateToken(ctx, node, pki.TokenSpec{Join: true, Groups: []string{"slave"}, Uses: 100})
 	check(err)
 	fmt.Println(admin.Token, workers.Token)
+}
+
+// A worker, which joins with a token from CreateToken and then runs tasks.
+func Example_worker() {
+	node, err := meros.New(meros.Config{Dir: "/var/lib/product", Listen: "10.0.0.4:5050", NoMaster: true, Token: os.Getenv("JOIN_TOKEN")})
+	check(err)
+	check(node.Run(context.Background()))
+}
+
+// A program finishes its own requests before it stops the node, which those requests still need.
+func ExampleNode_Run() {
+	node, err := meros.New(meros.Config{Dir: "/var/lib/product"})
+	check(err)
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", node.Metrics())
+	server := &http.Server{Addr: "127.0.0.1:8000", Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	go func() { log.Print(server.ListenAndServe()) }()
+
+	signalled, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	nodeCtx, stopNode := context.WithCancel(context.Background())
+	context.AfterFunc(signalled, func() {
+		defer stopNode()
+		draining, cancel := context.WithTimeout(nodeCtx, 10*time.Second)
+		defer cancel()
+		_ = server.Shutdown(draining) // requests that are left fail when the node stops
+	})
+	check(node.Run(nodeCtx))
 }
 
 // One of three nodes that share a list of masters, with Marathon and Chronos.

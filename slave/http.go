@@ -87,9 +87,9 @@ func (s *Slave) newHandler() http.Handler {
 	mux.Handle("POST /slave(1)"+slavehttp.AgentPath, routes["POST "+slavehttp.AgentPath])
 	handler := refuseDryRuns(mesosjson.Below("/slave(1)", mux))
 	if s.cfg.MesosCompat {
-		return mesosjson.WithJSONP(handler)
+		handler = mesosjson.WithJSONP(handler)
 	}
-	return handler
+	return s.withMetrics(handler)
 }
 
 func refuseDryRuns(next http.Handler) http.Handler {

@@ -40,6 +40,13 @@ func (s *Slave) metrics(w http.ResponseWriter, r *http.Request) {
 	metrics.Write(w, r, s.instruments.set, s.gatherMetrics(r.Context()))
 }
 
+// withMetrics lets an embedded node gather the slave's metrics from its handler.
+func (s *Slave) withMetrics(handler http.Handler) http.Handler {
+	return metrics.WithPart(handler, func(ctx context.Context) metrics.Part {
+		return metrics.Part{Set: s.instruments.set, Figures: s.gatherMetrics(ctx)}
+	})
+}
+
 func (s *Slave) metricsOfMesos(w http.ResponseWriter, r *http.Request) {
 	metrics.WriteMesos(w, s.gatherMetrics(r.Context()))
 }

@@ -109,16 +109,16 @@ func runWorker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	credentials, err := workerCredentials(ctx)
+	token, err := awaitWorkerToken(ctx)
 	if err != nil {
 		return err
 	}
 	node, err := meros.New(meros.Config{
-		Dir:         *dir,
-		NoMaster:    true,
-		Credentials: credentials,
-		Slave:       slave.Config{Listen: ":" + port, Advertise: *worker, TasksEndWithNode: true, Sessions: true},
-		Logger:      slog.Default(),
+		Dir:      *dir,
+		NoMaster: true,
+		Token:    token,
+		Slave:    slave.Config{Listen: ":" + port, Advertise: *worker, TasksEndWithNode: true, Sessions: true},
+		Logger:   slog.Default(),
 	})
 	if err != nil {
 		return err

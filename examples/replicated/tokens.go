@@ -6,8 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros"
@@ -46,18 +44,16 @@ func writeToken(ctx context.Context, node *meros.Node, spec pki.TokenSpec, path 
 	return os.Rename(temporary, path)
 }
 
-// workerCredentials opens a worker's certificate. On an empty volume it waits for a token, and joins.
-func workerCredentials(ctx context.Context) (*pki.Credentials, error) {
-	cfg := pki.Config{Dir: filepath.Join(*dir, "pki"), Address: *worker, Logger: slog.Default()}
+// awaitWorkerToken returns the token for workers, once a replica has written it.
+func awaitWorkerToken(ctx context.Context) (string, error) {
 	for ; ctx.Err() == nil; sleep(ctx, time.Second) {
-		token, unreadable := os.ReadFile(*workerToken)
-		cfg.Token = strings.TrimSpace(string(token))
-		if credentials, err := pki.Open(ctx, cfg); !errors.Is(err, pki.ErrNoCredentials) {
-			return credentials, err
+		token, err := os.ReadFile(*workerToken)
+		if err == nil {
+			return string(token), nil
 		}
-		slog.Info("waiting for a join token", "err", unreadable)
+		slog.Info("waiting for a join token", "err", err)
 	}
-	return nil, ctx.Err()
+	return "", ctx.Err()
 }
 
 func sleep(ctx context.Context, d time.Duration) {

@@ -15,8 +15,14 @@ func (c *Chronos) Describe() string {
 	return c.core.Describe(c.now())
 }
 
-// serveMetrics serves the figures of this instance: one that does not lead has no jobs.
+const metricsPrefix = "chronos"
+
 func (c *Chronos) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	web.Metrics(w, r, metricsPrefix, c.figures())
+}
+
+// figures are those of this instance: one that does not lead has no jobs.
+func (c *Chronos) figures() []web.Figure {
 	leads := c.Leading()
 	figures := []web.Figure{{Name: "leadership.elected", Help: "1 if this instance leads, else 0.", Value: int64(metrics.One(leads))}}
 	if leads {
@@ -41,7 +47,7 @@ func (c *Chronos) serveMetrics(w http.ResponseWriter, r *http.Request) {
 			{Name: "runs.missed", Help: "Missed runs of the jobs that exist now.", Value: missed},
 		}...)
 	}
-	web.Metrics(w, r, "chronos", figures)
+	return figures
 }
 
 func (c *Chronos) serveLevel(w http.ResponseWriter, r *http.Request) {

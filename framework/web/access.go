@@ -22,6 +22,9 @@ import (
 //
 // Every request that gets there may do everything, from any address. That ends once a policy, an
 // Authenticator or an Authorizer decides, or the framework has a checker that asks for certificates.
+//
+// A node with a secret installs a policy, so TrustCallers has no effect there. Set
+// meros.Config.Authenticator instead, which gives your users a name and groups for the policy.
 func TrustCallers(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler.ServeHTTP(w, httpguard.Vouch(r)) })
 }

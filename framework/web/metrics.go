@@ -34,9 +34,5 @@ func Metrics(w http.ResponseWriter, r *http.Request, prefix string, figures []Fi
 		_ = json.NewEncoder(w).Encode(map[string]any{"version": "4.0.0", "gauges": gauges, "counters": counters, "histograms": none, "meters": none, "timers": none})
 		return
 	}
-	all := make([]metrics.Figure, len(figures))
-	for i, f := range figures {
-		all[i] = metrics.Figure{Name: prefix + "_" + strings.ReplaceAll(f.Name, ".", "_"), Help: f.Help, Total: f.Total, Value: float64(f.Value)}
-	}
-	metrics.Write(w, r, nil, all)
+	metrics.Write(w, r, nil, metrics.FromDotted(prefix, figures))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // TrustAdvice ends the refusal of a caller whom Trust does not cover.
@@ -38,6 +40,19 @@ func Vouch(r *http.Request) *http.Request {
 
 // IsVouchedFor reports whether a request has passed Vouch.
 func IsVouchedFor(r *http.Request) bool { return r.Context().Value(vouchedKey{}) != nil }
+
+// AdviseVouched adds the way on to the denial of a caller who is anonymous although the program has
+// vouched for it. It returns any other error as it is. The context is the request's.
+func AdviseVouched(ctx context.Context, err error) error {
+	denial, ok := errors.AsType[*access.Denial](err)
+	if !ok || !denial.Principal.Anonymous() || denial.Why != "" || ctx.Value(vouchedKey{}) == nil {
+		return err
+	}
+	advised := *denial
+	advised.Why = "web.TrustCallers has no effect under an access policy, which a secret installs, " +
+		"so the program must identify its users with Config.Authenticator"
+	return &advised
+}
 
 // Covers reports whether the sender of a request is trusted without credentials.
 func (t Trust) Covers(r *http.Request) bool {

@@ -1,6 +1,7 @@
 package masterhttp
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/meros-project/meros/internal/api/metrics"
@@ -9,15 +10,15 @@ import (
 )
 
 func (h *handler) metrics(w http.ResponseWriter, r *http.Request) {
-	metrics.Write(w, r, h.s.Measured, h.figures(r))
+	metrics.Write(w, r, h.s.Measured, h.s.AllFigures(r.Context()))
 }
 
-// figures includes the cluster's metrics only on the leader, so that a sum over all masters counts
+// AllFigures includes the cluster's metrics only on the leader, so that a sum over all masters counts
 // everything once.
-func (h *handler) figures(r *http.Request) []metrics.Figure {
-	out := h.s.Figures()
-	v := h.s.View(r.Context())
-	if counted := h.s.Problems.Counted; counted != nil {
+func (s *Source) AllFigures(ctx context.Context) []metrics.Figure {
+	out := s.Figures()
+	v := s.View(ctx)
+	if counted := s.Problems.Counted; counted != nil {
 		out = append(out, problemsByCode(counted(v))...)
 	}
 	if v != nil {

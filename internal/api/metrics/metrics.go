@@ -49,10 +49,13 @@ func WithFigures(h http.Handler, figures func() []Figure) http.Handler {
 	return &sourceHandler{h, figures}
 }
 
-// WithoutFigures undoes WithFigures, and returns any other handler as it is.
+// WithoutFigures undoes WithFigures or WithPart, and returns any other handler as it is.
 func WithoutFigures(h http.Handler) http.Handler {
-	if source, is := h.(*sourceHandler); is {
-		return source.Handler
+	switch h := h.(type) {
+	case *sourceHandler:
+		return h.Handler
+	case *partHandler:
+		return h.Handler
 	}
 	return h
 }
@@ -109,12 +112,12 @@ func (l list) Collect(out chan<- prometheus.Metric) {
 }
 
 // A Set is what one master or slave measures all the time. It is safe for concurrent use.
-type Set struct{ registry *prometheus.Registry }
+type Set struct{ process, timers *prometheus.Registry }
 
 // NewSet returns a Set that has the figures of the process and of Go.
 func NewSet() *Set {
-	s := &Set{registry: prometheus.NewRegistry()}
-	s.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s := &Set{process: prometheus.NewRegistry(), timers: prometheus.NewRegistry()}
+	s.process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
 }
 
@@ -128,7 +131,7 @@ type Timer struct {
 // NewTimer adds a Timer. Its name ends in _seconds. It tells apart what takes from 10 µs to 40 s, by factors of four.
 func (s *Set) NewTimer(name, help string) *Timer {
 	t := &Timer{h: prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(10e-6, 4, 12)})}
-	s.registry.MustRegister(t.h)
+	s.timers.MustRegister(t.h)
 	return t
 }
 
@@ -147,13 +150,17 @@ func (t *Timer) Last() time.Duration { return time.Duration(t.last.Load()) }
 
 // Write answers with the figures, and with those of the Set if there is one, in the form that the request asks for.
 func Write(w http.ResponseWriter, r *http.Request, s *Set, figures []Figure) {
+	var measured prometheus.Gatherers
+	if s != nil {
+		measured = prometheus.Gatherers{s.process, s.timers}
+	}
+	write(w, r, measured, figures)
+}
+
+func write(w http.ResponseWriter, r *http.Request, measured prometheus.Gatherers, figures []Figure) {
 	now := prometheus.NewRegistry()
 	now.MustRegister(list(figures))
-	all := prometheus.Gatherers{now}
-	if s != nil {
-		all = append(all, s.registry)
-	}
-	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	promhttp.HandlerFor(append(measured, now), promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
 // WriteMesos answers with the figures that Mesos has, in one flat JSON object.
