@@ -96,6 +96,9 @@ type Report struct {
 	Round int `json:"round,omitempty"`
 	// Next makes a Suspended attempt one that ends its workflow's round. It is the next round's input.
 	Next []byte `json:"next,omitempty"`
+
+	// Taken is nil unless the attempt has answered waits by itself.
+	Taken *Taken `json:"taken,omitempty"`
 }
 
 // Yields reports whether the attempt has ended in order to run again later.
@@ -145,13 +148,22 @@ func ParseReport(data []byte) *Report {
 		return nil
 	}
 	r := new(Report)
-	if json.Unmarshal(data, r) != nil || r.Kind == "" || r.After < 0 || len(r.Program) > maxProgram || r.Difference.Size() > maxWaiver {
-		return nil
-	}
-	if p := r.Progress; p != nil && (len(p.Checkpoint) > MaxCheckpoint || len(p.Note) > MaxNote) {
+	if json.Unmarshal(data, r) != nil || !r.isValid() {
 		return nil
 	}
 	return r
+}
+
+func (r *Report) isValid() bool {
+	if r.Kind == "" || r.After < 0 || len(r.Program) > maxProgram || r.Difference.Size() > maxWaiver {
+		return false
+	}
+	return r.Progress.isValid() && r.Taken.isValid()
+}
+
+// isValid accepts nil.
+func (p *Progress) isValid() bool {
+	return p == nil || len(p.Checkpoint) <= MaxCheckpoint && len(p.Note) <= MaxNote
 }
 
 // Encode returns at most MaxReport bytes. Escaping makes a text up to six times as long, which
