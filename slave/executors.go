@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/auth/taskcred"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/servicedial"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -236,8 +237,11 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 		}
 	})
 	web := mux.Listener(transport.HTTP)
-	credentials := map[string]http.Handler{"POST " + taskcred.SlavePath: taskCredentials{s}}
-	wg.Go(func() { s.fileStore.Serve(ctx, web, credentials) })
+	others := map[string]http.Handler{
+		"POST " + taskcred.SlavePath: taskCredentials{s},
+		servicedial.Route:            servicedial.Handler(s.network.Lookup),
+	}
+	wg.Go(func() { s.fileStore.Serve(ctx, web, others) })
 	return mux.Run(ctx)
 }
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meros-project/meros/internal/host/hosted"
+	"github.com/meros-project/meros/internal/host/supervisor"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/storage/history"
@@ -89,7 +91,8 @@ func (s *Slave) openNetwork(ctx context.Context) error {
 	services := s.cfg.discovery()
 	services.Addresses = s.cfg.serviceAddresses(s.listener)
 	services.Standby = supervising.Load()
-	return s.network.Open(ctx, tasknet.Env{
+	onLookup := hosted.OnLookup(ctx)
+	err := s.network.Open(ctx, tasknet.Env{
 		WorkDir:      s.workDir.Path,
 		Log:          s.cfg.Logger,
 		Report:       s.report,
@@ -100,7 +103,12 @@ func (s *Slave) openNetwork(ctx context.Context) error {
 		Services:     services,
 		BridgeName:   s.cfg.Bridge.Name,
 		CustomRunner: s.cfg.Runner != nil,
+		MayDial:      onLookup != nil || len(supervisor.Functions()) > 0,
 	})
+	if err == nil && onLookup != nil {
+		onLookup(s.network.Lookup)
+	}
+	return err
 }
 
 func (s *Slave) closeNetwork() {

@@ -107,11 +107,14 @@ func fileClient(ctx context.Context) *files.Client {
 		return nil
 	}
 	route := files.NewRoute(func(context.Context) (string, error) { return "slave", nil },
-		func(ctx context.Context, _ string) (net.Conn, error) {
-			return transport.Dialer{Network: unixNetwork{}}.Dial(ctx, socket, transport.HTTP)
-		})
+		func(ctx context.Context, _ string) (net.Conn, error) { return dialSlave(ctx, socket) })
 	route.DisableKeepAlives = true
 	return &files.Client{Transport: route, Header: http.Header{"Authorization": {os.Getenv(files.TokenVariable)}}}
+}
+
+// dialSlave opens a connection for HTTP to the socket that a slave gives its functions.
+func dialSlave(ctx context.Context, socket string) (net.Conn, error) {
+	return transport.Dialer{Network: unixNetwork{}}.Dial(ctx, socket, transport.HTTP)
 }
 
 // unixNetwork only dials.

@@ -68,11 +68,28 @@ func dialWith(ctx context.Context, known *names, address string, connect connect
 			return nil, dialError(err)
 		}
 	}
+	return runRace(ctx, interleave(hosts), pending, func(ctx context.Context, host string) (net.Conn, error) {
+		return connect(ctx, net.JoinHostPort(host, port))
+	})
+}
+
+// First connects to one of the addresses, each an IP:PORT, within Timeout. It tries them in order, and
+// a silent one delays the next only briefly.
+func First(ctx context.Context, network string, addresses []string) (net.Conn, error) {
+	return runRace(ctx, addresses, nil, func(ctx context.Context, address string) (net.Conn, error) {
+		if Substitute != nil {
+			return Substitute(ctx, address)
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	})
+}
+
+func runRace(ctx context.Context, hosts []string, pending *lookup, connect connectFunc) (net.Conn, error) {
 	ctx, cancel := silence.Limit(ctx, Timeout)
-	r := &race{connect: connect, port: port, outcomes: make(chan outcome)}
+	r := &race{connect: connect, outcomes: make(chan outcome)}
 	defer r.attempts.Wait()
 	defer cancel()
-	return r.run(ctx, interleave(hosts), pending)
+	return r.run(ctx, hosts, pending)
 }
 
 func dialError(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: err} }
@@ -105,8 +122,7 @@ func isIPv6(host string) bool {
 
 // A race makes overlapping attempts to connect. The first that succeeds wins.
 type race struct {
-	connect  connectFunc
-	port     string
+	connect  connectFunc // takes one of the hosts
 	outcomes chan outcome
 	attempts sync.WaitGroup
 }
@@ -170,7 +186,7 @@ func (r *race) run(ctx context.Context, hosts []string, pending *lookup) (net.Co
 }
 
 func (r *race) attempt(ctx context.Context, host string) {
-	conn, err := r.connect(ctx, net.JoinHostPort(host, r.port))
+	conn, err := r.connect(ctx, host)
 	select {
 	case r.outcomes <- outcome{host, conn, err}:
 	case <-ctx.Done():

@@ -66,6 +66,8 @@ type follower struct {
 	names ordered.Set[string]
 	all   bool
 	ports uint64 // the digest of the service ports that it had when it began; zero if none, or unknown
+
+	lookups bool // see message.FollowServices; it is sent no service ports
 }
 
 // A portList is every service port with its holder. Messages share it.
@@ -137,14 +139,16 @@ func (c *Core) checkRebuilt() {
 
 func (c *Core) followServices(id ConnID, m *message.FollowServices) {
 	p := &c.services.publisher
-	if m.Begin {
+	if m.Begin || m.Lookups {
 		c.dropFollower(id)
-		f := &follower{names: ordered.NewSet[string](), all: c.counts.admitted <= maxFullCopies, ports: m.HeldPorts}
+		f := &follower{names: ordered.NewSet[string](), all: c.counts.admitted <= maxFullCopies, ports: m.HeldPorts, lookups: m.Lookups}
 		p.followers.Set(id, f)
 		if f.all {
 			p.ofAll.Insert(id)
 		}
 		p.needCopy.Insert(id)
+	}
+	if m.Begin && !m.Lookups {
 		c.counts.follows++
 		if c.counts.follows == 1 {
 			for n, f := range c.frameworks.all() {
@@ -246,6 +250,7 @@ func (c *Core) fullCopy(f *follower) message.Services {
 	// leaves them out if they are right.
 	hasPorts := !f.all && f.ports != 0
 	switch {
+	case f.lookups:
 	case hasPorts && c.rebuilding():
 	case hasPorts && f.ports == c.services.listPorts().digest:
 		m.KeepPorts = true
@@ -329,7 +334,7 @@ func (c *Core) publishServices() {
 	}
 	if portsDue {
 		send := broadcast([]*message.Services{{Ports: p.portChanges}})
-		p.followers.Scan(func(id ConnID, _ *follower) bool { return send(id) })
+		p.followers.Scan(func(id ConnID, f *follower) bool { return f.lookups || send(id) })
 		p.portChanges, p.portsAt = nil, c.nextBroadcast()
 	}
 	for work < publishWork && p.needCopy.Len() > 0 {

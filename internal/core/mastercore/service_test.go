@@ -351,6 +351,15 @@ func TestServices_FrameworksLearnThatNamesAreServed(t *testing.T) {
 	require.Equal(t, []ConnID{51}, recipients(51, w.message("subscribe", []string{"late"})))
 }
 
+func TestServices_LookupsServeNoNamesOrPorts(t *testing.T) {
+	w := newServiceWorld(t, 2)
+	w.expect(w.send(2, &message.FollowServices{Lookups: true}), "c2 reset all")
+	w.expect(w.launch(1, w.serviceTask("t1", "db", 10000)), "c2 db -t1")
+	w.expect(w.report(1, "t1", true), "c2 db +t1")
+	w.expect(w.send(2, &message.FollowServices{Lookups: true, Begin: true}), "c2 reset all db = +t1")
+	require.False(t, w.core.View().ServesNames())
+}
+
 // BenchmarkServiceChange times a change of one instance's health, in a cluster of 10,000 slaves and
 // 1,000 services, for names that different numbers of slaves use.
 func BenchmarkServiceChange(b *testing.B) {

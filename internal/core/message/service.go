@@ -55,6 +55,10 @@ type FollowServices struct {
 	Again         bool // with Guard: it was reported before in this Run
 	GuardsDiffer  *Difference
 	MembersDiffer *Difference
+
+	// Lookups is Begin from a slave that only looks up endpoints for those who dial. It serves neither
+	// names nor service ports.
+	Lookups bool
 }
 
 // Services updates a slave's copy of the endpoints. A leader that still waits for slaves sends

@@ -29,6 +29,8 @@ type Config struct {
 	JournalLost bool
 	// ServesNames says that the shell answers DNS and balances connections, and so wants endpoints.
 	ServesNames bool
+	// LooksUpServices says that the shell wants endpoints even without ServesNames, for those who dial.
+	LooksUpServices bool
 	// KeepsHistory says that the shell records ended tasks and answers the leader's questions about
 	// them. Only then does the core emit Ended.
 	KeepsHistory bool

@@ -132,7 +132,7 @@ func (c *Core) dispatch(cluster offer.ClusterID, m message.Message) {
 	case *message.TaskReady:
 		c.taskReady(m)
 	case *message.Services:
-		if c.cfg.ServesNames {
+		if c.followsServices() {
 			c.emit(UpdateServices{m})
 		}
 	case *message.Renewed:

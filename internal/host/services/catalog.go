@@ -33,7 +33,7 @@ type catalog struct {
 	Ports    []message.ServicePort   `json:"ports"`
 	Members  map[string][]netip.Addr `json:"members,omitempty"` // replaced, never changed
 
-	subnet netip.Prefix
+	subnet netip.Prefix        // zero if names get no virtual IPs
 	parts  []*message.Services // of a message whose last part has not come
 }
 
@@ -191,7 +191,7 @@ func (c *catalog) assignIPs() {
 			lacking = append(lacking, name)
 		}
 	}
-	if len(lacking) == 0 {
+	if len(lacking) == 0 || !c.subnet.IsValid() {
 		return
 	}
 	holders := map[netip.Addr]*service{}
@@ -237,7 +237,7 @@ func (c *catalog) use(name string, outside bool, now time.Time) (follow, ok bool
 	}
 	unknown := 0
 	for _, s := range c.Services {
-		if !s.IP.IsValid() && s.outside == outside {
+		if !s.Exists && !s.IP.IsValid() && s.outside == outside {
 			unknown++
 		}
 	}

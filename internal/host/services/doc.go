@@ -11,7 +11,8 @@
 // filter_load.go.
 //
 // The copy is also written to disk, so that a slave that restarts while no master leads carries on
-// with it; see change_log.go. The package needs Linux, root and the nft program.
+// with it; see change_log.go. A Directory is that copy alone, which task.Dial and Node.Dial use.
+// The rest of the package needs Linux, root and the nft program.
 //
 // # Rarer cases
 //

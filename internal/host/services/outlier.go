@@ -9,8 +9,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/meros-project/meros/offer"
 )
 
 // Outlier detection. The kernel records the backends that were sent a SYN, and those that answered
@@ -25,18 +23,6 @@ const (
 	probeEvery   = time.Second
 	maxProbed    = 1024 // backends at once
 )
-
-// Withdraw drops the endpoint of one of this slave's tasks, without waiting for a master.
-func (s *Server) Withdraw(name string, slave offer.SlaveID, framework offer.FrameworkID, task offer.TaskID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if found := s.catalog.Services[name]; found != nil {
-		isTask := func(e offer.Endpoint) bool { return e.Slave == slave && e.Framework == framework && e.Task == task }
-		found.Endpoints = slices.DeleteFunc(slices.Clone(found.Endpoints), isTask)
-		found.unavailable = slices.DeleteFunc(slices.Clone(found.unavailable), isTask)
-		s.markDirty()
-	}
-}
 
 // ejectOutliers removes the ejected backends from the rules, and records which may be probed.
 func (s *Server) ejectOutliers(r ruleset) (ejected map[netip.AddrPort]bool) {

@@ -13,13 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
 const (
-	// lookupTimeout is how long the first use of a name waits for the master.
-	lookupTimeout = time.Second
 	// checkEvery is how often service ports are checked against the host's listeners, and failed
 	// updates of the rules are retried.
 	checkEvery = 2 * time.Second
@@ -31,38 +28,32 @@ func tableOf(name string) string { return "meros_services_" + name }
 
 // A Server serves names on one slave. Its methods are safe for concurrent use.
 type Server struct {
-	cfg      Config
+	*Directory // its served catalog is what the kernel's rules follow
+
 	layout   layout
 	dns      []dnsSocket
 	relay    *net.TCPListener
 	upstream upstream
 	apply    func(ctx context.Context, script string) error
-	wake     chan struct{}
 
 	unanswered func(table string) ([]netip.AddrPort, error)
 	connect    func(context.Context, netip.AddrPort) error
 	suspects   chan netip.AddrPort
 
-	mu        sync.Mutex
-	catalog   *catalog
-	dirty     bool                    // catalog differs from served
-	served    *catalog                // what the kernel's rules follow; queries are answered from it
-	published chan struct{}           // closed when served is replaced
-	backends  map[netip.AddrPort]bool // all with TCP, ejected or not
-	probed    map[netip.AddrPort]bool // the backends being probed; true for the ejected ones
+	// Directory.mu guards these.
+	backends map[netip.AddrPort]bool // all with TCP, ejected or not
+	probed   map[netip.AddrPort]bool // the backends being probed; true for the ejected ones
 
 	// The rest belongs to Run.
 	rules       *ruleset // in the kernel; nil if unknown
 	refreshed   time.Time
 	ejected     map[netip.AddrPort]bool // as of the last sync
-	file        stateLog[catalog]
-	store       func(*catalog) error
-	taken       map[port]string  // why each service port is left to the host; empty if it is not
-	bound       time.Time        // when every service port was last tried
-	mapped      []netip.AddrPort // the containers on the bridge that rules has as backends
-	standby     *standby         // nil if there is none
-	predecessor *net.UnixConn    // to the last run's standby, until it is dismissed
-	failure     string           // the last error that was logged
+	taken       map[port]string         // why each service port is left to the host; empty if it is not
+	bound       time.Time               // when every service port was last tried
+	mapped      []netip.AddrPort        // the containers on the bridge that rules has as backends
+	standby     *standby                // nil if there is none
+	predecessor *net.UnixConn           // to the last run's standby, until it is dismissed
+	failure     string                  // the last error that was logged
 }
 
 // Open prepares the host and listens. It leaves the rules of an earlier run in place until Run.
@@ -106,18 +97,10 @@ func Open(ctx context.Context, cfg Config) (_ *Server, err error) {
 }
 
 func newServer(cfg Config, subnet netip.Prefix) *Server {
-	s := &Server{cfg: cfg, layout: layout{table: tableOf(cfg.Name), subnet: subnet}, apply: nft, wake: make(chan struct{}, 1),
-		published: make(chan struct{}), dirty: true,
+	s := &Server{Directory: newDirectory(cfg, subnet), layout: layout{table: tableOf(cfg.Name), subnet: subnet}, apply: nft,
 		unanswered: unanswered, connect: connect, suspects: make(chan netip.AddrPort, 16), probed: map[netip.AddrPort]bool{}}
-	s.file = &changeLog[catalog, catalogChange]{path: filepath.Join(cfg.Dir, catalogFile), diff: (*catalog).changeSince}
-	s.store = s.file.save
 	s.upstream.init(cfg.Resolvers, s.resolver())
 	s.upstream.listens, _ = cfg.listenAddress() // Validate has checked it
-	var err error
-	if s.catalog, err = loadCatalog(filepath.Join(cfg.Dir, catalogFile), subnet); err != nil {
-		cfg.Logger.Warn("discarding the stored endpoints; names resolve again once a master leads", "err", err)
-	}
-	s.served = s.catalog.snapshot()
 	return s
 }
 
@@ -199,78 +182,6 @@ func (s *Server) Close() {
 	}
 }
 
-// Connected asks a new master for the names in use.
-func (s *Server) Connected() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.catalog.parts = nil
-	s.cfg.Follow(message.FollowServices{Begin: true, Follow: s.catalog.followed(), HeldPorts: message.DigestOfPorts(s.catalog.Ports)})
-}
-
-// Update takes a message from the master. It does not wait for the kernel.
-func (s *Server) Update(m *message.Services) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.catalog.update(m, time.Now()) {
-		return
-	}
-	for _, p := range s.catalog.Ports {
-		if p.UDP { // a datagram cannot wait in the relay for its first use
-			s.use(p.Name, false)
-		}
-	}
-	s.markDirty()
-}
-
-func (s *Server) markDirty() {
-	s.dirty = true
-	s.wakeUp()
-}
-
-func (s *Server) wakeUp() { signal(s.wake) }
-
-func (s *Server) use(name string, outside bool) bool {
-	if known := s.catalog.Services[name]; known != nil && !known.Used {
-		s.dirty = true // stored with the next check
-	}
-	follow, ok := s.catalog.use(name, outside, time.Now())
-	if follow {
-		s.cfg.Follow(message.FollowServices{Follow: []string{name}})
-	}
-	return ok
-}
-
-var errNoAnswer = errors.New("no master has answered")
-
-// lookup returns a service as the kernel serves it, or nil if there is no such name. In a large
-// cluster the first use of a name waits for the master.
-func (s *Server) lookup(ctx context.Context, name string, outside bool) (*service, error) {
-	var timeout <-chan time.Time
-	for {
-		s.mu.Lock()
-		ok := s.use(name, outside)
-		found, all, published := s.served.Services[name], s.served.All, s.published
-		s.mu.Unlock()
-		switch {
-		case found != nil && (found.Exists || found.IP.IsValid()):
-			return found, nil
-		case all || found != nil && found.Answered:
-			return nil, nil
-		case !ok:
-			return nil, errNoAnswer
-		case timeout == nil:
-			timeout = time.After(lookupTimeout)
-		}
-		select {
-		case <-published:
-		case <-timeout:
-			return nil, errNoAnswer
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-}
-
 // Run serves until ctx ends. The rules stay in the kernel when it returns.
 func (s *Server) Run(ctx context.Context) {
 	var wg sync.WaitGroup
@@ -305,16 +216,7 @@ func (s *Server) sync(ctx context.Context, periodic bool) {
 	if periodic {
 		s.updateMembers()
 	}
-	s.mu.Lock()
-	if dropped := s.catalog.expire(time.Now()); len(dropped) > 0 {
-		s.cfg.Follow(message.FollowServices{Unfollow: dropped})
-		s.dirty = true
-	}
-	cat, dirty := s.served, s.dirty
-	if dirty {
-		cat, s.dirty = s.catalog.snapshot(), false
-	}
-	s.mu.Unlock()
+	cat, dirty := s.nextCatalog()
 
 	if periodic && s.rules != nil {
 		if _, err := s.unanswered(s.layout.table); errors.Is(err, os.ErrNotExist) {
@@ -337,11 +239,7 @@ func (s *Server) sync(ctx context.Context, periodic bool) {
 	}
 	s.ejected = ejected
 	if dirty {
-		s.mu.Lock()
-		s.served = cat
-		close(s.published)
-		s.published = make(chan struct{})
-		s.mu.Unlock()
+		s.publish(cat)
 		err = errors.Join(err, s.store(cat))
 		for name, found := range cat.Services {
 			if found.Exists && !found.IP.IsValid() {

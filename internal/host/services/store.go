@@ -151,9 +151,9 @@ func (s *service) changeSince(old *service) *serviceChange {
 
 // storeInBackground keeps a hung disk from delaying the rules. Only the newest copy waits for the
 // disk, and flush returns when it is written.
-func (s *Server) storeInBackground() (flush func()) {
-	store, newest, done := s.store, make(chan *catalog, 1), make(chan struct{})
-	s.store = func(c *catalog) error {
+func (d *Directory) storeInBackground() (flush func()) {
+	store, newest, done := d.store, make(chan *catalog, 1), make(chan struct{})
+	d.store = func(c *catalog) error {
 		select {
 		case <-newest:
 		default:
@@ -167,13 +167,13 @@ func (s *Server) storeInBackground() (flush func()) {
 		for c := range newest {
 			err := store(c)
 			if err != nil && !failing {
-				s.cfg.Logger.Error("failed to store the endpoints; a restarted slave will serve older ones until a master leads", "err", err)
+				d.cfg.Logger.Error("failed to store the endpoints; a restarted slave will serve older ones until a master leads", "err", err)
 			}
 			failing = err != nil
 		}
 	}()
 	return func() {
-		s.store = store
+		d.store = store
 		close(newest)
 		<-done
 	}

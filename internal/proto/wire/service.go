@@ -21,7 +21,7 @@ func serviceMessages(t *[256]kind[message.Message]) {
 		text(c, &v.Task)
 		c.serviceState(&v.State)
 	}))
-	t[message.KindFollowServices] = msg(fields(12, func(c *codec, v *message.FollowServices) {
+	t[message.KindFollowServices] = msg(fields(13, func(c *codec, v *message.FollowServices) {
 		c.flag(&v.Begin)
 		list(c, &v.Follow, text)
 		list(c, &v.Unfollow, text)
@@ -34,6 +34,7 @@ func serviceMessages(t *[256]kind[message.Message]) {
 		c.flag(&v.Again)
 		optional(c, &v.GuardsDiffer, (*codec).difference)
 		optional(c, &v.MembersDiffer, (*codec).difference)
+		c.flag(&v.Lookups)
 	}))
 	t[message.KindServices] = msg(fields(10, func(c *codec, v *message.Services) {
 		c.flag(&v.Reset)

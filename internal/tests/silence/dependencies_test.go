@@ -106,11 +106,12 @@ var withoutRow = map[string][]string{
 		"isolation/image.Dir", "isolation/fetch.CAFile", "isolation/image.CAFile"},
 	"it is a socket of the same node": {
 		"framework/executor/run.go", "framework/task/file.go", "internal/auth/taskcred/client.go", "internal/host/services/standby_linux.go",
+		"internal/proto/servicedial/socket.go",
 		"internal/host/supervisor/monitor.go", "internal/host/supervisor/self_inherit_linux.go", "internal/host/supervisor/session_client.go"},
 	"it is a task, whose silence is the result of a check or is passed on to its client": {
 		"framework/marathon/probe.go", "slave/internal/probes/dial_linux.go", "slave/internal/probes/dial_other.go",
 		"slave/internal/probes/probes.go", "internal/host/services/filter.go", "internal/host/services/outlier.go",
-		"internal/host/services/relay.go"},
+		"internal/host/services/relay.go", "internal/proto/servicedial/dialer.go"},
 	"it is part of a command or task, which its user can interrupt": {
 		"internal/cli/admin/ui.go", "internal/cli/server/dev_demo.go", "internal/cli/server/doctor_cluster.go",
 		"internal/cli/server/doctor_linux.go", "internal/cli/slurm/agent.go", "internal/cli/slurm/link.go",

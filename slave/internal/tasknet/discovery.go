@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/services"
+	"github.com/meros-project/meros/internal/proto/servicedial"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave/internal/workdir"
@@ -22,6 +23,9 @@ import (
 
 // discovery is the slave's link to its services.Server.
 type discovery struct {
+	// directory is that of server, if there is one. It is nil if the slave follows no services.
+	directory *services.Directory
+
 	server   *services.Server // nil if the slave serves no names
 	filter   *services.Filter // nil if it does not filter connections to private tasks
 	bridge   portMapper       // nil if it has no bridge
@@ -37,9 +41,34 @@ type portMapper interface {
 
 func (n *Network) discoveryDir() string { return filepath.Join(n.env.WorkDir, "discovery") }
 
-// Open starts listening, or removes what an earlier run has left if discovery is off.
+// Open starts serving names, or else prepares the lookups of those who dial.
 func (n *Network) Open(ctx context.Context, env Env) error {
 	n.env = env
+	if err := n.openServer(ctx); err != nil {
+		return err
+	}
+
+	switch {
+	case n.discovery.server != nil:
+		n.discovery.directory = n.discovery.server.Directory
+		n.removeDirectory()
+	case env.MayDial:
+		n.discovery.directory = services.NewDirectory(env.WorkDir, n.follow, env.Log)
+	}
+	return nil
+}
+
+func (n *Network) follow(m message.FollowServices) { n.env.Report(slavecore.Follow{Names: m}) }
+
+func (n *Network) removeDirectory() {
+	if err := services.RemoveDirectory(n.env.WorkDir); err != nil {
+		n.env.Log.Warn("failed to remove the stored endpoints", "err", err)
+	}
+}
+
+// openServer starts listening, or removes what an earlier run has left if discovery is off.
+func (n *Network) openServer(ctx context.Context) error {
+	env := n.env
 	if !env.Enabled {
 		if _, err := os.Stat(n.discoveryDir()); err != nil {
 			return nil
@@ -48,7 +77,7 @@ func (n *Network) Open(ctx context.Context, env Env) error {
 	}
 	cfg := env.Services
 	cfg.Name, cfg.Dir = workdir.PathName(n.env.WorkDir), n.discoveryDir()
-	cfg.Follow = func(m message.FollowServices) { n.env.Report(slavecore.Follow{Names: m}) }
+	cfg.Follow = n.follow
 	cfg.Offered = func(port uint16) bool { return env.Ports.Has(uint64(port)) }
 	cfg.Listeners = hostListeners
 	cfg.Container = func(slave offer.SlaveID, p offer.EndpointPort) (netip.AddrPort, bool) {
@@ -98,6 +127,9 @@ func (n *Network) removeDiscovery() error {
 // left with the slave.
 func (n *Network) Close(leaving, hasContainers bool) {
 	if n.discovery.server == nil {
+		if leaving {
+			n.removeDirectory()
+		}
 		return
 	}
 	n.discovery.address.Store(nil)
@@ -116,16 +148,27 @@ func (n *Network) Close(leaving, hasContainers bool) {
 	}
 }
 
-// ServeNames answers queries, and keeps the rules of services up to date, until ctx ends.
+// ServeNames answers queries, and keeps the endpoints and their rules up to date, until ctx ends.
 func (n *Network) ServeNames(ctx context.Context) {
-	if n.discovery.server != nil {
+	switch {
+	case n.discovery.server != nil:
 		n.discovery.server.Run(ctx)
+	case n.discovery.directory != nil:
+		n.discovery.directory.Run(ctx)
 	}
+}
+
+// Lookup is a servicedial.Lookup.
+func (n *Network) Lookup(ctx context.Context, t servicedial.Target) (servicedial.Answer, error) {
+	if n.discovery.directory == nil {
+		return servicedial.Answer{}, errors.New("the slave follows no services")
+	}
+	return n.discovery.directory.Addresses(ctx, t)
 }
 
 // Withdraw takes a task of this slave out of a name's endpoints.
 func (n *Network) Withdraw(slave offer.SlaveID, e slavecore.WithdrawEndpoint) {
-	n.discovery.server.Withdraw(e.Name, slave, e.Framework, e.Task)
+	n.discovery.directory.Withdraw(e.Name, slave, e.Framework, e.Task)
 }
 
 // withResolver appends the isolator that makes tasks use the slave's DNS server.

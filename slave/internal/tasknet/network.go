@@ -40,6 +40,7 @@ type Env struct {
 	Services          services.Config
 	BridgeName        string // "" for the default
 	CustomRunner      bool   // the slave's own runner is a user's
+	MayDial           bool   // its program may call task.Dial or Node.Dial
 }
 
 // A Network is the network of a slave's tasks. Its zero value serves no names. Open, WithIsolators
@@ -61,6 +62,9 @@ func (n *Network) DNS() string {
 
 // ServesNames reports whether tasks can reach services by name.
 func (n *Network) ServesNames() bool { return n.discovery.server != nil }
+
+// LooksUpServices reports whether the slave keeps a copy of the endpoints.
+func (n *Network) LooksUpServices() bool { return n.discovery.directory != nil }
 
 // Filters reports whether connections to private tasks are filtered.
 func (n *Network) Filters() bool { return n.discovery.filter != nil }
