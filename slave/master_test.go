@@ -123,6 +123,7 @@ func (m *scriptedMaster) got(c *transport.Conn, msg message.Message) {
 		m.register <- msg
 	case *message.Pong:
 		m.pong.Store(msg)
+	case *message.FollowServices: // it has no services
 	case *message.Renew:
 		if !m.mute.Load() {
 			_ = c.Send(m.envelope(&message.Renewed{Seq: msg.Seq}))
