@@ -24,6 +24,10 @@ type Service struct {
 	Problems []string `json:"problems,omitempty"`
 	// Complete is false while a new leader waits for slaves. Their endpoints are missing until then.
 	Complete bool `json:"complete"`
+	// Unheard has the slaves that became unreachable in the last 10 minutes without reporting to this
+	// leader, and so may run instances that it does not know. It is set only if the leader has no
+	// Endpoints for the name, and not by Client.Services.
+	Unheard []offer.SlaveID `json:"unheard,omitempty"`
 }
 
 // Services returns the services that have a task which the caller may view, by name.
@@ -46,7 +50,8 @@ func (c *Client) Endpoints(ctx context.Context, name string) (s Service, err err
 // WatchEndpoints calls handle with the service as it is, and again after each change, until ctx ends,
 // handle returns an error or the cluster rejects the request. Changes in quick succession may come
 // as one. Once connected, it reconnects for as long as it takes to elect a new leader. While that
-// leader waits for slaves, the endpoints from before the failover stay in the list.
+// leader waits for slaves, the endpoints from before the failover stay in the list. Those on
+// Unheard slaves stay while the service has no others.
 func (c *Client) WatchEndpoints(ctx context.Context, name string, handle func(Service) error) error {
 	if err := servicename.Validate(name); err != nil {
 		return err
@@ -64,12 +69,11 @@ func (c *Client) WatchEndpoints(ctx context.Context, name string, handle func(Se
 				if err := lines.Decode(&s); err != nil {
 					return err
 				}
-				earlier = slices.DeleteFunc(earlier, func(old offer.Endpoint) bool {
-					return s.Complete || slices.ContainsFunc(s.Endpoints, func(e offer.Endpoint) bool { return e.Slave == old.Slave })
-				})
+				earlier = slices.DeleteFunc(earlier, s.supersedes)
 				if s.Endpoints = append(s.Endpoints, earlier...); last == nil || !reflect.DeepEqual(*last, s) {
 					kept := s
 					kept.Endpoints = slices.Clone(s.Endpoints)
+					kept.Unheard = slices.Clone(s.Unheard)
 					last, stopped = &kept, handle(s)
 				}
 			}
@@ -88,4 +92,12 @@ func (c *Client) WatchEndpoints(ctx context.Context, name string, handle func(Se
 		case <-time.After(retryPause):
 		}
 	}
+}
+
+// supersedes reports whether the leader knows better than an endpoint from before a failover.
+func (s Service) supersedes(old offer.Endpoint) bool {
+	if s.Complete {
+		return !slices.Contains(s.Unheard, old.Slave)
+	}
+	return slices.ContainsFunc(s.Endpoints, func(e offer.Endpoint) bool { return e.Slave == old.Slave })
 }

@@ -24,6 +24,7 @@ type serviceJSON struct {
 	Endpoints []offer.Endpoint `json:"endpoints"`
 	Problems  []string         `json:"problems,omitempty"`
 	Complete  bool             `json:"complete"`
+	Unheard   []offer.SlaveID  `json:"unheard,omitempty"`
 }
 
 // servicesOf returns the service of a name, even if it has no task, or all services if name is empty.
@@ -34,7 +35,10 @@ func servicesOf(v *mastercore.View, name string) []serviceJSON {
 	}
 	out := make([]serviceJSON, len(found))
 	for i, s := range found {
-		out[i] = serviceJSON{s.Name, s.Instances, s.Available, append([]offer.Endpoint{}, s.Endpoints...), s.Problems, complete}
+		out[i] = serviceJSON{s.Name, s.Instances, s.Available, append([]offer.Endpoint{}, s.Endpoints...), s.Problems, complete, nil}
+		if name != "" && len(s.Endpoints) == 0 {
+			out[i].Unheard = v.UnheardSlaves()
+		}
 	}
 	return out
 }

@@ -70,3 +70,40 @@ func TestServices_Fallback(t *testing.T) {
 		w.expect(w.comeBackWith(2, w.serviceTask("t2", "db", 0), message.ServiceState{Up: true}), "c5 db +t2")
 	})
 }
+
+func TestServices_UnheardSlaves(t *testing.T) {
+	follow := func(w serviceWorld) []string { return w.send(1, &message.FollowServices{Begin: true}) }
+	// failOver elects a leader to which only s-1 reports.
+	failOver := func(w serviceWorld) {
+		w.lead()
+		w.comeBackWith(1, w.serviceTask("t1", "web", 0), message.ServiceState{Up: true})
+		w.line("idle 2m")
+	}
+	begin := func(t *testing.T) serviceWorld {
+		w := newServiceWorld(t, 2)
+		failOver(w)
+		w.expect(follow(w), "c1 reset all unheard:s-2 web = +t1")
+		return w
+	}
+
+	t.Run("ForTenMinutesUnderAnyLeader", func(t *testing.T) {
+		w := begin(t)
+		w.line("idle 5m")
+		failOver(w)
+		w.expect(follow(w), "c1 reset all unheard:s-2 web = +t1")
+		w.line("idle 3m")
+		w.expect(follow(w), "c1 reset all web = +t1")
+		failOver(w)
+		w.expect(follow(w), "c1 reset all web = +t1")
+	})
+	t.Run("UntilItReturns", func(t *testing.T) {
+		w := begin(t)
+		w.expect(w.comeBackWith(2, w.serviceTask("t2", "db", 0), message.ServiceState{Up: true}),
+			"c1 db +t2", "c1 reset all db = +t2 web = +t1")
+	})
+	t.Run("UntilItIsGone", func(t *testing.T) {
+		w := begin(t)
+		w.line("operate gone slave=s-2")
+		require.Empty(t, w.core.View().UnheardSlaves())
+	})
+}

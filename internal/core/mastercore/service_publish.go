@@ -131,6 +131,11 @@ func (c *Core) checkRebuilt() {
 	}
 	p.rebuilt = true
 	p.ended.Clear()
+	c.sendFullCopies()
+}
+
+func (c *Core) sendFullCopies() {
+	p := &c.services.publisher
 	p.followers.Scan(func(id ConnID, _ *follower) bool {
 		p.needCopy.Insert(id)
 		return true
@@ -235,6 +240,9 @@ func (c *Core) copyOf(name string) message.ServiceUpdate {
 // fullCopy returns all that a follower is to have.
 func (c *Core) fullCopy(f *follower) message.Services {
 	m := message.Services{Reset: !c.rebuilding(), All: f.all}
+	if m.Reset {
+		m.Unheard = c.services.unheard
+	}
 	names := f.names.Keys()
 	if f.all {
 		for l := range listings(c.services.byName, "") {
@@ -262,7 +270,7 @@ func (c *Core) fullCopy(f *follower) message.Services {
 
 // splitServices cuts a message into parts that fit a frame.
 func splitServices(whole message.Services) []*message.Services {
-	part := &message.Services{Reset: whole.Reset, All: whole.All, KeepPorts: whole.KeepPorts, Ports: whole.Ports}
+	part := &message.Services{Reset: whole.Reset, All: whole.All, KeepPorts: whole.KeepPorts, Ports: whole.Ports, Unheard: whole.Unheard}
 	parts, size := []*message.Services{part}, 0
 	for _, u := range whole.Updates {
 		first := 0

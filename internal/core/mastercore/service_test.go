@@ -70,6 +70,9 @@ func (w serviceWorld) drain(effects []Effect) (lines []string) {
 func showServices(m *message.Services) (text string) {
 	flag := func(set bool, word string) string { return map[bool]string{true: " " + word}[set] }
 	text = flag(m.Reset, "reset") + flag(m.All, "all")
+	for _, id := range m.Unheard {
+		text += " unheard:" + string(id)
+	}
 	for _, u := range m.Updates {
 		text += " " + u.Name + flag(!u.Exists, "gone") + flag(u.Parent, "parent") + flag(u.Replace, "=")
 		for _, ch := range u.Changes {

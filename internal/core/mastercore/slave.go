@@ -127,6 +127,7 @@ func (c *Core) loadSlave(r *registry.SlaveRecord) {
 		s.state = slaveUnreachable
 		c.counts.unreachable++
 		c.countPermanent(s)
+		c.addUnheard(s.info.ID, c.now.Sub(r.Since))
 	case registry.SlaveGone:
 		s.state = slaveGone
 	}
@@ -153,6 +154,7 @@ func (c *Core) setState(s *slave, to slaveState) {
 	if to == slaveUnreachable {
 		c.counts.unreachable++
 	}
+	c.trackUnheard(s, to)
 	s.state, s.restarting = to, false
 	c.countPermanent(s)
 	c.slaveList.touch(s)

@@ -29,6 +29,7 @@ const (
 	timerHeldKill
 	timerAbsence
 	timerFallback
+	timerUnheard
 	timerResume
 	timerSlaveIDs
 	timerOverruled
@@ -129,6 +130,8 @@ func (c *Core) runTimers() {
 			}
 		case timerFallback:
 			c.expireFallback()
+		case timerUnheard:
+			c.endUnheard(c.slaves.get(uint32(t.of)).info.ID)
 		case timerResume:
 			c.resumeByItself()
 		case timerSlaveIDs:

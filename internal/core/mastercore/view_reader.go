@@ -39,6 +39,7 @@ type viewReader interface {
 	EditingMessages(edit MessageEditor) *View
 	HiddenFrameworks() iter.Seq[Framework]
 	ServesNames() bool
+	UnheardSlaves() []offer.SlaveID
 	AllSlavesLack(a offer.Abilities) bool
 	ServiceNamesOf(of func(*offer.Framework) bool) iter.Seq[string]
 	HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task]

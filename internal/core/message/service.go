@@ -77,6 +77,9 @@ type Services struct {
 	Summary   *Summary
 
 	KeepPorts bool // with Reset: the slave's service ports are right, and stay
+	// Unheard, with Reset, has the unreachable slaves whose tasks the leader does not know. Their
+	// endpoints stay, with their service ports, in each name that gets no others.
+	Unheard []offer.SlaveID
 }
 
 // ServiceUpdate changes the endpoints of one name.

@@ -48,6 +48,8 @@ type service struct {
 
 	outside bool // it was first asked for by another host
 	parent  bool // a master has said that a task has a name below it
+	// unconfirmed means that Endpoints are those on unheard slaves; see message.Services.
+	unconfirmed bool
 	// unavailable has the live instances that Endpoints lacks. It is replaced, never changed.
 	unavailable []offer.Endpoint
 }
@@ -67,20 +69,16 @@ func (c *catalog) update(m *message.Services, now time.Time) bool {
 		if m.Reset || m.All {
 			c.All = m.All
 		}
-		if m.Reset && !m.KeepPorts {
-			c.Ports = nil
-		}
 		if m.Reset {
-			for name, s := range c.Services {
-				s.Endpoints, s.unavailable = nil, nil
-				s.Exists, s.parent = false, false
-				if !c.All && !s.Used {
-					delete(c.Services, name)
-				}
-			}
+			c.reset(m)
 		}
 		for _, u := range m.Updates {
 			c.updateService(u)
+		}
+	}
+	for _, m := range c.parts { // last, because the updates decide which names are unconfirmed
+		if m.Reset && !m.KeepPorts {
+			c.Ports = slices.DeleteFunc(slices.Clone(c.Ports), func(p message.ServicePort) bool { return !c.isUnconfirmed(p.Name) })
 		}
 		c.updatePorts(m.Ports)
 	}
@@ -96,6 +94,25 @@ func (c *catalog) update(m *message.Services, now time.Time) bool {
 	return true
 }
 
+// reset drops all endpoints but those on unheard slaves.
+func (c *catalog) reset(m *message.Services) {
+	heard := func(e offer.Endpoint) bool { return !slices.Contains(m.Unheard, e.Slave) }
+	for name, s := range c.Services {
+		s.Endpoints = slices.DeleteFunc(slices.Clone(s.Endpoints), heard)
+		s.unavailable, s.parent = nil, false
+		s.unconfirmed = len(s.Endpoints) > 0
+		s.Exists = s.unconfirmed
+		if !c.All && !s.Used {
+			delete(c.Services, name)
+		}
+	}
+}
+
+func (c *catalog) isUnconfirmed(name string) bool {
+	s := c.Services[name]
+	return s != nil && s.unconfirmed
+}
+
 func (c *catalog) updateService(u message.ServiceUpdate) {
 	s := c.Services[u.Name]
 	if s == nil {
@@ -106,7 +123,11 @@ func (c *catalog) updateService(u message.ServiceUpdate) {
 		c.Services[u.Name] = s
 	}
 	if u.Replace {
-		s.Endpoints, s.unavailable = nil, nil
+		s.unavailable = nil
+	}
+	adds := slices.ContainsFunc(u.Changes, func(ch message.EndpointChange) bool { return !ch.Remove })
+	if s.unconfirmed && adds || !s.unconfirmed && u.Replace {
+		s.Endpoints, s.unconfirmed = nil, false
 	}
 	s.Endpoints = changeEndpoints(s.Endpoints, u.Changes)
 	s.unavailable = changeEndpoints(s.unavailable, changesOfUnavailable(u.Changes))

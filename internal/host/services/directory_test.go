@@ -92,3 +92,36 @@ func TestServer_SendsDialsToTheVirtualIP(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{s.served.Services["db"].IP.String() + ":80"}, answer.Addresses)
 }
+
+func TestDirectory_KeepsTheLastEndpointsOfUnheardSlaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := runDirectory(t, t.TempDir())
+		d.take(&message.Services{Reset: true, All: true, Updates: []message.ServiceUpdate{
+			servedBy("db", "dead", "heard"), servedBy("web", "heard", "dead"), servedBy("cache", "dead")}})
+
+		// The new leader knows that db's second instance has ended, and that web's first has not.
+		starting := message.ServiceUpdate{Name: "db", Exists: true, Replace: true}
+		d.take(&message.Services{Reset: true, All: true, Unheard: []offer.SlaveID{"dead"},
+			Updates: []message.ServiceUpdate{starting, servedBy("web", "heard")}})
+		require.Equal(t, []string{"127.0.0.1:31000"}, d.addressesOf("db"))
+		require.Equal(t, []string{"127.0.0.1:31000"}, d.addressesOf("web"))
+		require.Len(t, d.addressesOf("cache"), 1)
+
+		d.take(&message.Services{Updates: []message.ServiceUpdate{servedBy("db", "new")}})
+		require.Len(t, d.addressesOf("db"), 1)
+		require.EqualValues(t, "new", d.served.Services["db"].Endpoints[0].Slave)
+		d.take(&message.Services{Reset: true, All: true})
+		require.Empty(t, d.addressesOf("cache"))
+	})
+}
+
+func TestServer_KeepsTheServicePortsOfUnheardSlaves(t *testing.T) {
+	s := offline(t, Config{})
+	ports := []message.ServicePort{{Port: 10000, Name: "db"}, {Port: 10001, Name: "ended"}}
+	s.take(t, &message.Services{Reset: true, All: true, Ports: ports,
+		Updates: []message.ServiceUpdate{servedBy("db", "dead"), servedBy("ended", "heard")}})
+	s.take(t, &message.Services{Reset: true, All: true, Unheard: []offer.SlaveID{"dead"}})
+	require.Equal(t, ports[:1], s.served.Ports)
+	s.take(t, &message.Services{Reset: true, All: true})
+	require.Empty(t, s.served.Ports)
+}

@@ -36,7 +36,7 @@ func serviceMessages(t *[256]kind[message.Message]) {
 		optional(c, &v.MembersDiffer, (*codec).difference)
 		c.flag(&v.Lookups)
 	}))
-	t[message.KindServices] = msg(fields(10, func(c *codec, v *message.Services) {
+	t[message.KindServices] = msg(fields(11, func(c *codec, v *message.Services) {
 		c.flag(&v.Reset)
 		c.flag(&v.All)
 		c.flag(&v.More)
@@ -47,6 +47,7 @@ func serviceMessages(t *[256]kind[message.Message]) {
 		list(c, &v.Peers, (*codec).peerState)
 		optional(c, &v.Summary, (*codec).summary)
 		c.flag(&v.KeepPorts)
+		list(c, &v.Unheard, text)
 	}))
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -156,4 +157,31 @@ func TestDial_FromFunctionsAndNodes(t *testing.T) {
 	c.requireReaches(c.Node(2).Dial, "hello")
 	_, err = get(c.ctx, c.Node(0).Dial, "http://hello.meros/")
 	require.ErrorContains(t, err, "the node has stopped")
+}
+
+// The only copy runs beside the leader, and outlives that node's process.
+func TestDial_AfterTheLeaderDies(t *testing.T) {
+	testenv.Integration(t) // slow
+	t.Parallel()
+	c := start(t, clustertest.Config{Masters: 3, Slaves: 4})
+	leader := c.Leader()
+	c.serve("hello", greeter{Host: "node" + strconv.Itoa(leader)})
+	worker, other := c.Node(3), c.Node((leader+1)%3)
+	c.requireReaches(worker.Dial, "hello")
+	c.requireReaches(other.Dial, "hello")
+
+	masters, err := meros.NewClient(worker)
+	require.NoError(t, err)
+	defer masters.Close()
+	c.Crash(leader)
+	testenv.Eventually(t, "the new leader gives the slave up", func() bool {
+		s, err := masters.Endpoints(c.ctx, "hello")
+		return err == nil && s.Complete && len(s.Endpoints) == 0
+	})
+
+	got, err := fetch.Call(c.ctx, c.jobs, "", "http://hello.meros/")
+	require.NoError(t, err)
+	require.Equal(t, "hello", got)
+	c.requireReaches(worker.Dial, "hello")
+	c.requireReaches(other.Dial, "hello")
 }
