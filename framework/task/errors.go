@@ -50,7 +50,9 @@ type Error struct {
 	State  offer.State
 	Reason offer.Reason
 
-	cause error
+	kind   string // of its envelope.Report
+	cause  error
+	member *envelope.Member // nil unless the call is a group of Map
 }
 
 // Error implements error.
@@ -121,6 +123,9 @@ func reportOf(err error) *envelope.Report {
 	if s, ok := errors.AsType[*steered](err); ok {
 		r.Kind, r.Permanent, r.After = s.kind, s.permanent, s.after
 	}
+	if m, ok := errors.AsType[memberFailure](err); ok {
+		m.describe(r)
+	}
 	return r
 }
 
@@ -166,5 +171,6 @@ func decodeFailure(r *launcher.Result) *envelope.Report {
 }
 
 func newError(function string, r *launcher.Result, f *envelope.Report) *Error {
-	return &Error{Function: function, ID: r.ID, Text: f.Text, Stack: f.Stack, State: r.State, Reason: r.Reason, cause: causes[f.Kind]}
+	return &Error{Function: function, ID: r.ID, Text: f.Text, Stack: f.Stack, State: r.State, Reason: r.Reason,
+		kind: f.Kind, cause: causes[f.Kind], member: f.Member}
 }

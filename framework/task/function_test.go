@@ -27,7 +27,7 @@ func TestFuncRefusesBadDefinitions(t *testing.T) {
 	}
 	require.PanicsWithError(t, `task: function "f" is nil`, func() { Func[int, int]("f", nil) })
 	f := Func("f", echo[int])
-	require.Len(t, Funcs(f, f.With(Options{Warm: true})), 2, "the function and the worker")
+	require.Len(t, Funcs(f, f.With(Options{Warm: true})), 3, "the function, the worker and the groups of Map")
 	require.PanicsWithError(t, `task: two functions are named "f" (allowed: one for each name)`, func() { Funcs(f, Func("f", echo[int])) })
 }
 

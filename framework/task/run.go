@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,11 +29,11 @@ type AnyFunction interface {
 // Pass all of a program's functions in one call. Plain slave.Func entries may be added to the map.
 // Funcs panics if two different functions have the same name.
 //
-// A program with more than 1,024 functions does not announce them to the master. Any call may then try
+// A program with more than 1,022 functions does not announce them to the master. Any call may then try
 // its slave, and moves on without using a retry if the function is missing.
 func Funcs(functions ...AnyFunction) function.Funcs {
 	byName, funcs := map[string]*definition{}, function.Funcs{}
-	for _, f := range functions {
+	for _, f := range append(slices.Clip(functions), mapGroup) {
 		d := f.definition()
 		if other := byName[d.name]; other != nil && other != d {
 			panic(fmt.Errorf("task: two functions are named %q (allowed: one for each name)", d.name))

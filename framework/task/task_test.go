@@ -105,6 +105,7 @@ var unencodable = task.Func("unencodable", func(context.Context, int) (chan int,
 func TestMain(m *testing.M) {
 	functions := append(featureFunctions(), obey, unencodable, shout, shoutInChild, repeat, fields, otherFields, redeployed, wordCount, release, totalWords, copyRows,
 		journey, journeyLeg, configured, localChain, bill, subscription, chargeFee, refundFee, countdown)
+	functions = append(functions, mapFunctions()...)
 	task.Use(pathMiddleware)
 	if isNewRelease() {
 		functions = append(functions, added)
@@ -126,7 +127,7 @@ func startLauncher(t *testing.T, c *clustertest.Cluster) (l *launcher.Launcher, 
 }
 
 // lead runs a launcher, which leads once no other instance does.
-func lead(t *testing.T, c *clustertest.Cluster, l *launcher.Launcher) (stop func()) {
+func lead(t testing.TB, c *clustertest.Cluster, l *launcher.Launcher) (stop func()) {
 	cfg := c.Framework("functions")
 	cfg.StandBy = true
 	ctx, cancel := context.WithCancel(context.Background())

@@ -1,6 +1,10 @@
 package envelope
 
-import "time"
+import (
+	"strconv"
+	"strings"
+	"time"
+)
 
 // Limits of a job's clean-ups.
 const (
@@ -17,3 +21,12 @@ const CleanupSuffix = "~cleanup"
 
 // CleanupKey returns the key of the child that runs a clean-up.
 func CleanupKey(id string) string { return id + CleanupSuffix }
+
+const finalInfix = "~end"
+
+// FinalKey returns the key of the child that runs a final call after the nth end of its parent, which may
+// be retried. It counts as a clean-up.
+func FinalKey(id string, n int) string { return CleanupKey(id + finalInfix + strconv.Itoa(n)) }
+
+// IsFinalKey reports whether a child's key is a FinalKey.
+func IsFinalKey(key string) bool { return strings.Contains(key, finalInfix) }

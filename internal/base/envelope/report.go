@@ -56,6 +56,8 @@ type Report struct {
 	Kind  string `json:"meros_failure"`
 	Text  string `json:"text"`
 	Stack string `json:"stack,omitempty"`
+	// Member is nil unless the function is MapGroup.
+	Member *Member `json:"member,omitempty"`
 	// Permanent marks a failure that must not be retried.
 	Permanent bool `json:"permanent,omitempty"`
 	// After is the delay of a Postponed attempt.
@@ -89,6 +91,8 @@ type Report struct {
 	Wait   *Wait    `json:"wait,omitempty"`
 	// Cleanup is a child to be made if the job does not succeed. It comes with More.
 	Cleanup *Child `json:"cleanup,omitempty"`
+	// Final is a child to be made however the job ends. It comes with More, and is no part of the history.
+	Final *Child `json:"final,omitempty"`
 	// Read is set while a Running attempt waits for a Page.
 	Read *Read `json:"read,omitempty"`
 
@@ -130,6 +134,8 @@ type Child struct {
 	Task json.RawMessage `json:"task"`
 	// Workflow says that its function is a task.Workflow.
 	Workflow bool `json:"workflow,omitempty"`
+	// Deadline is nil unless its context has one.
+	Deadline *Deadline `json:"deadline,omitempty"`
 }
 
 const reportPrefix = `{"meros_failure":`

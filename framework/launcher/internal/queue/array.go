@@ -215,6 +215,7 @@ func (x *index) childCounts(j *record) map[job.State]int {
 	children := x.childrenOf(j.id)
 	if children != nil {
 		counts = children.counts
+		x.countMembers(j, &counts)
 	}
 	if j.isArray() {
 		made, unmade := 0, waiting

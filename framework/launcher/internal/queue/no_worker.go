@@ -75,7 +75,7 @@ func (q *Queue) awaitsWorker(j *record, build string) bool {
 		q.stalls.storeServed(j.name())
 		return true
 	}
-	parent := q.jobs.parentOf(j)
+	parent := q.jobs.callerOf(j)
 	if parent == nil || parent.isArray() {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/core/taskdefaults"
 	"github.com/meros-project/meros/offer"
 )
@@ -60,7 +61,9 @@ func (q *Queue) confineChild(parent *record, t *core.Task) error {
 	if !confined || top.template == nil {
 		return nil
 	}
-	if name := NameOf(t); name != top.name() && !matchesName(strings.Split(headers[FunctionsHeader], " "), name) {
+	name := NameOf(t)
+	alwaysAllowed := name == top.name() || name == envelope.MapGroup // a group's members are checked
+	if !alwaysAllowed && !matchesName(strings.Split(headers[FunctionsHeader], " "), name) {
 		return fmt.Errorf("it calls %.80q (allowed for tenant %q when it submitted job %q: %.200q); add the function to the jobs of "+
 			"the tenant's rule, and submit a new job", name, tenant, top.id, headers[FunctionsHeader])
 	}
