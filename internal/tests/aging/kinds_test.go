@@ -25,6 +25,9 @@ var storedKinds = map[string]map[string]string{
 		"rate/":   nobodys, // goes after its period
 		"served/": nobodys, // the program's functions
 		"ids/":    nobodys, // goes after KeepFor, and holds neither inputs nor results
+
+		"signals/":  "batch", // goes with its job
+		"unlisted/": nobodys, // of the program's own schedules; goes after KeepFor
 	},
 	"marathon": {
 		"callback/": nobodys, // only operators subscribe
