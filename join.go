@@ -14,7 +14,7 @@ import (
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
-func (c Config) pkiDir() string { return filepath.Join(c.Dir, "pki") }
+func pkiDir(nodeDir string) string { return filepath.Join(nodeDir, "pki") }
 
 func (c Config) hasOwnTLS() bool {
 	return c.Credentials != nil || cmp.Or(c.TLS, c.Slave.TLS) != nil || c.TLSDomain != ""
@@ -23,10 +23,13 @@ func (c Config) hasOwnTLS() bool {
 // joinsByToken reports whether a Config without its defaults is of a worker that gets its credentials
 // in Run. Without a Token that is so only if it has joined before, and knows no other way to the masters.
 func (c Config) joinsByToken() bool {
-	if !c.NoMaster || c.Dir == "" || c.hasOwnTLS() {
+	if !c.NoMaster || c.hasOwnTLS() {
 		return false
 	}
-	return c.Token != "" || !c.namesMasters() && ca.Exists(c.pkiDir())
+	if c.Token != "" {
+		return true
+	}
+	return c.Dir != "" && !c.namesMasters() && ca.Exists(pkiDir(c.Dir))
 }
 
 func (c Config) namesMasters() bool {
@@ -50,8 +53,6 @@ func (c Config) validateToken() error {
 		return bad("needs NoMaster; a master has a secret, or Credentials from pki.Open")
 	case c.hasOwnTLS():
 		return bad("must not be set with Credentials, TLS, TLSDomain or Slave.TLS")
-	case c.Dir == "":
-		return badField("Dir", "", "is required with a Token: the node keeps its certificate there")
 	case err != nil:
 		return bad("is malformed (allowed: a join token, from CreateToken or from meros token create --join --group slave)")
 	case token.Pin == "":
@@ -82,10 +83,10 @@ func (c Config) certifiedAddresses() (addresses []string) {
 }
 
 // join gives a worker its credentials. If it has none yet, join waits for a master until ctx ends.
-func join(ctx context.Context, n *Node) error {
+func join(ctx context.Context, n *Node, dir string) error {
 	c := n.cfg
 	addresses := c.certifiedAddresses()
-	cfg := pki.Config{Dir: c.pkiDir(), Token: c.Token, Address: addresses[0], Hosts: slices.Clone(c.TLSHosts), Masters: c.Masters, Logger: c.Logger}
+	cfg := pki.Config{Dir: pkiDir(dir), Token: c.Token, Address: addresses[0], Hosts: slices.Clone(c.TLSHosts), Masters: c.Masters, Logger: c.Logger}
 	for _, address := range addresses[1:] {
 		host, _, _ := net.SplitHostPort(address)
 		cfg.Hosts = append(cfg.Hosts, host)

@@ -66,6 +66,16 @@ func TestToken_JoinsAWorker(t *testing.T) {
 	assert.Equal(t, []string{ids[0], ids[0], ids[0]}, ids)
 }
 
+func TestToken_JoinsAWorkerWithoutADir(t *testing.T) {
+	t.Parallel()
+	r := startedMaster(t)
+	token := r.token(pki.TokenSpec{Join: true, Groups: []string{access.GroupSlave}, Uses: 2})
+	for _, noSlave := range []bool{false, true} {
+		require.NoError(t, run(t, newNode(t, meros.Config{NoMaster: true, NoSlave: noSlave, Token: token}))())
+		require.NoDirExists(t, "pki")
+	}
+}
+
 func TestToken_CertifiesTheWorkersHosts(t *testing.T) {
 	t.Parallel()
 	r := startedMaster(t)
@@ -117,7 +127,6 @@ func TestToken_IsRefused(t *testing.T) {
 		"Config.Token: must not be set":   {Dir: dir, Token: token, NoMaster: true, TLS: &tls.Config{}},
 		"Config.Token: is malformed":      {Dir: dir, Token: token[1:], NoMaster: true},
 		"Config.Token: is a bearer token": {Dir: dir, Token: r.token(adminToken), NoMaster: true},
-		"is required with a Token":        {Token: token, NoMaster: true},
 		"unless the node has a Token":     {Dir: dir, NoMaster: true},
 	} {
 		_, err := meros.New(cfg)
