@@ -20,9 +20,10 @@ func TestPoster_ContinuesVersion0(t *testing.T) {
 		"poster-north": {{Name: "approval", Payload: []byte(`{"Approved": true}`)}},
 	}}
 	defer inline.Close()
-	file, err := poster.RunInline(t.Context(), &inline, "", Poster{})
+	printSheet.StandIn(&inline, printWithoutPress)
+	file, err := poster.RunInline(t.Context(), &inline, "", Order{})
 	require.NoError(t, err)
-	require.Len(t, inline.Calls, 1, "no strip is rendered again")
+	require.Len(t, inline.Calls, 2, "the poster and its print; no strip is rendered again")
 
 	content, err := file.Open(inline.WithFiles(t.Context()))
 	require.NoError(t, err)

@@ -1,119 +1,90 @@
-// Command pipeline renders a poster for each customer with function tasks. It shows children, a limit
-// by key, progress with checkpoints, an approval by signal, a file as a result, and a periodic job.
-//
-//	go run ./examples/pipeline [CUSTOMER...]
+// Command pipeline is a print shop for posters, in one binary that needs no root. Run it alone, or as
+// three replicas with any number of workers. This file has all the cluster code; see README.md.
 package main
 
 import (
 	"context"
-	"fmt"
-	"io"
+	"errors"
+	"flag"
+	"log"
+	"log/slog"
+	"net/http"
 	"os"
 	"os/signal"
-	"sync"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/offer/access/pki"
+	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
 
-var functions = task.Funcs(poster, strip, canary)
-
 func main() {
 	slave.Supervise(functions) // does not return in the processes that run tasks
-	customers := os.Args[1:]
-	if len(customers) == 0 {
-		customers = []string{"north", "south"}
+	cfg := meros.Config{Token: os.Getenv("JOIN_TOKEN"), Logger: slog.Default()}
+	flag.StringVar(&cfg.Dir, "dir", "", "directory of this node")
+	flag.StringVar(&cfg.Listen, "listen", "", "HOST:PORT for the other nodes")
+	flag.StringVar(&cfg.SecretFile, "secret-file", "", "file with the replicas' secret")
+	flag.BoolVar(&cfg.NoMaster, "worker", false, "only run tasks, and join with $JOIN_TOKEN")
+	replicas := flag.String("replicas", "", "HOST:PORT of every replica, separated by spaces")
+	tokenFile := flag.String("write-token", "", "file to which this replica writes a token for workers")
+	resources := flag.String("resources", "", "what this node offers; defaults to the whole machine")
+	address := flag.String("http", "127.0.0.1:8000", "address of the API, the probe and the metrics")
+	flag.Parse()
+	cfg.Masters = strings.Fields(*replicas)
+	cfg.Slave = slave.Config{Resources: must(resource.Parse(*resources)), FunctionLog: cfg.Logger}
+
+	ctx, stopNode := context.WithCancel(context.Background())
+	node := must(meros.New(cfg))
+	mux := http.NewServeMux()
+	mux.Handle("GET /ready", node.Handler())
+	mux.Handle("GET /metrics", node.Metrics())
+	if !cfg.NoMaster {
+		everyMinute := must(canary.Schedule(task.Schedule{Every: time.Minute}, struct{}{}))
+		jobs := must(launcher.New(launcher.Config{Store: store.InCluster(), Schedules: []job.Periodic{everyMinute}}))
+		presses := must(controller.New(pressKind, controller.Config{}))
+		check(node.Register("posters", jobs.Serve)) // one replica leads, the others stand by
+		check(node.Register("press", presses.Serve))
+		mux.Handle("/posters/", newAPI(jobs))
+		go openPress(ctx, presses)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	if err := run(ctx, customers, os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "pipeline:", err)
-		os.Exit(1)
+	if *tokenFile != "" {
+		go func() {
+			token := must(meros.CreateToken(ctx, node, pki.TokenSpec{Join: true, Groups: []string{"slave"}, Uses: 100}))
+			check(os.WriteFile(*tokenFile, []byte(token.Token), 0o600))
+		}()
 	}
+
+	server := &http.Server{Addr: *address, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	go func() { check(server.ListenAndServe()) }()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	go func() {
+		defer stopNode()
+		if <-signals == os.Interrupt {
+			node.Leave() // ends its tasks too; after SIGTERM they run on, for the next version
+		}
+		draining, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		_ = server.Shutdown(draining) // clients repeat the requests that are left
+	}()
+	check(node.Run(ctx))
 }
 
-func run(ctx context.Context, customers []string, out io.Writer) error {
-	everySecond, err := canary.Schedule(task.Schedule{Every: time.Second}, struct{}{})
-	if err != nil {
-		return err
-	}
-	jobs, err := launcher.New(launcher.Config{Store: store.InCluster(), Schedules: []job.Periodic{everySecond}})
-	if err != nil {
-		return err
-	}
-	node, err := meros.New(meros.Config{}) // one node, whose state ends with the program
-	if err != nil {
-		return err
-	}
-	if err := node.Register("pipeline", jobs.Serve); err != nil {
-		return err
-	}
-	ctx, stop := context.WithCancelCause(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stop(nil)
-	wg.Go(func() { stop(node.Run(ctx)) })
-
-	for _, customer := range customers {
-		if err := poster.Submit(ctx, jobs, "poster-"+customer, Poster{Customer: customer, Width: 72, Height: 24}); err != nil {
-			return err
-		}
-	}
-	for _, customer := range customers {
-		id := "poster-" + customer
-		if err := awaitProof(ctx, jobs, id, out); err != nil {
-			return err
-		}
-		// A customer would do this from a web page, or with meros batch send.
-		approval := job.Signal{Name: "approval", Payload: []byte(`{"Approved": true}`), Sender: customer}
-		if err := jobs.SendSignal(ctx, id, approval); err != nil {
-			return err
-		}
-		if err := printPoster(ctx, jobs, id, out); err != nil {
-			return err
-		}
-	}
-	counts, err := jobs.Count(ctx, job.Filter{})
-	for _, c := range counts {
-		fmt.Fprintln(out, c.Name, c.States)
-	}
-	return err
+func must[T any](value T, err error) T {
+	check(err)
+	return value
 }
 
-// awaitProof prints each change of a poster's job until it waits for its approval.
-func awaitProof(ctx context.Context, jobs *launcher.Launcher, id string, out io.Writer) error {
-	for j, err := range jobs.Watch(ctx, id) {
-		if err != nil {
-			return err
-		}
-		note := ""
-		if j.Progress != nil {
-			note = j.Progress.Note
-		}
-		fmt.Fprintf(out, "%s: %s, %d strips done %s\n", id, j.State, j.Children[job.Succeeded], note)
-		if j.State == job.Suspended && note == proofNote {
-			return nil
-		}
+func check(err error) {
+	if err != nil && !errors.Is(err, http.ErrServerClosed) {
+		log.Fatal(err)
 	}
-	_, err := poster.Wait(ctx, jobs, id) // it has failed
-	return err
-}
-
-func printPoster(ctx context.Context, jobs *launcher.Launcher, id string, out io.Writer) error {
-	file, err := poster.Wait(ctx, jobs, id)
-	if err != nil {
-		return err
-	}
-	picture, err := file.Open(jobs.WithFiles(ctx))
-	if err != nil {
-		return err
-	}
-	defer picture.Close()
-	_, err = io.Copy(out, picture)
-	return err
 }

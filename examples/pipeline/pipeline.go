@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"math/cmplx"
 	"strings"
 	"time"
@@ -14,10 +13,30 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A Poster is a customer's order for a picture of the Mandelbrot set, in characters.
+// An Order is a poster with the text that the customer has uploaded for it.
+type Order struct {
+	Poster
+	Caption task.File `json:",omitzero"`
+}
+
+// A Poster is a picture of the Mandelbrot set, in characters.
 type Poster struct {
 	Customer      string
 	Width, Height int
+}
+
+func (p Poster) validate() error {
+	if p.Width < 1 || p.Height < 1 || p.Width > maxSide || p.Height > maxSide {
+		return fmt.Errorf("the poster is %d by %d (allowed: 1 to %d each)", p.Width, p.Height, maxSide)
+	}
+	return nil
+}
+
+func (p Poster) cut(rows int) (strips []Strip) {
+	for row := 0; row < p.Height; row += rows {
+		strips = append(strips, Strip{p, row, min(row+rows, p.Height), houseStyle})
+	}
+	return strips
 }
 
 // A Strip is some rows of a poster.
@@ -53,28 +72,24 @@ var (
 	// However many posters a customer orders, two of that customer's strips run at a time.
 	strip = task.Func("strip", renderStrip).With(options).
 		LimitBy(func(s Strip) string { return s.Customer }, launcher.Limit{Running: 2})
-	canary = task.Func("canary", checkRenderer).With(options)
+	// The retries outlast a restart of the press.
+	printSheet = task.Func("print", sendToPress).With(task.Options{Warm: true, Resources: options.Resources, Retry: &launcher.Retry{Failures: 10}})
+	canary     = task.Func("canary", checkRenderer).With(options)
 )
 
-// makePoster runs again from its start after each wait: for its strips, and for the approval.
-func makePoster(ctx context.Context, p Poster) (task.File, error) {
-	if p.Width < 1 || p.Height < 1 || p.Width > maxSide || p.Height > maxSide {
-		return task.File{}, task.Permanent(fmt.Errorf("the poster is %d by %d (allowed: 1 to %d each)", p.Width, p.Height, maxSide))
-	}
-	// Smaller strips change the IDs and inputs of steps, so posters in progress keep their size.
-	stripRows := 3
-	if task.Version(ctx) < 1 {
-		stripRows = 4
-	}
-	var children []*task.Child[string]
-	for row := 0; row < p.Height; row += stripRows {
-		children = append(children, strip.Start(ctx, fmt.Sprint("rows-", row), Strip{p, row, min(row+stripRows, p.Height), houseStyle}))
+var functions = task.Funcs(poster, strip, printSheet, press, canary)
+
+// makePoster runs again from its start after each wait: for its strips, the approval and the print.
+func makePoster(ctx context.Context, o Order) (task.File, error) {
+	if err := o.validate(); err != nil {
+		return task.File{}, task.Permanent(err)
 	}
 	task.Progress(ctx, 1, 2, "rendering")
-	strips, err := task.WaitAll(children...)
+	strips, err := renderAll(ctx, o.Poster)
 	if err != nil {
 		return task.File{}, err
 	}
+
 	task.Progress(ctx, 2, 2, proofNote)
 	answer, err := task.WaitSignal[Approval](ctx, "proof", "approval", 7*24*time.Hour)
 	if err != nil {
@@ -83,10 +98,19 @@ func makePoster(ctx context.Context, p Poster) (task.File, error) {
 	if !answer.Payload.Approved {
 		return task.File{}, task.Permanent(fmt.Errorf("%q has rejected the proof", answer.Sender))
 	}
-	return task.WriteFile(ctx, func(w io.Writer) error {
-		_, err := io.WriteString(w, strings.Join(strips, ""))
-		return err
-	})
+	return printSheet.Start(ctx, "print", Sheet{strings.Join(strips, ""), o.Caption}).Wait()
+}
+
+func renderAll(ctx context.Context, p Poster) ([]string, error) {
+	if task.Version(ctx) >= 1 {
+		return strip.Map(ctx, "strips", p.cut(3))
+	}
+	// Version 1 has changed the steps' IDs and inputs, so posters that began before it keep the old ones.
+	var children []*task.Child[string]
+	for _, s := range p.cut(4) {
+		children = append(children, strip.Start(ctx, fmt.Sprint("rows-", s.From), s))
+	}
+	return task.WaitAll(children...)
 }
 
 // renderStrip saves its finished rows, so that a retry continues behind them.
@@ -106,7 +130,6 @@ func renderStrip(ctx context.Context, s Strip) (string, error) {
 			return "", err
 		}
 	}
-	task.Logger(ctx).Info("rendered", "rows", len(rows))
 	return strings.Join(rows, ""), nil
 }
 
