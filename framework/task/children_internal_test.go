@@ -23,7 +23,7 @@ func TestStartChild_InterruptedUploadIsNotPermanent(t *testing.T) {
 	ctx, cancel := context.WithCancel(files.NewContext(t.Context(), &files.Client{Transport: storeThatIsDown{}}))
 	cancel()
 	f := Func("large", func(context.Context, string) (int, error) { return 0, nil })
-	_, err := f.startChild(ctx, new(attempt), "child", strings.Repeat("x", MaxChildInput))
+	_, err := f.startChild(ctx, new(attempt), "child", strings.Repeat("x", MaxChildInput), nil)
 	require.ErrorIs(t, err, context.Canceled)
 	_, marked := errors.AsType[*steered](err)
 	require.False(t, marked)

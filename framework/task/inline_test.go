@@ -42,7 +42,7 @@ func TestChildren_Limit(t *testing.T) {
 	var run task.Inline
 	_, err := script.RunInline(t.Context(), &run, "", scene{Do: "sum", N: task.MaxChildren + 1})
 	require.Len(t, run.Calls, 1, "no child runs")
-	require.ErrorContains(t, err, "(allowed: at most 5000); divide them")
+	require.ErrorContains(t, err, "(allowed: at most 5000); use Function.Map")
 }
 
 func TestHeartbeat_EachSignOfLifeCounts(t *testing.T) {

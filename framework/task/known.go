@@ -24,6 +24,9 @@ func (a *attempt) knownAnswer(w *envelope.Wait) *envelope.Answer {
 		return answer
 	}
 
+	if w.Deadline != nil { // only the launcher can tell whether it has passed
+		return nil
+	}
 	k.taken.After = len(a.given.Answers)
 	if a.given.Known == nil || k.taken.IsFull() || w.Validate() != nil || !a.wouldStoreWait() {
 		return nil

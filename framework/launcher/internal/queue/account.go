@@ -165,6 +165,9 @@ func (s *size) addOptions(j *record) {
 	}
 	if o.extra != nil {
 		s.add(extraBytes, len(o.extra.Indices), len(o.extra.RefreshedBy), o.extra.Waived.Size())
+		if o.extra.Context != nil {
+			s.add(partBytes)
+		}
 		if r := o.extra.Replay; r != nil {
 			s.add(partBytes, len(r.Steps), len(r.Accepted))
 		}

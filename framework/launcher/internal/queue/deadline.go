@@ -95,6 +95,9 @@ func (j *record) failIfExpired() {
 		return
 	}
 	why := fmt.Sprintf("the job did not end within its deadline of %v", j.options.extra.Deadline)
+	if j.hasExpiredContext() {
+		why = "the deadline of its context has passed"
+	}
 	if mayStillRun(e.State, e.Message) {
 		why += "; " + e.Message
 	}

@@ -34,6 +34,7 @@ func (p *player) withWait(data []byte) []byte {
 	if id := p.args["wait"]; id != "" {
 		r.Wait = &envelope.Wait{ID: id, Any: p.list("among"), Signal: p.args["signal"], For: p.duration("for")}
 	}
+	p.withDeadline(r)
 	return r.Encode()
 }
 
