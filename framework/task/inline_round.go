@@ -28,6 +28,7 @@ func (j *inlineJob) beginRound(input []byte) {
 	j.given.Children = nil
 	j.given.Answers = nil
 	j.given.Cleanups = nil
+	j.given.Finals = nil
 	j.given.Checkpoint = nil
 
 	j.cleanups = nil

@@ -106,7 +106,7 @@ func TestMain(m *testing.M) {
 	functions := append(featureFunctions(), obey, unencodable, shout, shoutInChild, repeat, fields, otherFields, redeployed, wordCount, release, totalWords, copyRows,
 		journey, journeyLeg, configured, localChain, bill, subscription, chargeFee, refundFee, countdown)
 	functions = append(functions, mapFunctions()...)
-	functions = append(functions, impatient)
+	functions = append(functions, impatient, noted, noteEnding)
 	task.Use(pathMiddleware)
 	if isNewRelease() {
 		functions = append(functions, added)

@@ -47,8 +47,10 @@ type Call struct {
 	Signals []Signal          `json:"signals,omitempty"`
 	// Cleanups have not begun, and their IDs are those given to OnFailure.
 	Cleanups []Call `json:"cleanups,omitempty"`
-	Steps    []Call `json:"steps,omitempty"`
-	After    []Call `json:"after,omitempty"`
+	// Finals are like Cleanups, and their Round is the one that has stored them.
+	Finals []Call `json:"finals,omitempty"`
+	Steps  []Call `json:"steps,omitempty"`
+	After  []Call `json:"after,omitempty"`
 }
 
 // A Signal waits to be received.

@@ -168,6 +168,9 @@ func (s *size) addOptions(j *record) {
 		if o.extra.Context != nil {
 			s.add(partBytes)
 		}
+		if f := o.extra.Failure; f != nil {
+			s.add(partBytes, len(f.Message), len(f.Data))
+		}
 		if r := o.extra.Replay; r != nil {
 			s.add(partBytes, len(r.Steps), len(r.Accepted))
 		}
@@ -179,8 +182,8 @@ func (s *size) addOptions(j *record) {
 		}
 	}
 	if f := j.flow(); f != nil {
-		parts := len(f.Answers) + len(f.Signals) + len(f.Cleanups)
-		s.add(flowBytes+parts*partBytes, j.signalBytes(), j.cleanupBytes())
+		parts := len(f.Answers) + len(f.Signals) + len(f.Cleanups) + len(f.Finals)
+		s.add(flowBytes+parts*partBytes, j.signalBytes(), j.cleanupBytes(), j.finalBytes())
 	}
 }
 

@@ -103,12 +103,12 @@ func (q *Queue) chargeParent(child *record, sign int) {
 	}
 }
 
-// familyBytes is what signals, clean-ups, a round and settled children add to the bytes of a job.
+// familyBytes is what signals, clean-ups, final calls, a round and settled children add to the bytes of a job.
 func (x *index) familyBytes(j *record) int {
 	if !j.template.function || j.isArray() {
 		return 0
 	}
-	n := j.signalBytes() + j.cleanupBytes() + j.round().bytes()
+	n := j.signalBytes() + j.cleanupBytes() + j.finalBytes() + j.round().bytes()
 	for _, child := range x.childrenIn(j, allStates&^openStates) {
 		n += child.keptBytes()
 	}

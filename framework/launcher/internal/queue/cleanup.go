@@ -101,29 +101,36 @@ func (x *index) awaitsKilledSteps(j *record) bool {
 // unwinding reports whether a job's clean-ups have begun.
 func (j *record) unwinding() bool { return j.flow() != nil && j.flow().Unwinding }
 
-// addCleanup validates and keeps the clean-up of a report, unless the job has it already.
-func (q *Queue) addCleanup(j *record, c envelope.Child) error {
-	if slices.Contains(j.cleanupIDs(), c.Key) {
-		return nil
-	}
+// newCleanup validates a reported clean-up or final call.
+func (q *Queue) newCleanup(j *record, c envelope.Child) (cleanup, error) {
 	if err := cmp.Or(envelope.ValidateName("its ID", c.Key), j.checkParent()); err != nil {
-		return err
+		return cleanup{}, err
 	}
 	var t core.Task
 	if err := json.Unmarshal(c.Task, &t); err != nil {
-		return err
+		return cleanup{}, err
 	}
 	t.Deadline = cmp.Or(t.Deadline, envelope.CleanupDeadline)
 	t.Start = time.Time{} // the deadline would count from then
 	text, err := q.templates.encoder.Append(nil, &t)
 	if err != nil {
+		return cleanup{}, err
+	}
+	made := cleanup{ID: c.Key, Task: string(text), Workflow: c.Workflow}
+	_, err = q.cleanupItem(j, made)
+	return made, err
+}
+
+// addCleanup keeps the clean-up of a report, unless the job has it already.
+func (q *Queue) addCleanup(j *record, c envelope.Child) error {
+	if slices.Contains(j.cleanupIDs(), c.Key) {
+		return nil
+	}
+	added, err := q.newCleanup(j, c)
+	if err != nil {
 		return err
 	}
-	added := cleanup{ID: c.Key, Task: string(text), Workflow: c.Workflow}
-	if _, err := q.cleanupItem(j, added); err != nil {
-		return err
-	}
-	count, size := len(j.cleanups())+1, j.cleanupBytes()+len(text)
+	count, size := len(j.cleanups())+1, j.cleanupBytes()+len(added.Task)
 	if count > envelope.MaxCleanups || size > envelope.MaxCleanupBytes {
 		return fmt.Errorf("the job would have %d clean-ups of %d bytes (allowed: at most %d, of %d bytes together)",
 			count, size, envelope.MaxCleanups, envelope.MaxCleanupBytes)
@@ -133,7 +140,7 @@ func (q *Queue) addCleanup(j *record, c envelope.Child) error {
 	}
 	f := j.editFlow()
 	f.Cleanups = append(f.Cleanups, added)
-	q.surcharge(j, len(text))
+	q.surcharge(j, len(added.Task))
 	q.hintAtWorkflow(j)
 	return nil
 }
@@ -145,7 +152,7 @@ func (q *Queue) cleanupItem(j *record, c cleanup) (item, error) {
 // unwind takes the next step of a job whose own end is known, and reports whether it stays open.
 func (q *Queue) unwind(j *record) bool {
 	r, f := j.run, j.flow()
-	if len(j.cleanups()) == 0 {
+	if len(j.cleanups()) == 0 || j.finalizing() {
 		return false
 	}
 	if r.decisive().succeeded() {

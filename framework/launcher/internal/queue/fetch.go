@@ -231,6 +231,9 @@ func (q *Queue) givenResults(j *record) (sources []*record, bytes int) {
 			sources = append(sources, dep)
 		}
 	}
+	if parent := q.jobs.succeededFor(j); parent != nil && parent.settled() {
+		sources = append(sources, parent)
+	}
 	slices.SortStableFunc(sources, func(a, b *record) int { return a.resultLen() - b.resultLen() })
 	for i, source := range sources {
 		if bytes+source.resultLen() > envelope.MaxAttempt/4*3 { // JSON makes data a third longer

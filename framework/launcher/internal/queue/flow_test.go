@@ -19,7 +19,7 @@ import (
 
 var writeExtraFixture = flag.String("write-extra-fixture", "", "write the records of TestExtra_OpensFixture to this new file")
 
-// withWait adds the options wait, any, signal, for, cancel, cleanup, nested, program, workflow, round,
+// withWait adds the options wait, any, signal, for, cancel, cleanup, final, nested, program, workflow, round,
 // next and more to a suspension.
 func (p *player) withWait(data []byte) []byte {
 	r := envelope.ParseReport(data)
@@ -30,6 +30,9 @@ func (p *player) withWait(data []byte) []byte {
 	r.Failures = p.failuresRead()
 	if id := p.args["cleanup"]; id != "" {
 		r.Cleanup, r.More = &envelope.Child{Key: id, Task: sparse.Encode(new(p.task(id))), Workflow: p.args["nested"] != ""}, true
+	}
+	if id := p.args["final"]; id != "" {
+		r.Final, r.More = &envelope.Child{Key: id, Task: sparse.Encode(new(p.task(id)))}, true
 	}
 	if id := p.args["wait"]; id != "" {
 		r.Wait = &envelope.Wait{ID: id, Any: p.list("among"), Signal: p.args["signal"], For: p.duration("for")}

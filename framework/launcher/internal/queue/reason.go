@@ -18,6 +18,8 @@ func (j *record) reason() job.Reason {
 		return j.failureReason()
 	case j.state == succeeded:
 		return ""
+	case j.finalizing() && !j.flow().WasCancelled:
+		return job.ReasonChildren
 	case j.run != nil && j.run.cancelled:
 		return job.ReasonCancelled
 	case j.requeued():
