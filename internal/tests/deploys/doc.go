@@ -1,6 +1,7 @@
 // Package deploys tests deploys of a service with real builds on three replicas. TestDeploys in
 // framework/launcher tries many more edits in virtual time. TestDeploys_Fields has a table of what each
 // change of a type does to each kind of stored value, in a deploy and in its rollback.
+// TestDeploys_MapDeadlineAndFinally takes those three through a deploy, a skip and a rollback.
 //
 //	go test -tags integration ./internal/tests/deploys
 //	go test ./framework/launcher -run 'TestDeploys$' -deploys.seed 100 -deploys.seeds 500
