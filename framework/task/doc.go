@@ -42,6 +42,18 @@
 // If an unfinished job has one of a round's steps in After, the workflow is parked before its next
 // round until that job ends.
 //
+// # Known answers
+//
+// A [Workflow] is not suspended for a signal that came, or a child that ended, before its attempt
+// began. Children that it has started meanwhile are submitted when it is next suspended. A wait takes
+// an attempt of its own in these cases:
+//
+//   - It is the first of its round, and the call has a version or no signal.
+//   - The attempt has called Cancel, or has 16 KiB of such answers, which are some hundreds.
+//   - The call was parked, a retry is restarting its steps, or a retry or a skip has interrupted a wait.
+//
+// A local step that follows such a wait begins in the next attempt, once the answer is stored.
+//
 // # Warm workers
 //
 // To give a worker an image, volumes, a network or a host name, copy Task.Executor, give the copy a

@@ -2,6 +2,7 @@
 // framework/launcher tries many more edits in virtual time. TestDeploys_Fields has a table of what each
 // change of a type does to each kind of stored value, in a deploy and in its rollback.
 // TestDeploys_MapDeadlineAndFinally takes those three through a deploy, a skip and a rollback.
+// TestDeploys_KnownAnswers has workflows read a backlog of signals during an upgrade.
 //
 //	go test -tags integration ./internal/tests/deploys
 //	go test ./framework/launcher -run 'TestDeploys$' -deploys.seed 100 -deploys.seeds 500

@@ -328,6 +328,8 @@ func TestKnown_EndsBeforeAnUnsettledChild(t *testing.T) {
 	p.act("a", "suspend children=x more=1")
 	p.run("pass for=1ms\nstore slow\nfinish a:x\npass for=1ms\nsend a signal=stop\npass for=1ms")
 
+	p.step(Tick{}) // the queue learns the time
+
 	known := p.q.knownFor(p.q.jobs["a"])
 	require.Equal(t, []int{0}, known.Ended)
 	require.Len(t, known.Signals, 2)
