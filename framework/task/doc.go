@@ -49,6 +49,7 @@
 // an attempt of its own in these cases:
 //
 //   - It is the first of its round, and the call has a version or no signal.
+//   - The function has added a deadline to its context.
 //   - The attempt has called Cancel, or has 16 KiB of such answers, which are some hundreds.
 //   - The call was parked, a retry is restarting its steps, or a retry or a skip has interrupted a wait.
 //
