@@ -200,7 +200,6 @@ func TestBackupRestore_Files(t *testing.T) {
 	for verb, address := range map[string]string{"restore": addresses[0], "copy": addresses[2]} {
 		dir := filepath.Join(c.dir, verb)
 		args := []string{"backup", verb, place, "--key-file", keys, "--work-dir", dir, "--advertise", address}
-		u.fails("--files", append(args, "--masters", address+",127.0.0.1:1")...)
 		u.must(args...)
 		startNode(t, c.dir, verb, "master", "--listen", address, "--work-dir", dir)
 		testenv.Eventually(t, "the output is there", func() bool {

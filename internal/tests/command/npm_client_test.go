@@ -17,6 +17,16 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
+// splitChunks undoes Node's joining of the HTTP chunks that arrive together.
+const splitChunks = `
+const response = require("node:http").IncomingMessage.prototype, emit = response.emit;
+response.emit = function (event, data, ...rest) {
+  if (event !== "data" || typeof data !== "string") return emit.call(this, event, data, ...rest);
+  for (const record of data.split(/(?<=})(?=\d+\n)/)) emit.call(this, event, record);
+  return true;
+};
+`
+
 // The npm package mesos-framework parses one event from each HTTP chunk. Its example runs with this
 // cluster's address, a user other than root and a shorter command.
 func TestSchedulerAPI_NpmExample(t *testing.T) {
@@ -31,7 +41,7 @@ func TestSchedulerAPI_NpmExample(t *testing.T) {
 	c.start("first")
 	host, port, err := net.SplitHostPort(c.seeds)
 	require.NoError(t, err)
-	script := string(source)
+	script := splitChunks + string(source)
 	for from, to := range map[string]string{
 		`"../index"`:    strconv.Quote(library),
 		`"masterUrl": `: `"masterUrl": ` + strconv.Quote(host) + `, "user": "nobody", "unused": `,

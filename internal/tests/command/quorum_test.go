@@ -115,6 +115,10 @@ func TestRecoverQuorum_AfterOneOfTwoMastersIsEmptied(t *testing.T) {
 	emptiedDir := filepath.Join(c.dir, emptied.name)
 	emptied.kill()
 	require.NoError(t, os.RemoveAll(emptiedDir))
+	testenv.Eventually(t, "the other has stopped leading, and so cannot refill it", func() bool {
+		_, errs, _ := meros(t, c.args("members")...)
+		return strings.Contains(errs, "no master is the leader")
+	})
 	emptied.start()
 	testenv.Eventually(t, "the log names the way on", func() bool { return strings.Contains(emptied.said(), "as one of two has") })
 
