@@ -76,6 +76,7 @@
 //   - Another step is unfinished, or the step follows a failed step or a wait that timed out.
 //   - The step is being retried, or the workflow's last attempt failed or was lost.
 //   - The step has LimitBy, At, Deadline, Heartbeat, or a Retry with Losses or Finished.
+//   - The workflow has added a deadline to the step's context.
 //   - Its Worker, Concurrency, Secrets or Borrow differs from the workflow's.
 //   - It has more Resources, Limits or Grace than the workflow.
 //   - The workflow has a Timeout, and the step has none that fits into the remaining time together

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -228,10 +229,19 @@ func benchmarkCalls(b *testing.B, n int, call func(l *launcher.Launcher, id stri
 	_, err = squareOf.Call(b.Context(), l, "warm-up", 1)
 	require.NoError(b, err)
 
+	before := processorTime(b)
 	for i := 0; b.Loop(); i++ {
 		call(l, fmt.Sprint("run-", i))
 	}
 	b.ReportMetric(float64(b.Elapsed()/time.Microsecond)/float64(b.N*n), "µs/call")
+	b.ReportMetric(float64((processorTime(b)-before)/time.Microsecond)/float64(b.N*n), "node-cpu-µs/call")
+}
+
+// processorTime covers the master, the slave and the launcher, but not the worker.
+func processorTime(b *testing.B) time.Duration {
+	var usage syscall.Rusage
+	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // callPlainly reads the results of one batch while the next one runs.
