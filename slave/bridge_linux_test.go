@@ -103,6 +103,12 @@ func TestATaskBehindItsMachineIsReachedAtThePortsThatLeadToIt(t *testing.T) {
 		}
 	}
 
+	named := offer.Task{ID: "t-7", SlaveID: "s-1", Function: "listen", Data: []byte("web:8080"), Resources: resource.Must("cpus:0.1;mem:32"),
+		Network: offer.NetworkBridge, Hostname: "web", Health: task.Health}
+	m.send(launch(named))
+	st = m.until("t-7", offer.ReasonTaskHealthCheckStatusUpdated)
+	require.True(t, *st.Healthy, "it listens at its own address only: %s", st.Message)
+
 	s.stop()
 	_, err = net.DialTimeout("tcp", "127.0.0.1:31000", 10*time.Second)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED, "the task has ended with the slave")

@@ -39,6 +39,7 @@ func (s *Slave) newProber(ctx context.Context) *probes.Prober {
 		Exited:          s.wg.Exited,
 		Runner:          s.runners.unwrapped,
 		CheckPort:       s.network.CheckProbePort,
+		BridgeAddress:   s.network.BridgeAddress,
 		ReportListeners: s.network.ReportListeners,
 	})
 }

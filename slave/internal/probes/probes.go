@@ -11,7 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"strconv"
+	"net/netip"
 	"sync"
 	"syscall"
 
@@ -35,6 +35,8 @@ type Env struct {
 	Runner func(container string) isolation.Runner
 	// CheckPort returns an error if a container must not reach the port of its check.
 	CheckPort func(container string, check *offer.Check) error
+	// BridgeAddress returns a container's address on the bridge, or the zero value if it has none.
+	BridgeAddress func(container string) netip.Addr
 	// ReportListeners tells the core who listens on the slave's ports.
 	ReportListeners func()
 }
@@ -98,9 +100,9 @@ func (p *Prober) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Pro
 	switch {
 	case err != nil:
 	case check.Kind == offer.CheckHTTP:
-		ev.Result.Status, err = probeHTTP(ctx, e.PID, check)
+		ev.Result.Status, err = probeHTTP(ctx, p.dialerOf(e), check)
 	case check.Kind == offer.CheckTCP:
-		ev.Result.Succeeded, err = probeTCP(ctx, e.PID, check)
+		ev.Result.Succeeded, err = probeTCP(ctx, p.dialerOf(e))
 	default:
 		ev.Result.ExitCode, err = p.RunCommand(ctx, e.Container, check.Command)
 	}
@@ -122,9 +124,29 @@ func (p *Prober) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Pro
 	return ev
 }
 
-// dialTask connects to a loopback port in the task's network namespace.
-func dialTask(ctx context.Context, pid int, port uint16) (net.Conn, error) {
-	conn, err := dialWithin(ctx, pid, net.JoinHostPort("127.0.0.1", strconv.Itoa(int(port))))
+// A dialer connects to the port of one check.
+type dialer func(context.Context) (net.Conn, error)
+
+// dialerOf connects on loopback, as Mesos does. If that is refused, a task on the bridge may listen at
+// its own address only. Both lie in the task's network namespace, so nothing else can answer.
+func (p *Prober) dialerOf(e *slavecore.Probe) dialer {
+	return func(ctx context.Context) (net.Conn, error) {
+		port := e.Check().Port
+		conn, err := dialTask(ctx, e.PID, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port))
+		if !errors.Is(err, syscall.ECONNREFUSED) {
+			return conn, err
+		}
+		own := p.env.BridgeAddress(e.Container)
+		if !own.IsValid() {
+			return nil, err
+		}
+		return dialTask(ctx, e.PID, netip.AddrPortFrom(own, port))
+	}
+}
+
+// dialTask connects to an address in the task's network namespace.
+func dialTask(ctx context.Context, pid int, address netip.AddrPort) (net.Conn, error) {
+	conn, err := dialWithin(ctx, pid, address.String())
 	for _, own := range [...]error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL} {
 		if errors.Is(err, own) {
 			return nil, fmt.Errorf("%w: %w", errProbeNotRun, err)
@@ -133,8 +155,8 @@ func dialTask(ctx context.Context, pid int, port uint16) (net.Conn, error) {
 	return conn, err
 }
 
-func probeTCP(ctx context.Context, pid int, check *offer.Check) (connected bool, err error) {
-	conn, err := dialTask(ctx, pid, check.Port)
+func probeTCP(ctx context.Context, dial dialer) (connected bool, err error) {
+	conn, err := dial(ctx)
 	switch {
 	case err == nil:
 		_ = conn.Close()
@@ -147,7 +169,7 @@ func probeTCP(ctx context.Context, pid int, check *offer.Check) (connected bool,
 
 // probeHTTP sends one request and does not follow redirects. It reads and discards the start of the
 // body, so that the server does not see a reset.
-func probeHTTP(ctx context.Context, pid int, check *offer.Check) (status int, err error) {
+func probeHTTP(ctx context.Context, dial dialer, check *offer.Check) (status int, err error) {
 	scheme, path := check.Scheme, check.Path
 	if scheme == "" {
 		scheme = "http"
@@ -162,7 +184,7 @@ func probeHTTP(ctx context.Context, pid int, check *offer.Check) (status int, er
 	req.Header.Set("User-Agent", "meros-check")
 	answer, err := httpclient.Transport(httpclient.Options{
 		TLS:  &tls.Config{InsecureSkipVerify: true}, // the task is identified by its address
-		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return dialTask(ctx, pid, check.Port) },
+		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 	}).RoundTrip(req)
 	if err != nil {
 		return 0, err

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -52,10 +53,49 @@ func probeOf(port uint16) *slavecore.Probe {
 	return &slavecore.Probe{Probe: 1, PID: os.Getpid(), Framework: &offer.Framework{}, Task: &offer.Task{Check: check}}
 }
 
+func newProber(t *testing.T, onBridge netip.Addr) *Prober {
+	return New(t.Context(), Env{
+		Log:           slog.New(slog.DiscardHandler),
+		CheckPort:     func(string, *offer.Check) error { return nil },
+		BridgeAddress: func(string) netip.Addr { return onBridge },
+	})
+}
+
+// A second loopback address stands in for the one that a task has on the bridge.
+func TestProbe_FallsBackToTheBridgeAddress(t *testing.T) {
+	t.Parallel()
+	own := netip.MustParseAddr("127.0.0.2")
+	refusing, err := ports.Keep()
+	require.NoError(t, err)
+	defer refusing.Free()
+	port := uint16(refusing.Number())
+	probe := func(onBridge netip.Addr, kind offer.CheckKind) slavecore.Probed {
+		p := probeOf(port)
+		p.Task.Check.Kind = kind
+		p.Task.Check.Timeout = testenv.Timeout
+		return newProber(t, onBridge).runProbe(t.Context(), p)
+	}
+	require.Contains(t, probe(own, offer.CheckHTTP).Error, "refused")
+
+	ln, err := net.Listen("tcp4", netip.AddrPortFrom(own, port).String())
+	if err != nil {
+		t.Skipf("this system has no second loopback address: %v", err)
+	}
+	server := &http.Server{Handler: http.NotFoundHandler()}
+	go func() { _ = server.Serve(ln) }()
+	defer server.Close()
+	require.Equal(t, http.StatusNotFound, probe(own, offer.CheckHTTP).Result.Status)
+	require.True(t, probe(own, offer.CheckTCP).Result.Succeeded)
+	require.False(t, probe(netip.Addr{}, offer.CheckTCP).Result.Succeeded, "the task is not on the bridge")
+
+	first := answering(t, func(c net.Conn) { _, _ = io.WriteString(c, "HTTP/1.1 204 OK\r\n\r\n") })
+	require.Equal(t, http.StatusNoContent, newProber(t, own).runProbe(t.Context(), first).Result.Status)
+}
+
 func TestAnswersThatAreNoneAreFailuresAndCostLittle(t *testing.T) {
 	testenv.Integration(t) // it must keep ahead of a short real timeout
 	t.Parallel()
-	s := New(t.Context(), Env{Log: slog.New(slog.DiscardHandler), CheckPort: func(string, *offer.Check) error { return nil }})
+	s := newProber(t, netip.Addr{})
 	look := func(p *slavecore.Probe) slavecore.Probed {
 		ctx, cancel := context.WithTimeout(t.Context(), p.Check().EffectiveTimeout())
 		defer cancel()

@@ -18,6 +18,7 @@ package tasknet
 
 import (
 	"log/slog"
+	"net/netip"
 
 	"github.com/meros-project/meros/internal/host/services"
 	"github.com/meros-project/meros/isolation"
@@ -49,6 +50,7 @@ type Network struct {
 	env       Env
 	discovery discovery
 	bridge    ruleRestorer // nil if the slave has no bridge
+	links     portMapper   // likewise
 	listeners listeners
 }
 
@@ -69,6 +71,15 @@ func (n *Network) LooksUpServices() bool { return n.discovery.directory != nil }
 // Filters reports whether connections to private tasks are filtered.
 func (n *Network) Filters() bool { return n.discovery.filter != nil }
 
+// BridgeAddress returns a container's address on the bridge, or the zero value if it has none.
+func (n *Network) BridgeAddress(container string) netip.Addr {
+	if n.links == nil {
+		return netip.Addr{}
+	}
+	address, _ := n.links.Link(container)
+	return address
+}
+
 // WithIsolators returns chain with the isolators of names and of private tasks, as far as they are needed.
 func (n *Network) WithIsolators(chain isolation.Chain) isolation.Chain {
 	return n.withFilter(n.withResolver(chain))
@@ -79,6 +90,9 @@ func (n *Network) FindIsolators(chain isolation.Chain) {
 	for _, iso := range chain {
 		if restorer, ok := iso.(ruleRestorer); ok {
 			n.bridge = restorer
+		}
+		if mapper, ok := iso.(portMapper); ok {
+			n.links = mapper
 		}
 		if finder, ok := iso.(*ports.Isolator); ok {
 			n.listeners.ports = finder
