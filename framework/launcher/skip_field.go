@@ -17,11 +17,8 @@ import (
 // round of a workflow. It works in batches, as RetryAll does, and is safe to repeat. It refuses a field
 // if the function's calls are parked only for others, and more than 64 fields for one call.
 func (l *Launcher) SkipField(ctx context.Context, function, field string) (int, error) {
-	return l.skipField(ctx, job.Filter{Names: []string{function}}, field)
-}
-
-func (l *Launcher) skipField(ctx context.Context, f job.Filter, field string) (int, error) {
-	return l.repairAll(ctx, queue.Admin{Op: queue.SkipField, Field: field}, f)
+	done, err := l.repairAll(ctx, queue.Admin{Op: queue.SkipField, Field: field}, job.Filter{Names: []string{function}})
+	return done.Count, err
 }
 
 // skipField takes the parameter field besides those of a filter.
@@ -35,7 +32,7 @@ func (a *api) skipField(r *http.Request) (any, error) {
 	values.Del("field")
 	filter := r.Clone(r.Context())
 	filter.URL.RawQuery = values.Encode()
-	answer, err := a.changeAll(func(ctx context.Context, f job.Filter) (int, error) { return a.l.skipField(ctx, f, fields[0]) })(filter)
+	answer, err := a.changeAll(queue.Admin{Op: queue.SkipField, Field: fields[0]})(filter)
 	if err == nil {
 		httpguard.LogDeletion(a.l.log, r, "filter", r.URL.RawQuery)
 	}

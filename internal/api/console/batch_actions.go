@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/launcherapi"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -70,12 +71,17 @@ func retryJobs(q *request) (string, error) {
 }
 
 func cancelJobs(q *request) (string, error) {
-	return q.changeJobs("Cancelled", (*jobclient.Client).CancelAll)
+	return q.changeJobs("Cancelled", func(c *jobclient.Client, ctx context.Context, f job.Filter) (launcherapi.BulkResult, error) {
+		n, err := c.CancelAll(ctx, f)
+		return launcherapi.BulkResult{Count: n}, err
+	})
 }
+
+type bulkChange func(*jobclient.Client, context.Context, job.Filter) (launcherapi.BulkResult, error)
 
 // changeJobs changes those jobs of the selection that the reader may change. It sends one request,
 // because the launcher orders the changes so that none starts or fails a dependent job.
-func (q *request) changeJobs(verb string, change func(*jobclient.Client, context.Context, job.Filter) (int, error)) (string, error) {
+func (q *request) changeJobs(verb string, change bulkChange) (string, error) {
 	s, err := q.selection()
 	if err != nil {
 		return "", err
@@ -106,12 +112,18 @@ func (q *request) changeJobs(verb string, change func(*jobclient.Client, context
 	if s.needsNames(q) {
 		f.Names = own
 	}
-	changed, err := change(a.client, q.Context(), f)
+	done, err := change(a.client, q.Context(), f)
 	if err != nil {
 		why := failureOf(err)
 		return "", failf(why.Status, "%s Some jobs may have been changed; repeat the action for the rest.", why.Message)
 	}
-	return fmt.Sprintf("%s %s.", verb, plural(changed, "job")), nil
+
+	result := fmt.Sprintf("%s %s.", verb, plural(done.Count, "job"))
+	if done.Refused > 0 { // as a failure it stays in the dialog, where a message would fade
+		return "", failf(http.StatusConflict, "%s %s could not be retried. The first: %s.",
+			result, plural(done.Refused, "job"), clip(400, done.FirstRefusal))
+	}
+	return result, nil
 }
 
 // needsNames reports whether a bulk action must name the jobs that it is for.

@@ -8,6 +8,14 @@ import "github.com/meros-project/meros/offer"
 // API at its web address.
 const Label = "meros.jobs-api"
 
+// A BulkResult answers a request that changes all jobs of a filter.
+type BulkResult struct {
+	Count int `json:"count"`
+	// Refused counts the selected jobs that could not be retried, and FirstRefusal says why for the oldest.
+	Refused      int    `json:"refused,omitempty"`
+	FirstRefusal string `json:"first_refusal,omitempty"`
+}
+
 // OwnPath is the route at which a job acts on itself, with POST and an OwnRequest. It needs no other
 // credentials than the token in that.
 const OwnPath = "/v1/own"

@@ -165,12 +165,15 @@ func newBatchRetry() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			n, err := jobs.RetryAll(cmd.Context(), filter)
-			retried += n
-			if err == nil && n == 0 {
+			done, err := jobs.RetryAll(cmd.Context(), filter)
+			retried += done.Count
+			switch {
+			case done.Refused > 0:
+				defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "%d could not be retried; the first: %s", done.Refused, done.FirstRefusal)
+			case err == nil && done.Count == 0:
 				defer explainSkippedSteps(cmd, jobs, filter)
 			}
-			return batchDone(cmd, err, "retried %s: %d", what, n)
+			return batchDone(cmd, err, "retried %s: %d", what, done.Count)
 		}
 		switch {
 		case withKept && (len(args) == 0 || !f.empty()):
