@@ -110,6 +110,9 @@ func (q *request) advise(d *mastercore.QueuedDemand) (advice, command string) {
 	case mastercore.ObstacleLimit:
 		return q.adviseLimit(d)
 	case mastercore.ObstacleSize:
+		if d.Constraints != "" {
+			return "Relax its constraints (" + d.Constraints + "), or add slaves on which it can meet them.", ""
+		}
 		return "Add slaves that suit it and have room for " + amounts(d.TooLarge) + ", or ask for less.", ""
 	case mastercore.ObstacleGuarantees:
 		return "Lower the unused guarantees of other roles by " + lacks + ", or add that much.", ""
