@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/api/volumeapi"
 	"github.com/meros-project/meros/internal/base/servicename"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -64,10 +66,24 @@ func (s scheduler) definition(a *app) (d appDefinition, err error) {
 	volumes, _, err := s.marathon().Volumes(s.q.Context())
 	volumes = slices.DeleteFunc(volumes, func(v marathonapi.Volumes) bool { return v.App != a.ID })
 	for _, v := range capped(volumes) {
+		v.State = string(s.q.volumeState(v))
 		d.Volumes = append(d.Volumes, appVolumes{v, s.q.hostname(v.Slave)})
 	}
 	d.MoreVolumes = len(volumes) - len(d.Volumes)
 	return d, err
+}
+
+// volumeState adds to what Marathon says of some volumes what the master knows of their slave.
+func (q *request) volumeState(v marathonapi.Volumes) volumeapi.State {
+	state := volumeapi.State(v.State)
+	switch slave := q.slaveBrief(v.Slave); {
+	case slave == nil:
+	case slave.State == mastercore.SlaveUnreachable:
+		return state.WhileUnreachable()
+	case slave.State == mastercore.SlaveGone:
+		return volumeapi.Lost
+	}
+	return state
 }
 
 // serviceNameOf returns the name under which Marathon publishes an app: api.shop for /shop/api.

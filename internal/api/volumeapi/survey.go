@@ -177,8 +177,8 @@ func (sv *Survey) locate(v *Volume) {
 			v.State = Lost
 		}
 	}
-	if v.Host.State == SlaveUnreachable && (v.State == InUse || v.State == Idle) {
-		v.State = Unreachable
+	if v.Host.State == SlaveUnreachable {
+		v.State = v.State.WhileUnreachable()
 	}
 	v.Hostname = v.Host.Hostname
 }

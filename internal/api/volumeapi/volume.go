@@ -30,6 +30,14 @@ const (
 	Unknown     State = "unknown"
 )
 
+// WhileUnreachable returns the state of such a volume while its slave is unreachable.
+func (s State) WhileUnreachable() State {
+	if s == InUse || s == Idle {
+		return Unreachable
+	}
+	return s
+}
+
 // A Standing compares a volume with other copies of its data.
 type Standing string
 
