@@ -20,8 +20,10 @@ import (
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/api/serviceapi"
 	"github.com/meros-project/meros/internal/auth/callerslots"
 	"github.com/meros-project/meros/internal/base/doubt"
+	"github.com/meros-project/meros/internal/base/frameworknames"
 	"github.com/meros-project/meros/internal/base/goexit"
 	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/internal/host/hosted"
@@ -120,6 +122,7 @@ func New(cfg Config) (*Marathon, error) {
 	if cfg.MaxListeners == 0 {
 		cfg.MaxListeners = 100
 	}
+	cfg.Framework.Labels = append(cfg.Framework.Labels, serviceapi.SchedulerLabel(frameworknames.Marathon))
 	cfg.Framework.OptionalRoles = true // a policy that drops one tenant's role must not stop Marathon for all
 	cfg.Core.Roles, cfg.Placement.Roles = slices.Clone(cfg.Framework.Roles), slices.Clone(cfg.Framework.Roles)
 	if cfg.Core.HasSecrets = cfg.Secrets != nil; !cfg.Core.HasSecrets {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/api/serviceapi"
 	"github.com/meros-project/meros/internal/api/top"
 	"github.com/meros-project/meros/internal/api/wording"
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -34,7 +35,7 @@ type scheduler struct {
 }
 
 // scheduler picks the framework whose name is exactly kind, which a policy reserves. A tenant may see
-// its apps and jobs without seeing that framework. Frameworks with similar names are offered as links
+// its apps and jobs without seeing that framework. Others of that kind are offered as links
 // to a reader who may see them, but get a request only if the parameter framework has their ID.
 func (q *request) scheduler(kind string) (scheduler, error) {
 	s := scheduler{remote: remote{q: q}}
@@ -48,7 +49,7 @@ func (q *request) scheduler(kind string) (scheduler, error) {
 		}
 	}
 	for f := range q.snap.view.Frameworks() {
-		listed := f.ID == id || strings.Contains(strings.ToLower(f.Name), kind)
+		listed := f.ID == id || isScheduler(&f.Framework, kind)
 		if f.Completed || f.WebURL == "" || f.ID == usual.ID || !listed || !q.seesFramework(&f.Framework) {
 			continue
 		}
@@ -68,6 +69,15 @@ func (q *request) scheduler(kind string) (scheduler, error) {
 	}
 	s.remote, s.ID = q.apiOf(chosen), chosen.ID
 	return s, nil
+}
+
+// isScheduler reports whether a framework is a Marathon or a Chronos, as kind says. Those of release 14
+// have no label, so only their names can tell.
+func isScheduler(f *offer.Framework, kind string) bool {
+	if announced := serviceapi.SchedulerKind(f.Labels); announced != "" {
+		return announced == kind
+	}
+	return strings.Contains(strings.ToLower(f.Name), kind)
 }
 
 // An app is a Marathon app, or a pod in the same form.

@@ -41,7 +41,7 @@ func workOutsideRole(catalog work.Catalog, p *access.Policy, name string) (found
 	if err != nil {
 		return nil, err
 	}
-	defined, err := catalog.Definitions(sharedKinds(p))
+	defined, err := catalog.Definitions(sharedKinds(p), scope.isPrivate)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func workOutsideRole(catalog work.Catalog, p *access.Policy, name string) (found
 
 	for _, item := range slices.Concat(defined, queued) {
 		if _, owned := scope.remedy(item); owned && !scope.hasRole(item.Role) {
-			found = append(found, item.Kind+" "+item.Name)
+			found = append(found, item.Describe())
 		}
 	}
 	return found, nil

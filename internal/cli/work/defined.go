@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/framework/chronos"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -28,7 +27,12 @@ type Item struct {
 	Role string `json:"-"`
 	// These fields are for a launcher's items.
 	Launcher, JobName string `json:"-"`
+
+	scheduler scheduler // set by Definitions
 }
+
+// Describe returns the item's kind and name, and its scheduler unless that has the default name.
+func (i Item) Describe() string { return i.scheduler.qualify(i.Kind + " " + i.Name) }
 
 // A Catalog lists the work that is defined in a cluster.
 type Catalog struct {
@@ -51,22 +55,21 @@ func (c Catalog) Items() ([]Item, error) {
 	return items, errors.Join(failures...)
 }
 
-// Definitions returns the apps, the pods and the Chronos jobs with their roles, and the objects of some
-// kinds. It fails if a registered framework does not answer.
-func (c Catalog) Definitions(kinds []string) ([]Item, error) {
+// Definitions returns the apps, the pods and the jobs of every Marathon and Chronos with their roles, and
+// the objects of some kinds. It leaves out a further scheduler if private is true of its roles, and
+// fails if any other registered framework does not answer.
+func (c Catalog) Definitions(kinds []string, private func(roles []string) bool) (items []Item, err error) {
 	ctx := c.cmd.Context()
-	items, err := c.session.appItems(ctx)
-	failures := []error{unlessAbsent("Marathon", err)}
-
-	api, err := c.session.find(ctx, chronosName)
-	var jobs []chronos.Job
-	if err == nil {
-		jobs, err = listJobs(ctx, api)
+	schedulers, err := c.session.schedulers(ctx, private)
+	failures := []error{err}
+	for _, which := range schedulers {
+		found, err := c.session.definitionsOf(ctx, which)
+		for _, item := range found {
+			item.scheduler = which
+			items = append(items, item)
+		}
+		failures = append(failures, unlessAbsent(which.title(), err))
 	}
-	for _, j := range jobs {
-		items = append(items, Item{Kind: kindJob, Name: j.Name, Role: j.Role})
-	}
-	failures = append(failures, unlessAbsent("Chronos", err))
 
 	for _, kind := range kinds {
 		objects, err := c.session.objectsOf(ctx, kind)
@@ -76,6 +79,22 @@ func (c Catalog) Definitions(kinds []string) ([]Item, error) {
 		}
 	}
 	return items, errors.Join(failures...)
+}
+
+func (s *restSession) definitionsOf(ctx context.Context, which scheduler) (items []Item, err error) {
+	api, err := s.findScheduler(ctx, which)
+	if err != nil {
+		return nil, err
+	}
+	if which.kind == marathonName {
+		return appItemsOf(ctx, api)
+	}
+
+	jobs, err := listJobs(ctx, api)
+	for _, j := range jobs {
+		items = append(items, Item{Kind: kindJob, Name: j.Name, Role: j.Role})
+	}
+	return items, err
 }
 
 // unlessAbsent names the framework in an error. One that the cluster does not have is no failure.
@@ -159,11 +178,15 @@ func (s *restSession) tenantObjects(ctx context.Context, visible []string) (item
 	return items, err
 }
 
-func (s *restSession) appItems(ctx context.Context) (items []Item, err error) {
+func (s *restSession) appItems(ctx context.Context) ([]Item, error) {
 	api, err := s.find(ctx, marathonName)
 	if err != nil {
 		return nil, err
 	}
+	return appItemsOf(ctx, api)
+}
+
+func appItemsOf(ctx context.Context, api *restAPI) (items []Item, err error) {
 	apps, err := api.marathon().Statuses(ctx, "")
 	for _, a := range apps {
 		items = append(items, Item{Kind: a.Kind, Name: a.ID, State: a.Summary(), Role: a.Role})

@@ -28,29 +28,61 @@ const secretUsersTimeout = 5 * time.Second
 func SecretUsers(cmd *cobra.Command, master *client.Client) (_ map[string][]string, unanswered error) {
 	s, users := sideSession(cmd, master), map[string][]string{}
 	defer s.close()
-	for _, list := range [][2]string{{marathonName, "/v2/apps"}, {marathonName, "/v2/pods"}, {chronosName, "/v1/scheduler/jobs"}} {
-		ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
-		var answer json.RawMessage
-		api, err := s.connect(ctx, list[0], list[0], "")
-		if err == nil {
-			err = api.do(ctx, http.MethodGet, list[1], nil, &answer)
-		}
-		cancel()
-		unanswered = cmp.Or(unanswered, asUnanswered(list[0], err))
+	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
+	schedulers, err := s.schedulers(ctx, func([]string) bool { return false })
+	cancel()
+	unanswered = asUnanswered("the masters", err)
 
-		var all struct{ Apps []json.RawMessage }
-		if json.Unmarshal(answer, &all) != nil {
-			_ = json.Unmarshal(answer, &all.Apps) // pods and jobs come as a bare list
-		}
-		for _, def := range all.Apps {
-			var user struct{ ID, Name string }
-			_ = json.Unmarshal(def, &user) // the framework wrote it
-			for _, name := range apply.StoredSecrets(def) {
-				users[name] = append(users[name], cmp.Or(user.ID, user.Name))
+	for _, which := range schedulers {
+		unanswered = cmp.Or(unanswered, addScheduler(cmd, s, which, users))
+	}
+	return users, cmp.Or(unanswered, addLaunchers(cmd, s, users), addObjects(cmd, s, users))
+}
+
+// addScheduler adds the apps and pods of a Marathon, or the jobs of a Chronos.
+func addScheduler(cmd *cobra.Command, s *restSession, which scheduler, users map[string][]string) (unanswered error) {
+	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
+	defer cancel()
+	api, err := s.findScheduler(ctx, which)
+	if err != nil {
+		return asUnanswered(which.name, err)
+	}
+
+	add := func(user string, def json.RawMessage) {
+		for _, secret := range apply.StoredSecrets(def) {
+			if name := which.qualify(user); !slices.Contains(users[secret], name) {
+				users[secret] = append(users[secret], name)
 			}
 		}
 	}
-	return users, cmp.Or(unanswered, addOldVersions(cmd, s, users), addLaunchers(cmd, s, users), addObjects(cmd, s, users))
+	if which.kind == chronosName {
+		return asUnanswered(which.name, addListed(cmd, api, "/v1/scheduler/jobs", add))
+	}
+	return cmp.Or(
+		asUnanswered(which.name, addListed(cmd, api, "/v2/apps", add)),
+		asUnanswered(which.name, addListed(cmd, api, "/v2/pods", add)),
+		asUnanswered(which.name, addOldVersions(cmd, api, add)))
+}
+
+// addListed calls add for each definition in the list at a path.
+func addListed(cmd *cobra.Command, api *restAPI, path string, add func(user string, def json.RawMessage)) error {
+	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
+	defer cancel()
+	var answer json.RawMessage
+	if err := api.do(ctx, http.MethodGet, path, nil, &answer); err != nil {
+		return err
+	}
+
+	var all struct{ Apps []json.RawMessage }
+	if json.Unmarshal(answer, &all) != nil {
+		_ = json.Unmarshal(answer, &all.Apps) // pods and jobs come as a bare list
+	}
+	for _, def := range all.Apps {
+		var user struct{ ID, Name string }
+		_ = json.Unmarshal(def, &user) // the framework wrote it
+		add(cmp.Or(user.ID, user.Name), def)
+	}
+	return nil
 }
 
 // addObjects adds the objects of controllers whose tasks name a secret.
@@ -78,29 +110,19 @@ func addObjects(cmd *cobra.Command, s *restSession, users map[string][]string) (
 	return unanswered
 }
 
-// addOldVersions adds the apps and pods that still have instances of an earlier version which names
-// a secret, as during an upgrade that is stuck.
-func addOldVersions(cmd *cobra.Command, s *restSession, users map[string][]string) (unanswered error) {
+// addOldVersions calls add for the earlier versions of apps and pods that still have instances, as
+// during an upgrade that is stuck.
+func addOldVersions(cmd *cobra.Command, api *restAPI, add func(user string, def json.RawMessage)) error {
 	ctx, cancel := silence.Limit(cmd.Context(), secretUsersTimeout)
 	defer cancel()
-	api, err := s.connect(ctx, marathonName, marathonName, "")
-	if err != nil {
-		return asUnanswered(marathonName, err)
-	}
-
 	marathon := marathonapi.Client(api.do)
-	versions, err := marathon.OutdatedVersions(ctx)
-	unanswered = asUnanswered(marathonName, err)
+	versions, firstErr := marathon.OutdatedVersions(ctx)
 	for _, v := range versions {
 		def, err := marathon.Definition(ctx, v.Ref, v.Version)
-		unanswered = cmp.Or(unanswered, asUnanswered(marathonName, err))
-		for _, name := range apply.StoredSecrets(def) {
-			if !slices.Contains(users[name], v.ID) {
-				users[name] = append(users[name], v.ID)
-			}
-		}
+		firstErr = cmp.Or(firstErr, err)
+		add(v.ID, def)
 	}
-	return unanswered
+	return firstErr
 }
 
 // asUnanswered returns nil if the framework does not exist, or shows the caller nothing.
@@ -120,7 +142,7 @@ func addLaunchers(cmd *cobra.Command, s *restSession, users map[string][]string)
 	names, away, err := jobclient.RegisteredLaunchers(ctx, s.master)
 	unanswered = asUnanswered("the masters", err)
 	if len(away) > 0 {
-		unanswered = fmt.Errorf("ask %s: it is not connected to the leading master", away[0])
+		unanswered = asUnanswered(away[0], errDisconnected)
 	}
 
 	for _, name := range names {
