@@ -188,8 +188,12 @@ func (w *world) awaitRunning(t *testing.T, n int) {
 
 // submit sends a definition to Marathon or Chronos, which may not have started yet.
 func (w *world) submit(t *testing.T, method, path, body string) {
+	w.submitTo(t, 3, method, path, body)
+}
+
+func (w *world) submitTo(t *testing.T, node int, method, path, body string) {
 	testenv.Eventually(t, method+" "+path, func() bool {
-		r, err := http.NewRequest(method, "http://"+w.Node(3).Addr()+"/service"+path, strings.NewReader(body))
+		r, err := http.NewRequest(method, "http://"+w.Node(node).Addr()+"/service"+path, strings.NewReader(body))
 		require.NoError(t, err)
 		r.Header.Set("Content-Type", "application/json")
 		answer, err := http.DefaultClient.Do(r)
