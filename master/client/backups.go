@@ -40,12 +40,14 @@ func (c *Client) createBackup(ctx context.Context, path string) (Backup, error) 
 		Backup
 		Error, Reason string
 	}
+	began := false
 	err := c.Stream(ctx, http.MethodPost, path, nil, func(r io.Reader) error {
-		if err := json.NewDecoder(io.LimitReader(r, maxResponse)).Decode(&answer); err != nil {
-			return fmt.Errorf("wait for the backup: %w", err)
-		}
-		return nil
+		began = true
+		return json.NewDecoder(io.LimitReader(r, maxResponse)).Decode(&answer)
 	})
+	if err != nil && began {
+		return Backup{}, fmt.Errorf("wait for the leader: %w; the backup may be unfinished, so repeat the command", err)
+	}
 	if err != nil || answer.Error == "" {
 		return answer.Backup, err
 	}

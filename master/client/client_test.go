@@ -42,6 +42,18 @@ func FuzzParseEndpoint(f *testing.F) {
 	})
 }
 
+func TestCreateBackup_LosesTheLeader(t *testing.T) {
+	t.Parallel()
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", "100")
+		_, _ = io.WriteString(w, "\n")
+	}))
+	defer leader.Close()
+	_, err := newClient(t, Config{}, leader.URL).CreateBackup(t.Context())
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	require.ErrorContains(t, err, "may be unfinished, so repeat the command")
+}
+
 func TestDoKeepsTokenAndBodyAcrossRedirect(t *testing.T) {
 	t.Parallel()
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
