@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
@@ -247,6 +248,36 @@ func TestFileCopies_OneMasterGrowsToThree(t *testing.T) {
 	}
 }
 
+func TestFileCopies_TheFirstMasterDiesBeforeItsFilesAreCopied(t *testing.T) {
+	withCopying(t, func(c *copying) {
+		t, first := c.t, c.found(1)[0]
+		c.configure = func(cfg *master.Config) { cfg.Batch = batchqueue.New() }
+		c.start(first)
+		c.upload()
+		c.pin()
+		blocker := filepath.Join(first.raft.Dir, "files", "copies") // so that it converts nothing
+		require.NoError(t, os.WriteFile(blocker, nil, 0o600))
+		c.join()
+		c.join()
+		c.stop(first)
+		require.NoError(t, os.Remove(blocker))
+
+		time.Sleep(50 * time.Second)
+		assert.Regexp(t, first.Address+` does not answer[^}]*; start it[^}]*files-unavailable`, c.problems())
+		assert.Regexp(t, first.Address+` does not answer[^}]*files-single-copy[^}]*critical`, c.problems())
+
+		require.NoError(t, c.store.Do(t.Context(), http.MethodPost, "/resume", nil, nil))
+		time.Sleep(15 * time.Second)
+		assert.NotContains(t, c.problems(), "files-")
+		c.start(first)
+		time.Sleep(15 * time.Second)
+		require.NotSame(t, first, c.leader())
+		c.requireFiles()
+		c.lose()
+		c.requireFiles()
+	})
+}
+
 // pin submits a job that waits for a slave, with the last upload as its input.
 func (c *copying) pin() {
 	jobs := jobclient.New(func(_ context.Context, method, path string, in, _ any) error {
@@ -351,8 +382,10 @@ func TestFileCopies_MoveToASharedStoreAndBack(t *testing.T) {
 
 		restartWith(shared)
 		requireWaiting()
-		require.Contains(t, c.problems(), "files-stranded")
-		_, err := fileserver.Move(t.Context(), local, shared)
+		time.Sleep(time.Minute)
+		assert.Regexp(t, "files-stranded.*with the STORE of its --files", c.problems())
+		assert.NotContains(t, c.problems(), "files-unshared")
+		_, err := fileserver.Move(t.Context(), local, shared, nil)
 		require.NoError(t, err)
 		c.requireFiles()
 		time.Sleep(10 * time.Second)
@@ -363,7 +396,7 @@ func TestFileCopies_MoveToASharedStoreAndBack(t *testing.T) {
 
 		restartWith(nil)
 		requireWaiting()
-		_, err = fileserver.Move(t.Context(), shared, local)
+		_, err = fileserver.Move(t.Context(), shared, local, nil)
 		require.NoError(t, err)
 		c.requireFiles()
 		c.lose()

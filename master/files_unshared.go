@@ -33,8 +33,10 @@ func (m *Master) watchSharedFiles(ctx context.Context) {
 // lacksMarker is false on the leader, whose own probe lists files-unavailable.
 func (m *Master) lacksMarker(ctx context.Context) bool {
 	view := m.fsm.view()
-	_, written := view.Items().Get(items.FilesKind, "") // the record follows the marker
-	return written && m.files.server() == nil && fileserver.LacksMarker(ctx, m.cfg.Files, string(view.ClusterID()))
+	record, written := view.Items().Get(items.FilesKind, "")
+	// Until this leader has found the marker, as during a move, no master need have it.
+	found := written && fileserver.ReadRecord(record.Value).Reign() == view.Reign()
+	return found && m.files.server() == nil && fileserver.LacksMarker(ctx, m.cfg.Files, string(view.ClusterID()))
 }
 
 func (m *Master) unsharedFileProblems() []offer.Problem {

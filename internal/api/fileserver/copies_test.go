@@ -54,6 +54,12 @@ func TestServer_LimitsOfCopies(t *testing.T) {
 	}
 }
 
+func TestServer_NamesOnlyTheLimitThatIsReached(t *testing.T) {
+	r := newRig(t)
+	err := r.as("admin").Do(t.Context(), http.MethodPost, "/room", []int64{2 << 30}, nil)
+	require.ErrorContains(t, err, "(allowed: 1024 MiB)")
+}
+
 // A move ends just after Prepare has found no receipt, and so has checked nothing.
 func TestServer_OpensOnlyWithAMarkerThatPrepareCouldSee(t *testing.T) {
 	r := newRig(t)
@@ -92,12 +98,12 @@ func TestMove_OfCopies(t *testing.T) {
 	intact, err := os.ReadFile(loose)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(loose, bytes.Replace(intact, []byte("loose"), []byte("LOOSE"), 1), 0o600))
-	_, err = Move(t.Context(), from, to)
+	_, err = Move(t.Context(), from, to, nil)
 	require.ErrorContains(t, err, "the copy is damaged; run the move on another master")
 	require.NoDirExists(t, filepath.Join(string(to), "c", copyfile.ReceiptDir))
 
 	require.NoError(t, os.WriteFile(loose, intact, 0o600))
-	moved, err := Move(t.Context(), from, to)
+	moved, err := Move(t.Context(), from, to, nil)
 	require.NoError(t, err)
 	require.Equal(t, 3, moved.Files)
 	require.True(t, Holds(t.Context(), to, "c"))

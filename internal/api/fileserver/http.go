@@ -238,10 +238,13 @@ func (s *Server) checkRoom(c caller, bytes, free int64) error {
 	case objects >= maxObjects:
 		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: objectsAdvice}, "the number of files that the masters can keep", bytes)
 		return TooManyObjects(maxObjects)
-	case s.used[""]+bytes > s.cfg.Limit || len(s.index) >= maxFiles:
+	case len(s.index) >= maxFiles:
+		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: "Forget jobs and run meros files collect."}, "the number of files in the store", bytes)
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d files, counting those in packs (allowed: %d); %s", len(s.index), maxFiles, advice)
+	case s.used[""]+bytes > s.cfg.Limit:
 		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: storeFullAdvice}, "the file store's limit", bytes)
-		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d bytes, and %d more do not fit (allowed: %d MiB and %d files); %s, or raise --files-limit",
-			s.used[""], bytes, s.cfg.Limit>>20, maxFiles, advice)
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d bytes, and %d more do not fit (allowed: %d MiB); %s, or raise --files-limit",
+			s.used[""], bytes, s.cfg.Limit>>20, advice)
 	case own+bytes > c.limit || s.count[c.space] >= maxFiles/4 && c.space != files.SpaceOf(""):
 		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: capAdvice}, fmt.Sprintf("its cap of %d MiB", c.limit>>20), bytes)
 		return files.Errorf(http.StatusInsufficientStorage, "the tenant has %d bytes of files, and %d more do not fit (allowed by the policy's caps, file_mib: %d MiB, in %d files); %s",

@@ -1,6 +1,7 @@
 package fileserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,10 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master/filestore"
 )
 
@@ -19,7 +22,7 @@ import (
 //
 // A master's copies are not deleted. Move leaves a receipt, and the masters remove them once they use
 // the other store.
-func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err error) {
+func Move(ctx context.Context, from, to filestore.Store, progress backups.Progress) (moved files.Usage, err error) {
 	var markers, keys []string
 	from, copies, err := withCopies(ctx, from)
 	if err != nil {
@@ -61,7 +64,7 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 	} else if !errors.Is(err, fs.ErrNotExist) || failed != nil {
 		return moved, errors.Join(err, failed)
 	}
-	transfer := func(get func(context.Context, string, int64) (io.ReadCloser, error), key string, use func(io.Reader) error) error {
+	transfer := func(ctx context.Context, get func(context.Context, string, int64) (io.ReadCloser, error), key string, use func(io.Reader) error) error {
 		r, err := get(ctx, key, 0)
 		if err != nil {
 			return err
@@ -69,24 +72,36 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 		defer r.Close()
 		return use(files.Verified(r, files.Content{Digest: key[len(key)-64:], Size: sizes[key]}))
 	}
+	var mu sync.Mutex // guards damaged and moved
 	var damaged error
-	for _, key := range keys {
-		err := transfer(source.get, key, func(r io.Reader) error { return to.Put(ctx, key, sizes[key], r) })
-		if pack := source.lookup(idOf(key)).pack; pack != "" && errors.Is(err, files.ErrDigest) {
-			// The pack's other files must arrive before it can be deleted.
-			damaged = fmt.Errorf("copy %s: %w; restore or delete %s, whose intact files have been copied", key, err, pack)
-			continue
+	largeCopy := make(turn, 1)
+	err = backups.EachFile(ctx, len(keys), progress, func(ctx context.Context, i int) error {
+		key := keys[i]
+		if sizes[key] > backups.MaxSmallFile {
+			largeCopy.Lock()
+			defer largeCopy.Unlock()
 		}
+		err := transfer(ctx, source.get, key, func(r io.Reader) error { return to.Put(ctx, key, sizes[key], r) })
+		pack := source.lookup(idOf(key)).pack
+		inDamagedPack := pack != "" && errors.Is(err, files.ErrDigest)
 		if err == nil {
-			err = transfer(to.Get, key, func(r io.Reader) error { _, err := files.Copy(io.Discard, r); return err })
+			err = transfer(ctx, to.Get, key, func(r io.Reader) error { _, err := files.Copy(io.Discard, r); return err })
 		}
-		if err != nil {
-			return moved, fmt.Errorf("copy %s: %w", key, err)
+
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case inDamagedPack: // the pack's other files must arrive before it can be deleted
+			damaged = fmt.Errorf("copy %s: %w; restore or delete %s, whose intact files have been copied", key, err, pack)
+		case err != nil:
+			return fmt.Errorf("copy %s: %w", key, err)
+		default:
+			moved.Files, moved.Bytes = moved.Files+1, moved.Bytes+sizes[key]
 		}
-		moved.Files, moved.Bytes = moved.Files+1, moved.Bytes+sizes[key]
-	}
-	if damaged != nil {
-		return moved, damaged
+		return nil
+	})
+	if err = cmp.Or(err, damaged); err != nil {
+		return moved, err
 	}
 	cluster := path.Dir(markers[0])
 	if err := copies.writeReceipt(ctx, to, cluster); err != nil {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"log/slog"
 	"net/url"
 	"os"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/base/shareddir"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/storage/backups"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/master/filestore/s3"
@@ -176,7 +178,8 @@ If several masters keep copies of the files, run it on any one of them. All mast
 			if dir, ok := to.(filestore.Dir); ok {
 				to = ownedDir{dir}
 			}
-			moved, err := fileserver.Move(cmd.Context(), from, to)
+			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+			moved, err := fileserver.Move(cmd.Context(), from, to, backups.LogProgress(log, "moving files"))
 			if err != nil {
 				return err
 			}

@@ -14,9 +14,9 @@ const (
 	// filesAtOnce is how many small files are copied at once. Their time goes into flushes and round
 	// trips, which overlap.
 	filesAtOnce = 16
-	// maxSmallFile is in bytes. Larger files are written one at a time: together they would be no
+	// MaxSmallFile is in bytes. Larger files are written one at a time: together they would be no
 	// faster, and each would hold a bucket's buffer.
-	maxSmallFile = 1 << 20
+	MaxSmallFile = 1 << 20
 
 	progressInterval = 5 * time.Second
 )
@@ -35,8 +35,8 @@ func LogProgress(log *slog.Logger, message string) Progress {
 	}
 }
 
-// eachFile calls do for the numbers below total, filesAtOnce at a time. It stops at the first error.
-func eachFile(ctx context.Context, total int, progress Progress, do func(ctx context.Context, i int) error) error {
+// EachFile calls do for the numbers below total, filesAtOnce at a time. It stops at the first error.
+func EachFile(ctx context.Context, total int, progress Progress, do func(ctx context.Context, i int) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 

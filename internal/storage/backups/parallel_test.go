@@ -27,7 +27,7 @@ type distantStore struct {
 
 func (s *distantStore) Put(ctx context.Context, key string, size int64, r io.Reader) error {
 	class := 0
-	if size > maxSmallFile {
+	if size > MaxSmallFile {
 		class = 1
 	}
 	s.count(class, 1)
@@ -53,7 +53,7 @@ func filesOf(first, count int, content string) (files []File) {
 func TestFiles_SmallOnesAreCopiedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		files := append(filesOf(0, 100, "small"), filesOf(100, 3, strings.Repeat("x", maxSmallFile+1))...)
+		files := append(filesOf(0, 100, "small"), filesOf(100, 3, strings.Repeat("x", MaxSmallFile+1))...)
 		var logged bytes.Buffer
 		log := slog.New(slog.NewTextHandler(&logged, nil))
 
@@ -100,7 +100,7 @@ func TestWriter_FilesThatJustFitHaveFilledThePlace(t *testing.T) {
 }
 
 func TestEachFile_AStoreThatExitsItsGoroutineIsAnError(t *testing.T) {
-	err := eachFile(t.Context(), 100, nil, func(_ context.Context, i int) error {
+	err := EachFile(t.Context(), 100, nil, func(_ context.Context, i int) error {
 		if i == 50 {
 			runtime.Goexit()
 		}

@@ -133,7 +133,7 @@ func (b *Backup) Verify(ctx context.Context) error {
 	if err := b.VerifyState(ctx); err != nil {
 		return err
 	}
-	return b.wrap(eachFile(ctx, len(b.files), nil, func(ctx context.Context, i int) error {
+	return b.wrap(EachFile(ctx, len(b.files), nil, func(ctx context.Context, i int) error {
 		return discard(b.openFile(ctx, b.files[i]))
 	}))
 }
@@ -147,7 +147,7 @@ func (b *Backup) VerifyState(ctx context.Context) error {
 // RestoreFiles then leaves those out. A failure of the place is no damage, and drops nothing.
 func (b *Backup) DropDamagedFiles(ctx context.Context, progress Progress) (damaged []error, err error) {
 	damage := make([]error, len(b.files))
-	err = eachFile(ctx, len(b.files), progress, func(ctx context.Context, i int) error {
+	err = EachFile(ctx, len(b.files), progress, func(ctx context.Context, i int) error {
 		err := discard(b.openFile(ctx, b.files[i]))
 		if errors.Is(err, ErrDamaged) || errors.Is(err, filestore.ErrArchived) {
 			damage[i] = err
@@ -185,8 +185,8 @@ func discard(o *object, err error) error {
 // are there, so it may be repeated.
 func (b *Backup) RestoreFiles(ctx context.Context, to filestore.Store, clusterID string, progress Progress) error {
 	largeCopy := make(chan struct{}, 1) // full while a large file is copied
-	return b.wrap(eachFile(ctx, len(b.files), progress, func(ctx context.Context, i int) error {
-		err := b.restoreFile(ctx, b.files[i], maxSmallFile, to, clusterID)
+	return b.wrap(EachFile(ctx, len(b.files), progress, func(ctx context.Context, i int) error {
+		err := b.restoreFile(ctx, b.files[i], MaxSmallFile, to, clusterID)
 		if !errors.Is(err, errLargeFile) {
 			return err
 		}

@@ -105,7 +105,7 @@ func (w *Writer) AddFiles(ctx context.Context, progress Progress, files ...File)
 	if err := w.listCopies(ctx); err != nil {
 		return err
 	}
-	return eachFile(ctx, len(files), progress, func(ctx context.Context, i int) error { return w.addFile(ctx, files[i]) })
+	return EachFile(ctx, len(files), progress, func(ctx context.Context, i int) error { return w.addFile(ctx, files[i]) })
 }
 
 func (w *Writer) addFile(ctx context.Context, f File) error {
@@ -190,7 +190,7 @@ func (w *Writer) noteRefusal(size int64) {
 }
 
 func (w *Writer) copyFile(ctx context.Context, name fileName, f File) error {
-	if f.Size > maxSmallFile {
+	if f.Size > MaxSmallFile {
 		select {
 		case w.largeCopy <- struct{}{}:
 			defer func() { <-w.largeCopy }()

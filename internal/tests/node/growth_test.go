@@ -180,7 +180,7 @@ func growToThree(t *testing.T, start func([]meros.Config) []*storedNode) {
 	alone.stop()
 
 	shared := filestore.Dir(t.TempDir())
-	_, err = fileserver.Move(t.Context(), filestore.Dir(filepath.Join(configs[0].Dir, "files")), shared) // meros files move
+	_, err = fileserver.Move(t.Context(), filestore.Dir(filepath.Join(configs[0].Dir, "files")), shared, nil) // meros files move
 	require.NoError(t, err)
 	configs = append(configs, storedConfig(testenv.WorkDir(t)), storedConfig(testenv.WorkDir(t)))
 	for i := range configs {

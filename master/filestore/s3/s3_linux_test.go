@@ -124,7 +124,7 @@ func TestRealServer(t *testing.T) {
 
 	local := filestore.Dir(t.TempDir())
 	for _, stores := range [][2]filestore.Store{{bucket, local}, {local, bucket}} {
-		moved, err := fileserver.Move(ctx, stores[0], stores[1])
+		moved, err := fileserver.Move(ctx, stores[0], stores[1], nil)
 		require.NoError(t, err)
 		require.Equal(t, 3, moved.Files)
 	}

@@ -126,7 +126,7 @@ func (k *Keeper) findPlainFiles(ctx context.Context, ignoreSilent bool) (address
 			return m.Address, nil
 		}
 		if silent != nil && !ignoreSilent {
-			err = fmt.Errorf("another master may have the files: %w; start it, or give the files up with meros files resume", silent)
+			err = fmt.Errorf("another master may have the files: %w; start it, and only if its disk is lost, give them up with meros files resume", silent)
 		}
 	}
 	return "", err
@@ -134,23 +134,24 @@ func (k *Keeper) findPlainFiles(ctx context.Context, ignoreSilent bool) (address
 
 // markWhole commits the store's marker, unless a master has plain files: their conversion will.
 func (s *Store) markWhole(ctx context.Context, ignoreSilent bool) error {
-	if isWhole(s.k.env.Items()) {
-		return nil
-	}
-	if isHolder, err := s.k.hasPlainMarker(ctx); err != nil || isHolder {
+	if unmarked, err := s.checkHolders(ctx, ignoreSilent); err != nil || !unmarked {
 		return err
 	}
-
-	if wasOpened(s.k.env.Items()) {
-		holder, err := s.k.findPlainFiles(ctx, ignoreSilent)
-		if err != nil {
-			return err
-		}
-		if holder != "" {
-			return fmt.Errorf("its files are still being copied from master %s", holder)
-		}
-	}
 	return s.change(setState(wholeKey, "1"))
+}
+
+// checkHolders reports whether the leader lacks the store's marker, and fails if another master may have it.
+func (s *Store) checkHolders(ctx context.Context, ignoreSilent bool) (unmarked bool, err error) {
+	isHolder, err := s.k.hasPlainMarker(ctx)
+	table := s.k.env.Items()
+	if unmarked = !isHolder && !isWhole(table); err != nil || !unmarked || !wasOpened(table) {
+		return unmarked, err
+	}
+	holder, err := s.k.findPlainFiles(ctx, ignoreSilent)
+	if holder != "" {
+		err = fmt.Errorf("its files are still being copied from master %s", holder)
+	}
+	return true, err
 }
 
 // convertIfDue turns the plain files of all masters into copies.
@@ -176,16 +177,17 @@ func (s *Store) convertIfDue(ctx context.Context) {
 		}
 	}
 
-	if !anyHolder {
-		c.due = time.Now().Add(convertEvery)
-	} else if failure != nil { // a long list that does not fit must not take a core
+	// A silent master may return with files that were given up, so it is soon asked again.
+	if failure != nil { // a long list that does not fit must not take a core
 		c.retryAt = time.Now().Add(min(5*time.Since(began), giveUpAfter/3))
+	} else if !anyHolder {
+		c.due = time.Now().Add(convertEvery)
 	}
 	c.update(func() {
 		c.noHolder = !anyHolder && failure == nil
 		c.failure = failure
 		switch {
-		case failure == nil || !anyHolder && isWhole(s.k.env.Items()):
+		case failure == nil || isWhole(s.k.env.Items()) && (!anyHolder || c.left == 0):
 			c.left, c.since, c.stalled = 0, time.Time{}, time.Time{}
 		case c.stalled.IsZero():
 			c.stalled = time.Now()

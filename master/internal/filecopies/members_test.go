@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/api/fileserver"
@@ -205,7 +206,7 @@ func TestRemoval(t *testing.T) {
 		w.withhold(nodes[2])
 		w.put(10, 2)
 		require.ErrorContains(t, tryRemoval(nodes[0]), "has 1 files that would be left on less than a majority")
-		require.ErrorContains(t, tryRemoval(nodes[1]), "stop master "+nodes[1].Address, "not the leader, which answers")
+		require.ErrorContains(t, tryRemoval(nodes[1]), "master "+nodes[1].Address+" has", "not the leader, which answers")
 		require.NoError(t, tryRemoval(nodes[2]), "it has nothing that the others lack")
 		w.kill(nodes[1])
 		require.NoError(t, tryRemoval(nodes[1]), "a dead master")
@@ -272,6 +273,31 @@ func (w *world) stallConversion() (plain string) {
 	return plain
 }
 
+func TestGrowth_FilesThatWereGivenUpReturn(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		t, ctx := w.t, w.t.Context()
+		plain := w.stallConversion()
+		nodes := w.nodes()
+		w.kill(nodes[0])
+		w.elect(nodes[1])
+		require.NoError(t, w.leading().Prepare(ctx, true))
+		time.Sleep(5 * time.Second)
+		require.Empty(t, nodes[1].problems())
+
+		w.start(nodes[0])
+		time.Sleep(2 * passEvery)
+		assert.Equal(t, []string{"files-single-copy"}, nodes[1].problems())
+		refusal := w.leading().GuardRemoval(ctx, nodes[0].ID, nil)
+		require.ErrorContains(t, refusal, "keep this master running")
+
+		nodes[1].free.Store(diskBytes)
+		nodes[2].free.Store(diskBytes)
+		w.requireSettled()
+		w.kill(nodes[0])
+		w.requireFiles(map[string][]byte{plain: []byte(strings.Repeat("x", 5000))})
+	})
+}
+
 func TestMove_WaitsForUnconvertedFiles(t *testing.T) {
 	for leader := range 2 {
 		inWorld(t, 1, func(w *world) {
@@ -280,7 +306,7 @@ func TestMove_WaitsForUnconvertedFiles(t *testing.T) {
 			nodes, bucket := w.nodes(), filestore.Dir(filepath.Join(w.root, "bucket"))
 			w.useShared(bucket)
 			w.elect(nodes[leader])
-			_, err := fileserver.Move(ctx, filestore.Dir(nodes[2].dir), bucket)
+			_, err := fileserver.Move(ctx, filestore.Dir(nodes[2].dir), bucket, nil)
 			require.NoError(t, err)
 			time.Sleep(time.Minute)
 			require.ErrorContains(t, w.leading().Prepare(ctx, false), "on master "+nodes[0].Address)
@@ -291,7 +317,7 @@ func TestMove_WaitsForUnconvertedFiles(t *testing.T) {
 			require.ErrorContains(t, w.leading().Prepare(ctx, false), "another master may have the files")
 
 			w.start(nodes[0])
-			_, err = fileserver.Move(ctx, filestore.Dir(nodes[0].dir), bucket)
+			_, err = fileserver.Move(ctx, filestore.Dir(nodes[0].dir), bucket, nil)
 			require.NoError(t, err)
 			require.NoError(t, w.leading().Prepare(ctx, false))
 			require.FileExists(t, filepath.Join(string(bucket), plain))
@@ -306,7 +332,7 @@ func TestMove_UnconvertedFilesCanBeGivenUp(t *testing.T) {
 		w.stallConversion()
 		bucket := filestore.Dir(filepath.Join(w.root, "bucket"))
 		w.useShared(bucket)
-		_, err := fileserver.Move(ctx, filestore.Dir(w.nodes()[2].dir), bucket)
+		_, err := fileserver.Move(ctx, filestore.Dir(w.nodes()[2].dir), bucket, nil)
 		require.NoError(t, err)
 		require.NoError(t, w.leading().Prepare(ctx, true))
 
@@ -323,7 +349,7 @@ func TestMove_IntoTheDirectoryOfAMaster(t *testing.T) {
 		link := filepath.Join(w.root, "link")
 		w.useShared(filestore.Dir(link))
 		require.NoError(t, os.Symlink(nodes[0].dir, link))
-		_, err := fileserver.Move(ctx, filestore.Dir(nodes[1].dir), w.shared)
+		_, err := fileserver.Move(ctx, filestore.Dir(nodes[1].dir), w.shared, nil)
 		require.NoError(t, err)
 
 		w.kill(nodes[2]) // a whole store has no plain files that it could hold
@@ -341,14 +367,14 @@ func TestMove_FreesEveryMaster(t *testing.T) {
 		bucket := filestore.Dir(filepath.Join(w.root, "bucket"))
 
 		// The first move comes from a master that lacks a file, and before the restart.
-		moved, err := fileserver.Move(ctx, filestore.Dir(nodes[2].dir), bucket)
+		moved, err := fileserver.Move(ctx, filestore.Dir(nodes[2].dir), bucket, nil)
 		require.NoError(t, err)
 		require.Equal(t, 1, moved.Files)
 		w.requireFiles(map[string][]byte{early: []byte("early")})
 		w.useShared(bucket)
 		require.ErrorContains(t, w.leading().Prepare(ctx, false), "1 files have not been moved")
 
-		_, err = fileserver.Move(ctx, filestore.Dir(nodes[1].dir), bucket)
+		_, err = fileserver.Move(ctx, filestore.Dir(nodes[1].dir), bucket, nil)
 		require.NoError(t, err)
 		require.NoError(t, w.leading().Prepare(ctx, false))
 		w.setLagging(nodes[2], false)

@@ -1,6 +1,7 @@
 package filecopies
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -79,15 +80,23 @@ func (k *Keeper) Problems() (list []offer.Problem) {
 func (c *conversion) problems() []offer.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	isStalled := !c.stalled.IsZero()
+	has := fmt.Sprintf("has %d files", c.left)
 	if c.left == 0 {
-		return nil
+		if !isStalled || !errors.Is(c.failure, errSilent) {
+			return nil
+		}
+		has = "may have files" // their holder has not answered this leader
 	}
-	p := offer.Problem{Code: "files-single-copy", Severity: offer.SeverityWarning, Kind: "cluster", Since: c.since,
-		Message: fmt.Sprintf("has %d files on only one master, and is copying them", c.left),
-		Advice:  "Keep the first master and its directory until this problem is gone."}
-	if !c.stalled.IsZero() && time.Since(c.stalled) >= giveUpAfter {
+
+	p := offer.Problem{Code: "files-single-copy", Severity: offer.SeverityWarning, Kind: "cluster", Since: cmp.Or(c.since, c.stalled),
+		Message: has + " on only one master, and is copying them",
+		Advice:  "Start the masters that are down. Keep the first master and its directory until this problem is gone."}
+	if isStalled {
+		p.Message = fmt.Sprintf("%s on only one master, and cannot copy them: %v", has, c.failure)
+	}
+	if isStalled && time.Since(c.stalled) >= giveUpAfter {
 		p.Severity = offer.SeverityCritical
-		p.Message = fmt.Sprintf("has %d files on only one master, and cannot copy them: %v", c.left, c.failure)
 	}
 	return []offer.Problem{p}
 }

@@ -82,7 +82,7 @@ func (s *Store) GuardRemoval(ctx context.Context, id string, remove func() error
 
 func refuseRemoval(leaving election.Member, why string) error {
 	return offer.Refuse(offer.ReasonConditionFailed, fmt.Sprintf("master %s %s; meros status says what the others lack, and why; "+
-		"repeat this when they have all, or stop master %[1]s to remove it regardless", leaving.Address, why))
+		"keep this master running, and repeat this when they have all", leaving.Address, why))
 }
 
 func (s *Store) holdsPlainFiles(ctx context.Context, m election.Member) bool {

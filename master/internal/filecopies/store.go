@@ -277,6 +277,8 @@ func (s *Store) Prepare(ctx context.Context, resume bool) error {
 		err = s.finishMove(ctx, resume)
 	case resume:
 		err = s.markWhole(ctx, true)
+	default:
+		_, err = s.checkHolders(ctx, false)
 	}
 	if err != nil || !resume {
 		return err
