@@ -1,9 +1,7 @@
 package queue
 
 import (
-	"hash/maphash"
 	"slices"
-	"sync/atomic"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
 	"github.com/meros-project/meros/framework/internal/sparse"
@@ -19,10 +17,8 @@ import (
 type Preparer struct {
 	sparse.Encoder
 
-	last [16]atomic.Value // *preparedTemplate, by a hash of the function's name
+	last sparse.Memo // of *preparedTemplate, by function
 }
-
-var nameSeed = maphash.MakeSeed()
 
 // A preparedTemplate is valid under cfg, and shares no memory with a submitter. It is never changed.
 type preparedTemplate struct {
@@ -37,8 +33,7 @@ func (p *Preparer) prepare(s Spec, cfg *core.Config) (item, error) {
 		return prepareItem(s, cfg, &p.Encoder)
 	}
 
-	cache := &p.last[maphash.String(nameSeed, t.Task.Name)%uint64(len(p.last))]
-	last, _ := cache.Load().(*preparedTemplate)
+	last, _ := p.last.Load(t.Task.Name).(*preparedTemplate)
 	if last != nil && last.cfg == cfg && sameCall(t, &last.task) && hasValidOwnFields(t) {
 		return item{Spec: s, text: last.text, prepared: &last.task}, s.validateText()
 	}
@@ -48,7 +43,7 @@ func (p *Preparer) prepare(s Spec, cfg *core.Config) (item, error) {
 		shared := *t
 		setOwnFields(&shared, &core.Task{})
 		last = &preparedTemplate{cfg: cfg, task: plain.Clone(shared), text: it.text}
-		cache.Store(last)
+		p.last.Store(t.Task.Name, last)
 		it.prepared = &last.task
 	}
 	return it, err
