@@ -21,7 +21,7 @@ func TestBasicPackagesLinkLittle(t *testing.T) {
 	t.Parallel()
 	common := []string{module, "github.com/vmihailenco/", "go.etcd.io/bbolt", "golang.org/x/sys", "golang.org/x/text"}
 	metrics := []string{"github.com/prometheus/", "github.com/beorn7/perks", "github.com/cespare/xxhash", "github.com/munnerz/goautoneg",
-		"google.golang.org/protobuf", "golang.org/x/time"}
+		"github.com/pandatix/go-abnf", "google.golang.org/protobuf", "golang.org/x/time"}
 	isolation := []string{"github.com/landlock-lsm/", "kernel.org/pub/linux/libs/security/libcap/psx", "github.com/moby/sys/capability",
 		"github.com/vishvananda/", "github.com/klauspost/compress", "github.com/ulikunitz/xz", "golang.org/x/net"}
 	backups := []string{"filippo.io/age", "filippo.io/hpke", "golang.org/x/crypto"}
