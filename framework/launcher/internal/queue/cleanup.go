@@ -61,11 +61,17 @@ func (j *record) isCleanup() bool {
 // withinCleanup reports whether a job or an ancestor is a clean-up.
 func (t jobTable) withinCleanup(j *record) bool { return t.firstAbove(j, (*record).isCleanup) != nil }
 
-// precedesCleanup reports whether the end of a job may start a clean-up, of its own or of an ancestor.
-// Such a job is not released from a silent slave: the clean-up could run before the step that it
-// undoes (F9).
+// precedesCleanup reports whether the end of a job may start a clean-up or a final call, of its own or
+// of an ancestor. Such a job is not released from a silent slave: the clean-up could run before the step
+// that it undoes (F9).
 func (t jobTable) precedesCleanup(j *record) bool {
-	return t.firstAbove(j, func(up *record) bool { return len(up.cleanups()) > 0 }) != nil
+	return t.firstAbove(j, (*record).hasLastCalls) != nil
+}
+
+// hasLastCalls reports whether clean-ups or final calls follow a job's end. A settled job keeps its
+// final calls only for a retry.
+func (j *record) hasLastCalls() bool {
+	return len(j.cleanups()) > 0 || len(j.finals()) > 0 && !j.settled()
 }
 
 // cancelOrphans cancels the descendants that have outlived a job's children, and reports whether any
@@ -84,18 +90,23 @@ func (q *Queue) cancelOrphans(j *record) (open bool) {
 	return open
 }
 
-// orphanSettled lets the clean-ups of an ancestor go on after the end of a job whose parent has ended.
+// orphanSettled lets the clean-ups or final calls of an ancestor go on after the end of a job whose parent
+// has ended.
 func (q *Queue) orphanSettled(j *record) {
 	parent := q.jobs.parentOf(j)
 	ancestor := q.jobs.firstAbove(parent, func(up *record) bool { return !up.settled() })
-	if ancestor != nil && ancestor != parent && ancestor.unwinding() && !ancestor.finished() {
+	if ancestor == nil || ancestor == parent || ancestor.finished() {
+		return
+	}
+	if ancestor.unwinding() || ancestor.finalizing() {
 		q.finishCancelled(ancestor)
 	}
 }
 
-// awaitsKilledSteps reports whether only the end of its steps keeps a job from its clean-ups.
+// awaitsKilledSteps reports whether only the end of its steps keeps a job from its clean-ups or
+// final calls.
 func (x *index) awaitsKilledSteps(j *record) bool {
-	return len(j.cleanups()) > 0 && j.ending() && !slices.ContainsFunc(x.childrenIn(j, openStates), (*record).isCleanup)
+	return j.hasLastCalls() && j.ending() && !slices.ContainsFunc(x.childrenIn(j, openStates), (*record).isCleanup)
 }
 
 // unwinding reports whether a job's clean-ups have begun.

@@ -94,7 +94,7 @@ func (q *Queue) finalize(j *record) bool {
 		q.endFlow(j)
 	}
 
-	if q.index.openChildren(j) > 0 || q.startNextFinal(j) {
+	if q.index.openChildren(j) > 0 || q.cancelOrphans(j) || q.startNextFinal(j) {
 		q.advance(j)
 		return true
 	}

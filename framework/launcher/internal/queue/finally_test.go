@@ -46,6 +46,51 @@ func TestFinal_RunsLastFirstThroughTakeovers(t *testing.T) {
 	}
 }
 
+// The slave confirms no kill until the test ends the attempt itself.
+func TestFinal_WaitsForTheEndOfSteps(t *testing.T) {
+	for name, c := range map[string]struct {
+		step   offer.TaskID
+		script string
+	}{
+		"Attempt":  {"a.3", "cancel a"},
+		"Cancel":   {"a:c", "suspend a.3 children=c\ncancel a"},
+		"Deadline": {"a:c", "suspend a.3 children=c\npass for=2h"},
+		"Failure":  {"a:c", "suspend a.3 children=c more=1\nfail a.4 error=full"},
+		"Orphan": {"a:c:g", "suspend a.3 children=c\nsuspend a:c children=g more=1\n" +
+			"fail a:c.2 permanent=1\nfail a.4 error=full"},
+		"OrphanAfterSuccess": {"a:c:g", "suspend a.3 children=c\nsuspend a:c children=g more=1\n" +
+			"fail a:c.2 permanent=1\nfinish a.4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, meanwhile := range []string{"pass for=1m", "takeover\npass for=1m"} {
+				p := newPlayer(t)
+				p.silent = true
+				p.run(notifyTwice + c.script + "\n" + meanwhile)
+				require.Equal(t, []offer.TaskID{c.step}, p.runningIDs(), meanwhile)
+				if c.step != "a.3" { // the job would be running, not waiting
+					require.Contains(t, p.q.why(p.q.jobs["a"]), "final calls once its children have ended")
+				}
+
+				p.run("finish " + string(c.step))
+				require.Equal(t, []offer.TaskID{"a:second~end1~cleanup"}, p.runningIDs(), meanwhile)
+			}
+		})
+	}
+}
+
+func TestFinal_CanBeRetriedWhileItsJobWaits(t *testing.T) {
+	p := newPlayer(t)
+	p.run(notifyTwice + "finish a.3 result=7\npostpone a:second~end1~cleanup for=1h")
+	require.Equal(t, backingOff, p.q.jobs["a:second~end1~cleanup"].state)
+	require.Contains(t, p.run("retry a:second~end1~cleanup"), "launch a:second~end1~cleanup.2")
+
+	p.run("fail a:second~end1~cleanup.2 permanent=1")
+	require.Contains(t, p.run("retry a:second~end1~cleanup"), "launch a:second~end1~cleanup.3")
+	require.Equal(t, "7", string(p.givenTo("a:second~end1~cleanup.3").Ending.Data))
+	require.NotContains(t, p.run("finish a:first~end1~cleanup\nfinish a:second~end1~cleanup.3"), "failed")
+	require.Contains(t, p.run("lookup a"), "succeeded")
+}
+
 func TestFinal_LeavesTheJobRetriable(t *testing.T) {
 	p := newPlayer(t)
 	p.run("start\nsubmit a\nsuspend a workflow=1 final=n\nfail a.2 error=full\nfail a:n~end1~cleanup permanent=1\ntakeover")
