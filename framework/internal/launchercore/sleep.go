@@ -54,10 +54,11 @@ func (c *Core) decideSleep(u *unit, r *envelope.Report) (again bool, until time.
 	case len(u.ensureCarried().Answers) >= envelope.MaxWaits:
 		why = fmt.Sprintf("it sleeps too often (allowed: at most %d times); return task.RetryAfter to poll without end", envelope.MaxWaits)
 	default:
-		u.carried.Answers = append(u.carried.Answers, envelope.Answer{ID: r.Wait.ID})
+		answer, end := answerSleep(r.Wait, c.now)
+		u.carried.Answers = append(u.carried.Answers, answer)
 		u.carried.UniqueIDs = r.UniqueIDs
 		u.asleep = true
-		return true, c.now.Add(r.Wait.For), "it sleeps"
+		return true, end, "it sleeps"
 	}
 	u.failures++
 	u.carried = nil
@@ -66,6 +67,18 @@ func (c *Core) decideSleep(u *unit, r *envelope.Report) (again bool, until time.
 	st.Message = why
 	st.Data = envelope.Report{Kind: envelope.Error, Text: why, Permanent: true}.Encode()
 	return false, time.Time{}, why
+}
+
+// answerSleep returns how and when a sleep that begins now ends. The deadline of its context may come first.
+func answerSleep(w *envelope.Wait, now time.Time) (answer envelope.Answer, end time.Time) {
+	answer = envelope.Answer{ID: w.ID, Due: w.Deadline.Resolve(now.UnixNano())}
+	left := time.Duration(answer.Due - now.UnixNano())
+	if w.Deadline == nil || left >= w.For {
+		return answer, now.Add(w.For)
+	}
+
+	answer.Signal = envelope.Expired
+	return answer, now.Add(max(left, 0))
 }
 
 // wake ends a unit's sleep, and has its next attempt get what the earlier ones have left.

@@ -79,6 +79,37 @@ func TestSleep_OutlastsATakeoverAndALoss(t *testing.T) {
 	}
 }
 
+func TestSleep_EndsAtTheDeadlineOfItsContext(t *testing.T) {
+	sleep := func(s *sleeper, id string, d envelope.Deadline) Outcome {
+		wait := &envelope.Wait{ID: id, For: time.Hour, Deadline: &d}
+		return s.end(offer.Killed, envelope.Report{Kind: envelope.Suspended, Wait: wait}.Encode())
+	}
+	first := newSleeper(t, Progress{})
+	require.NotNil(t, first.launchAfter(0))
+	due := first.now.Add(90 * time.Minute).UnixNano()
+	want := []envelope.Answer{{ID: "a", Due: due}, {ID: "b", Signal: envelope.Expired, Due: due}}
+
+	sleep(first, "a", envelope.Deadline{In: 90 * time.Minute})
+	require.Equal(t, want[:1], first.launchAfter(time.Hour).Answers)
+	sleep(first, "b", envelope.Deadline{In: 90 * time.Minute, Due: due})
+
+	fixture, err := os.ReadFile("testdata/progress-deadline.json")
+	require.NoError(t, err)
+	var stored Progress
+	require.NoError(t, json.Unmarshal(fixture, &stored))
+	restored := newSleeper(t, stored)
+	require.Nil(t, restored.launchAfter(time.Hour))
+
+	for _, s := range []*sleeper{first, restored} {
+		require.Nil(t, s.launchAfter(29*time.Minute))
+		require.Equal(t, want, s.launchAfter(time.Minute).Answers)
+
+		s.pass(new(strings.Builder), time.Minute)
+		sleep(s, "late", envelope.Deadline{Due: due})
+		require.Equal(t, envelope.Expired, s.launchAfter(0).Answers[2].Signal)
+	}
+}
+
 func TestSleep_OtherWaitsFailWithTheCause(t *testing.T) {
 	worn := Progress{Envelope: string(envelope.Attempt{Answers: make([]envelope.Answer, envelope.MaxWaits)}.Encode())}
 	for cause, wait := range map[string]*envelope.Wait{"children": nil, "signals": {ID: "w", Signal: "go"}, "too often": {ID: "w"}} {
