@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -105,5 +106,38 @@ func TestServices_UnheardSlaves(t *testing.T) {
 		w := begin(t)
 		w.line("operate gone slave=s-2")
 		require.Empty(t, w.core.View().UnheardSlaves())
+	})
+}
+
+// A slave that has rebooted reports no task, so only a full copy removes its endpoints.
+func TestServices_UnheardSlaveReturnsBeforeOthers(t *testing.T) {
+	comeBack := func(w serviceWorld, n int) []string {
+		args := []string{fmt.Sprint("s-", n), fmt.Sprint("host-", n), "cpus:4;mem:4096;ports:[31000-32000]"}
+		return w.send(ConnID(n), w.message("reregister", args))
+	}
+	// begin leaves s-1 to s-3 unheard, and c4 following.
+	begin := func(t *testing.T, slaves int) serviceWorld {
+		w := newServiceWorld(t, slaves)
+		w.lead()
+		for n := 4; n <= slaves; n++ {
+			comeBack(w, n)
+		}
+		w.line("idle 2m")
+		w.send(4, &message.FollowServices{Begin: true})
+		require.Len(t, w.core.View().UnheardSlaves(), 3)
+		return w
+	}
+
+	t.Run("SmallCluster", func(t *testing.T) {
+		w := begin(t, 10)
+		w.expect(comeBack(w, 1), "c4 reset all unheard:s-2 unheard:s-3")
+	})
+	t.Run("LargeClusterSharesOneCopy", func(t *testing.T) {
+		w := begin(t, maxFullCopies+4)
+		w.expect(comeBack(w, 1))
+		w.expect(comeBack(w, 2))
+		w.now = w.now.Add(returnBatch)
+		w.expect(w.drain(w.core.Step(w.now, Tick{}, nil)), "c4 reset unheard:s-3")
+		w.expect(comeBack(w, 3), "c4 reset")
 	})
 }

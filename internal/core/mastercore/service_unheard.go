@@ -17,6 +17,8 @@ const (
 	maxUnheard = 256
 	// unheardStep lets slaves that were given up together expire together, with one full copy.
 	unheardStep = moment(10 * time.Second)
+	// returnBatch lets the slaves that return to a large cluster share one full copy.
+	returnBatch = 5 * time.Second
 )
 
 // addUnheard makes a slave unheard for what is left of fallbackTime.
@@ -39,10 +41,7 @@ func (c *Core) trackUnheard(s *slave, to slaveState) {
 	case to == slaveUnreachable && s.state == slaveRecovering:
 		c.addUnheard(s.info.ID, 0)
 	case to == slaveRegistered:
-		// Its report corrects the clients' lists, so many slaves that return share one full copy.
-		if c.dropUnheard(s.info.ID) && len(c.services.unheard) == 0 {
-			c.sendFullCopies()
-		}
+		c.endUnheardOnReturn(s.info.ID)
 	case to == slaveGone || to == slaveAbsent:
 		c.endUnheard(s.info.ID)
 	}
@@ -53,6 +52,28 @@ func (c *Core) endUnheard(id offer.SlaveID) {
 	if c.dropUnheard(id) {
 		c.sendFullCopies()
 	}
+}
+
+// endUnheardOnReturn has the clients drop the endpoints that a returning slave has not reported. Only a
+// full copy does that, because the leader never knew them.
+func (c *Core) endUnheardOnReturn(id offer.SlaveID) {
+	if !c.dropUnheard(id) {
+		return
+	}
+
+	sv := &c.services
+	switch {
+	case len(sv.unheard) == 0 || c.counts.admitted <= maxFullCopies:
+		c.sendFullCopies()
+	case !sv.batchesReturns:
+		sv.batchesReturns = true
+		c.timers.set(timerReturnBatch, 0, c.in(returnBatch))
+	}
+}
+
+func (c *Core) endReturnBatch() {
+	c.services.batchesReturns = false
+	c.sendFullCopies()
 }
 
 func (c *Core) dropUnheard(id offer.SlaveID) (dropped bool) {

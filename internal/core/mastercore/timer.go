@@ -30,6 +30,7 @@ const (
 	timerAbsence
 	timerFallback
 	timerUnheard
+	timerReturnBatch
 	timerResume
 	timerSlaveIDs
 	timerOverruled
@@ -132,6 +133,8 @@ func (c *Core) runTimers() {
 			c.expireFallback()
 		case timerUnheard:
 			c.endUnheard(c.slaves.get(uint32(t.of)).info.ID)
+		case timerReturnBatch:
+			c.endReturnBatch()
 		case timerResume:
 			c.resumeByItself()
 		case timerSlaveIDs:
