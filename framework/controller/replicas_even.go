@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/slavefield"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A GroupBy without a number counts only the groups that have a copy, so a set that starts before its
@@ -65,7 +66,8 @@ func (s *replicaSet) evenOut() {
 func (r *Replicas) groupedBy() string {
 	movable := r.MaxSurge > 0 && r.Task.Slave == "" && len(r.Task.Preferences) < offer.MaxPreferences
 	countsOthers := r.Task.Set != ""
-	if !movable || countsOthers {
+	// A spare copy with Preempt could displace other work at each attempt, only to be stopped.
+	if !movable || countsOthers || r.Task.Preempt || usesSlaveData(&r.Task.Task) {
 		return ""
 	}
 	for _, k := range r.Task.Constraints {
@@ -74,6 +76,17 @@ func (r *Replicas) groupedBy() string {
 		}
 	}
 	return ""
+}
+
+// usesSlaveData reports whether a task has a volume that it would leave behind on its slave.
+func usesSlaveData(t *offer.Task) bool {
+	mounts := t.Volumes
+	if t.Executor != nil {
+		mounts = slices.Concat(mounts, t.Executor.Volumes)
+	}
+	onSlave := func(v offer.Volume) bool { return v.HostPath != "" || v.Shared != "" || v.Persistent != "" }
+	isVolume := func(r resource.Resource) bool { return r.Volume != nil }
+	return slices.ContainsFunc(mounts, onSlave) || slices.ContainsFunc(t.Resources, isVolume)
 }
 
 func (m *mover) spareIsStopping() bool {

@@ -119,6 +119,38 @@ func TestGroupBy_StartsNothingInVain(t *testing.T) {
 	}
 }
 
+func TestGroupBy_MovesOnlyHarmlessCopies(t *testing.T) {
+	mounting := func(v offer.Volume) setSpec {
+		s := byHost(2)
+		v.ContainerPath = "data"
+		s.Mounts = []offer.Volume{v}
+		return s
+	}
+	preempting := byHost(2)
+	preempting.Preempt = true
+	stays, moves := []int{2, 0}, []int{1, 1}
+
+	for name, test := range map[string]struct {
+		set  setSpec
+		want []int
+	}{
+		"Preempt":     {preempting, stays},
+		"HostPath":    {mounting(offer.Volume{HostPath: "/srv/data"}), stays},
+		"Shared":      {mounting(offer.Volume{Shared: "data"}), stays},
+		"Persistent":  {mounting(offer.Volume{Persistent: "data"}), stays},
+		"SandboxPath": {mounting(offer.Volume{SandboxPath: "tmp"}), moves},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneSlave(t, "8", func(c *setCluster) {
+				rollOut(c, test.set)
+				c.AddSlaves(slavesIn("z1", 1, "8"))
+				c.Run(2 * time.Minute)
+				require.Equal(t, test.want, copiesBySlave(c))
+			})
+		})
+	}
+}
+
 func TestGroupBy_MovedCopyIsNotPinned(t *testing.T) {
 	onOneSlave(t, "8", func(c *setCluster) {
 		rollOut(c, byHost(2))
