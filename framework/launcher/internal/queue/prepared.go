@@ -7,7 +7,6 @@ import (
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/internal/base/plain"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -39,14 +38,26 @@ func (p *Preparer) prepare(s Spec, cfg *core.Config) (item, error) {
 	}
 
 	it, err := prepareItem(s, cfg, &p.Encoder)
-	if err == nil && len(it.text) <= offer.MaxText {
-		shared := *t
-		setOwnFields(&shared, &core.Task{})
-		last = &preparedTemplate{cfg: cfg, task: plain.Clone(shared), text: it.text}
+	hasOnlyAmounts := slices.EqualFunc(t.Task.Resources, t.Task.Resources, sameScalar)
+	if err == nil && hasOnlyAmounts && len(it.text) <= offer.MaxText {
+		last = &preparedTemplate{cfg: cfg, task: copyTemplate(*t), text: it.text}
 		p.last.Store(t.Task.Name, last)
 		it.prepared = &last.task
 	}
 	return it, err
+}
+
+// copyTemplate returns a deep copy of a plain call whose resources are amounts, without its own fields.
+func copyTemplate(t core.Task) core.Task {
+	setOwnFields(&t, &core.Task{})
+	if t.Retry != nil {
+		t.Retry = new(*t.Retry)
+	}
+	k := &t.Task
+	k.Resources, k.Limits = slices.Clone(k.Resources), slices.Clone(k.Limits)
+	k.Executor = new(*k.Executor)
+	k.Executor.Labels = slices.Clone(k.Executor.Labels)
+	return t
 }
 
 // hasValidOwnFields reports whether a plain call is valid if its template is. A call near the size limit
