@@ -3,6 +3,7 @@ package launcher
 import (
 	"context"
 	"net/http"
+	"strconv"
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -62,6 +63,22 @@ func (l *Launcher) Skip(ctx context.Context, id string) error {
 func (l *Launcher) CancelWithoutCleanups(ctx context.Context, id string) error {
 	_, err := l.admin(ctx, queue.Admin{Op: queue.CancelWithoutCleanups, ID: id})
 	return err
+}
+
+// requeue takes the parameter "attempt", which spares any other attempt.
+func (a *api) requeue(r *http.Request) (any, error) {
+	op := queue.Admin{Op: queue.Requeue}
+	if query := r.URL.Query(); query.Has("attempt") {
+		var err error
+		if op.Attempt, err = strconv.Atoi(query.Get("attempt")); err != nil || op.Attempt < 1 {
+			return nil, invalid("parameter attempt=%.40q: must be a number from 1", query.Get("attempt"))
+		}
+	}
+	return a.change(func(ctx context.Context, id string) error {
+		op.ID = id
+		_, err := a.l.admin(ctx, op)
+		return err
+	})(r)
 }
 
 // changeWith is api.change for a request with a body.

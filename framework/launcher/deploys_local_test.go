@@ -211,7 +211,11 @@ func (p *workerProcess) flush() error {
 		if st.State.Terminal() {
 			p.open--
 		}
-		if envelope.ParseLocalStep(st.Data) != nil {
+		report := st.Data
+		for e := range warmcall.Entries(st.Data) { // a local step has a slot's status to itself
+			report = e.Data
+		}
+		if envelope.ParseLocalStep(report) != nil {
 			p.d.real.reported++
 		}
 		require.NoError(p.d.t, p.slave.Update(st))
@@ -244,13 +248,17 @@ func (p *workerProcess) run(slave *executor.Session, event func() error) error {
 
 func (p *workerProcess) Launch(ctx context.Context, s *executor.Session, t offer.Task) error {
 	return p.run(s, func() error {
-		head, _ := envelope.Split(t.Data)
-		given, err := envelope.ParseAttempt(head)
-		require.NoError(p.d.t, err)
-		p.d.real.envelopes[cmp.Or(given.Job, string(t.ID))] = given
+		p.noteEnvelope(t.ID, t.Data)
 		p.open++
 		return p.worker.Launch(ctx, p.session, t)
 	})
+}
+
+func (p *workerProcess) noteEnvelope(attempt offer.TaskID, data []byte) {
+	head, _ := envelope.Split(data)
+	given, err := envelope.ParseAttempt(head)
+	require.NoError(p.d.t, err)
+	p.d.real.envelopes[cmp.Or(given.Job, string(attempt))] = given
 }
 
 func (p *workerProcess) Kill(ctx context.Context, s *executor.Session, id offer.TaskID, policy offer.KillPolicy) error {
@@ -261,7 +269,12 @@ func (p *workerProcess) Kill(ctx context.Context, s *executor.Session, id offer.
 type hostedWorker struct{ *workerProcess }
 
 func (p hostedWorker) Message(ctx context.Context, s *executor.Session, data []byte) error {
-	return p.run(s, func() error { return p.worker.Message(ctx, p.session, data) })
+	return p.run(s, func() error {
+		for e := range warmcall.Entries(data) {
+			p.noteEnvelope(e.Attempt, e.Data)
+		}
+		return p.worker.Message(ctx, p.session, data)
+	})
 }
 
 func (p *workerProcess) Shutdown(ctx context.Context, s *executor.Session) error {

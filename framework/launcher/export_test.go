@@ -1,6 +1,11 @@
 package launcher
 
-import "github.com/meros-project/meros/framework/launcher/internal/queue"
+import (
+	"errors"
+
+	"github.com/meros-project/meros/framework/internal/launchercore"
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+)
 
 // SendAdmin is the methods of admin.go without blocking, for simulated clusters.
 func (l *Launcher) SendAdmin(op queue.Admin, done func(queue.Answer, error)) {
@@ -9,12 +14,12 @@ func (l *Launcher) SendAdmin(op queue.Admin, done func(queue.Answer, error)) {
 	}
 }
 
-// CheckQueue returns the broken invariants of the queue, if this instance leads.
+// CheckQueue returns the broken invariants of the queue and the placement core, if this instance leads.
 func (l *Launcher) CheckQueue() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if ld := l.leader(); ld.serving() {
-		return ld.queue.(*queue.Queue).Check()
+		return errors.Join(ld.queue.(*queue.Queue).Check(), l.core.(*launchercore.Core).Check())
 	}
 	return nil
 }

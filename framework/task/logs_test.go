@@ -43,7 +43,7 @@ func TestCallOutput_OutlastsItsWorker(t *testing.T) {
 	}
 	output := func(id string) (string, error) {
 		var lines strings.Builder
-		err := op.Output(ctx, seen(ctx, t, op, id), &lines, client.OutputOptions{Call: true})
+		err := op.Output(ctx, seen(ctx, t, l, op, id), &lines, client.OutputOptions{Call: true})
 		return lines.String(), err
 	}
 	for n, id := range attempts {

@@ -2,11 +2,13 @@ package task_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -40,12 +43,17 @@ func operator(t *testing.T, c *clustertest.Cluster) *client.Client {
 }
 
 // seen returns an attempt as the command and the console see it, once it has ended.
-func seen(ctx context.Context, t *testing.T, op *client.Client, id string) (found client.Task) {
+func seen(ctx context.Context, t *testing.T, l *launcher.Launcher, op *client.Client, id string) (found client.Task) {
+	call, _, _ := strings.Cut(id, ".")
+	j, err := l.Inspect(ctx, call)
+	require.NoError(t, err)
+	slot := j.History[slices.IndexFunc(j.History, func(a job.Attempt) bool { return a.Task == id })].Slot
+
 	testenv.Eventually(t, "the end of task "+id, func() bool {
-		var err error
-		found, err = op.FindTask(ctx, "", id)
+		found, err = op.FindTask(ctx, "", cmp.Or(slot, id))
 		return err == nil && found.State.Terminal()
 	})
+	found.ID, found.Slot = offer.TaskID(id), offer.TaskID(slot)
 	return found
 }
 
@@ -114,11 +122,11 @@ func TestOperatorSeesErrorAndLog(t *testing.T) {
 		ctx, op, f := deadline(t), operator(t, c), script.With(o)
 		_, err := f.Call(ctx, l, "failed", scene{Do: "permanent"})
 		require.Error(t, err)
-		require.Equal(t, "wrapped: no such customer", seen(ctx, t, op, "failed").Message)
+		require.Equal(t, "wrapped: no such customer", seen(ctx, t, l, op, "failed").Message)
 
 		_, err = f.Call(ctx, l, "parent", scene{Do: "sum", N: 1, Warm: o.Warm})
 		require.NoError(t, err)
-		suspended := seen(ctx, t, op, "parent")
+		suspended := seen(ctx, t, l, op, "parent")
 		require.Equal(t, offer.Killed, suspended.State, "it has not failed")
 		require.Contains(t, suspended.Message, "suspended until its children have ended")
 
@@ -127,7 +135,7 @@ func TestOperatorSeesErrorAndLog(t *testing.T) {
 			require.NoError(t, err)
 		}
 		var lines strings.Builder
-		require.NoError(t, op.Output(ctx, seen(ctx, t, op, "log-1"), &lines, client.OutputOptions{Call: true}))
+		require.NoError(t, op.Output(ctx, seen(ctx, t, l, op, "log-1"), &lines, client.OutputOptions{Call: true}))
 		require.Regexp(t, `^\S+ \S+ INFO working function=script job=log-1 task=log-1 n=1\n$`, lines.String())
 	})
 }

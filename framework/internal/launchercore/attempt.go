@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -26,6 +27,10 @@ func (c *Core) indexAttempt(m *member) {
 // handleStatus applies a status to its attempt. A repeated status changes nothing.
 func (c *Core) handleStatus(st *offer.Status) {
 	m := c.liveAttempt(st.TaskID)
+	if m == nil && warmcall.IsSlot(st.TaskID) && c.replaced[st.TaskID] == nil {
+		c.handleSlotStatus(st)
+		return
+	}
 	if m == nil {
 		c.handleUnknownStatus(st)
 		return
@@ -42,6 +47,7 @@ func (c *Core) handleStatus(st *offer.Status) {
 	m.trackVolumes(st, c.continued)
 	switch {
 	case st.State.Terminal():
+		c.noteQuickEnd(m, st)
 		c.endMember(m, st)
 		return
 	case st.State == offer.Unreachable || st.State == offer.Unknown:
@@ -230,7 +236,7 @@ func (c *Core) reconcileSilent(u *unit) {
 	var refs []Ref
 	for _, m := range u.members {
 		if !m.ended && !m.hasStatus && m.at.Task != "" {
-			refs = append(refs, Ref{m.at.Task, m.at.Slave, m.task.Task.Lease})
+			refs = append(refs, Ref{TaskOf(&m.at), m.at.Slave, m.task.Task.Lease})
 		}
 	}
 	for len(refs) > 0 && c.subscribed {

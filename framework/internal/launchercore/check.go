@@ -63,7 +63,35 @@ func (c *Core) Check() error {
 			return fmt.Errorf("slave %s has %d attempts, and %d are counted", id, n, c.slaves[id])
 		}
 	}
-	return cmp.Or(c.checkOffers(), c.checkDemands())
+	return cmp.Or(c.checkOffers(), c.checkDemands(), c.checkSeats())
+}
+
+func (c *Core) checkSeats() error {
+	all := &c.seats
+	open, handed := 0, 0
+	for _, x := range all.byID {
+		handed += x.handed
+		if x.open {
+			open++
+		}
+		isFree := x.worker != nil && slices.Contains(x.worker.kind.free, x)
+		if isFree != !x.freedAt.IsZero() || isFree && (!x.open || len(x.turns) > 0) {
+			return fmt.Errorf("seat %s is free: %v, is open: %v, and has %d turns", x.id, isFree, x.open, len(x.turns))
+		}
+	}
+	if open != all.open || handed != all.handed {
+		return fmt.Errorf("%d seats are open with %d bytes on their way, and %d with %d are counted", open, handed, all.open, all.handed)
+	}
+
+	for _, m := range c.tasks {
+		if x := all.byID[m.at.Slot]; m.isLive() && m.at.Slot != "" && (x == nil || !slices.Contains(x.turns, TurnOf(&m.at))) {
+			return fmt.Errorf("attempt %s is no turn of its slot %s", m.at.Task, m.at.Slot)
+		}
+		if u := m.unit; u.kind != nil && (u.phase != waiting || all.kinds[u.kind.key] != u.kind) {
+			return fmt.Errorf("unit %s is %s, and waits for a seat", u.id, phases[u.phase])
+		}
+	}
+	return nil
 }
 
 func (c *Core) checkDemands() (err error) {

@@ -34,6 +34,7 @@ type class struct {
 	exact          bool        // the vector is not enough: full resource lists must be matched
 	executor       *offer.Executor
 	function       string
+	seats          string // see seatClass
 	needs          offer.Needs
 	accepted       []string      // roles whose reservations it may use; none: all
 	resident       bool          // its tasks have volumes, so their resources get reserved
@@ -96,6 +97,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 	k.exact = k.costlyExecutor() || k.resident || k.slave != "" || len(k.accepted) > 0 || slices.ContainsFunc(k.want, func(r resource.Resource) bool {
 		return r.Type != resource.ScalarType || !isPlain(&r) || r.Reserved() || !slices.Contains(dimNames[:dimPorts], r.Name)
 	})
+	k.seats = k.seatClass()
 	c.classes[k.key] = k
 	return k
 }

@@ -1,6 +1,7 @@
 package launchercore
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -60,6 +61,7 @@ type Core struct {
 
 	demands  demands
 	builds   builds
+	seats    seats
 	gpuCalls []gpuCall // some may have ended
 
 	pool     offerPool
@@ -87,6 +89,7 @@ func New(cfg Config) (*Core, error) {
 	c.queue = ordered.NewTree(queueEntry.before)
 	c.timers = ordered.NewTree(unitTimer.before)
 	c.pool.reset()
+	c.seats.init()
 	c.tooFull = map[string]string{}
 	c.demands.init(c.cfg.MaxDeclared)
 	for _, name := range c.cfg.Roles {
@@ -103,12 +106,15 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	if now.After(c.now) {
 		c.now = now
 		c.forgetIdleSlaves()
+		c.forgetKinds()
+		c.forgetSeats()
 	}
 	c.out = out
 	switch ev := ev.(type) {
 	case Subscribed:
 		c.endsKept = ev.EndsKept
 		c.framework = ev.Framework
+		c.seats.prefix = cmp.Or(c.seats.prefix, ev.SlotPrefix)
 		c.repeatLookup()
 		c.handleSubscribed()
 		c.useDemands(ev.Demands)
@@ -174,7 +180,12 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.match()
 	switch ev.(type) {
 	case Submitted, SubmittedGroup, Adopted, Restored, Saved, Parked, Evicted, Released, Killed, Discounted, Regrouped, Amended, HomeKept: // these come in bursts; the next Tick declares them together
+	case Tick:
+		c.fillSeats()
+		c.emitHands()
+		c.declare()
 	default:
+		c.fillSeats()
 		c.declare()
 	}
 	c.suppressOrRevive()
@@ -200,6 +211,7 @@ func (c *Core) Deadline() time.Time {
 		sooner(b.expires)
 	}
 	sooner(c.pool.due)
+	sooner(c.seatsDue())
 	sooner(c.declarationDue())
 	sooner(c.hold.until)
 	sooner(c.avoidUntil)
@@ -251,7 +263,7 @@ func (c *Core) handleSubscribed() {
 	}
 	var refs []Ref
 	add := func(at *Placed, lease time.Duration) {
-		refs = append(refs, Ref{at.Task, at.Slave, lease})
+		refs = append(refs, Ref{TaskOf(at), at.Slave, lease})
 		if len(refs) == reconcileBatch {
 			c.effect(Reconcile{refs})
 			refs = nil
@@ -282,6 +294,7 @@ func (c *Core) handleSubscribed() {
 // handleDisconnected drops all offers, since the master has forgotten them.
 func (c *Core) handleDisconnected() {
 	c.subscribed = false
+	c.retireAll()
 	c.abortRun()
 	c.pool.reset()
 	c.hold = hold{}

@@ -19,6 +19,8 @@ type (
 		EndsKept bool
 		// Framework is the session's ID. Without it, volumes are neither labelled with it nor looked up.
 		Framework offer.FrameworkID
+		// SlotPrefix begins the IDs of this leader's slots. Without it there are none.
+		SlotPrefix string
 	}
 	// Disconnected says that the session has lost its master, and that all offers are void.
 	Disconnected struct{}
@@ -75,6 +77,8 @@ type (
 		ChecksFields bool
 		// Avoid has slaves whose programs could not run the task. The next attempt prefers others.
 		Avoid []offer.SlaveID
+		// MayShareSlot lets the next attempt run in a slot, if it is a quick warm call.
+		MayShareSlot bool
 		// Template, unless it is zero, is equal for tasks that are valid if one of them is, apart from
 		// their IDs and sizes.
 		Template uint64
@@ -90,6 +94,8 @@ type (
 		Wrap      Wrap
 		Seniority Seniority
 		Avoid     []offer.SlaveID // as in Restored
+
+		MayShareSlot bool // likewise
 	}
 	// Killed ends a task or a group. It is answered with a Refused effect if there is none of that id.
 	Killed struct {

@@ -74,6 +74,7 @@ func (c *Core) restoreRefusals(u *unit) {
 func (c *Core) unpark(ev Released) {
 	if u := c.unitOf(ev.ID); u != nil && u.parked {
 		u.parked, u.wrap = false, ev.Wrap
+		u.mayShareSlot = ev.MayShareSlot
 		c.setSeniority(u, ev.Seniority)
 		c.preferOthers(u, ev.Avoid)
 		c.enqueue(u, c.sharedBackoffUntil(u), u.backoffReason)

@@ -66,7 +66,7 @@ func (c *Core) killAgain(u *unit) {
 			continue
 		}
 		again = true
-		c.effect(Kill{Task: m.at.Task, Slave: m.at.Slave, Policy: m.killPolicy()})
+		c.killAttempt(&m.at, m.killPolicy())
 	}
 	if again {
 		u.killAt = c.now.Add(c.cfg.KillAgain)

@@ -21,12 +21,7 @@ func (c *Core) accept(s *slot) {
 		m := l.m
 		u := m.unit
 		if m.at.Task == "" { // the first member that is launched begins the attempt of its unit
-			for u.attempt++; c.collides(u); u.attempt++ {
-			}
-			u.reconcileAt = c.now.Add(c.cfg.Silence)
-			for _, other := range u.members {
-				other.at.Task, other.at.Attempt = attemptID(other.task.Task.ID, u.attempt), u.attempt
-			}
+			c.numberAttempt(u)
 		}
 		m.at.Ports = slices.Collect(l.ports.Values())
 		c.beginAttempt(m)
@@ -34,6 +29,7 @@ func (c *Core) accept(s *slot) {
 			m.build = s.build
 		}
 		c.indexAttempt(m)
+		seat := c.openSeat(m, s)
 		launching := m.outcome(Launching)
 		launching.Why = l.sizesKept
 		c.emitOutcome(launching)
@@ -61,6 +57,9 @@ func (c *Core) accept(s *slot) {
 		} else if isCall && u.checksFields {
 			markChecked(&t, s.build)
 		}
+		if seat != nil {
+			seat.describe(&t)
+		}
 		tasks = append(tasks, t)
 	}
 	refuse := offer.NoFilter
@@ -68,6 +67,16 @@ func (c *Core) accept(s *slot) {
 		refuse = c.refuseFor(c.roles[s.role])
 	}
 	c.effect(Accept{Offers: s.offers, Before: before, Tasks: tasks, Refuse: refuse, Demand: s.demand, Keys: keys})
+}
+
+// numberAttempt gives the members of a unit the IDs of its next attempt.
+func (c *Core) numberAttempt(u *unit) {
+	for u.attempt++; c.collides(u); u.attempt++ {
+	}
+	u.reconcileAt = c.now.Add(c.cfg.Silence)
+	for _, m := range u.members {
+		m.at.Task, m.at.Attempt = attemptID(m.task.Task.ID, u.attempt), u.attempt
+	}
 }
 
 // recordLaunch updates statistics and the timer after all members of a unit were launched.

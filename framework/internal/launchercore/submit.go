@@ -120,6 +120,7 @@ func (c *Core) restore(ev Restored, scope taskcheck.Scope) *unit {
 	u.gated, u.wrap = ev.Gated, ev.Wrap
 	u.appendsRetries = ev.AppendsRetries
 	u.checksFields = ev.ChecksFields
+	u.mayShareSlot = ev.MayShareSlot
 	c.setSeniority(u, ev.Seniority)
 	if warmcall.IsSuspect(&u.first.task.Task) {
 		c.markCrashSuspect(u)
@@ -176,8 +177,8 @@ func (c *Core) checkAttemptFree(id offer.TaskID) *offer.Refusal {
 	return nil
 }
 
-// Live reports whether id names an attempt that was launched and is not known to have ended.
-func (c *Core) Live(id offer.TaskID) bool { return c.liveAttempt(id) != nil }
+// Live reports whether id names an attempt that was launched and is not known to have ended, or its slot.
+func (c *Core) Live(id offer.TaskID) bool { return c.liveAttempt(id) != nil || c.hasLiveTurn(id) }
 
 func (c *Core) adopt(ev Adopted) {
 	err := validateTask(&ev.Task, "Task", c.cfg, c.rules, taskcheck.Stored)
@@ -218,6 +219,7 @@ func (c *Core) resume(u *unit, at []Placed, state offer.State) {
 		m.class.set.count(m, 1)
 		c.slaves[m.at.Slave]++
 		c.indexAttempt(m)
+		c.adoptSeat(&m.at)
 	}
 	c.reconcileSilent(u)
 	c.setTimer(u)
@@ -226,6 +228,9 @@ func (c *Core) resume(u *unit, at []Placed, state offer.State) {
 func validatePlaced(p *Placed) error {
 	if err := offer.ValidateID("id", string(p.Task)); err != nil {
 		return invalidField("At.Task", fielderr.Quote(string(p.Task)), "must be the id of an attempt")
+	}
+	if p.Slot != "" && (!warmcall.IsSlot(p.Slot) || offer.ValidateID("id", string(p.Slot)) != nil) {
+		return invalidField("At.Slot", fielderr.Quote(string(p.Slot)), "must be the id of a slot, or empty")
 	}
 	if p.Attempt < 0 || p.Attempt > 1<<30 {
 		return invalidField("At.Attempt", p.Attempt, "must count from 1")

@@ -187,6 +187,9 @@ func validateRun(path string, t *offer.Task, ports int, scope taskcheck.Scope) e
 	if len(t.ID) > MaxTaskID {
 		return invalidField(path+".Task.ID", fielderr.Quote(string(t.ID)), fmt.Sprintf("must have 1 to %d bytes", MaxTaskID))
 	}
+	if warmcall.IsSlot(t.ID) && scope == taskcheck.New {
+		return invalidField(path+".Task.ID", fielderr.Quote(string(t.ID)), fmt.Sprintf("must not begin with %q", warmcall.SlotPrefix))
+	}
 	launched := *t
 	launched.Priority = 0 // Task.Priority replaces it
 	if ports > 0 && scope != taskcheck.Stored {

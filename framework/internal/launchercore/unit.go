@@ -42,13 +42,15 @@ type unit struct {
 
 	appendsRetries bool // see Restored.AppendsRetries
 	checksFields   bool // see Restored.ChecksFields
+	mayShareSlot   bool // see Restored.MayShareSlot
 
 	endWithFirst bool
 	requeued     int // the attempt that was ended by Requeued, or 0
 
 	submitted  time.Time
-	demand     *demand // while it waits and the master plans
-	prev, next *unit   // in its demand
+	demand     *demand   // while it waits and the master plans
+	prev, next *unit     // in its demand
+	kind       *seatKind // while it waits and may take a seat
 
 	phase         phase
 	attempt       int
@@ -218,6 +220,7 @@ func (c *Core) markWaiting(u *unit) {
 	c.roles[u.role].addWaiting(1)
 	c.beginPreference(u)
 	c.joinDemand(u)
+	c.joinKind(u)
 }
 
 // markPlaced takes a unit whose members all have a slave out of the queue.
@@ -232,6 +235,7 @@ func (c *Core) dequeue(u *unit) {
 		c.queue.Delete(u.queueEntry())
 		c.roles[u.role].waiting--
 		c.leaveDemand(u)
+		u.leaveKind()
 		c.endLastRetryWait(u)
 	}
 }

@@ -226,7 +226,7 @@ func (c *Core) handleUnknownStatus(st *offer.Status) {
 			s.member.giveUpOld()
 		}
 		if st.State != offer.Killing {
-			c.effect(Kill{Task: st.TaskID, Slave: s.at.Slave, Policy: s.policy})
+			c.killAttempt(&s.at, s.policy)
 		}
 	}
 	o.Placed, o.Group = s.at, s.group

@@ -90,6 +90,11 @@ type Placed struct {
 	Domain     offer.Domain
 	Ports      []uint64 // those asked for by count, ascending
 	Launched   time.Time
+
+	// Slot is the task in which a warm call runs, if it shares one with other calls. Masters and slaves
+	// then know only that ID. Turn counts the calls of the slot from 1.
+	Slot offer.TaskID `json:",omitzero"`
+	Turn int          `json:",omitzero"`
 }
 
 // Mappings returns a task's port mappings as they are at this place: those with a Host of 0 have the

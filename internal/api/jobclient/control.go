@@ -54,6 +54,11 @@ func (c *Client) Requeue(ctx context.Context, id string) error {
 	return c.do(sendonce.Mark(ctx), http.MethodPost, jobPath(id)+"/requeue", nil, nil)
 }
 
+// RequeueAttempt is Requeue, but fails if another attempt than this one runs.
+func (c *Client) RequeueAttempt(ctx context.Context, id string, attempt int) error {
+	return c.do(ctx, http.MethodPost, fmt.Sprint(jobPath(id), "/requeue?attempt=", attempt), nil, nil)
+}
+
 // Update changes the priority or the time limit of a job that waits.
 func (c *Client) Update(ctx context.Context, id string, u job.Update) error {
 	return c.do(ctx, http.MethodPost, jobPath(id)+"/update", u, nil)

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -49,7 +50,7 @@ func (r *resolver) hasEnded(a jobapi.Attempt) bool {
 		return false
 	}
 
-	tasks, err := r.master.Tasks(ctx, client.TaskFilter{Slave: slave.ID, ID: offer.TaskID(a.Task)})
+	tasks, err := r.master.Tasks(ctx, client.TaskFilter{Slave: slave.ID, ID: offer.TaskID(cmp.Or(a.Slot, a.Task))})
 	return err == nil && !slices.ContainsFunc(tasks, func(t client.Task) bool { return !t.State.Terminal() })
 }
 

@@ -235,7 +235,11 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 	}
 	var attempts [][]string
 	for _, a := range j.History {
-		attempts = append(attempts, []string{strconv.Itoa(a.Number), a.Task, cmdutil.OrDash(cmp.Or(a.Hostname, a.Slave)), cmdutil.OrDash(batchTime(a.Started)),
+		task := a.Task
+		if a.Slot != "" {
+			task += " (in " + a.Slot + ")"
+		}
+		attempts = append(attempts, []string{strconv.Itoa(a.Number), task, cmdutil.OrDash(cmp.Or(a.Hostname, a.Slave)), cmdutil.OrDash(batchTime(a.Started)),
 			cmdutil.OrDash(batchSpan(a.Started, a.Ended)), a.State, cmdutil.OrDash(a.Error)})
 	}
 	fmt.Fprintln(out)

@@ -17,7 +17,7 @@ import (
 func newKill() *cobra.Command {
 	var wait bool
 	cmd := resolvingCommand("kill TASK|APP|JOB|RUN...", "Kill tasks, the instances of an app, a job's runs, or a run that waits", func(r *resolver, names []string) error {
-		r.certain = true
+		r.certain, r.inSlots = true, true
 		ctx := r.cmd.Context()
 		subjects := make([]*subject, len(names))
 		for i, name := range names { // all are resolved before any is killed
@@ -68,6 +68,8 @@ func confirmKill(cmd *cobra.Command, name string, s *subject) error {
 	switch {
 	case s.kind == kindObject:
 		return cmdutil.Usagef("%s cannot be killed: name one of its tasks, or run meros delete %s", s, s.id)
+	case s.inSlot != nil && s.ended:
+		return fmt.Errorf("task %q has already ended: %s", s.id, s.inSlot.State)
 	case s.kind == kindTask && s.ended:
 		return fmt.Errorf("task %q has already ended: %s", s.id, s.tasks[0].State)
 	case s.ended:
@@ -101,6 +103,8 @@ func (r *resolver) kill(ctx context.Context, s *subject) (err error) {
 	switch {
 	case s.kind == kindBatch:
 		outcome, err = "cancelled", s.launcher.Cancel(ctx, s.id)
+	case s.inSlot != nil: // the slot may go on to another call meanwhile
+		outcome, err = "is being killed, and its job runs again", s.launcher.RequeueAttempt(ctx, s.batch.ID, s.inSlot.Number)
 	case s.kind == kindJob && s.api != nil:
 		outcome = "its runs are being killed"
 		queued, err = killJobRuns(ctx, s.api, url.PathEscape(s.id))
@@ -144,6 +148,7 @@ func (r *resolver) stillRuns(ctx context.Context, t client.Task) bool {
 
 func (r *resolver) awaitEnd(ctx context.Context, s *subject) error {
 	for _, t := range s.live() {
+		t.ID = cmp.Or(t.Slot, t.ID) // a slot ends with a call that is killed
 		if err := r.master.Wait(ctx, t); err != nil {
 			return err
 		}

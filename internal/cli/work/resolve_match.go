@@ -84,6 +84,7 @@ type subject struct {
 	batch     jobapi.Job
 	object    *kindapi.Object
 	launcher  *jobclient.Client
+	inSlot    *jobapi.Attempt // of batch, if the task is a call that has shared a slot
 }
 
 func (s *subject) String() string { return kindWords(s.kind) + " " + s.id }

@@ -15,14 +15,24 @@ import (
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
 
+// logAndBlock writes a line, and then returns at once or when it is killed.
+var logAndBlock = task.Func("log-and-block", func(ctx context.Context, blocks bool) (bool, error) {
+	task.Logger(ctx).Info("begins")
+	if blocks {
+		<-ctx.Done()
+	}
+	return blocks, ctx.Err()
+}).With(task.Options{Warm: true})
+
 func TestMain(m *testing.M) {
-	slave.Supervise(nil)
+	slave.Supervise(task.Funcs(logAndBlock))
 	goleak.VerifyTestMain(m)
 }
 

@@ -310,7 +310,7 @@ func codePlace(p *core.Placed, c *coder) {
 		p.Launched = time.UnixMilli(launched).UTC()
 	}
 	text(c, &p.Domain.Region)
-	text(c, &p.Domain.Zone)
+	codeZone(p, c)
 	list(c, &p.Attributes, codeJSON)
 }
 

@@ -195,7 +195,8 @@ func (q *Queue) enterCore(j *record) {
 		q.values.entering = append(q.values.entering, j)
 	case j.entering:
 	case j.placed:
-		q.place(launchercore.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j), Avoid: q.stalls.avoidedBy(j)})
+		q.place(launchercore.Released{ID: j.id, Seniority: q.seniority(j), Wrap: q.wrapFor(j), Avoid: q.stalls.avoidedBy(j),
+			MayShareSlot: q.mayShareSlot(j)})
 	default:
 		q.handOver(j)
 	}

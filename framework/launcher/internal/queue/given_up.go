@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/launchercore"
@@ -13,9 +14,9 @@ const maxGivenUp = 10_000
 // GivenUp returns the attempts of the newest jobs that were replaced or cancelled without a word from
 // their slave, and so may still run. Of a group's earlier attempt, only one slave is known.
 func (q *Queue) GivenUp() (refs []launchercore.Ref) {
-	add := func(id string, attempt int, slave offer.SlaveID) {
+	add := func(id string, attempt int, slot offer.TaskID, slave offer.SlaveID) {
 		if slave != "" {
-			refs = append(refs, launchercore.Ref{Task: offer.TaskID(attemptID(id, attempt)), Slave: slave})
+			refs = append(refs, launchercore.Ref{Task: cmp.Or(slot, offer.TaskID(attemptID(id, attempt))), Slave: slave})
 		}
 	}
 	q.index.all.scan(&selector{states: allStates}, 0, false, func(j *record) bool {
@@ -27,10 +28,10 @@ func (q *Queue) GivenUp() (refs []launchercore.Ref) {
 			switch a := &r.past[i]; {
 			case !mayStillRun(a.state, a.message):
 			case !r.group:
-				add(j.id, a.number, a.slave)
+				add(j.id, a.number, a.slot, a.slave)
 			default:
 				for _, id := range j.memberIDs() {
-					add(id, a.number, a.slave)
+					add(id, a.number, "", a.slave)
 				}
 			}
 		}
@@ -38,9 +39,9 @@ func (q *Queue) GivenUp() (refs []launchercore.Ref) {
 			switch e := &r.ends[i]; {
 			case !j.finished() || !mayStillRun(e.State, e.Message):
 			case r.group:
-				add(string(e.Member), r.attempts, e.Slave)
+				add(string(e.Member), r.attempts, "", e.Slave)
 			default:
-				add(j.id, r.attempts, e.Slave)
+				add(j.id, r.attempts, r.slotOf(e), e.Slave)
 			}
 		}
 		return len(refs) < maxGivenUp

@@ -76,9 +76,9 @@ func (q *Queue) withdrawOutlook() {
 func (q *Queue) surveyAttempt(j *record, seen map[offer.TaskID]*offer.Status, later recovery.Reports, out *Outlook) {
 	runs, why := later[offer.TaskID(j.id)].Attempt > j.run.attempts, whyEnded
 	for _, at := range j.run.at {
-		switch st := seen[at.Task]; {
+		switch st := seen[launchercore.TaskOf(&at)]; {
 		case st == nil:
-			out.Ask = append(out.Ask, launchercore.Ref{Task: at.Task, Slave: at.Slave})
+			out.Ask = append(out.Ask, launchercore.Ref{Task: launchercore.TaskOf(&at), Slave: at.Slave})
 			runs = true
 		case mayRun(st.State):
 			runs = true

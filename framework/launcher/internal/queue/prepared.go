@@ -64,7 +64,7 @@ func copyTemplate(t core.Task) core.Task {
 // is left to the full validation.
 func hasValidOwnFields(t *core.Task) bool {
 	validID := len(t.Task.ID) <= launchercore.MaxTaskID && offer.ValidateID("id", string(t.Task.ID)) == nil
-	return validID && len(t.Task.Data) <= launchercore.MaxTaskBytes/2
+	return validID && !warmcall.IsSlot(t.Task.ID) && len(t.Task.Data) <= launchercore.MaxTaskBytes/2
 }
 
 // isPlainCall reports whether a task is a warm call with no other fields than its ID, its Data and those

@@ -73,6 +73,7 @@ func TestPreparer_ChecksWhatIsACallsOwn(t *testing.T) {
 	for name, change := range map[string]func(*core.Task){
 		"slash":     func(t *core.Task) { t.Task.ID = "a/b" },
 		"long ID":   func(t *core.Task) { t.Task.ID = offer.TaskID(strings.Repeat("x", core.MaxTaskID+1)) },
+		"slot":      func(t *core.Task) { t.Task.ID = warmcall.SlotPrefix + "1" },
 		"not UTF-8": func(t *core.Task) { t.Task.ID = "\xff" },
 		"large":     func(t *core.Task) { t.Task.Data = warmcall.Join("f", make([]byte, core.MaxTaskBytes)) },
 	} {
