@@ -106,6 +106,18 @@ func TestFinal_LeavesTheJobRetriable(t *testing.T) {
 	require.Equal(t, "7", string(p.givenTo("a:n~end2~cleanup.2").Ending.Data))
 }
 
+func TestFinal_HandlesNoStepsFailure(t *testing.T) {
+	for name, ending := range map[string]string{
+		"failed":    "fail a:pay permanent=1\npass for=1s\nfail a.3 permanent=1",
+		"cancelled": "cancel a\npass for=1s\nkilled a:pay",
+	} {
+		p := newPlayer(t)
+		p.run("start\nsubmit a\nsuspend a workflow=1 final=n\nsuspend a.2 workflow=1 children=pay\npass for=1s\n" + ending)
+		p.run("pass for=1s\nfinish a:n~end1~cleanup\ntakeover")
+		require.Contains(t, p.run("retry a"), "pay:restart", name)
+	}
+}
+
 func TestFinal_LastsThroughRounds(t *testing.T) {
 	p := newPlayer(t)
 	require.NotContains(t, p.run(notifyTwice+"suspend a.3 next=1\npass for=1s"), "~cleanup")
