@@ -54,7 +54,7 @@ func confine(c Confinement) error {
 		rules = append(rules, landlock.RWDirs(c.Write).WithRefer()) // hard links between folders of an archive
 	}
 	// In one step: a layer that knows nothing of links between folders would forbid them.
-	l := landlock.MustConfig(landlock.V9.HandledAccessFS, landlock.V9.Scoped).BestEffort()
+	l := landlock.Config{HandledAccessFS: landlock.V9.HandledAccessFS, Scoped: landlock.V9.Scoped}.BestEffort()
 	if err := l.Restrict(rules...); err != nil {
 		return fmt.Errorf("landlock: %w", err)
 	}
