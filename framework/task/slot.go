@@ -75,6 +75,12 @@ func (x *slot) hasTimeFor(delay time.Duration) bool {
 	return x.limit.IsZero() || x.timeout > 0 && time.Until(x.limit) >= delay+x.timeout
 }
 
+// takesCallAfter reports whether a slot is still young, and has the time for a call that begins after
+// a delay.
+func (x *slot) takesCallAfter(delay time.Duration) bool {
+	return time.Since(x.opened) < warmcall.MaxSlotAge && x.hasTimeFor(delay)
+}
+
 // takeOrders carries out a message with a list of entries. It may be late, or repeated.
 func (w *worker) takeOrders(list []byte) {
 	for e := range warmcall.Entries(list) {
@@ -96,7 +102,7 @@ func (w *worker) takeOrder(x *slot, e *warmcall.Entry) {
 		x.lastEnd = warmcall.Entry{Kind: warmcall.Closed, Turn: x.turn}
 		w.endIdle(x, offer.Finished)
 	case !isCall || e.Number != x.turn.Number+1:
-	case time.Since(x.idleSince) >= warmcall.SlotIdleLimit || !x.hasTimeFor(0): // the process may have been frozen
+	case !x.takesCallAfter(0): // the message is late, or the process was frozen
 		w.endIdle(x, offer.Finished)
 	default:
 		x.idleTimer.Stop()
@@ -110,8 +116,7 @@ func (w *worker) takeOrder(x *slot, e *warmcall.Entry) {
 func (w *worker) endTurn(c *warmCall, result []byte, r *envelope.Report) (mustSend bool) {
 	x, st := c.slot, statusOf(c.attempt.id, result, r)
 	x.call = nil
-	isYoung := time.Since(x.opened) < warmcall.MaxSlotAge && x.hasTimeFor(nextTurnTakes)
-	if x.ending || !isYoung || !endsWell(r) {
+	if x.ending || !x.takesCallAfter(nextTurnTakes) || !endsWell(r) {
 		w.sendAbout(x, st)
 		return false
 	}
