@@ -144,11 +144,13 @@ func (l *Launcher) intercept(s *framework.Session, st offer.Status) (taken bool,
 		return false, nil
 	}
 	stop := t.awaited[st.TaskID]
-	secondHand := st.UUID.IsZero() && st.Reason == offer.ReasonReconciliation
+	killedSlot := isReconciledSlotKill(&st)
+	secondHand := killedSlot || st.UUID.IsZero() && st.Reason == offer.ReasonReconciliation
 	if secondHand && stop != nil {
 		return true, nil
 	}
-	if !secondHand || st.State != offer.Finished && st.State != offer.Failed || !l.core.Live(st.TaskID) {
+	mayHaveResult := st.State == offer.Finished || st.State == offer.Failed || killedSlot
+	if !secondHand || !mayHaveResult || !l.core.Live(st.TaskID) {
 		if stop != nil {
 			stop()
 			t.arrived++

@@ -37,6 +37,20 @@ func attemptOf(t *offer.Task) offer.TaskID {
 	return t.ID
 }
 
+// isReconciledSlotKill reports whether a master repeats a slave's TASK_KILLED for a slot. If the slot was
+// idle, the slave's own status has the result of its last call. A master keeps the reason of a kill that
+// nobody asked for, and gives another if the slave is gone.
+func isReconciledSlotKill(st *offer.Status) bool {
+	if st.State != offer.Killed || !st.UUID.IsZero() || !warmcall.IsSlot(st.TaskID) {
+		return false
+	}
+	switch st.Reason {
+	case offer.ReasonReconciliation, offer.ReasonContainerPreempted, offer.ReasonSlaveDraining, offer.ReasonShuttingDown:
+		return true
+	}
+	return false
+}
+
 // hand sends a worker the next calls of its slots. A slot whose message is lost ends by itself.
 func (l *Launcher) hand(e launchercore.Hand) {
 	left := 0

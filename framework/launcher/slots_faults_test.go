@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -238,8 +239,8 @@ func (s *burstSite) soon(r launcher.Request) launcher.Result {
 	return a.Result
 }
 
-// A master's TASK_FINISHED says only that the slot has ended, here without having begun its last call.
-func TestSlots_ReconciledEndIsNoResult(t *testing.T) {
+// A bare TASK_FINISHED says only that the slot has ended, here without having begun its last call.
+func TestSlots_BareEndIsNoResult(t *testing.T) {
 	withBursts(t, frameworktest.Config{}, func(s *burstSite) {
 		var slot offer.TaskID
 		s.onMessage = func(_ *burstWorker, data []byte) bool {
@@ -259,6 +260,95 @@ func TestSlots_ReconciledEndIsNoResult(t *testing.T) {
 		s.enqueue(s.quickCalls(s.chore, "quick", 200))
 		require.NoError(s.t, s.breaches(true))
 		require.Equal(s.t, 1, s.ended["quick-100"].Losses)
+	})
+}
+
+// A call succeeds while no launcher leads, and then its slot ends. The master's answer to the next
+// launcher lacks the result, and precedes the slave's status.
+func TestSlots_ReconciledEndIsNoResult(t *testing.T) {
+	for name, x := range map[string]struct {
+		state offer.State
+		end   func(*burstSite, jobs.Attempt)
+	}{
+		"idle": {offer.Finished, func(*burstSite, jobs.Attempt) {}},
+		"killed": {offer.Killed, func(s *burstSite, a jobs.Attempt) {
+			s.world.Ask(message.Operate{Verb: message.VerbKill, Framework: s.l[0].Session().ID(), Task: offer.TaskID(a.Slot)})
+		}},
+		"drained": {offer.Killed, func(s *burstSite, a jobs.Attempt) { s.DrainSlave(s.slaveOf(a), time.Minute) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withBursts(t, frameworktest.Config{}, func(s *burstSite) {
+				attempt := s.leaveUnreported("victim")
+				var last offer.State
+				s.onStatus = func(st *offer.Status) bool {
+					if string(st.TaskID) == attempt.Slot {
+						last = st.State
+					}
+					return st.State.Terminal()
+				}
+				s.Run(100 * time.Millisecond)
+				x.end(s, attempt)
+				s.Run(3 * time.Second)
+				require.Equal(s.t, x.state, last)
+
+				s.Pause(5*time.Second, "s1", "s2")
+				s.restart(0)
+				s.Run(time.Minute)
+				require.Zero(s.t, s.openCalls())
+				require.NoError(s.t, s.breaches(true))
+			})
+		})
+	}
+}
+
+// leaveUnreported kills the launcher when a call reaches its slot, and returns that attempt.
+func (s *burstSite) leaveUnreported(id string) (attempt jobs.Attempt) {
+	s.onMessage = func(p *burstWorker, data []byte) bool {
+		for e := range warmcall.Entries(data) {
+			if string(e.Attempt) == id {
+				attempt = jobs.Attempt{Slot: string(e.Slot), Slave: string(p.slave.Slave().ID)}
+			}
+		}
+		return true
+	}
+	s.enqueue(s.quickCalls(s.chore, "before", 60), []launcher.Task{s.choreOf(s.chore, id, 50*time.Millisecond)})
+	for end := s.Now().Add(time.Minute); attempt.Slot == ""; s.Run(time.Millisecond) {
+		require.True(s.t, s.Now().Before(end), "the test needs a call in a slot")
+	}
+	s.Run(30 * time.Millisecond) // the slot's earlier statuses are acknowledged
+	s.f[0].Kill()
+	return attempt
+}
+
+// A laggingStore takes long enough over a commit for its calls to be placed.
+type laggingStore struct {
+	store.Store
+	site *burstSite
+}
+
+func (s laggingStore) Commit(changes []store.Change, done func(uint64, error)) {
+	s.site.After(20*time.Millisecond, func() { s.Store.Commit(changes, done) })
+}
+
+// The slot of a call that the store has no room for is never launched, which says nothing about its kind.
+func TestSlots_GoOnAfterAFullStore(t *testing.T) {
+	withBursts(t, frameworktest.Config{}, func(s *burstSite) {
+		st := &stuckStore{Store: store.InCluster()}
+		s.cfg.Store = laggingStore{st, s}
+		s.restart(0)
+		store.Bind(st.Store, s.f[0].Session())
+		s.soon(launcher.Request{Tasks: s.quickCalls(s.chore, "first", 1), Wait: "first-0"})
+
+		st.full = true
+		require.ErrorIs(s.t, s.submit(0, s.quickCalls(s.chore, "refused", 4)...), store.ErrFull)
+		st.full = false
+		s.Run(5 * time.Second)
+		require.Empty(s.t, s.slots)
+
+		s.enqueue(s.quickCalls(s.chore, "quick", 200))
+		require.NoError(s.t, s.breaches(true))
+		require.NotEmpty(s.t, s.slots)
 	})
 }
 

@@ -161,6 +161,9 @@ func joinPorts(ports resource.Ranges, n int) string {
 // notLaunched ends the tasks of an Accept that the session refused as invalid.
 func (c *Core) notLaunched(ev NotLaunched) {
 	for _, t := range ev.Tasks {
+		if x := c.seats.byID[t.ID]; x != nil {
+			x.unsent = true
+		}
 		c.handleStatus(&offer.Status{TaskID: t.ID, State: offer.Error, Source: offer.SourceMaster, Reason: offer.ReasonTaskInvalid, Message: ev.Why, Time: c.now})
 	}
 }

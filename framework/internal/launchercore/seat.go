@@ -51,6 +51,7 @@ type seat struct {
 
 	worker   *seatWorker // nil if it was adopted
 	open     bool        // it takes further calls
+	unsent   bool        // its launch has never reached a master
 	closesAt time.Time
 	latest   int       // the number of its latest turn
 	freedAt  time.Time // zero unless it is in seatKind.free

@@ -139,7 +139,7 @@ func (c *Core) endSeat(x *seat, last *offer.Status, lastRun int) {
 	c.noteArrival(x)
 	delete(c.seats.byID, x.id)
 	refused := last.State == offer.Error // as for the time limit, which the call alone may keep
-	if refused && x.worker != nil {
+	if refused && !x.unsent && x.worker != nil {
 		x.worker.kind.pauseUntil(c.now.Add(refusedPause))
 	}
 
