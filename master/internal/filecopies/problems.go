@@ -71,8 +71,8 @@ func (k *Keeper) Problems() (list []offer.Problem) {
 		list = append(list, offer.Problem{Code: "files-lost", Severity: offer.SeverityCritical, Kind: "cluster", Since: lost.oldest.since,
 			Message: fmt.Sprintf("has no intact copy of %s, so jobs that need them fail", lost),
 			Advice: "Put a former master's directory files/copies back on any master, or give the files up with meros files resume. " +
-				"When a job fails for a lost input, meros batch list --failed names it: submit it again with the same command, and run meros batch retry JOB. " +
-				"If meros fetch finds an output missing, submit that job with --again."})
+				"Jobs that have lost an input fail; to list them: meros batch list --failed. Submit each again as before, and run meros batch retry JOB. " +
+				"If a job's output is missing, submit that job with --again."})
 	}
 	return append(list, store.conversion.problems()...)
 }
