@@ -15,10 +15,10 @@ func (c *Chronos) Describe() string {
 	return c.core.Describe(c.now())
 }
 
-const metricsPrefix = "chronos"
+const metricsNamespace = "chronos"
 
 func (c *Chronos) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	web.Metrics(w, r, metricsPrefix, c.figures())
+	web.Metrics(w, r, metricsNamespace, c.figures())
 }
 
 // figures are those of this instance: one that does not lead has no jobs.
