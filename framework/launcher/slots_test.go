@@ -159,6 +159,19 @@ func TestSlots_EachCallHasItsOwnTimeout(t *testing.T) {
 	})
 }
 
+func TestSlots_IgnoredTimeoutNamesTheCallsLimit(t *testing.T) {
+	withBursts(t, frameworktest.Config{}, func(s *burstSite) {
+		// To its slave, the call never returns.
+		s.onStatus = func(st *offer.Status) bool { return !st.State.Terminal() || !hasEntryFor(st.Data, "slow") }
+		s.amidBacklog(s.chore.With(task.Options{Warm: true, Timeout: 300 * time.Millisecond}), "slow", time.Hour)
+		s.drain()
+
+		result := s.wait(0, "slow")
+		require.Equal(s.t, offer.ReasonMaxCompletionTimeReached, result.Reason)
+		require.Contains(s.t, result.Message, "it ran longer than 300ms")
+	})
+}
+
 func TestSlots_KeepToTheTimeLimitsOfARole(t *testing.T) {
 	for name, x := range map[string]struct {
 		limits  offer.TimeLimits

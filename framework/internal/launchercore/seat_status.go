@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
@@ -90,10 +91,19 @@ func (c *Core) handleSlotStatus(st *offer.Status) {
 
 // passOn applies a status to the attempt of a turn.
 func (c *Core) passOn(turn warmcall.Turn, st offer.Status) {
-	if c.awaits(turn) {
-		st.TaskID = turn.Attempt
-		c.handleStatus(&st)
+	if !c.awaits(turn) {
+		return
 	}
+	if m := c.memberIn(turn); m != nil && st.Reason == offer.ReasonMaxCompletionTimeReached {
+		st.Message = withCallsLimit(st.Message, m.task.Task.MaxCompletion)
+	}
+	st.TaskID = turn.Attempt
+	c.handleStatus(&st)
+}
+
+// withCallsLimit has a slave's message name the time limit of a call in place of its slot's.
+func withCallsLimit(message string, limit time.Duration) string {
+	return strings.Replace(message, " "+(limit+seatAllowance).String(), " "+limit.String(), 1)
 }
 
 // handleEntry applies what a worker says about a turn. A repeat of an end finds no turn.

@@ -24,17 +24,20 @@ func (r *resolver) onlyTask(name string) (client.Task, error) {
 	if err == nil && !task.State.Terminal() {
 		return task, nil
 	}
+	r.inSlots = true
 	s, err := r.resolve(name)
 	if err != nil {
 		return client.Task{}, err
 	}
 	switch s.kind {
 	case kindTask:
-		return s.tasks[0], nil
+		return s.task(), nil
 	case kindBatch:
 		if s.tasks, err = r.batchTasks(s); err != nil {
 			return client.Task{}, err
 		}
+		// The slot of a job that has ended may be running another call.
+		s.tasks = slices.DeleteFunc(s.tasks, func(t client.Task) bool { return s.ended && t.Slot != "" })
 	}
 	return onlyOne(name, s.live(), fmt.Errorf("%s has no running task; see meros status %s", s, cmdutil.ShellWord(name)))
 }

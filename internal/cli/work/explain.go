@@ -22,7 +22,7 @@ import (
 func newExplain() *cobra.Command {
 	var role, slave string
 	cmd := resolvingCommand("explain FRAMEWORK|APP|JOB|RUN|TASK", "Say why an app, a job or a run waits, or why a framework gets no offers", func(r *resolver, args []string) error {
-		r.frameworks = true
+		r.frameworks, r.inSlots = true, true
 		s, err := r.resolve(args[0])
 		if err != nil {
 			return err
@@ -83,7 +83,7 @@ func (r *resolver) explainFramework(framework offer.FrameworkID, role, slave str
 func (r *resolver) explain(s *subject) (string, error) {
 	switch {
 	case s.kind == kindTask:
-		t := s.tasks[0]
+		t := s.task()
 		return strings.TrimSuffix(fmt.Sprintf("does not wait: it is %s on slave %s: %s", t.State, t.Slave, t.Message), ": "), nil
 	case s.kind == kindBatch:
 		return r.explainBatchJob(s)

@@ -1,12 +1,15 @@
 package work
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/silence"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -52,4 +55,23 @@ func (r *resolver) attemptInSlot(ctx context.Context, jobs *jobclient.Client, jo
 		return nil
 	}
 	return &subject{kind: kindTask, id: id, match: byID, ended: !a.Ended.IsZero(), tasks: tasks, batch: j, launcher: jobs, inSlot: a}
+}
+
+// task returns the task of a subject of that kind. For a call in a slot, it is as a task of its own would
+// be: the slot's state, labels and usage are not the call's.
+func (s *subject) task() client.Task {
+	t, a := s.tasks[0], s.inSlot
+	if a == nil {
+		return t
+	}
+	call := client.Task{ID: t.ID, Slot: t.Slot, Name: s.batch.Name, Function: s.batch.Function, Message: a.Error,
+		Started: a.Started, Ended: a.Ended, Updated: cmp.Or(a.Ended, a.Started),
+		Framework: t.Framework, Executor: t.Executor, Slave: t.Slave, Role: t.Role, Resources: t.Resources}
+	if call.State.UnmarshalText([]byte(a.State)) != nil { // that is how a suspended or postponed attempt ends
+		call.State, call.Message = offer.Killed, cmp.Or(a.Error, a.State)
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.batch.Labels)) {
+		call.Labels = append(call.Labels, client.Label{Key: key, Value: s.batch.Labels[key]})
+	}
+	return call
 }

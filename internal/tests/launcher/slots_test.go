@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros"
@@ -64,6 +67,7 @@ func TestSlots_CommandsAndConsoleFindACall(t *testing.T) {
 			}
 			return slot != ""
 		})
+		testenv.Eventually(t, "the master lists the slot", func() bool { return strings.Contains(mustRun("tasks", "--all"), slot+" ") })
 		return id, slot
 	}
 
@@ -75,6 +79,43 @@ func TestSlots_CommandsAndConsoleFindACall(t *testing.T) {
 		require.Regexp(t, line, mustRun("logs", "--call", "--launcher", "calls", "batch:"+id))
 	}
 	require.Contains(t, mustRun("batch", "show", "--launcher", "calls", slow), slow+" (in "+slot+")")
+
+	t.Run("a slot leads to its call", func(t *testing.T) {
+		assert.Regexp(t, `\nCall: +`+slow+` runs now`, mustRun("status", slot))
+		assert.Regexp(t, `"call": ?"`+slow+`"`, mustRun("status", "--json", slot))
+		_, err := run("logs", slot, "--call")
+		require.ErrorContains(t, err, "meros logs "+slow+" --call --launcher calls")
+		assert.Contains(t, mustRun("logs", slow, "--call", "--launcher", "calls"), "task="+slow)
+	})
+	t.Run("a slot that has ended leads to its output", func(t *testing.T) {
+		_, endedSlot := inSlot("other", false)
+		testenv.Eventually(t, "it ends", func() bool { return strings.Contains(mustRun("status", endedSlot), "TASK_FINISHED") })
+		assert.Regexp(t, `\nCall: +none runs now`, mustRun("status", endedSlot))
+		_, err := run("logs", endedSlot, "--call")
+		require.ErrorContains(t, err, "meros logs "+endedSlot+" --stderr")
+		assert.Contains(t, mustRun("logs", endedSlot, "--stderr"), "begins function=log-and-block")
+	})
+	t.Run("other commands find an attempt", func(t *testing.T) {
+		for id, state := range map[string]string{slow: "TASK_RUNNING", ended: "TASK_FINISHED"} {
+			out, err := run("status", id)
+			assert.NoError(t, err)
+			assert.Regexp(t, `^Task: +`+id+`\nSlot: +meros.slot.\S+\nName: +log-and-block\nState: +`+state, out)
+			assert.NotContains(t, out, "meros-first-call")
+			out, err = run("explain", id)
+			assert.NoError(t, err)
+			assert.Contains(t, out, "task "+id+": does not wait: it is "+state)
+		}
+
+		exec := func(args ...string) error {
+			cmd := cli.NewRoot()
+			cmd.SetArgs(slices.Concat([]string{"exec", "--no-input", "--master", c.Masters()[0]}, args, []string{"--", "true"}))
+			return cmd.ExecuteContext(ctx)
+		}
+		assert.NoError(t, exec(slow))
+		assert.NoError(t, exec(slow, "--launcher", "calls"))
+		assert.ErrorContains(t, exec(ended), "has ended")
+		assert.ErrorContains(t, exec(ended, "--launcher", "calls"), "has no running task")
+	})
 
 	page, err := http.Get("http://" + c.Masters()[0] + "/ui/batchjob?id=" + slow)
 	require.NoError(t, err)
