@@ -27,17 +27,17 @@ func (n *Node) Dial(ctx context.Context, network, address string) (net.Conn, err
 	return n.dialer.Dial(ctx, n.lookUpService, network, address)
 }
 
-func (n *Node) setLookup(lookup servicedial.Lookup) { n.lookup.Store(&lookup) }
+func (n *Node) setLookup(lookup servicedial.Lookup) { n.lookup.Store(lookup) }
 
 func (n *Node) lookUpService(ctx context.Context, t servicedial.Target) (servicedial.Answer, error) {
-	lookup := n.lookup.Load()
+	lookup, _ := n.lookup.Load().(servicedial.Lookup)
 	switch {
 	case n.ended.Load():
 		return servicedial.Answer{}, &servicedial.FinalError{Err: errors.New("the node has stopped")}
 	case lookup == nil:
 		return servicedial.Answer{}, errors.New("the node has not started")
 	}
-	return (*lookup)(ctx, t)
+	return lookup(ctx, t)
 }
 
 // watchIdleTime is how long a node without a slave watches a service after its last dial.

@@ -51,13 +51,16 @@ func (f *Function[In, Out]) Map(ctx context.Context, id string, in []In) ([]Out,
 		return nil, err
 	}
 
-	if !awaitEach(groups) {
-		return nil, ErrSuspended
+	// An early failure must not end a fan-out whose last children are not submitted yet.
+	for _, group := range groups {
+		if !a.awaitChild(group.outcome) {
+			return nil, ErrSuspended
+		}
 	}
 
 	results := make([]Out, 0, len(in))
 	for _, group := range groups {
-		encoded, err := group.Wait()
+		encoded, err := group.wait()
 		if err != nil {
 			return nil, a.errorOfMember(f.def.name, err)
 		}
@@ -72,15 +75,24 @@ func (f *Function[In, Out]) Map(ctx context.Context, id string, in []In) ([]Out,
 	return results, nil
 }
 
-// awaitEach reports whether all children have ended, and otherwise suspends the attempt. It keeps an early
-// failure from ending a fan-out whose last children are not submitted yet.
-func awaitEach[Out any](children []*Child[Out]) (ended bool) {
-	for _, c := range children {
-		if !c.parent.awaitChild(c.outcome) {
-			return false
-		}
+// A startedGroup stands for a Child[groupResult]. If the methods of Function named that type, every
+// user's package would compile it again.
+type startedGroup struct {
+	id      string
+	outcome *envelope.Outcome
+	wait    func() (groupResult, error)
+}
+
+func (a *attempt) startGroup(ctx context.Context, key string, input groupInput, start groupStart) (startedGroup, error) {
+	starter := mapGroup.redefine()
+	starter.def.workflow = a.isWorkflow() // so that the members get the same retries
+	starter.group = &start
+
+	child := starter.Start(ctx, key, input)
+	if child.err != nil {
+		return startedGroup{}, errors.Unwrap(child.err) // without the name of the group's function
 	}
-	return true
+	return startedGroup{id: child.id, outcome: child.outcome, wait: child.Wait}, nil
 }
 
 func (f *Function[In, Out]) validateMap(a *attempt, id string, inputs int) error {
@@ -99,7 +111,7 @@ func (f *Function[In, Out]) validateMap(a *attempt, id string, inputs int) error
 	return envelope.ValidateName("the ID of Map", id)
 }
 
-func (f *Function[In, Out]) startGroups(ctx context.Context, a *attempt, id string, in []In) ([]*Child[groupResult], error) {
+func (f *Function[In, Out]) startGroups(ctx context.Context, a *attempt, id string, in []In) ([]startedGroup, error) {
 	if err := f.validateMap(a, id, len(in)); err != nil {
 		return nil, Permanent(err)
 	}
@@ -112,21 +124,19 @@ func (f *Function[In, Out]) startGroups(ctx context.Context, a *attempt, id stri
 	}
 
 	count := (len(in) + envelope.MapGroupSize - 1) / envelope.MapGroupSize
-	starter := mapGroup.redefine()
-	starter.def.workflow = a.isWorkflow() // so that the members get the same retries
-	starter.group = &groupStart{options: string(options), inlineBytes: groupInputBytes / max(count, 1)}
+	start := groupStart{options: string(options), inlineBytes: groupInputBytes / max(count, 1)}
 
-	var groups []*Child[groupResult]
+	var groups []startedGroup
 	for inputs := range slices.Chunk(in, envelope.MapGroupSize) {
 		key := id + groupInfix + strconv.Itoa(len(groups))
 		input, err := f.encodeGroup(len(groups)*envelope.MapGroupSize, inputs, a.checkOfStep(key))
 		if err != nil {
 			return nil, Permanent(err)
 		}
-		starter.group.size = len(inputs)
-		group := starter.Start(ctx, key, input)
-		if group.err != nil {
-			return nil, errors.Unwrap(group.err) // without the name of the group's function
+		start.size = len(inputs)
+		group, err := a.startGroup(ctx, key, input, start)
+		if err != nil {
+			return nil, err
 		}
 		groups = append(groups, group)
 	}
@@ -148,7 +158,7 @@ func (f *Function[In, Out]) encodeGroup(first int, inputs []In, check inputCheck
 	return g, nil
 }
 
-func (f *Function[In, Out]) decodeMember(a *attempt, group *Child[groupResult], index int, data []byte) (Out, error) {
+func (f *Function[In, Out]) decodeMember(a *attempt, group startedGroup, index int, data []byte) (Out, error) {
 	r := launcher.Result{ID: envelope.ChildID(group.id, 0, strconv.Itoa(index)), State: offer.Finished, Data: data}
 	out, err := decodeResult[Out](f.def.name, &r, a.checkStepResult)
 	return out, a.checkDecoded(group.outcome.Key, err)

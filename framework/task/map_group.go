@@ -69,8 +69,10 @@ func runGroup(ctx context.Context, in groupInput) (groupResult, error) {
 			return nil, err
 		}
 	}
-	if !awaitEach(members) {
-		return nil, ErrSuspended
+	for _, member := range members { // all of them, before any failure is returned
+		if !member.parent.awaitChild(member.outcome) {
+			return nil, ErrSuspended
+		}
 	}
 
 	results, err := WaitAll(members...)

@@ -58,9 +58,9 @@ type Env struct {
 type Service struct {
 	cfg      Settings
 	env      Env
-	schedule atomic.Pointer[backupSchedule] // of the last epoch; nil without a place
-	unseen   atomic.Pointer[offer.Problem]  // nil while this host has the last backup
-	probing  chan error                     // the result of the probe in flight, or nil; it belongs to Run
+	schedule atomic.Value                  // the *backupSchedule of the last epoch; nil without a place
+	unseen   atomic.Pointer[offer.Problem] // nil while this host has the last backup
+	probing  chan error                    // the result of the probe in flight, or nil; it belongs to Run
 
 	mu sync.Mutex
 	// idleReign is another master's epoch that has not taken up the series, as seen since idleSince.
@@ -80,14 +80,14 @@ func (s *Service) Begin(term *duty.Term) {
 
 // Lead writes backups until ctx ends with the epoch.
 func (s *Service) Lead(ctx context.Context) {
-	if schedule := s.schedule.Load(); schedule != nil {
+	if schedule, _ := s.schedule.Load().(*backupSchedule); schedule != nil {
 		schedule.writer.term.Go(func() { schedule.run(ctx) })
 	}
 }
 
 // current returns nil unless this master leads and has a place.
 func (s *Service) current() *backupSchedule {
-	if schedule := s.schedule.Load(); schedule != nil && schedule.writer.term == s.env.Term() {
+	if schedule, _ := s.schedule.Load().(*backupSchedule); schedule != nil && schedule.writer.term == s.env.Term() {
 		return schedule
 	}
 	return nil
@@ -164,7 +164,7 @@ func (s *Service) Status() masterhttp.BackupStatus {
 	newest := schedule.newest(state)
 	status := masterhttp.BackupStatus{Configured: true, LastID: newest.ID, LastTaken: newest.Taken,
 		CAPending: caStateVersion(s.env.Items.Current()) != state.last.Authority}
-	if writing := schedule.writer.progress.Load(); writing != nil {
+	if writing, ok := schedule.writer.progress.Load().(backupProgress); ok {
 		status.Began = writing.began
 		status.FilesDone = writing.done
 		status.FilesTotal = writing.total

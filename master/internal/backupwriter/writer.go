@@ -45,7 +45,7 @@ type backupWriter struct {
 	sharer atomic.Pointer[backups.Info]
 	// scanLimit is the time for finding the pinned files; zero until a scan has needed more than its budget.
 	scanLimit time.Duration
-	progress  atomic.Pointer[backupProgress] // nil unless a backup is being written
+	progress  atomic.Value // a backupProgress, which is zero unless a backup is being written
 }
 
 // A backupProgress counts the files of the backup that is being written.
@@ -179,8 +179,8 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 	if err != nil {
 		return backups.Info{}, err
 	}
-	w.progress.Store(&backupProgress{began: info.Taken})
-	defer w.progress.Store(nil)
+	w.progress.Store(backupProgress{began: info.Taken})
+	defer w.progress.Store(backupProgress{})
 	files := w.pinFiles(ctx, view)
 	files.noRoom = w.stateFirst
 
@@ -207,10 +207,10 @@ func (w *backupWriter) writeObjects(ctx context.Context, reason string) (backups
 
 // reportProgress returns a function that shows the count of files in the status and in the log.
 func (w *backupWriter) reportProgress(began time.Time, files int) backups.Progress {
-	w.progress.Store(&backupProgress{began: began, total: files})
+	w.progress.Store(backupProgress{began: began, total: files})
 	log := backups.LogProgress(w.term.Log, "writing a backup")
 	return func(done, total int) {
-		w.progress.Store(&backupProgress{began: began, done: done, total: total})
+		w.progress.Store(backupProgress{began: began, done: done, total: total})
 		log(done, total)
 	}
 }

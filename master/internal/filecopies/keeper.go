@@ -50,8 +50,8 @@ type Env struct {
 type Keeper struct {
 	env      Env
 	plain    filestore.Dir
-	identity atomic.Pointer[identity]
-	leading  atomic.Pointer[Store] // of the last epoch
+	identity atomic.Value // an *identity
+	leading  atomic.Value // the *Store of the last epoch
 	scanning sync.Mutex
 	scanned  atomic.Bool
 	ready    readiness

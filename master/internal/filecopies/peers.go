@@ -59,7 +59,7 @@ func (k *Keeper) identify() *identity {
 	if record == nil {
 		return &identity{cluster: k.env.Cluster()}
 	}
-	id := k.identity.Load()
+	id, _ := k.identity.Load().(*identity)
 	if id == nil || id.record != record {
 		id = &identity{record: record, cluster: k.env.Cluster()}
 		secret := fileserver.ReadRecord(record.Value).Secret()

@@ -63,7 +63,7 @@ func (k *Keeper) Lead(term Term) *Store {
 
 // Leading returns nil unless this master leads.
 func (k *Keeper) Leading() *Store {
-	if s := k.leading.Load(); s != nil && s.term.Context.Err() == nil {
+	if s, _ := k.leading.Load().(*Store); s != nil && s.term.Context.Err() == nil {
 		return s
 	}
 	return nil
