@@ -97,7 +97,7 @@ func newBurstSite(t *testing.T, cfg frameworktest.Config) *burstSite {
 	taker := &worldTaker{T: t}
 	s.fleet = &fleet{Cluster: frameworktest.New(taker, cfg), t: t}
 	s.world, s.clock = taker.world, s.Now()
-	s.offset = s.clock.Sub(time.Now())
+	s.offset = time.Until(s.clock)
 	for i := range cfg.Slaves {
 		s.install(i, "aaaaaaaaaaaa")
 	}

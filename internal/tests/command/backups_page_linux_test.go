@@ -125,6 +125,9 @@ func (p *backupsPage) run(words []string) {
 		out, _ := p.user.try("status")
 		require.NotContains(t, out, "cluster-on-hold")
 		p.requireWork()
+		if !slices.Contains(p.ran, "backup copy") { // a copy of a backup from during that work would ask for --yes
+			p.carry("backup", "create")
+		}
 	default:
 		p.carry(args...)
 	}

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/controller"
@@ -77,6 +78,7 @@ func warmUp(ctx context.Context, jobs *launcher.Launcher, t launcher.Task) error
 	}
 	first := must(double.With(task.Options{Warm: true, Secrets: t.Task.Secrets}).Task("first-"+rand.Text(), 1))
 	first.Role = t.Role
+	first.Task.MaxCompletion = 7 * time.Minute // another kind of call, so that t gets a task and not a slot
 	first.Task.Executor = t.Task.Executor
 	_, err := jobs.Do(ctx, first)
 	return err
