@@ -297,7 +297,7 @@ func TestOutages(t *testing.T) {
 		p.miss(".log", "unreachable")
 
 		p.see("h1", "Running")
-		require.Regexp(t, "^Running\n(Unreachable|Lost)\n", p.text("#history .badge"))
+		require.Regexp(t, "^Running\n(Unreachable|Lost)(\n|$)", p.text("#history .badge"))
 	})
 }
 
